@@ -51,7 +51,7 @@ func TestThrottlingAdmitsAFraction(t *testing.T) {
 func TestRefusalHasSourceAndEvidence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		evidence := breaker.Evidence{Steward: "m3", State: "dim", Failures: 9, Outcomes: 10, Reporters: 4}
-		for _, early := range []bool{false, true} { // published before there was a breaker
+		for _, early := range []bool{false, true} { // early: the advice is published before the breaker exists
 			c := newAdvisor()
 			a := model.Advice{Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: evidence, AsOf: clock.Now() - 3*time.Second}
 			if early {
@@ -82,7 +82,7 @@ func TestAdviceBypassesLocalBreaker(t *testing.T) {
 	for _, a := range []model.Advice{
 		{AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio, Source: model.SourceCluster},
 		{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster},
-		{AdmitRatio: model.AdmitAll, Source: model.SourceOperator}, // ordered to stay in use
+		{AdmitRatio: model.AdmitAll, Source: model.SourceOperator}, // forced closed by an override
 	} {
 		c := newAdvisor()
 		b := breaker.New("a", in(c))
@@ -98,7 +98,7 @@ func TestAdviceBypassesLocalBreaker(t *testing.T) {
 		if got := times(row-1, b, errDown); got != 1 || b.State() != breaker.Open || b.Status().Phi != 0 {
 			t.Errorf("%v: then %d ran, %v", a.Mode, got, b.State())
 		}
-		c.publish(a) // advice overrules an open machine as well
+		c.publish(a) // advice also overrules an open local breaker
 		if got := times(5, b, errDown); got != 5 {
 			t.Errorf("%v: %d of 5 ran over an open machine", a.Mode, got)
 		}
@@ -185,8 +185,8 @@ func TestRetriesUnderAdvice(t *testing.T) {
 	}
 }
 
-// TestRetriesUnderARetryLoop checks that the breaker by itself tells retries from first
-// attempts under retry.Do.
+// TestRetriesUnderARetryLoop checks that the breaker distinguishes retries from first attempts by
+// itself under retry.Do.
 func TestRetriesUnderARetryLoop(t *testing.T) {
 	c := newAdvisor()
 	b := breaker.New("a", in(c))

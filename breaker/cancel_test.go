@@ -23,7 +23,7 @@ func TestCancelledCalls(t *testing.T) {
 		cause   error
 		config  breaker.Config
 		mark    func(context.Context) context.Context
-		cold    bool // the endpoint has never answered
+		cold    bool // the endpoint has never responded
 		counts  bool
 	}{
 		"by a caller with the same timeout":       {timeout: second, after: second - 1, counts: true},
@@ -67,7 +67,8 @@ func TestCancelledCalls(t *testing.T) {
 }
 
 // TestClientChosenDeadline checks that a deadline chosen by the client of a request counts like a
-// disconnect: only if no other attempt succeeds. Nor is it taken for the usual timeout of attempts.
+// disconnect: only if no other attempt succeeds. Such a deadline does not enter the estimate of the
+// caller timeout.
 func TestClientChosenDeadline(t *testing.T) {
 	const patience = usual * 3 / 2
 	within := func(ctx context.Context) (context.Context, context.CancelFunc) {
@@ -75,8 +76,8 @@ func TestClientChosenDeadline(t *testing.T) {
 	}
 	for name, tc := range map[string]struct {
 		timeout time.Duration // of the attempt; 0: none
-		own     bool          // the server has chosen the time, and not its client
-		hangs   bool          // nobody is answered any more
+		own     bool          // the server has chosen the deadline, and not its client
+		hangs   bool          // the endpoint becomes unresponsive
 		counts  bool
 	}{
 		"others are answered":          {},

@@ -10,8 +10,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// ask makes a call with a deadline to an endpoint that would answer after the time takes.
-// It returns the error, and whether the breaker refused the call.
+// ask makes a call with a deadline to an endpoint that responds with the latency takes. It returns
+// the error, and whether the breaker refused the call.
 func ask(t *testing.T, b *breaker.Breaker, deadline, takes time.Duration) (refused bool, err error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), deadline)
@@ -40,7 +40,7 @@ func TestShortDeadlinesAreNeutral(t *testing.T) {
 	for name, thr := range map[string]time.Duration{
 		"alone":                             0,
 		"in a cluster":                      usual + usual/10,
-		"in a cluster that knows no better": 25 * time.Millisecond, // of 100
+		"in a cluster that knows no better": 25 * time.Millisecond, // a threshold below the usual latency
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := breaker.Config{}
@@ -67,14 +67,14 @@ func TestShortDeadlinesAreNeutral(t *testing.T) {
 func TestDeadlinesDetectUnresponsiveEndpoint(t *testing.T) {
 	for name, tc := range map[string]struct {
 		deadline time.Duration
-		thr      time.Duration // 0: alone
-		warm     bool          // the endpoint has answered before
-		most     int           // calls until it is open
+		thr      time.Duration // the cluster's latency threshold; 0: standalone
+		warm     bool          // the endpoint has responded before
+		most     int           // maximum number of calls until the breaker opens
 	}{
 		"patient":              {usual * 5, 0, true, row},
 		"from the start":       {usual * 5, 0, false, row},
 		"hardly patient":       {usual + usual/2, 0, true, 20 + row},
-		"patient in a cluster": {usual * 5, 2 * usual, true, 6}, // when the window begins to make pauses
+		"patient in a cluster": {usual * 5, 2 * usual, true, 6}, // when the limiter begins to space out probes
 
 		"impatient in a cluster": {usual + usual/2, 2 * usual, true, 20 + 6},
 	} {
@@ -90,7 +90,7 @@ func TestDeadlinesDetectUnresponsiveEndpoint(t *testing.T) {
 				if tc.warm {
 					_, _ = ask(t, b, tc.deadline, usual)
 				}
-				time.Sleep(10 * time.Second) // the success is out of the window
+				time.Sleep(10 * time.Second) // the success has left the rolling window
 				n := 0
 				for ; b.State() == breaker.Closed && n < 100; n++ {
 					_, _ = ask(t, b, tc.deadline, never)

@@ -78,7 +78,7 @@ func TestOnlyEndpointIsProbedEarly(t *testing.T) {
 			breaker.RecordOf(b).OnlyEndpoint.Store(true)
 			cl.endpoint().Publish(a)
 			times(row, b, errDown)
-			time.Sleep(2 * time.Second) // in a cluster the row must last for so long
+			time.Sleep(2 * time.Second) // in a cluster, the failure streak must last this long
 			times(1, b, errDown)
 			if b.State() != breaker.Open {
 				t.Fatalf("%s: a row of failures left it %v", name, b.State())

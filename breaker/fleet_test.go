@@ -82,7 +82,8 @@ func (f *breakerFleet) serve(context.Context) error {
 	return nil
 }
 
-// run makes 50 calls a second in all for d. It returns how many have reached the server, and how many were rejected.
+// run makes 50 calls a second in total for d. It returns how many have reached the server, and how
+// many were rejected.
 func (f *breakerFleet) run(d time.Duration) (sent, rejected int64) {
 	const gap = 20 * time.Millisecond
 	f.requests.Store(0)

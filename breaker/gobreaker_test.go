@@ -51,7 +51,7 @@ func swallow(call func()) {
 	call()
 }
 
-// inFlight is a call in progress that both machines have let in.
+// inFlight is a call in progress that both machines have admitted.
 type inFlight struct {
 	since time.Duration
 	end   func(error)
@@ -92,9 +92,9 @@ func drawConfig(t *rapid.T) Config {
 		ConsecutiveFailures: rapid.IntRange(1, 6).Draw(t, "in a row"),
 		Service:             "svc",
 	}
-	if rapid.Bool().Draw(t, "in a silent cluster") { // guarantee G2: a silent cluster changes no decision
+	if rapid.Bool().Draw(t, "in a silent cluster") { // guarantee G2: a cluster that sends no advice changes no decision
 		c.Cluster = clustertest.Of(upstream.NewService("svc"))
-		c.AttemptTimeout = time.Hour // no answer is late by that, so the window has room for all calls
+		c.AttemptTimeout = time.Hour // no response exceeds the target latency, so the limiter admits all calls
 	}
 	return c
 }
@@ -164,7 +164,7 @@ func (w *twins) step(d time.Duration) {
 	}
 }
 
-// TestDoFollowsGobreaker checks that, without a cluster or with a silent one, a Breaker
+// TestDoFollowsGobreaker checks that, without a cluster or with one that sends no advice, a Breaker
 // follows gobreaker's own state machine on every trace of Do.
 func TestDoFollowsGobreaker(t *testing.T) {
 	property(t, func(t *rapid.T) {

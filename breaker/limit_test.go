@@ -13,7 +13,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// strained returns a breaker whose endpoint answers one call in a tenth of a second, and has just had ten of this process.
+// strained returns a breaker whose endpoint serves one call per 100 ms, and has just received ten
+// calls from this process.
 func strained(t *testing.T) *breaker.Breaker {
 	c := newAdvisor()
 	c.publish(upstream.Standalone)
@@ -21,7 +22,7 @@ func strained(t *testing.T) *breaker.Breaker {
 	config.AttemptTimeout = time.Second
 	b := breaker.New("a", config)
 	t.Cleanup(b.Close)
-	for range 30 { // few calls would be no load
+	for range 30 { // very little traffic would not set a limit
 		begin(t, b, 1)()
 		time.Sleep(100 * time.Millisecond)
 	}
@@ -38,7 +39,7 @@ func strained(t *testing.T) *breaker.Breaker {
 	return b
 }
 
-// begin begins calls. The function that it returns ends them well.
+// begin starts calls, and returns a function that ends them with a success.
 func begin(t *testing.T, b *breaker.Breaker, n int) (end func()) {
 	t.Helper()
 	var all []func(error)
@@ -108,7 +109,7 @@ func TestLimitEvidenceWithoutOutcomes(t *testing.T) {
 		}
 		defer begin(t, b, 20)()
 		var err error
-		for range 30 { // less than what callers wait
+		for range 30 { // less than the caller timeout
 			time.Sleep(250 * time.Millisecond)
 			c.endpoint().Sample()
 			_, err = b.Allow()
@@ -184,7 +185,7 @@ func TestWhenTimeoutsOpenTheBreaker(t *testing.T) {
 				tc.config.Service, tc.config.Cluster, tc.config.AttemptTimeout = "svc", c, 200*time.Millisecond
 				b := breaker.New("a", tc.config)
 				defer b.Close()
-				if done, err := b.Allow(); err == nil { // who never had an answer makes pauses
+				if done, err := b.Allow(); err == nil { // probes are spaced out if the endpoint has never responded
 					time.Sleep(time.Millisecond)
 					done(nil)
 				}

@@ -27,7 +27,7 @@ func (c *cluster) endpoint() *upstream.Endpoint { return c.Service.Endpoint("a")
 
 func in(c breaker.Cluster) breaker.Config { return breaker.Config{Service: "svc", Cluster: c} }
 
-// row is how many failures in a row open a breaker by default.
+// row is the default number of consecutive failures that open a breaker.
 const row = model.DefaultConsecutiveFailures
 
 func times(n int, b *breaker.Breaker, err error) (ran int) {
@@ -58,7 +58,7 @@ func TestOutcomes(t *testing.T) {
 		name             string
 		config           breaker.Config
 		deadline, cancel time.Duration // of the caller
-		thr              time.Duration // latency up to which the cluster calls an answer healthy
+		thr              time.Duration // latency up to which the cluster counts a response as healthy
 		poll             bool          // marked by WithLongPoll
 		fn               func(context.Context) error
 		want             counts
@@ -132,7 +132,7 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-// errNotFound is the answer that something does not exist, marked as failoverhttp and failovergrpc do.
+// errNotFound is a "not found" response, marked as failoverhttp and failovergrpc do.
 var errNotFound = retry.Permanent(breaker.Neutral(errors.New("no such token")))
 
 // TestNotFoundCountsAsSuccess checks that a few failures do not open the breaker of a service that

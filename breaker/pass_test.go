@@ -26,7 +26,7 @@ func TestConcurrentSuccessesAreCounted(t *testing.T) {
 		succeed()
 		time.Sleep(6 * time.Second)
 		succeed()
-		time.Sleep(5 * time.Second) // the first 400 are out of the window
+		time.Sleep(5 * time.Second) // the first 400 have left the rolling window
 		if times(399, b, errDown); b.State() != breaker.Closed {
 			t.Fatalf("399 failures beside 400 successes leave it %v", b.State())
 		}

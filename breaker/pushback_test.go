@@ -59,7 +59,7 @@ func TestPushbackIsRecorded(t *testing.T) {
 					if got := c.endpoint().Sample().Pushback.Left; (got - tc.want).Abs() > time.Millisecond {
 						t.Errorf("%s: %v, want %v", way, got, tc.want)
 					}
-					call(breaker.New("a", breaker.Config{})) // no cluster: nothing to note
+					call(breaker.New("a", breaker.Config{})) // without a cluster there is nothing to record
 				}
 			})
 		})

@@ -27,7 +27,7 @@ func TestLostConnectionIsOneEvent(t *testing.T) {
 		for range 100 {
 			lose(began)
 		}
-		for range 100 { // streams that the endpoint had answered
+		for range 100 { // streams on which the endpoint had responded
 			b.Report(attempts.Mark{LostConnAt: began}.On(errDown))
 		}
 		if b.State() != breaker.Closed {
@@ -90,7 +90,7 @@ func TestUnreachableEndpointIsProbedEarly(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b, probes := breaker.New("a", breaker.Config{OpenTimeout: 10 * time.Second}), 0
-				times(1, b, nil) // it was there
+				times(1, b, nil) // the endpoint was reachable
 				times(row, b, err)
 				began := time.Now()
 				for time.Since(began) < 9*time.Second {

@@ -10,13 +10,14 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestTimeoutsOfTheRetryLoop checks that an attempt which has used up its Policy.AttemptTimeout is a failure to the
-// breaker inside the loop, and not a caller who gave up, and that callers are not thought to wait no longer than that.
+// TestTimeoutsOfTheRetryLoop checks that an attempt which has used up its Policy.AttemptTimeout is
+// a failure to the breaker inside the loop, and not a cancellation by the caller, and that it is
+// not taken for the caller's overall timeout.
 func TestTimeoutsOfTheRetryLoop(t *testing.T) {
-	const limit = usual + usual/2 // less than twice what answers take, which callers may give up without harm
+	const limit = usual + usual/2 // under twice the usual latency, at which a cancellation is neutral
 	for name, tc := range map[string]struct {
 		told   time.Duration // the breaker's own AttemptTimeout
-		before time.Duration // what the attempt does before it comes to the breaker
+		before time.Duration // time that the attempt spends before it reaches the breaker
 		counts bool
 	}{
 		"unknown to the breaker": {counts: true},

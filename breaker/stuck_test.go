@@ -70,8 +70,8 @@ func TestStuckProbeIsGivenUp(t *testing.T) {
 				if got := times(5, b, nil); got != 5 || b.State() != breaker.Closed {
 					t.Errorf("%d calls ran after recovery, then %v", got, b.State())
 				}
-				// The suspicion is over: the usual rule holds again, also when
-				// the success that ended it is long out of the window.
+				// Probation is over: the usual rule applies again, even after the success that
+				// ended it has left the rolling window.
 				time.Sleep(time.Hour)
 				if got := times(row-1, b, errDown); got != row-1 || b.State() != breaker.Closed {
 					t.Errorf("%d failures ran, then %v", got, b.State())
@@ -190,7 +190,7 @@ func TestIdleHalfOpenIsNotStuck(t *testing.T) {
 			}
 			time.Sleep(15 * time.Second)
 		}
-		times(1, b, breaker.Neutral(errDown)) // a probe that says nothing
+		times(1, b, breaker.Neutral(errDown)) // a probe with a neutral outcome
 		time.Sleep(15 * time.Second)
 		if b.State() != breaker.HalfOpen {
 			t.Errorf("after a neutral probe the state is %v", b.State())

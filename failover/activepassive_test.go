@@ -177,7 +177,7 @@ func (f *pairFleet) fail(endpoint string, fault func(context.Context) error) {
 	f.locked(func() { f.faults[endpoint] = fault })
 }
 
-// wants checks that all replicas use an endpoint, and have switched so often.
+// wants checks that all replicas use an endpoint, and have switched the given number of times.
 func (f *pairFleet) wants(endpoint string, switches int) {
 	f.t.Helper()
 	for i, r := range f.replicas {

@@ -28,7 +28,7 @@ func inCluster(names ...string) (failover.Config, *upstream.Service) {
 }
 
 // A call that the cluster throttles is refused at once if no other endpoint has capacity. The error
-// gives the source and the age of the decision.
+// reports the source and the age of the decision.
 func TestThrottledCallIsRefusedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := inCluster("a", "b")

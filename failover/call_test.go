@@ -201,7 +201,7 @@ func TestCallersContext(t *testing.T) {
 		for range 10 { // the attempt's own timeouts are failures
 			_ = g.Do(t.Context(), hang)
 		}
-		for _, name := range []string{"a", "b"} { // whichever is faster: its breaker, or the group, which dims what hangs
+		for _, name := range []string{"a", "b"} { // the breaker or the concurrency limit, whichever reacts first
 			if state(t, g, name).State == breaker.Closed {
 				t.Errorf("timeouts have not restricted %s", name)
 			}
@@ -273,7 +273,7 @@ func TestGroupCallsDoNotAllocate(t *testing.T) {
 		if cluster == nil {
 			continue
 		}
-		c.Await = -1 // or else a call without any timeout waits for room
+		c.Await = -1 // otherwise a call without any timeout waits for capacity
 		g = group(t, c)
 		service := upstream.Resolve(cluster, "")
 		clustertest.FillLimit(service.Endpoint("a"), 10*time.Second)

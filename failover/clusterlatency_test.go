@@ -14,14 +14,15 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// seldomDay is three replicas that call 1.8 times a second each, so that they follow the stewards.
+// seldomDay simulates three low-traffic replicas. Each makes 1.8 calls a second, so they follow the
+// aggregators' verdicts.
 type seldomDay struct {
 	deadline time.Duration // 0: none
 	serve    func(context.Context, request) error
-	from, to time.Duration // the calls that begin between these count
+	from, to time.Duration // only calls that begin in this interval count
 }
 
-// share returns which share of the calls succeeds.
+// share returns the success ratio of the calls.
 func (s seldomDay) share(t *testing.T, together bool) float64 {
 	var ok, calls atomic.Int64
 	synctest.Test(t, func(t *testing.T) {

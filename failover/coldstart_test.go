@@ -56,6 +56,6 @@ func TestAllStartAtOnce(t *testing.T) {
 		if n := ready.Load(); n < 60 {
 			t.Errorf("after three minutes %d of 60 have their settings", n)
 		}
-		time.Sleep(time.Hour) // until the store has answered everybody
+		time.Sleep(time.Hour) // until the store has worked off its backlog
 	})
 }

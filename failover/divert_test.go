@@ -20,7 +20,7 @@ import (
 // diversion is a test of one call whose first attempt goes to endpoint a, of a, b and c.
 type diversion struct {
 	a, b, c model.Advice
-	full    []string // the endpoints that have no room
+	full    []string // the endpoints that have no capacity
 	down    []string
 	went    []string
 	to      string // where it is diverted to; "": it is not
@@ -28,8 +28,8 @@ type diversion struct {
 	tokens  float64 // spent
 }
 
-// check makes the call. A diverted call must go elsewhere at once and without a token. The error
-// of any other must say who refused it, or how many attempts there were.
+// check makes the call. A diverted call must go elsewhere at once and without a token. The error of
+// any other must say the source of the refusal, or how many attempts there were.
 func (d diversion) check(t *testing.T, arrange func(*failover.Config)) {
 	t.Helper()
 	c, s := inCluster("a", "b", "c")
@@ -72,7 +72,7 @@ func (d diversion) check(t *testing.T, arrange func(*failover.Config)) {
 	}
 }
 
-// heard returns the advice as it is when three stewards are heard.
+// heard returns the advice as it is when verdicts from three aggregators have been received.
 func heard(a model.Advice) model.Advice {
 	a.FreshVerdicts, a.RecentlyCoordinated = 3, true
 	return a
@@ -308,7 +308,7 @@ func TestSiblingsShareRetries(t *testing.T) {
 	}
 	c.Breaker = breaker.Config{MinRequests: -1, ConsecutiveFailures: 1e6}
 	g := group(t, c)
-	retried, all := map[string]int{}, 0 // few if the calls take so long that they begin to avoid a
+	retried, all := map[string]int{}, 0 // few if the calls take so long that endpoint a is ejected
 	for range 4000 {
 		if went, _ := call(t, g, "a"); len(went) > 1 {
 			retried[went[1]]++

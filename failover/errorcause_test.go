@@ -29,7 +29,7 @@ func TestDivertedErrorSaysWhy(t *testing.T) {
 	for name, test := range map[string]struct {
 		home     model.Advice
 		source   breaker.Source
-		who      string // empty if only the call itself had failed
+		who      string // source of the refusal; empty if only the call itself had failed
 		age      time.Duration
 		phi      float64
 		evidence model.Evidence
@@ -41,7 +41,7 @@ func TestDivertedErrorSaysWhy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c, s := inCluster("a", "b")
-				if c.Retry.MaxAttempts = 2; test.phi == 0 { // there is none at home
+				if c.Retry.MaxAttempts = 2; test.phi == 0 { // no retry at the preferred endpoint
 					c.Retry.MaxAttempts = 1
 				}
 				var told *failover.DivertedError

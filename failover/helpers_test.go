@@ -24,7 +24,7 @@ func named(names ...string) (list []failover.Endpoint) {
 	return list
 }
 
-// siblings makes all endpoints home. Their weights differ so much that the first endpoint gets
+// siblings makes all endpoints preferred. Their weights differ so much that the first endpoint gets
 // all first attempts, and each further one gets the calls that cannot go to those before it.
 func siblings(c *failover.Config) {
 	for i := range c.Endpoints {

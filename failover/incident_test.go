@@ -41,7 +41,7 @@ func TestOneOfManyPodsIsUnresponsive(t *testing.T) {
 		onset := s.attempts(bad)
 		for range 10 {
 			time.Sleep(time.Second)
-			avoid := map[string]int{} // members; a single one may be wrong, since it has seen few calls
+			avoid := map[string]int{} // counts members; a single one may be wrong, since it has seen few calls
 			for _, c := range s.callers {
 				for _, e := range c.Explain().Endpoints {
 					if e.Name == bad || e.Avoided.Age <= 5*time.Second {
@@ -100,7 +100,7 @@ type shop struct {
 	callers  []*caller
 
 	mu     sync.Mutex
-	hangs  string         // the pod that does not answer
+	hangs  string         // the unresponsive pod
 	calls  map[string]int // attempts at each pod
 	ended  int            // calls
 	failed []error        // of calls

@@ -14,14 +14,14 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// day is calls at random times, and what pods do with them.
+// day is a scenario: calls at random times, and how the pods serve them.
 type day struct {
 	pods     int           // 1 if 0
 	rate     float64       // calls a second
 	timeout  time.Duration // the AttemptTimeout
 	deadline func(request) time.Duration
 	serve    func(context.Context, request) error
-	from, to time.Duration // the calls that begin between these count
+	from, to time.Duration // only calls that begin in this interval count
 }
 
 type request struct {
@@ -30,11 +30,11 @@ type request struct {
 	pod  *backlog
 }
 
-// troubled reports whether it is sent in the 20 s of the fault.
+// troubled reports whether the attempt is sent during the 20 s of the fault.
 func (r request) troubled() bool { return 40*time.Second < r.at && r.at < time.Minute }
 
-// work takes so long during the fault, and otherwise 30 ms. It returns when the pod will have done
-// it.
+// work takes the given time during the fault, and otherwise 30 ms. It returns the time at which the
+// pod will have finished.
 func (r request) work(troubled time.Duration) time.Duration {
 	if r.troubled() {
 		return r.pod.add(troubled)
@@ -42,7 +42,7 @@ func (r request) work(troubled time.Duration) time.Duration {
 	return r.pod.add(30 * time.Millisecond)
 }
 
-// backlog does one thing after the other, also for callers who have gone.
+// backlog serves requests one at a time, even those whose callers have given up.
 type backlog struct {
 	mu   sync.Mutex
 	free time.Time
@@ -233,7 +233,7 @@ func TestBatchAfterAnOutage(t *testing.T) {
 	})
 }
 
-// TestTimeoutAndThenRefusal: one call in thirty times out, is then refused, and succeeds at last.
+// TestTimeoutAndThenRefusal has one call in thirty time out, then be refused, and finally succeed.
 // None times out twice, so all are retried.
 func TestTimeoutAndThenRefusal(t *testing.T) {
 	t.Parallel()

@@ -14,10 +14,10 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-const forever = time.Hour // an answer that takes so long does not come
+const forever = time.Hour // a response with this latency never arrives
 
-// pods returns what calls a service of three pods, without a cluster and with an AttemptTimeout of
-// a second. takes says how long the answers of a pod take.
+// pods returns a function that calls a service of three pods, without a cluster and with an
+// AttemptTimeout of a second. takes returns the latency of a pod.
 func (w *witness) pods(t *testing.T, every time.Duration) (run func(lasts time.Duration, takes ...time.Duration)) {
 	g := group(t, failover.Config{
 		Endpoints: []failover.Endpoint{{Name: "0"}, {Name: "1"}, {Name: "2"}},
@@ -41,7 +41,7 @@ func (w *witness) pods(t *testing.T, every time.Duration) (run func(lasts time.D
 	}
 }
 
-// says checks how often the log has had something since the last look.
+// says checks how often a text has been logged since the last check.
 func (w *witness) says(t *testing.T, times int, what string) {
 	t.Helper()
 	if log, _ := w.told(); len(regexp.MustCompile(what).FindAllString(log, -1)) != times {

@@ -22,8 +22,8 @@ func TestFirstCall(t *testing.T) {
 		name     string
 		url      string
 		others   []failover.Endpoint
-		late     time.Duration // by which each answer of the name server comes
-		fails    time.Duration // for which it answers SERVFAIL
+		late     time.Duration // delay of each response of the name server
+		fails    time.Duration // how long the name server returns SERVFAIL
 		deadline time.Duration
 		went     string        // "" if the call ends before it went anywhere
 		from, to time.Duration // when it ends
@@ -51,7 +51,7 @@ func TestFirstCall(t *testing.T) {
 				g := group(t, failover.Config{DNS: dns.Resolver(), Endpoints: append(tc.others, failover.Endpoint{URL: tc.url})})
 				defer func() {
 					_ = g.Close()
-					time.Sleep(2 * time.Hour) // until the name server has answered
+					time.Sleep(2 * time.Hour) // until the name server has responded
 				}()
 				ctx := t.Context()
 				if tc.deadline > 0 {
@@ -171,7 +171,7 @@ func TestFirstCallWithDiscover(t *testing.T) {
 				t.Errorf("%+v: went to %q after %v: %v", tc, went, took, err)
 			}
 			_ = g.Close()
-			time.Sleep(time.Minute) // until the registry has answered
+			time.Sleep(time.Minute) // until the registry has responded
 		})
 	}
 }

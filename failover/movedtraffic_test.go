@@ -47,7 +47,7 @@ func TestMovedCallsAreNoTrafficSpike(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if n := surged.Load(); n > 1 { // the one with which the window finds out that there are more
+		if n := surged.Load(); n > 1 { // the call at which the limiter detects the higher rate
 			t.Errorf("%d calls were refused as a surge", n)
 		}
 	})

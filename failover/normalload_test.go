@@ -101,7 +101,7 @@ func TestBehindAProxy(t *testing.T) {
 				return proxy(ctx, r.pod.add(3*time.Second))
 			}
 			return proxy(ctx, r.pod.add(100*time.Millisecond))
-		}}.wants(t, .57) // about .45 do if the window goes by the timeout
+		}}.wants(t, .57) // about 0.45 succeed if the limiter uses the configured timeout
 	})
 	t.Run("the 504 is the server's own, and other answers take longer", func(t *testing.T) {
 		day{rate: 30, timeout: 5 * time.Second, to: 2 * time.Minute, serve: func(ctx context.Context, r request) error {

@@ -23,7 +23,7 @@ import (
 	"github.com/murmuration-go/murmuration/retry/priority"
 )
 
-// outage is a server that answers in 10 ms, except from one time to another, when it fails.
+// outage is a server that responds in 10 ms, except during an interval in which it fails.
 type outage struct {
 	from, to time.Time
 	fault    func(context.Context) error
@@ -140,8 +140,8 @@ func TestWhichCallsWaitOutAnOutage(t *testing.T) {
 		mark     mark
 		fault    func(context.Context) error
 		succeeds bool
-		within   time.Duration // of a call that fails; 0.2 s if zero
-		attempts int64         // during the outage at most; 8 if zero
+		within   time.Duration // maximum duration of a call that fails; 0.2 s if zero
+		attempts int64         // maximum attempts during the outage; 8 if zero
 	}{
 		"the default":          {succeeds: true},
 		"MaxAttempts":          {config: failover.Config{Retry: retry.Policy{MaxAttempts: 2}}, attempts: 2},

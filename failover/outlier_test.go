@@ -104,7 +104,8 @@ func TestOutlierIsEjectedWithoutCluster(t *testing.T) {
 	})
 }
 
-// alike makes all endpoints home, with equal shares of the calls, and keeps their breakers closed.
+// alike makes all endpoints preferred, with equal shares of the calls, and keeps their breakers
+// closed.
 func alike(c *failover.Config) {
 	for i := range c.Endpoints {
 		c.Endpoints[i].Priority, c.Endpoints[i].Weight = 0, 1
@@ -156,7 +157,7 @@ func TestLocalEjectionInTheDecisionLog(t *testing.T) {
 			}
 		}
 		run()
-		run("a") // found by this process alone
+		run("a") // detected by this process only
 		led := allWell
 		led.Eject, led.Fault, led.Ejection = model.RatioOf(.9), model.FaultFails, &model.Ejection{EjectedOn: model.Evidence{Steward: "m1", Reporters: 5}, EjectedAt: clock.Now()}
 		advise(s, "a", led)
@@ -206,7 +207,7 @@ func TestDrainOfEjectedPod(t *testing.T) {
 				if err := g.Drain("a"); err != nil {
 					t.Fatal(err)
 				}
-				advise(s, "a", allWell) // since it is nobody's home any more, stewards do not compare it
+				advise(s, "a", allWell) // no replica prefers it any more, so aggregators do not compare it
 				if n := run(); n > 20 { // its share would be 125 of the 1,000 calls
 					t.Errorf("while it is drained it gets %d first attempts in 10 s", n)
 				}
@@ -287,7 +288,7 @@ func TestProbesOfEjectedPodsAreShort(t *testing.T) {
 		}
 		run(10 * time.Second)
 		hangs.Store(true)
-		for range 40 { // three calls time out before it is known, and few go there
+		for range 40 { // three calls time out before it is ejected, and few go there
 			if run(5 * time.Second); state(t, g, "a").Avoided.Share > 0 {
 				break
 			}
@@ -345,7 +346,7 @@ func TestDependencyFailsForOneOfTwo(t *testing.T) {
 			}
 			g := group(t, c)
 			failed, sent := 0, 0
-			for range 500 { // all is well
+			for range 500 { // all calls succeed
 				call(t, g)
 				time.Sleep(10 * time.Millisecond)
 			}

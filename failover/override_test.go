@@ -15,7 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// ordered returns allWell with an operator's order.
+// ordered returns allWell with an operator's override.
 func ordered(o model.Overrides) model.Advice { return o.Apply(allWell, allWell, clock.Now()) }
 
 func an(kind model.OverrideKind) *model.Override {
@@ -36,7 +36,7 @@ func TestOperatorRoutes(t *testing.T) {
 	}
 	advise(svc, "c", ordered(model.Overrides{Routing: an(model.Prefer)}))
 	wants(t, g, true, []string{"c"})
-	if err := g.Update(c.Endpoints); err != nil { // ends no order
+	if err := g.Update(c.Endpoints); err != nil { // does not end the override
 		t.Fatal(err)
 	}
 	wants(t, g, true, []string{"c"})
@@ -56,7 +56,7 @@ func TestOperatorRoutes(t *testing.T) {
 		t.Errorf("the log says %q", said)
 	}
 
-	g2 := group(t, c) // an order that was there before
+	g2 := group(t, c) // the override is older than the group
 	advise(svc, "b", ordered(model.Overrides{Routing: an(model.Prefer)}))
 	wants(t, g2, true, []string{"b"})
 	if err := g.Close(); err != nil {

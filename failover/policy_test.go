@@ -13,7 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// tells returns what a group with the changed configuration tells the cluster about its policy.
+// tells returns the policy that a group with the changed configuration reports to the cluster.
 func tells(t *testing.T, change func(*failover.Config)) uint32 {
 	t.Helper()
 	s := upstream.NewService("svc")

@@ -18,8 +18,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// A fate is what calls of a program's replicas meet: the time that the i-th attempt takes, since
-// when the trouble has begun, and whether it fails. For never, there is no answer.
+// A fate describes how a program's calls end. Given the number i of an attempt and the time since
+// the fault began, it returns the latency and whether the attempt fails. A latency of never means
+// no response.
 type fate struct {
 	what    string
 	timeout time.Duration
@@ -84,7 +85,7 @@ func TestProgramsInOneCluster(t *testing.T) {
 				}
 				t.Logf("%.3f in one cluster, %.3f in clusters of their own", together, apart)
 				chance := .03
-				if gap > 500*time.Millisecond { // the call that shows that all is well again may come a second later
+				if gap > 500*time.Millisecond { // the call that detects the recovery may come a second later
 					chance = .1
 				}
 				for i := range pair {
@@ -97,9 +98,9 @@ func TestProgramsInOneCluster(t *testing.T) {
 	}
 }
 
-// answered returns, for each program, which share of its calls succeed from the time when the
-// trouble begins. All are in one cluster, with three replicas each, which make a call after each
-// gap. With long ones they go by what the others see, too.
+// answered returns each program's success ratio from the start of the fault. All programs are in
+// one cluster, with three replicas each, which make a call after each gap. With long gaps, replicas
+// also rely on the evidence of the others.
 func answered(t *testing.T, gap time.Duration, programs ...fate) (share []float64) {
 	ctx := network.With(t.Context(), nettest.NewVirtual(1).Open)
 	defer time.Sleep(time.Minute) // memberlist's goroutines end when they time out

@@ -30,9 +30,9 @@ import (
 func TestCallsWaitWhateverElseFails(t *testing.T) {
 	for name, c := range map[string]struct {
 		endpoints []string
-		hasty     int64 // one in so many calls has a short deadline, and does not count
-		notFound  bool  // the last answers before the stall say so
-		most      int64 // calls that fail: those that find out that an endpoint is still gone
+		hasty     int64 // one call in this many has a short deadline, and does not count
+		notFound  bool  // the last responses before the stall are "not found"
+		most      int64 // maximum failed calls: those that detect that an endpoint is still down
 	}{
 		"a sibling is gone":               {endpoints: []string{"gone", "a"}, most: 60},
 		"a few calls have a deadline":     {hasty: 20},
@@ -111,8 +111,8 @@ func TestQueueLeavesCapacityForDeadlines(t *testing.T) {
 	})
 }
 
-// inLine returns ten seconds into a stall that does not end, with calls in line. done waits until
-// all have ended, and returns their errors.
+// inLine returns ten seconds into a stall that does not end, with calls in the wait queue. done
+// waits until all have ended, and returns their errors.
 func inLine(t *testing.T, g *failover.Group) (done func() []error) {
 	t.Helper()
 	s := stalls(never)

@@ -18,13 +18,13 @@ import (
 	"github.com/murmuration-go/murmuration/retry/priority"
 )
 
-// stall is a server that answers within 10 ms, but for a time in which it keeps all requests.
+// stall is a server that responds within 10 ms, except for a period in which it holds all requests.
 type stall struct {
 	from, to time.Time
 	kept     atomic.Int64
 }
 
-// stalls returns a server that stalls after 30 s, for so long.
+// stalls returns a server that stalls after 30 s, for the given time.
 func stalls(lasts time.Duration) *stall {
 	from := time.Now().Add(30 * time.Second)
 	return &stall{from: from, to: from.Add(lasts)}
@@ -39,7 +39,7 @@ func (s *stall) serve(ctx context.Context, _ failover.Endpoint) error {
 	return answerIn(ctx, takes, nil)
 }
 
-// steadily makes 20 calls a second for so long, and does not wait for them.
+// steadily makes 20 calls a second for the given time, and does not wait for them.
 func steadily(all *sync.WaitGroup, lasts time.Duration, call func()) {
 	for range lasts / (50 * time.Millisecond) {
 		time.Sleep(50 * time.Millisecond)
@@ -59,8 +59,8 @@ func inBubble(t *testing.T, f func(*testing.T)) {
 // receives only those of the first seconds.
 func TestCallsWaitOutAStall(t *testing.T) {
 	for name, c := range map[string]struct {
-		leaves time.Duration // after which callers go away
-		fail   int64         // calls, without a group
+		leaves time.Duration // time after which callers cancel
+		fail   int64         // calls that fail without a group
 	}{"callers stay": {time.Hour, 0}, "callers leave after 10 s": {10 * time.Second, 200}} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
@@ -188,7 +188,7 @@ func TestWaitingWithExplicitSettings(t *testing.T) {
 				if c.closes {
 					time.AfterFunc(time.Second, func() { _ = g.Close() })
 				}
-				for range 10 { // they take what room there is at this instant, and one may be the probe
+				for range 10 { // they use up the remaining capacity, and one may be the probe
 					all.Go(other)
 				}
 				synctest.Wait()

@@ -55,7 +55,8 @@ func TestQuota(t *testing.T) {
 		if _, err := call(t, g.Route("reports")); err != nil || spent(l) != 3 { // a route has the same quotas
 			t.Errorf("%v is used after a call by a route: %v", spent(l), err)
 		}
-		// Had the second attempt waited for its turn within its time, it would have failed.
+		// The second attempt would have failed if its wait for the quota had counted towards its
+		// timeout.
 		if d := time.Since(began); d != 2*time.Second {
 			t.Errorf("three attempts took %v", d)
 		}
@@ -68,14 +69,14 @@ func TestQuotaRefuses(t *testing.T) {
 		c := quick("a", "b")
 		c.Hooks.Refused = func(_ context.Context, _ string, err error) { refused = err }
 		g, l := limited(t, c, quota.Config{Limit: quota.Limit{Count: 1, Per: time.Hour}, MaxWait: time.Second})
-		// The first attempt goes, and the retry does not.
+		// The first attempt is sent, and the retry is not.
 		_, err := call(t, g, "a", "b")
 		var e *retry.Error
 		var q *quota.Error
 		if !errors.As(err, &e) || e.Attempts != 1 || !errors.Is(err, errDown) || !errors.As(err, &q) || refused != nil {
 			t.Errorf("got %v, and the hook %v", err, refused)
 		}
-		// Now nothing goes, and no endpoint suffers.
+		// Now nothing is sent, and that counts against no endpoint.
 		for range 20 {
 			err = g.Do(t.Context(), func(context.Context, failover.Endpoint) error {
 				t.Error("an attempt was sent")

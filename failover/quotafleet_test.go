@@ -22,8 +22,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
-// customer is a service whose replicas share what a vendor allows their account. Users want twice
-// as many calls.
+// customer is a service whose replicas share the quota of one account at an API provider. Users
+// want twice as many calls.
 type customer struct {
 	*testing.T
 	net      *nettest.Virtual
@@ -42,7 +42,7 @@ type customerReplica struct {
 	stop func()
 }
 
-// RoundTrip is the vendor.
+// RoundTrip simulates the API provider.
 func (c *customer) RoundTrip(r *http.Request) (*http.Response, error) {
 	time.Sleep(50 * time.Millisecond)
 	c.mu.Lock()
@@ -56,7 +56,7 @@ func (c *customer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: status, Header: http.Header{}, Body: http.NoBody, Request: r}, nil
 }
 
-// start starts a replica, which calls the vendor through a Group.
+// start starts a replica, which calls the API provider through a Group.
 func (c *customer) start() {
 	c.started++
 	addr := fmt.Sprintf("10.0.0.%d:7960", c.started)
@@ -112,7 +112,7 @@ func (c *customer) rolling() {
 	}
 }
 
-// cut cuts the network in two for a minute.
+// cut partitions the network for a minute.
 func (c *customer) cut() {
 	var off []string
 	for _, r := range c.replicas[:len(c.replicas)/2] {
@@ -141,7 +141,7 @@ func TestReplicasShareQuota(t *testing.T) {
 		limit    quota.Limit
 		vendor   func() (accepts func() bool)
 		happens  func(*customer)
-		most     float64 // part of the calls that is refused
+		most     float64 // maximum share of the calls that is refused
 	}{
 		{"a minute's limit held by a bucket", 2, minute, bucket, (*customer).minute, .01},
 		{"a minute's limit held by the second", 2, minute, eachSecond, (*customer).minute, .05},
@@ -159,7 +159,7 @@ func TestReplicasShareQuota(t *testing.T) {
 				for range tc.replicas {
 					c.start()
 				}
-				time.Sleep(25 * time.Second) // those that have just come would be taken for replacements of those that are cut off
+				time.Sleep(25 * time.Second) // members that have just joined would count as replacements of those that are cut off
 				c.mu.Lock()
 				c.sent, c.refused = 0, 0
 				c.mu.Unlock()
@@ -179,7 +179,7 @@ func TestReplicasShareQuota(t *testing.T) {
 	}
 }
 
-// eachSecond returns a vendor that accepts 100 calls in each second of the clock.
+// eachSecond returns an API provider that accepts 100 calls in each second of the clock.
 func eachSecond() func() bool {
 	second, used := int64(0), 0
 	return func() bool {

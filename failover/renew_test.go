@@ -13,8 +13,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// pool has idle connections to a database that is replaced without a word: who uses an old one
-// waits in vain.
+// pool has idle connections to a database that is replaced without closing them, so a call on an
+// old connection times out.
 type pool struct {
 	mu   sync.Mutex
 	idle []bool // whether each leads to the new server

@@ -43,7 +43,8 @@ func TestRouteFailureIsIsolated(t *testing.T) {
 	}
 }
 
-// TestRouteSettings: a route has the timeout and the attempts that the configuration gives it.
+// TestRouteSettings checks that a route has the timeout and the attempts that the configuration
+// gives it.
 func TestRouteSettings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := quick("a", "b", "c")
@@ -71,7 +72,7 @@ func TestRouteSettings(t *testing.T) {
 	})
 }
 
-// TestRoutesShareEndpoints: what happens to the endpoints of a group happens to those of its
+// TestRoutesShareEndpoints checks that changes to the endpoints of a group also apply to its
 // routes.
 func TestRoutesShareEndpoints(t *testing.T) {
 	c := quick("a", "b")

@@ -28,7 +28,8 @@ func TestServerHash(t *testing.T) {
 	}
 }
 
-// TestServerOfNamespace: in Kubernetes a short name is another server in each namespace.
+// TestServerOfNamespace checks that in Kubernetes a short name means a different server in each
+// namespace.
 func TestServerOfNamespace(t *testing.T) {
 	const conf = "nameserver 10.96.0.10\nsearch staging.svc.cluster.local svc.cluster.local cluster.local\noptions ndots:5\n"
 	for text, want := range map[string]string{

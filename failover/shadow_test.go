@@ -110,7 +110,7 @@ func TestShadowPredictsFailures(t *testing.T) {
 				}
 				watched, told := lost(true)
 				followed, _ := lost(false)
-				foretold := int(told.WouldMiss.Sent + told.WouldMiss.Lost) // near fails all that it gets
+				foretold := int(told.WouldMiss.Sent + told.WouldMiss.Lost) // near fails every call
 				if more := followed - watched; watched > 50 || more < 100 || foretold < more-80 || foretold > more+80 {
 					t.Errorf("%d calls failed in shadow mode and %d without it; foretold were %d more", watched, followed, foretold)
 				}
@@ -119,8 +119,8 @@ func TestShadowPredictsFailures(t *testing.T) {
 	}
 }
 
-// shaded is a service of a cluster in which a group calls a server that answers at once or, if
-// hangs is set, not at all.
+// shaded is a service of a cluster in which a group calls a server that responds at once or, if
+// hangs is set, never.
 type shaded struct {
 	service *upstream.Service
 	group   *failover.Group

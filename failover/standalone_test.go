@@ -42,8 +42,8 @@ func TestIsolatedMemberActsStandalone(t *testing.T) {
 				if rapid.IntRange(0, 5).Draw(r, "action") == 0 {
 					time.Sleep(rapid.SampledFrom([]time.Duration{100 * time.Millisecond, 16 * time.Second}).Draw(r, "step"))
 				}
-				// How each endpoint answers this call: with a success, an error, an error
-				// that is not worth a retry, or not at all.
+				// How each endpoint responds to this call: with a success, an error, an error that
+				// is not retryable, or never.
 				answers := rapid.SliceOfN(rapid.IntRange(0, 4), 3, 3).Draw(r, "answers")
 				run := func(g *failover.Group) (went []string, says string) {
 					err := g.Do(t.Context(), func(ctx context.Context, e failover.Endpoint) error {
@@ -74,7 +74,7 @@ func TestIsolatedMemberActsStandalone(t *testing.T) {
 					r.Fatalf("after call %d: %v tokens, alone %v", i, y.BudgetTokens, x.BudgetTokens)
 				}
 				for k := range x.Endpoints {
-					x.Endpoints[k].Speed = y.Endpoints[k].Speed // a cluster tells that, and this one says nothing
+					x.Endpoints[k].Speed = y.Endpoints[k].Speed // comes from the cluster, and this one sends nothing
 					x.Endpoints[k].Would = ""                   // what the group would do by itself if it were not in shadow mode
 					if x.Endpoints[k] != y.Endpoints[k] {
 						r.Fatalf("after call %d: %+v, alone %+v", i, y.Endpoints[k], x.Endpoints[k])

@@ -19,7 +19,7 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// witness is told what a group does.
+// witness records what a group reports.
 type witness struct {
 	mu      sync.Mutex
 	log     bytes.Buffer
@@ -32,7 +32,7 @@ func (w *witness) Write(b []byte) (int, error) {
 	return w.log.Write(b)
 }
 
-// told returns the log and the records, and forgets them.
+// told returns the log and the records, and clears them.
 func (w *witness) told() (string, []failover.Incident) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -42,8 +42,8 @@ func (w *witness) told() (string, []failover.Incident) {
 	return log, records
 }
 
-// alone returns a group without a cluster that has a server which answers at once or, if hangs is
-// set, not at all.
+// alone returns a group without a cluster that has a server which responds at once or, if hangs is
+// set, never.
 func (w *witness) alone(t *testing.T, c failover.Config, hangs *atomic.Bool) (g *failover.Group, run func(time.Duration)) {
 	c.Endpoints = []failover.Endpoint{{Name: "eu"}}
 	c.Retry = retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}
@@ -155,7 +155,7 @@ func TestIncidentHookMayUseTheGroup(t *testing.T) {
 		after := make(chan error, 1)
 		c := failover.Config{Endpoints: []failover.Endpoint{{Name: "eu"}}}
 		c.Retry = retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}
-		c.Logger = (*slog.Logger)(nil) // as good as none
+		c.Logger = (*slog.Logger)(nil) // counts as no logger
 		c.Hooks.Incident = func(failover.Incident) {
 			_ = g.Explain()
 			_ = g.Close()

@@ -213,7 +213,7 @@ func TestDrainOutlastsSubset(t *testing.T) {
 		g := discovered(t, r, failover.Config{Cluster: f.seat(0), DrainOver: -1})
 		after := func(found int) []string {
 			r.set(nil, pods(found)...)
-			time.Sleep(time.Minute) // until it is believed that many have gone
+			time.Sleep(time.Minute) // until the loss of many members is accepted
 			synctest.Wait()
 			return used(g)
 		}

@@ -101,7 +101,7 @@ func TestRetryPrefersUntriedEndpoints(t *testing.T) {
 // An endpoint whose local breaker is open is skipped, without a token or a wait.
 func TestOpenBreakerIsSkipped(t *testing.T) {
 	c := quick("a", "b", "c")
-	c.Budget = retry.BudgetConfig{Burst: -1, Ratio: -1} // no retries at all
+	c.Budget = retry.BudgetConfig{Burst: -1, Ratio: -1} // no retries
 	g := group(t, c)
 	trip(g, "a")
 	wants(t, g, true, []string{"b"})

@@ -18,7 +18,7 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// errClosedPort is the error of connecting to a port that nobody listens on.
+// errClosedPort is the error of connecting to a port on which nothing listens.
 var errClosedPort = fmt.Errorf("get: %w", &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED})
 
 // TestUnreachedCostsNothing checks that an attempt which has not reached its endpoint goes to the
@@ -30,7 +30,7 @@ func TestUnreachedCostsNothing(t *testing.T) {
 	for _, tc := range []struct {
 		name      string
 		endpoints []string
-		tier      int // of them the first so many are equals
+		tier      int // this many of the first endpoints are siblings
 		cluster   failover.Cluster
 		budget    retry.BudgetConfig
 		closed    []string

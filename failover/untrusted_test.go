@@ -27,10 +27,10 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
-// said is what the client of a public server says about its request, as headers or as metadata.
+// said is what the client of a public server claims about its request, in headers or in metadata.
 type said map[string][]string
 
-// A public server answers a request with what call returns.
+// A public server responds to a request with the result of call.
 type public func(ctx context.Context, s said, call func(context.Context) error) error
 
 func overHTTP(ctx context.Context, s said, call func(context.Context) error) error {
@@ -200,7 +200,7 @@ func fleetOfThree(t *testing.T) (members []*gossip.Cluster) {
 }
 
 // besideAStranger makes 2,700 requests, one after each gap, and returns how many fail. They are
-// spread over the replicas: one for each member of a fleet, or a single one that is alone.
+// spread over the replicas: one for each member of a fleet, or a single one that is standalone.
 func besideAStranger(t *testing.T, serve public, s said, timeout, gap time.Duration, fleet ...*gossip.Cluster) (failed int) {
 	var replicas []*failover.Group
 	for i := range max(len(fleet), 1) {
@@ -332,7 +332,7 @@ func afterAnOverload(t *testing.T, s said) (failed int64) {
 	const begins, ends = 25 * time.Second, 55 * time.Second
 	start := time.Now()
 	var mu sync.Mutex
-	var free time.Duration // when the server has done what it has got
+	var free time.Duration // when the server will have worked off its backlog
 	server := func(ctx context.Context, _ failover.Endpoint) error {
 		now, takes := time.Since(start), 5*time.Millisecond
 		if begins < now && now < ends {

@@ -21,7 +21,7 @@ func TestWatch(t *testing.T) {
 	other := 0
 	stopOther := g.Watch(func([]failover.Endpoint) { other++ })
 	_ = g.Update(named("c", ""))                         // faulty
-	_ = g.Update(named("c", "b"))                        // both are told
+	_ = g.Update(named("c", "b"))                        // both watchers are notified
 	stopOther()                                          //
 	_ = g.Drain("b")                                     // no change of endpoints
 	_ = g.Update([]failover.Endpoint{{URL: "dns:///d"}}) // the name is filled in

@@ -15,7 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 )
 
-// TestMove checks that the others know a member at once by its new address.
+// TestMove checks that the other members learn a member's new address at once.
 func TestMove(t *testing.T) {
 	t.Parallel()
 	all := []*hooked{join(t, Config{})}

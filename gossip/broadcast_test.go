@@ -22,7 +22,7 @@ func TestBroadcastIDsAreUnique(t *testing.T) {
 	const messages = 10
 	for i := range messages {
 		q.QueueBroadcast(newBroadcast(fmt.Sprint("key ", i), bytes.Repeat([]byte{'a' + byte(i)}, 100), 0))
-		send(110) // room for one
+		send(110) // space for one message
 	}
 	for range 3 * messages {
 		send(1000)

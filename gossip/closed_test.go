@@ -33,7 +33,7 @@ func TestClosedMemberIsReleased(t *testing.T) {
 		}
 		f.until(t, "short lists", time.Minute, f.complete(3))
 		held := func() (n int) {
-			time.Sleep(2 * time.Second) // virtual ones are cheap, and a collection is not
+			time.Sleep(2 * time.Second) // virtual seconds are cheap, and a garbage collection is not
 			runtime.GC()
 			for _, p := range gone {
 				if p.Value() != nil {

@@ -141,7 +141,8 @@ func programsHaveTheirOwnSettings(t testing.TB) {
 		t.Errorf("%d lines:\n%s\n%s", n, checkout[0].log, checkout[1].log)
 	}
 	for _, m := range nightly {
-		// Probe uses UDP and waits only briefly, so a member on a busy machine may answer too late.
+		// Probe uses UDP and waits only briefly, so a member on a busy machine may respond too
+		// late.
 		var p Probed
 		clustertest.Poll(t, "a probe that all other members answer", func() bool {
 			if p = m.Probe(t.Context()); len(p.Ahead) != len(all)-1 {

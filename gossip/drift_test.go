@@ -12,7 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// hearing is a watcher of a node that hears two aggregators, b and c.
+// hearing is a watcher of a node that receives verdicts from two aggregators, b and c.
 type hearing struct {
 	*watcher
 	driverState
@@ -38,7 +38,7 @@ func newHearing(t *testing.T, services int) *hearing {
 	return b
 }
 
-// hear makes both aggregators say which policy most members have for the first services.
+// hear makes both aggregators report which policy most members have for the first services.
 func (b *hearing) hear(services int, policy uint32, drift uint64) {
 	b.t.Helper()
 	v := &wire.Verdicts{Origin: wire.Origin{Incarnation: 1}}

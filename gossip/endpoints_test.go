@@ -25,7 +25,7 @@ func pods(round, n int) (all []failover.Endpoint) {
 }
 
 // TestEndpointsComeAndGo replaces endpoints again and again, as when pods with new names come and
-// go. The cluster must watch over the latest ones as well as over the first, and keep nothing about
+// go. The cluster must monitor the latest ones as well as the first, and keep nothing about
 // the others.
 func TestEndpointsComeAndGo(t *testing.T) {
 	testenv.ParallelCPUBound(t)

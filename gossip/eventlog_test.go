@@ -26,7 +26,7 @@ type line struct {
 	health   Health
 	decision model.Decision
 	refusal  *breaker.OpenError
-	alone    bool // fewer than two stewards were heard when it failed
+	alone    bool // fewer than two aggregators had fresh verdicts when it failed
 	late     bool // the incident had begun
 }
 

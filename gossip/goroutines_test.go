@@ -124,7 +124,7 @@ func TestCloseLeavesGoroutinesOfTheLogger(t *testing.T) {
 	<-ended
 }
 
-// probing reports whether a probe is waiting for an answer.
+// probing reports whether a probe is waiting for an ack.
 func probing(t *testing.T) bool {
 	var b bytes.Buffer
 	if err := pprof.Lookup("goroutine").WriteTo(&b, 1); err != nil {

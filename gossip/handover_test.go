@@ -40,7 +40,7 @@ func TestNewcomerFollowsAtOnce(t *testing.T) {
 			}
 			return down == len(f.eps)
 		})
-		for range 60 { // 3 s, until every steward has decided so
+		for range 60 { // 3 s, until every aggregator has reached that verdict
 			for _, ep := range f.eps {
 				call(ep, false)
 			}
@@ -60,7 +60,7 @@ func TestNewcomerFollowsAtOnce(t *testing.T) {
 			if a := bad.Advice(); a.AdmitRatio == model.AdmitAll || a.Mode != coord.RetryNone || a.Evidence.Steward == "" {
 				t.Fatalf("%v after it has joined: %+v", time.Since(began), *a)
 			}
-			if i%8 == 0 { // so seldom that it does what the cluster says
+			if i%8 == 0 { // low traffic, so that it follows the cluster's verdicts
 				call(bad, false)
 			}
 			time.Sleep(tick / 4)

@@ -23,13 +23,13 @@ func TestHealthUpdatesBeforeAdvice(t *testing.T) {
 	svc := upstream.Resolve(membership.Of(d.c), "payments")
 	ep := svc.Endpoint("eu")
 	var told []Health
-	svc.RefuseWith(func(string, string, *model.Advice, criticality.Class) error { // called each time before advice that dims is published
+	svc.RefuseWith(func(string, string, *model.Advice, criticality.Class) error { // called each time before advice that throttles is published
 		told = append(told, d.c.Health())
 		return errors.New("refused")
 	})
 	start := clock.Now()
 	tickAt := func(at time.Duration) {
-		if at%(2*tick) == 0 { // so seldom that this member does what the cluster says
+		if at%(2*tick) == 0 { // low traffic, so that this member follows the cluster's verdicts
 			call(ep, true)
 		}
 		d.tick(start + at)

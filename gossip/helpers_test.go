@@ -17,16 +17,17 @@ import (
 )
 
 // TestMain checks that no goroutine is left when all tests have ended. It allows some time for
-// memberlist's probes of peers that do not answer, because each of them waits until it times out.
+// memberlist's probes of peers that do not respond, because each of them waits until it times out.
 func TestMain(m *testing.M) {
 	flag.Parse()
-	_ = flag.Set("test.parallel", "64") // those that run side by side wait for members, and hardly need a core
+	_ = flag.Set("test.parallel", "64") // parallel tests wait for members, and use little CPU
 	goleak.VerifyTestMain(m)
 }
 
 const waitTimeout = time.Minute
 
-// opened is a Cluster whose insides a test can see. Its exported methods are those of the Cluster, since that is embedded less deeply.
+// opened is a Cluster whose internals a test can see. Its exported methods are those of the
+// Cluster, since that is embedded less deeply.
 type opened struct {
 	*Cluster
 	insides
@@ -127,7 +128,7 @@ func (m *hooked) waitMode(t testing.TB, mode Mode) {
 	m.wait(t, mode.String(), func() bool { return m.Health().Mode == mode })
 }
 
-// lines is a log that can be read while somebody writes to it.
+// lines is a log that can be read while it is written.
 type lines struct {
 	mu sync.Mutex
 	b  bytes.Buffer

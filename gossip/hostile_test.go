@@ -156,7 +156,7 @@ func (f *forger) next() []byte {
 // tally counts what must become of the messages. It works this out without the node.
 type tally struct {
 	oversized, stranger, rows uint64
-	orders                    uint64 // messages that claim to be operators' orders
+	orders                    uint64 // messages that claim to be overrides
 	malformed                 [wire.NumErrorKinds]uint64
 }
 
@@ -174,7 +174,7 @@ func (y *tally) add(b []byte, members map[string]bool, self string) {
 	switch {
 	case errors.As(err, &e):
 		y.malformed[e.Kind]++
-	case m.Loan != nil: // nobody lends any more
+	case m.Loan != nil: // loans are no longer supported
 	case m.Kind == wire.KindReport && !members[m.Report.Origin.Member], m.Kind == wire.KindVerdicts && !members[m.Verdicts.Origin.Member]:
 		y.stranger++
 	case m.Kind == wire.KindReport && m.Report.Origin.Member == self, m.Kind == wire.KindVerdicts && m.Verdicts.Origin.Member == self:
@@ -318,7 +318,7 @@ func TestOwnReportsGetThrough(t *testing.T) {
 		call(upstream.Resolve(membership.Of(d.c), fmt.Sprint("own-", i)).Endpoint("eu"), true)
 	}
 	d.tick(clock.Now())
-	if got := d.node.Stats().Reports - before.Reports; got != member.MaxUsed { // with two members, each is a steward of every service
+	if got := d.node.Stats().Reports - before.Reports; got != member.MaxUsed { // with two members, each is an aggregator of every service
 		t.Errorf("%d of %d own reports were heard", got, member.MaxUsed)
 	}
 }

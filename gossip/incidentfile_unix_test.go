@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestPipeWithoutReader checks that a pipe that nobody reads holds up neither the driver nor Close.
+// TestPipeWithoutReader checks that a pipe without a reader blocks neither the driver nor Close.
 func TestPipeWithoutReader(t *testing.T) {
 	path, log := filepath.Join(t.TempDir(), "pipe"), &lines{}
 	if err := syscall.Mkfifo(path, 0o600); err != nil {

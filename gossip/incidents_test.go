@@ -19,8 +19,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// TestFleetRecordsIncident lets a fleet go through a stall, during which one member only watches. Every
-// member must have one record of it, with the right counts, and a member that joins later must be told.
+// TestFleetRecordsIncident lets a fleet go through a stall, during which one member runs in shadow
+// mode. Every member must have one record of it, with the right counts, and a member that joins
+// later must receive it.
 func TestFleetRecordsIncident(t *testing.T) {
 	testenv.ParallelCPUBound(t)
 	n := min(size(t), 8)
@@ -37,7 +38,7 @@ func TestFleetRecordsIncident(t *testing.T) {
 		calls := make([][]made, n)
 		healthy := true
 		steps := 0
-		load := func() { // each member calls so seldom that it does what the cluster says
+		load := func() { // low traffic, so that each member follows the cluster's verdicts
 			if steps++; steps%lowTrafficSteps != 0 {
 				return
 			}

@@ -88,7 +88,7 @@ func TestMembersMeetAndPart(t *testing.T) {
 	if r := a.Health().Reason; !strings.Contains(r, "all the other members are gone") {
 		t.Errorf("reason %q", r)
 	}
-	if n := a.log.count(" was="); n != 3 { // alone, coordinated, alone
+	if n := a.log.count(" was="); n != 3 { // standalone, coordinated, standalone
 		t.Errorf("%d lines about the mode, want 3:\n%s", n, a.log)
 	}
 }
@@ -163,13 +163,14 @@ func TestServicesAreBounded(t *testing.T) {
 	}
 }
 
-// TestStandalone checks that a member that finds nobody says so, in Health and in one line of the log.
+// TestStandalone checks that a member that finds no peer reports that, in Health and in one line of
+// the log.
 func TestStandalone(t *testing.T) {
 	k1, k2 := [][]byte{bytes.Repeat([]byte("1"), 32)}, [][]byte{bytes.Repeat([]byte("2"), 16)}
 	tests := []struct {
 		name           string
 		peer, self     Config
-		nobody         bool   // nobody listens on the seed's port
+		nobody         bool   // nothing listens on the seed's port
 		http           bool   // the seed's port is that of an HTTP server
 		reason         string // part of the member's Health.Reason
 		decrypt, label bool   // which failures the peer counts
@@ -226,7 +227,7 @@ func TestStandalone(t *testing.T) {
 }
 
 func TestJoinHeedsContext(t *testing.T) {
-	// This port accepts connections and never answers.
+	// This port accepts connections and never responds.
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -36,7 +36,8 @@ func testLeaveWithoutTime(t testing.TB) {
 	}
 }
 
-// TestAllLeaveTogether checks that nobody waits in vain for others to tell, as when all replicas are stopped at once.
+// TestAllLeaveTogether checks that no member waits until its timeout for peers to announce its
+// departure to, as when all replicas are stopped at once.
 func TestAllLeaveTogether(t *testing.T) {
 	t.Parallel()
 	a := join(t, Config{})

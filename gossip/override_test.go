@@ -52,7 +52,7 @@ func signed(t testing.TB, k ed25519.PrivateKey, o Override) []byte {
 	return b
 }
 
-// orderedBy returns an override in the form in which somebody would send it who is not an operator.
+// orderedBy returns an override as a sender without an operator's key would send it.
 func orderedBy(t testing.TB, who string) [][]byte {
 	k, _ := operator(66)
 	o := anOrder(ForceOpen)
@@ -224,7 +224,7 @@ func TestUnknownKindsAreNotApplied(t *testing.T) {
 	}
 }
 
-// laterOrder returns an order as a later release would sign it, with one more field.
+// laterOrder returns an override as a later release would sign it, with one more field.
 func laterOrder(t testing.TB, k ed25519.PrivateKey, kind OverrideKind) []byte {
 	t.Helper()
 	o := anOrder(kind)
@@ -353,7 +353,7 @@ func TestOverridesDuringFlood(t *testing.T) {
 }
 
 // TestFreeze checks that a freeze keeps what is in force, whatever the cluster decides, and that a
-// member which joins later freezes the first advice that it hears.
+// member which joins later freezes the first advice that it receives.
 func TestFreeze(t *testing.T) {
 	k, operators := operator(1)
 	d := bench(t)
@@ -399,7 +399,7 @@ func TestFreeze(t *testing.T) {
 }
 
 // TestOverridesEndWithTheCluster checks that local rules are in force after Close, also for an
-// endpoint that nobody had used before, and for one that is made later.
+// endpoint that was never used before, and for one that is made later.
 func TestOverridesEndWithTheCluster(t *testing.T) {
 	k, operators := operator(1)
 	m := join(t, Config{Operators: operators})

@@ -186,8 +186,8 @@ func TestProbeFillsDatagrams(t *testing.T) {
 	}
 }
 
-// TestProbeSeeds checks that Probe names the seeds at which no member of the cluster answers, and why,
-// but no addresses at which a member is not reached anyway.
+// TestProbeSeeds checks that Probe names the seeds at which no member of the cluster responds, and
+// why, but no addresses at which a member is not reached anyway.
 func TestProbeSeeds(t *testing.T) {
 	key := Config{Keys: [][]byte{make([]byte, 32)}}
 	a, elsewhere := join(t, key), join(t, Config{Cluster: "staging", Keys: key.Keys})

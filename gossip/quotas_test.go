@@ -73,7 +73,7 @@ func TestFleetSharesQuota(t *testing.T) {
 			far = append(far, m.Addr())
 		}
 		f.net.Split(far...)
-		check("half cut off", .45) // one member at a time makes most of the calls, and the other half keeps its part
+		check("half cut off", .45) // one member at a time makes most of the calls, and the other half keeps its share
 		f.net.Split()
 		f.until(t, "complete lists", 3*time.Minute, f.complete(n))
 		check("together again", .97)

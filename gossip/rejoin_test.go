@@ -40,7 +40,7 @@ func TestPausedMemberRejoins(t *testing.T) {
 			}
 			return true
 		})
-		time.Sleep(2 * time.Minute) // by then nobody gossips to the dead any more
+		time.Sleep(2 * time.Minute) // by then no member gossips to dead members
 		f.net.Wake(sleeper.Addr())
 		f.until(t, "return", 10*time.Second, f.complete(n))
 	})

@@ -29,7 +29,7 @@ type scene struct {
 	network   *nettest.Faulty
 	server    *httptest.Server
 	service   string
-	stewarded []string   // the stewards before the incident
+	stewarded []string   // the aggregators before the incident
 	patients  []*process // the processes that have not crashed
 	log       eventLog
 
@@ -48,7 +48,7 @@ type process struct {
 	seen    *upstream.Endpoint
 	client  *http.Client
 	dead    chan struct{}
-	alone   time.Time // since when its requests fail while fewer than two stewards are heard; guarded by the story's lock
+	alone   time.Time // since when its requests fail with fewer than two fresh verdicts; guarded by the eventLog's lock
 }
 
 func newScene(t *testing.T, n int) *scene {
@@ -94,8 +94,8 @@ func newScene(t *testing.T, n int) *scene {
 	return s
 }
 
-// serve makes all processes call a service at the server from now on, and waits until they hear its
-// aggregators.
+// serve makes all processes call a service at the server from now on, and waits until they receive
+// verdicts from its aggregators.
 func (s *scene) serve(service string) {
 	s.t.Helper()
 	s.service = service
@@ -137,8 +137,8 @@ func (s *scene) serve(service string) {
 // background runs f until the end of the test.
 func (s *scene) background(f func(stop <-chan struct{})) { s.done.Go(func() { f(s.stop) }) }
 
-// drive makes a process's calls without waiting for earlier ones to end. In between it records what
-// the coordination tells the process.
+// drive makes a process's calls without waiting for earlier ones to end. In between it records the
+// notifications that the process gets from the coordination.
 func (s *scene) drive(p *process, stop <-chan struct{}) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
@@ -157,7 +157,7 @@ func (s *scene) drive(p *process, stop <-chan struct{}) {
 		s.log.mu.Lock()
 		s.log.look(p)
 		s.log.mu.Unlock()
-		if n%50 == 0 { // so seldom that the process does what the cluster says
+		if n%50 == 0 { // low traffic, so that the process follows the cluster's verdicts
 			calls.Go(func() {
 				req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://svc/", http.NoBody)
 				if err != nil {
@@ -176,7 +176,7 @@ func (s *scene) drive(p *process, stop <-chan struct{}) {
 // that request, before the caller knows.
 func (s *scene) failed(p *process, e *breaker.OpenError) {
 	if e.Window > 0 {
-		return // nobody else has decided that
+		return // the process has decided that itself
 	}
 	alone := !p.seen.Advice().Coordinated()
 	s.log.mu.Lock()
@@ -191,7 +191,7 @@ func (s *scene) failed(p *process, e *breaker.OpenError) {
 	s.log.lines = append(s.log.lines, line{id: p.id, what: "failure", refusal: e, alone: alone})
 }
 
-// stall makes the server answer nothing until recover.
+// stall makes the server unresponsive until recover.
 func (s *scene) stall() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -227,7 +227,7 @@ func (s *scene) find(name string) *process {
 	return s.patients[i]
 }
 
-// crash ends a process without telling the others.
+// crash ends a process without notifying the others.
 func (s *scene) crash(p *process) {
 	close(p.dead)
 	_ = p.cluster.Close()

@@ -78,7 +78,7 @@ func FuzzParseSeed(f *testing.F) {
 	})
 }
 
-// names is a resolver with fixed answers.
+// names is a resolver with fixed results.
 type names struct {
 	a   map[string][]string
 	srv map[string][]*net.SRV

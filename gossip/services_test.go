@@ -89,8 +89,8 @@ func TestServicesComeAndGo(t *testing.T) {
 	})
 }
 
-// TestServiceIsKeptWhileInUse checks that what is known about a service is kept while somebody uses
-// it, and for ten seconds after that.
+// TestServiceIsKeptWhileInUse checks that what is known about a service is kept while it is in use,
+// and for ten seconds after that.
 func TestServiceIsKeptWhileInUse(t *testing.T) {
 	for _, test := range []struct {
 		name string

@@ -21,7 +21,7 @@ func TestSuspend(t *testing.T) {
 		f := launch(t, 6, 5)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(6))
 		steps := 0
-		load := func() { // each member calls so seldom that it does what the cluster says
+		load := func() { // low traffic, so that each member follows the cluster's verdicts
 			if steps++; steps%lowTrafficSteps == 0 {
 				for _, ep := range f.eps {
 					call(ep, false)

@@ -35,7 +35,7 @@ func TestSignalsOfAStall(t *testing.T) {
 func TestSignalsOfASplit(t *testing.T) {
 	testenv.SlowOnly(t, "takes 20 seconds")
 	t.Parallel()
-	s := newScene(t, 8) // so many that three probes a second are not enough for the smaller side
+	s := newScene(t, 8) // enough members that three probes a second do not suffice for the smaller side
 	s.serve("payments")
 	s.stall()
 	s.waitRefused(5)

@@ -8,8 +8,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// TestFirstBeginsStandalone checks that a member counts as a lone client only until it first meets another
-// member, and not again when it is left alone.
+// TestFirstBeginsStandalone checks that a member counts as a lone client only until it first meets
+// another member, and not again when all its peers have gone.
 func TestFirstBeginsStandalone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, 2, 4)

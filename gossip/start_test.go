@@ -78,7 +78,7 @@ func (s secondServer) LookupSRV(ctx context.Context, service, proto, name string
 }
 
 // TestFleetStartsAtOnce starts members at the same time that are each other's seeds, so most are
-// asked before they listen. Here a member that does not listen yet does not answer for 5 s, as
+// asked before they listen. Here a member that does not listen yet does not respond for 5 s, as
 // behind a firewall.
 func TestFleetStartsAtOnce(t *testing.T) {
 	for _, required := range []bool{true, false} {
@@ -190,7 +190,7 @@ func TestMembersOfTwoFamilies(t *testing.T) {
 }
 
 // TestJoinTimeoutHoldsForLookups checks that one deadline limits all of Join, even if a DNS server
-// does not answer.
+// does not respond.
 func TestJoinTimeoutHoldsForLookups(t *testing.T) {
 	silent := names{a: map[string][]string{"shop": {"hang"}}}
 	for _, test := range []struct {

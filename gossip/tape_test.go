@@ -29,7 +29,7 @@ const (
 	tapedTimeout = 250 * time.Millisecond
 )
 
-// stalling is a server that answers at once, or not at all while it is stalled.
+// stalling is a server that responds at once, unless it is stalled.
 type stalling struct {
 	*httptest.Server
 	stalled atomic.Bool
@@ -80,8 +80,9 @@ func (s *stalling) load(ctx context.Context, b *breaker.Breaker) {
 	}
 }
 
-// record runs members on loopback. Their server stalls until the cluster has told all of them to dim it, and then works
-// until they let all calls through again. record returns what their nodes received and sent.
+// record runs members on loopback. Their server stalls until the cluster throttles it at all of
+// them, and then works until they admit all calls again. record returns what their nodes received
+// and sent.
 func record(t *testing.T) []*replay.Tape {
 	srv := newStalling(t)
 	ctx, stop := context.WithCancel(t.Context())
@@ -130,7 +131,8 @@ func record(t *testing.T) []*replay.Tape {
 	began := time.Now()
 	clustertest.Poll(t, "verdicts that all is well", all(func(i int) bool { return advice(i).Coordinated() && !advice(i).InForce() }))
 	srv.stalled.Store(true)
-	// Not the breakers' status: a member's own window dims it before any aggregator has seen enough.
+	// The breakers' status is no use here: a member's own concurrency limit throttles the endpoint
+	// before any aggregator has enough evidence.
 	clustertest.Poll(t, "verdicts that dim", all(func(i int) bool { return advice(i).Coordinated() && advice(i).AdmitRatio < model.AdmitAll }))
 	dimmed := time.Since(began)
 	srv.stalled.Store(false)
@@ -198,7 +200,7 @@ func hear(t *testing.T, tape *replay.Tape) (n said) {
 func TestLiveRunReplays(t *testing.T) {
 	testenv.SlowOnly(t, "a dozen members on sockets take some seconds")
 	stewards := 0
-	var one *replay.Tape // the tape of a steward
+	var one *replay.Tape // the tape of an aggregator
 	for _, tape := range record(t) {
 		var file bytes.Buffer
 		if err := tape.Write(&file); err != nil {

@@ -40,7 +40,7 @@ func TestFleetThrottlesAndRecovers(t *testing.T) {
 		healthy := true
 		let, wanted := 0, 0
 		steps := 0
-		load := func() { // each member calls so seldom that it does what the cluster says
+		load := func() { // low traffic, so that each member follows the cluster's verdicts
 			steps++
 			for i, ep := range f.eps {
 				if (steps+i)%lowTrafficSteps != 0 {
@@ -154,8 +154,8 @@ func TestSplitHeals(t *testing.T) {
 	})
 }
 
-// TestLostMemberFadesToLocalRules cuts a member off from all others. It must work alone and say so,
-// while its last advice is held, fades and ends. It must come back by itself.
+// TestLostMemberFadesToLocalRules cuts a member off from all others. It must run standalone and
+// report that, while its last advice is held, fades and ends. It must come back by itself.
 func TestLostMemberFadesToLocalRules(t *testing.T) {
 	n := min(size(t), 6)
 	synctest.Test(t, func(t *testing.T) {
@@ -166,7 +166,7 @@ func TestLostMemberFadesToLocalRules(t *testing.T) {
 		i := f.nonAggregator("payments")
 		lost, ep := f.members[i], f.eps[i]
 		steps := 0
-		load := func() { // each member calls so seldom that it does what the cluster says
+		load := func() { // low traffic, so that each member follows the cluster's verdicts
 			if steps++; steps%lowTrafficSteps == 0 {
 				for _, ep := range f.eps {
 					call(ep, false)
@@ -177,7 +177,7 @@ func TestLostMemberFadesToLocalRules(t *testing.T) {
 			load()
 			return ep.Advice().AdmitRatio.Float() <= .5
 		})
-		for range 60 { // 3 s: a steward that had not tripped yet would still count as "closed" for 15 s
+		for range 60 { // 3 s: an aggregator that had not tripped yet would still count as "closed" for 15 s
 			load()
 			time.Sleep(tick / 5)
 		}
@@ -236,7 +236,7 @@ func TestAggregatorsCrash(t *testing.T) {
 			}
 			alive = append(alive, f.eps[i])
 		}
-		if err := f.members[dead].transport.Shutdown(); err != nil { // without telling the others
+		if err := f.members[dead].transport.Shutdown(); err != nil { // without notifying the others
 			t.Fatal(err)
 		}
 		f.until(t, "loss noticed", time.Minute, func() bool {

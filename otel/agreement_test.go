@@ -323,7 +323,8 @@ func (r *replica) checkRecords(k *incidentKind) {
 	}
 }
 
-// checkErrorsAndSpans compares who has rejected calls according to errors, metrics, spans and the record.
+// checkErrorsAndSpans compares the source of rejections according to errors, metrics, spans and the
+// record.
 func (r *replica) checkErrorsAndSpans(k *incidentKind) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

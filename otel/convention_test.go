@@ -20,7 +20,7 @@ import (
 const (
 	conventions = "https://opentelemetry.io/schemas/1.43.0"
 	ours        = "github.com/murmuration-go/murmuration/otel"
-	theirHTTP   = "the HTTP client's" // scopes of what instruments the clients below
+	theirHTTP   = "the HTTP client's" // scopes of the clients' own instrumentation
 	theirGRPC   = "the gRPC client's"
 )
 
@@ -252,7 +252,7 @@ func ownFaults(s sdktrace.ReadOnlySpan, told map[string]attribute.Value, failed 
 	if has("murmuration.override") { // an operator's decision has no counts as evidence
 		explained += 3
 	}
-	if has("murmuration.window") && !has("murmuration.evidence.outcomes") { // no attempt has ended lately
+	if has("murmuration.window") && !has("murmuration.evidence.outcomes") { // no attempt has ended recently
 		explained += 3
 	}
 	if refused != (explained > 0) || explained != 0 && explained != len(why) {

@@ -170,7 +170,7 @@ func TestSharedPauseIsAnEvent(t *testing.T) {
 			switch left := time.Until(end); {
 			case left <= 0 || call%5 != 0:
 				return nil
-			case call%len(f.policies) == 0: // The first member is not told of the pause.
+			case call%len(f.policies) == 0: // The first member does not receive the pushback itself.
 				return errDown
 			default:
 				return retry.After(errDown, left)

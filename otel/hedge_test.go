@@ -47,12 +47,12 @@ func TestSpansOfAHedgedCall(t *testing.T) {
 				"  murmuration.attempt attempt=1 endpoint=a service=svc",
 				"  murmuration.attempt error.type=superseded attempt=2 endpoint=b hedged_after=0.01 service=svc token=held",
 			}},
-			{15 * ms, time.Minute, coded(1), []string{ // as gRPC says it
+			{15 * ms, time.Minute, coded(1), []string{ // as gRPC reports it
 				"murmuration.call attempt_count=2 endpoint=a service=svc",
 				"  murmuration.attempt attempt=1 endpoint=a service=svc",
 				"  murmuration.attempt error.type=superseded attempt=2 endpoint=b hedged_after=0.01 service=svc token=held",
 			}},
-			{15 * ms, time.Minute, coded(14), []string{ // not for having been cut off
+			{15 * ms, time.Minute, coded(14), []string{ // an error that is not caused by the cancellation
 				"murmuration.call attempt_count=2 endpoint=a service=svc",
 				"  murmuration.attempt attempt=1 endpoint=a service=svc",
 				"  murmuration.attempt error.type=UNAVAILABLE attempt=2 endpoint=b hedged_after=0.01 service=svc token=held rpc.response.status_code=UNAVAILABLE Error",

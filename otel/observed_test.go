@@ -67,7 +67,7 @@ func TestObservedClusterHealth(t *testing.T) {
 		"cluster.drop{reason=not-decrypted}":             "0 {message}",
 		"endpoint.phi{endpoint=a service=svc}":           "0.2 1", // 13107 of 65535
 		"endpoint.phi{endpoint=b.example service=svc}":   "1 1",
-		"endpoint.spill{endpoint=a service=svc}":         "0 1", // a dimmed endpoint takes nobody's calls
+		"endpoint.spill{endpoint=a service=svc}":         "0 1", // a throttled endpoint accepts no spillover traffic
 		"endpoint.spill{endpoint=b.example service=svc}": "1 1",
 	} {
 		if got[key] != want {
@@ -228,7 +228,7 @@ func TestObservedBudgets(t *testing.T) {
 	if got := l.metrics()["budget.level{service=svc}"]; got != "6 {token}" {
 		t.Errorf("three budgets hold %q", got)
 	}
-	for range 3 { // more than are kept, but those that are gone make room
+	for range 3 { // more than are kept, but collected budgets free their slots
 		budgets(400)
 		runtime.GC()
 	}
@@ -246,7 +246,7 @@ func TestObservedBudgets(t *testing.T) {
 // However many services a process has, each instrument stays within its cardinality limit and
 // aggregates the rest. The cluster counts the services that it does not coordinate.
 func TestTenThousandServices(t *testing.T) {
-	synctest.Test(t, tenThousandServices) // time stands still, or else all groups would work while the others are made
+	synctest.Test(t, tenThousandServices) // in virtual time, so that no group does background work while the others are created
 }
 
 func tenThousandServices(t *testing.T) {

@@ -33,7 +33,7 @@ func hooked(tb testing.TB, t *otel.Telemetry, cluster failover.Cluster) *failove
 	c := failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Cluster: cluster}
 	c.Retry.BaseDelay = -1
 	c.Breaker.ConsecutiveFailures, c.Breaker.MinRequests = -1, 1<<30
-	c.Budget.Ratio = .1 // as by default, but this process grants itself no more, whose time a test does not know
+	c.Budget.Ratio = .1 // the default, but set explicitly so that no tokens are added at unpredictable times
 	if t != nil {
 		c.Retry.Hooks, c.Breaker.Hooks, c.Hooks = t.Retry(), t.Breaker(), t.Failover()
 	}

@@ -52,7 +52,7 @@ func TestMetricsOfPods(t *testing.T) {
 				}
 			}
 			call(1)
-			for range 10 { // each time all breakers let calls through again
+			for range 10 { // in each round, all breakers admit calls again
 				time.Sleep(time.Minute)
 				call(20)
 			}
@@ -86,7 +86,7 @@ func TestObservedPods(t *testing.T) {
 	g := l.group(func(c *failover.Config) { c.Cluster = m; find(c, 0) }, "itself")
 	defer g.Close()
 	found := make(chan struct{})
-	once := sync.OnceFunc(func() { close(found) }) // Watch may tell the same twice
+	once := sync.OnceFunc(func() { close(found) }) // Watch may report the same list twice
 	stop := g.Watch(func(all []failover.Endpoint) {
 		if len(all) == 4 {
 			once()

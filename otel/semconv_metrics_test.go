@@ -131,7 +131,7 @@ func TestMetricsFollowTheConventions(t *testing.T) {
 			t.Errorf("nothing was measured by %s", name)
 		}
 	}
-	budget.Tokens() // it is there until now
+	budget.Tokens() // keeps the budget alive until here
 }
 
 func wantAttributes(t *testing.T, metric string, rule metricRule, set attribute.Set, member string) {

@@ -42,7 +42,7 @@ func TestBurst(t *testing.T) {
 		name   string
 		config retry.BudgetConfig
 		start  float64
-		full   float64 // after a hundred calls went well
+		full   float64 // after a hundred successful calls
 	}{
 		{"alone", retry.BudgetConfig{}, alone, alone},
 		{"alone, named", retry.BudgetConfig{Service: "svc"}, alone, alone},
@@ -171,7 +171,7 @@ func TestBaseRate(t *testing.T) {
 				if got := spend(t, b, 200); got != 100 {
 					t.Fatalf("the burst gave %d retries", got)
 				}
-				time.Sleep(6 * time.Second) // a newcomer mints nothing before the fifth
+				time.Sleep(6 * time.Second) // a new member earns no base rate before the fifth second
 				spend(t, b, 100)
 				time.Sleep(100 * time.Second)
 				got := float64(spend(t, b, 200)) + b.Tokens()

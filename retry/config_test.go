@@ -11,7 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// fields returns the names of the fields that a joined error complains about.
+// fields returns the names of the fields that a joined error reports as invalid.
 func fields(err error) (names []string) {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		for _, e := range joined.Unwrap() {

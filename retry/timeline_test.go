@@ -226,7 +226,7 @@ func TestAttemptTimeoutIsNotTheCallers(t *testing.T) {
 		if begun != 1 || took != 100*time.Millisecond || !errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("%d attempts in %v: %v", begun, took, err)
 		}
-		// The attempt's context says whose time ran out.
+		// The attempt's context shows which timeout has expired.
 		_ = retry.Do(t.Context(), retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}, func(ctx context.Context) error {
 			<-ctx.Done()
 			if cause := context.Cause(ctx); cause == context.DeadlineExceeded || !errors.Is(cause, context.DeadlineExceeded) {

@@ -35,7 +35,7 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
-// serves is what a service does with a request.
+// serves is a service's request handler.
 type serves func(ctx context.Context) error
 
 // link starts an in-memory service with a protocol, and returns the function by which the upstream
@@ -194,8 +194,8 @@ func TestCauseChain(t *testing.T) {
 		stock    serves
 		ledger   serves
 		own      func(n int) error
-		slow     time.Duration // what orders takes itself
-		want     string        // may be named; "" for nobody
+		slow     time.Duration // processing time of orders itself
+		want     string        // the service that may be named; "" for none
 		mostly   bool          // by nearly all errors
 	}{
 		{fault: "refuse", payments: func(context.Context) error { return errBug }, want: "payments", mostly: true},

@@ -40,7 +40,7 @@ func TestEverythingAtOnce(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	var ok, bad atomic.Int64
-	ended := make(chan struct{}) // a call, while somebody waits for that
+	ended := make(chan struct{}) // signals the end of a call while a receiver waits
 	pause := func(calls int) {
 		for range rand.IntN(calls) {
 			select {
@@ -66,7 +66,7 @@ func TestEverythingAtOnce(t *testing.T) {
 			}
 		})
 	}
-	wg.Go(func() { // one of them is always there
+	wg.Go(func() { // one server is always running
 		for k := 0; ctx.Err() == nil; k = 1 - k {
 			servers[k].Stop()
 			pause(40)
@@ -148,7 +148,7 @@ func oneOf(ctx context.Context, c testpb.TestServiceClient, n int) error {
 	if err != nil {
 		return err
 	}
-	if n%5 == 3 { // nothing to say, and somebody who waits
+	if n%5 == 3 { // a stream without messages, whose caller waits
 		received := make(chan error)
 		go func() {
 			_, err := st.Recv()

@@ -280,8 +280,8 @@ func refuse(c net.Conn) {
 			refused = h.StreamID
 			_ = f.WriteRSTStream(refused, http2.ErrCodeRefusedStream)
 		}
-		// To a unary call that is answered before its request is sent, gRPC does not tell the
-		// status.
+		// gRPC does not report the status of a unary call whose response arrives before its request
+		// is sent.
 		request, ok := frame.(*http2.DataFrame)
 		if !ok || !request.StreamEnded() || request.StreamID == refused {
 			continue

@@ -20,7 +20,7 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// serve runs a server that answers, or is always unavailable.
+// serve runs a server that responds, or is always unavailable.
 func serve(opts ...grpc.ServerOption) (addr string, stop func()) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

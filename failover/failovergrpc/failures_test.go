@@ -181,7 +181,7 @@ func TestResourceExhaustedIsNeutral(t *testing.T) {
 // relay forwards connections to a server, and can make them unresponsive.
 type relay struct {
 	net.Listener
-	made, dead atomic.Int64 // connections so far, and how many of these, from the first on, are silent
+	made, dead atomic.Int64 // number of connections so far, and how many of the oldest are unresponsive
 }
 
 func newRelay(t *testing.T, to string) *relay {
@@ -235,8 +235,8 @@ func TestDeadConnection(t *testing.T) {
 	testenv.ParallelTimed(t)
 	for name, tc := range map[string]struct {
 		timeout time.Duration // of an attempt
-		call    time.Duration // what a caller waits at most
-		lost    int           // calls at most
+		call    time.Duration // the caller timeout
+		lost    int           // maximum number of failed calls
 	}{"with an attempt timeout": {200 * time.Millisecond, 3 * time.Second, 1}, "without": {0, 400 * time.Millisecond, 3}} {
 		t.Run(name, func(t *testing.T) {
 			r := newRelay(t, newServer(t, nil).addr)
@@ -470,7 +470,7 @@ func TestCallWithinACallThatWaits(t *testing.T) {
 	}
 }
 
-// noToken fails to get an access token for a call, with the error of the service that gives them.
+// noToken fails to get an access token for a call, with the error of the service that issues them.
 type noToken struct{ err error }
 
 func (n *noToken) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
@@ -497,7 +497,7 @@ func TestNoCredentials(t *testing.T) {
 		alone.client = testpb.NewTestServiceClient(cc)
 		emptyUnary(t, s.client)
 		emptyUnary(t, alone.client)
-		for cc.GetState() != connectivity.Ready || s.conn.States()["a"] != connectivity.Ready { // gRPC may say so only after the first call
+		for cc.GetState() != connectivity.Ready || s.conn.States()["a"] != connectivity.Ready { // gRPC may report that only after the first call
 			<-time.After(time.Millisecond)
 		}
 		token.err = status.Error(code, "no token")

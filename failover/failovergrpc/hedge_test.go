@@ -39,11 +39,11 @@ func TestHedge(t *testing.T) {
 	if err != nil || len(reply.GetPayload().GetBody()) != 7 || from.Addr.String() != second.addr {
 		t.Errorf("%v of %v: %v", reply, from.Addr, err)
 	}
-	if n, _ := first.seen(); n > 1 { // 0 if the hedge was answered before the first server had a connection
+	if n, _ := first.seen(); n > 1 { // 0 if the hedge got its response before the first server had a connection
 		t.Errorf("the first server got %d calls", n)
 	}
 	second.wants(t, 1, 0)
-	s.Want(t, success) // the attempt that was cut off is no evidence
+	s.Want(t, success) // the cancelled attempt does not count
 
 	if _, err := s.client.UnaryCall(bounded(t), &testpb.SimpleRequest{}); err != nil {
 		t.Error(err)
@@ -65,7 +65,7 @@ func TestHedgeHasItsOwnReply(t *testing.T) {
 	var attempts atomic.Int32
 	answers := grpc.WithUnaryInterceptor(func(ctx context.Context, _ string, _, reply any, _ *grpc.ClientConn, _ grpc.UnaryInvoker, _ ...grpc.CallOption) error {
 		m := reply.(*testpb.SimpleResponse)
-		*m = testpb.SimpleResponse{ServerId: "first"} // what Reset begins with, before anything that would put the two in order
+		*m = testpb.SimpleResponse{ServerId: "first"} // Reset's first write, before any synchronization that would order the two
 		if attempts.Add(1) == 1 {
 			<-ctx.Done()
 			return ctx.Err()

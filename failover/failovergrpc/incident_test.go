@@ -51,7 +51,7 @@ type evening struct {
 	started int
 	seeds   []string
 	stop    []func()
-	waits   time.Duration // how long customers wait
+	waits   time.Duration // the customers' timeout
 
 	mu   sync.Mutex
 	pods map[string][]*replica // that a lookup finds
@@ -173,7 +173,7 @@ func (s *evening) endpoint(address string) failover.Endpoint {
 	return failover.Endpoint{Name: address, URL: "http://" + address, Internal: true}
 }
 
-// client returns how a pod calls a service.
+// client returns the function with which a pod calls a service.
 func (s *evening) client(g *failover.Group) func(ctx context.Context, route string) error {
 	if s.grpc {
 		conn, err := failovergrpc.NewClient(g, plaintext, grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
@@ -230,7 +230,7 @@ func (s *evening) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancel(s.ctx) // another process knows nothing but that its client has gone
+	ctx, cancel := context.WithCancel(s.ctx) // the server process sees only that its client has disconnected
 	context.AfterFunc(r.Context(), cancel)
 	asked := httptest.NewRequestWithContext(ctx, r.Method, r.URL.String(), nil)
 	asked.Header = r.Header.Clone()
@@ -461,7 +461,7 @@ func play(t *testing.T, s *evening, fault func(*evening), says string) {
 		}
 	}
 	t.Logf("the gateway's log:\n%s", log)
-	if says == "" && s.harmed { // a few calls may fail before anybody knows which pod it is
+	if says == "" && s.harmed { // a few calls may fail before the faulty pod is identified
 		log = regexp.MustCompile(`(?m)^.* failures=1?\d .*\n`).ReplaceAllString(log, "")
 	}
 	warnings := regexp.MustCompile("(?m)^.*level=(WARN|ERROR).*\n").FindAllString(log, -1)

@@ -56,8 +56,7 @@ func TestSingleTarget(t *testing.T) {
 	}
 }
 
-// Even if only the interceptor is installed, it is known that a target which cannot be reached got
-// nothing.
+// Even if only the interceptor is installed, a call to an unreachable target counts as not sent.
 func TestSingleTargetThatCannotBeReached(t *testing.T) {
 	e := &setup{Recorder: new(outcometest.Recorder)}
 	g := e.newGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Breaker: breaker.Config{ConsecutiveFailures: 6}})

@@ -159,7 +159,7 @@ func cancelAfterBegin(t *testing.T, c testpb.TestServiceClient, opts ...grpc.Cal
 		t.Fatal(err)
 	}
 	cancel()
-	err = s.RecvMsg(new(testpb.StreamingInputCallResponse)) // not CloseAndRecv: the server's answer may be quicker than the end
+	err = s.RecvMsg(new(testpb.StreamingInputCallResponse)) // not CloseAndRecv: the response may arrive before the client closes the stream
 	wantCode(t, err, codes.Canceled)
 }
 

@@ -24,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	_ = flag.Set("test.parallel", "32") // most of those that run side by side wait for a timeout, and hardly need a core
+	_ = flag.Set("test.parallel", "32") // most parallel tests wait for a timeout, and use little CPU
 	goleak.VerifyTestMain(m)
 }
 

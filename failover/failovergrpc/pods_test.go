@@ -152,7 +152,7 @@ func TestPods(t *testing.T) {
 			}
 			<-stopped
 			call()
-			g.Watch(func([]failover.Endpoint) {})() // returns when conn has been told too
+			g.Watch(func([]failover.Endpoint) {})() // returns once conn has been notified too
 			names := slices.Sorted(maps.Keys(conn.States()))
 			if want := []string{fmt.Sprintf("%s:%d", ips[1], port), fmt.Sprintf("%s:%d", ips[2], port)}; !slices.Equal(names, want) {
 				t.Errorf("connections lead to %q, want %q", names, want)

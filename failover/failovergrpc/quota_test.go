@@ -64,7 +64,7 @@ func TestQuotaRefused(t *testing.T) {
 	if x := l.Explain(); x.Sums.Refused != 1 || x.Sums.Used != 1 || x.Paused < 50*time.Second {
 		t.Errorf("%+v", x)
 	}
-	// A caller that leaves while it waits for its turn gets the status for that.
+	// A caller that cancels while it waits for the quota gets the matching status.
 	l, c = limiter(t, quota.Config{Limit: quota.Limit{Count: 1, Per: time.Minute}})
 	l.Allow()
 	ctx, cancel := context.WithCancel(t.Context())

@@ -65,7 +65,7 @@ func TestIdempotencyLevel(t *testing.T) {
 	} {
 		a := newServer(t, says(codes.DeadlineExceeded, 0))
 		s := newSetup(t, failover.Config{}, nil, a.addr)
-		for range 2 { // the second time from memory
+		for range 2 { // the second time from the cache
 			err := s.conn.Invoke(bounded(t), method, &testpb.Empty{}, &testpb.Empty{})
 			wantCode(t, err, codes.DeadlineExceeded)
 		}

@@ -57,7 +57,7 @@ func newServer(tb testing.TB, act func(ctx context.Context, n int) error, opts .
 	return s
 }
 
-// count notes a change.
+// count records a change.
 func (s *server) count(change func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -66,7 +66,7 @@ func (s *server) count(change func()) {
 	s.changed = make(chan struct{})
 }
 
-// arrive notes a call or stream.
+// arrive records a call or stream.
 func (s *server) arrive(ctx context.Context) error {
 	md, _ := metadata.FromIncomingContext(ctx)
 	n := 0
@@ -81,7 +81,7 @@ func (s *server) arrive(ctx context.Context) error {
 	return s.act(ctx, n)
 }
 
-// message notes a request or a message of a stream.
+// message records a request or a message of a stream.
 func (s *server) message(ctx context.Context, n int) {
 	s.count(func() {
 		s.messages += n
@@ -189,7 +189,7 @@ func respond(in *testpb.StreamingOutputCallRequest, out sender) error {
 		if err := out.Send(&testpb.StreamingOutputCallResponse{Payload: payload(int(p.GetSize()))}); err != nil {
 			return err
 		}
-		if p.GetIntervalUs() < 0 { // ours: hold on
+		if p.GetIntervalUs() < 0 { // an extension for these tests: keep the stream open
 			<-out.Context().Done()
 			return out.Context().Err()
 		}

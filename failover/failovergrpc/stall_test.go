@@ -27,7 +27,7 @@ func (b begun) SendMsg(m any) error {
 func TestStalledSendHoldsUpNothingElse(t *testing.T) {
 	for name, tc := range map[string]struct {
 		act  func(context.Context, int) error
-		asks int // before the messages that nobody reads
+		asks int // requests sent before the messages that are never read
 	}{
 		"of a server that says nothing":     {act: hold},
 		"of a server that does not read on": {asks: 1},

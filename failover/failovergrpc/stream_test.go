@@ -155,7 +155,7 @@ func TestStreamThatBreaksLater(t *testing.T) {
 	}
 }
 
-// A stream that the caller ends is no evidence about the endpoint.
+// A stream that the caller ends does not count for or against the endpoint.
 func TestStreamThatIsAbandoned(t *testing.T) {
 	a := newServer(t, nil)
 	s := newSetup(t, failover.Config{}, nil, a.addr)

@@ -24,13 +24,13 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// soon is the act of a server that answers RESOURCE_EXHAUSTED and says when to come back.
+// soon is the act of a server that returns RESOURCE_EXHAUSTED with a retry delay.
 func soon(context.Context, int) error {
 	s, _ := status.New(codes.ResourceExhausted, "as told").WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(time.Millisecond)})
 	return s.Err()
 }
 
-// pushes returns an act that answers with a code and a pushback.
+// pushes returns an act that responds with a code and a pushback.
 func pushes(code codes.Code, ms string) func(context.Context, int) error {
 	return func(ctx context.Context, _ int) error {
 		_ = grpc.SetTrailer(ctx, metadata.Pairs("grpc-retry-pushback-ms", ms))
@@ -46,7 +46,7 @@ func late(ctx context.Context, _ int) error {
 func TestWhatIsResent(t *testing.T) {
 	for name, tc := range map[string]struct {
 		act    func(context.Context, int) error
-		repeat bool // may be
+		repeat bool // the call is repeatable
 		late   bool // the attempt times out
 		second int  // calls at the second server
 		seen   []breaker.Outcome
@@ -104,7 +104,7 @@ func TestRetryCode(t *testing.T) {
 		second int
 	}{
 		codes.Aborted:           {true, 1},
-		codes.Internal:          {false, 0}, // it may have been carried out
+		codes.Internal:          {false, 0}, // the call may have been executed
 		codes.Unavailable:       {true, 0},
 		codes.ResourceExhausted: {true, 1},
 		codes.NotFound:          {true, 0},
@@ -125,7 +125,8 @@ func TestRetryCode(t *testing.T) {
 	}
 }
 
-// An endpoint that cannot be reached has got nothing, so the call may always go to another one.
+// An endpoint that cannot be reached has received nothing, so the call may always go to another
+// one.
 func TestNothingWasSent(t *testing.T) {
 	for _, wait := range []bool{false, true} {
 		second := newServer(t, nil)

@@ -56,7 +56,7 @@ func TestCauseChainHeaderIsRemoved(t *testing.T) {
 			t.Errorf("%s: the hook gets %v", tc.name, last)
 		}
 
-		// A gateway that passes answers on does not publish it either.
+		// A gateway that forwards responses does not publish it either.
 		out := httptest.NewRecorder()
 		proxy := httputil.ReverseProxy{Transport: s.transport, Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: "svc"}) }}
 		proxy.ServeHTTP(out, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil))

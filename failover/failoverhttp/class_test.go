@@ -132,8 +132,8 @@ func TestClassThroughTiers(t *testing.T) {
 		{"/1/suggestions", "", priority.Sheddable},
 		{"/1/page", "critical-plus", priority.Critical},
 		{"/1/suggestions", "critical-plus; turn=1", priority.Sheddable},
-		{"/1/checkout", "critical-plus", priority.CriticalPlus}, // by the front's own word
-		{"/1/checkout", "sheddable", priority.Sheddable},        // whoever wants can lower himself
+		{"/1/checkout", "critical-plus", priority.CriticalPlus}, // the frontend's own choice
+		{"/1/checkout", "sheddable", priority.Sheddable},        // any client may lower its criticality
 	} {
 		if n := s.get(t, tc.path, "", tc.claims); n != 1 || s.class != tc.want {
 			t.Errorf("%s, claiming %q: %d calls succeeded, and arrived as %v, want %v", tc.path, tc.claims, n, s.class, tc.want)

@@ -30,7 +30,7 @@ func TestFleetServesHigherClassesFirst(t *testing.T) {
 func servesHigherClassesFirst(t testing.TB) {
 	const members, rate, workers = 5, 160, 4 // calls a second
 	var takes atomic.Int64
-	takes.Store(int64(20 * time.Millisecond)) // so that 200 a second are served
+	takes.Store(int64(20 * time.Millisecond)) // a capacity of 200 calls a second
 	room := make(chan struct{}, workers)
 	srv := server(t, func(_ int, _ http.ResponseWriter, r *http.Request) {
 		select {
@@ -72,7 +72,7 @@ func servesHigherClassesFirst(t testing.TB) {
 	awhile(15 * time.Second)
 	plus, usual, spare := share[0](), share[1](), share[2]()
 	t.Logf("%.3f of the critical-plus, %.3f of the critical and %.3f of the sheddable calls succeed", plus, usual, spare)
-	if plus < .95 || usual < .6 || spare > .2 { // as docs/priorities.md has it
+	if plus < .95 || usual < .6 || spare > .2 { // the figures in docs/priorities.md
 		t.Error("out of bounds")
 	}
 }

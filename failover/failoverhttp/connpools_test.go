@@ -25,7 +25,7 @@ import (
 func TestUnresponsiveConnections(t *testing.T) {
 	const idle = 10
 	var silent atomic.Bool
-	var old sync.Map // the connections that fall silent
+	var old sync.Map // the connections that become unresponsive
 	var met atomic.Int32
 	meet := meeting(idle)
 	moved, conns := counting(t, func(_ int, _ http.ResponseWriter, r *http.Request) {
@@ -168,7 +168,7 @@ func TestConfiguredHTTP2(t *testing.T) {
 			Retry:     retry.Policy{AttemptTimeout: 200 * ms},
 		}, base)
 		t.Cleanup(s.transport.CloseIdleConnections)
-		for range 2 { // the second time on the connection of the first, which is silent
+		for range 2 { // the second call reuses the connection, which is unresponsive
 			resp, err := s.client.Get("http://svc/")
 			if err != nil {
 				t.Errorf("host %q: %v", host, err)

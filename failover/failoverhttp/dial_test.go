@@ -64,7 +64,7 @@ func TestDialTimeoutFailsOverForFree(t *testing.T) {
 			}
 			c := free()
 			c.Endpoints = []failover.Endpoint{{Name: "a", URL: tc.url, Host: tc.host}, {Name: "b", URL: well.URL, Priority: 1}}
-			c.Retry.MaxAttempts = 1                                                                // another one is made only if the first has reached nobody
+			c.Retry.MaxAttempts = 1                                                                // another attempt is made only if the first was not sent
 			timeouts := []time.Duration{200 * time.Millisecond, 2 * time.Second, 20 * time.Second} // the second server is slow if the machine is busy
 			if tc.host != "" {
 				timeouts = []time.Duration{0}
@@ -99,7 +99,7 @@ func TestDialTimeoutFailsOverForFree(t *testing.T) {
 func TestDialLeavesTimeForAnotherPod(t *testing.T) {
 	for name, tc := range map[string]struct {
 		gone, well int
-		accepts    time.Duration // how long it takes the pods that are well
+		accepts    time.Duration // time that the healthy pods take to accept a connection
 		time, want time.Duration
 		ok         bool
 	}{
@@ -188,7 +188,7 @@ func TestPodsThatAcceptLate(t *testing.T) {
 	})
 }
 
-// answer answers one request.
+// answer responds to one request.
 func answer(c net.Conn) {
 	defer c.Close()
 	if _, err := http.ReadRequest(bufio.NewReader(c)); err == nil {

@@ -199,7 +199,7 @@ func TestUnwritableRequest(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			srv := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 				_, _ = io.Copy(io.Discard, r.Body)
-				if r.ContentLength == 2 { // the server gets a whole request, and may answer before the client notices that the body is longer
+				if r.ContentLength == 2 { // the server gets a whole request, and may respond before the client notices that the body is longer
 					<-r.Context().Done()
 				}
 			}))

@@ -105,7 +105,7 @@ func TestQuotaPerEndpoint(t *testing.T) {
 				if n := int(good.Load()); n < 20*min(wanted, allowed) || n > 24*allowed || int(a.refusals.Load()) != 20*wanted-n {
 					t.Errorf("%d of %d calls succeed, and hooks hear of %d refusals", n, 20*wanted, a.refusals.Load())
 				}
-				if wanted < allowed && late.Load() > 30 || (wanted < 20 || allowed == 20) && far.Load() > 0 { // a few wait while the window of b is still small
+				if wanted < allowed && late.Load() > 30 || (wanted < 20 || allowed == 20) && far.Load() > 0 { // a few wait while the concurrency limit of b is still low
 					t.Errorf("%d calls wait, and %d leave the nearest endpoint", late.Load(), far.Load())
 				}
 				if used := a.of["a"].Explain().Sums.Used; int64(used) != good.Load()-far.Load() {

@@ -22,7 +22,7 @@ import (
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	_ = flag.Set("test.parallel", "32") // those that run side by side wait for a timeout or a lookup, and hardly need a core
+	_ = flag.Set("test.parallel", "32") // parallel tests wait for a timeout or a lookup, and use little CPU
 	goleak.VerifyTestMain(m)
 }
 

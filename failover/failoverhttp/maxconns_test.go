@@ -91,7 +91,7 @@ func TestLimitOfConnections(t *testing.T) {
 		get("/both")
 		get("/both")
 		time.Sleep(ms)
-		for range 2 { // each on a connection that was answered on before
+		for range 2 { // each on a connection that has had a response before
 			req := request(t, "GET", "http://svc/slow", "")
 			if resp, err := s.client.Do(req.WithContext(retry.WithAttemptTimeout(t.Context(), 50*ms))); err == nil {
 				_ = resp.Body.Close()

@@ -130,7 +130,7 @@ func TestPods(t *testing.T) {
 					t.Fatalf("%s: %d %s", path, code, body)
 				}
 			}
-			get("/first") // whether or not there is an answer yet
+			get("/first") // whether or not the first lookup has ended
 			found(t, s.group, ips...)
 			for range 40 {
 				get("/a")

@@ -19,7 +19,7 @@ func TestSecureProxy(t *testing.T) {
 	}))
 	defer api.Close()
 	proxy := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if name := r.TLS.ServerName; name != "" { // an address is no name
+		if name := r.TLS.ServerName; name != "" { // an IP address is not sent as a server name
 			t.Errorf("the proxy is called %q", name)
 		}
 		if r.Method != http.MethodConnect {

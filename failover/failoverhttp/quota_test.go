@@ -37,7 +37,7 @@ func withQuota(t *testing.T, c quota.Config, h http.HandlerFunc) (*http.Client, 
 // TestQuotaFollowsHeaders checks that the rate limit headers of a response are honored, whatever
 // its status.
 func TestQuotaFollowsHeaders(t *testing.T) {
-	t.Parallel() // it waits for the vendor
+	t.Parallel() // it waits for the provider
 	calls := 0
 	client, l := withQuota(t, quota.Config{}, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("X-RateLimit-Limit", "100")

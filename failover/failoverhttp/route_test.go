@@ -17,7 +17,7 @@ import (
 func TestRouteByRequest(t *testing.T) {
 	addresses := map[string]bool{}
 	s := server(t, func(_ int, w http.ResponseWriter, r *http.Request) {
-		addresses[r.RemoteAddr] = true // one at a time
+		addresses[r.RemoteAddr] = true // requests are sequential
 		if strings.HasPrefix(r.URL.Path, "/reports/") {
 			w.WriteHeader(http.StatusInternalServerError)
 		}

@@ -70,7 +70,7 @@ func burstAtNarrowServer(t *testing.T, dial time.Duration) {
 	if n := changes.Load(); n != 0 {
 		t.Errorf("the breaker has changed its state %d times", n)
 	}
-	time.Sleep(time.Second) // for connections that nobody waits for any more
+	time.Sleep(time.Second) // for dials whose requests have ended
 	base.CloseIdleConnections()
 	_ = g.Close()
 	_ = srv.Close()

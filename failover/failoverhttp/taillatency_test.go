@@ -50,12 +50,12 @@ func TestHedgesCutTheTail(t *testing.T) {
 	for _, tc := range []struct {
 		name         string
 		slow         time.Duration // long if it is cut short, so that a busy machine makes no difference
-		calls, every int           // of every so many calls, one is slow in its first attempt
+		calls, every int           // the first attempt is slow for one call in `every`
 		hedge        *retry.Hedge
-		most         int // requests
+		most         int // maximum number of requests
 	}{
 		{"none", 200 * ms, 300, 19, nil, 300},
-		{"hedged", 5 * time.Second, 300, 19, &retry.Hedge{Delay: 200 * ms}, 300 + 300/10 + 10 + 1}, // that no other call takes
+		{"hedged", 5 * time.Second, 300, 19, &retry.Hedge{Delay: 200 * ms}, 300 + 300/10 + 10 + 1}, // a delay that no other call reaches
 		{"always slow", 200 * ms, 40, 1, &retry.Hedge{Delay: 20 * ms}, 40 + 40/10 + 10 + 1},
 	} {
 		var mu sync.Mutex

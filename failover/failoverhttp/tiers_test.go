@@ -27,10 +27,10 @@ func TestUpstreamTiersDuringOutage(t *testing.T) {
 	const every, begins, ends, last = 10 * time.Millisecond, 4 * time.Second, 14 * time.Second, 30 * time.Second
 	for _, tc := range []struct {
 		fault string
-		serve http.HandlerFunc // of the last tier, meanwhile
-		least float64          // share of the calls that succeed meanwhile
-		most  float64          // attempts at the last tier for each of them
-		phi   float64          // share of the calls that the tiers above let through at least; they hold back what would not be answered in time
+		serve http.HandlerFunc // the last tier's handler during the outage
+		least float64          // minimum success ratio during the outage
+		most  float64          // maximum attempts at the last tier per call
+		phi   float64          // minimum admit ratio of the upstream tiers, which shed calls that would time out
 	}{
 		{"refuses", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }, 0, 0.6, 1}, // with the probes of four wait queues
 		{"refuses half", func(w http.ResponseWriter, _ *http.Request) {
@@ -51,7 +51,7 @@ func TestUpstreamTiersDuringOutage(t *testing.T) {
 					}
 				}
 				servers := nearby{}
-				var clients []http.RoundTripper // of the tier above
+				var clients []http.RoundTripper // of the upstream tier
 				var above []*failover.Group
 				for tier := tiers; tier > 0; tier-- {
 					var c failover.Config
@@ -119,7 +119,7 @@ func TestUpstreamTiersDuringOutage(t *testing.T) {
 	}
 }
 
-// own is the path of requests that the first tier answers by itself.
+// own is the path of requests that the first tier serves without a downstream call.
 const own = "/own"
 
 // relay returns a server whose responses depend on the next tier.

@@ -129,7 +129,7 @@ func TestContextEndsWithBody(t *testing.T) {
 				_ = resp.Body.Close()
 			}
 			for i, ctx := range seen {
-				<-ctx.Done() // the first attempt may still be under way
+				<-ctx.Done() // the first attempt may still be in flight
 				if i == len(seen)-1 && context.Cause(ctx) != context.Canceled {
 					t.Errorf("cause %v", context.Cause(ctx))
 				}

@@ -57,7 +57,7 @@ func TestSlowUploads(t *testing.T) {
 // send.
 func TestStalledUpload(t *testing.T) {
 	t.Parallel()                               // it waits for most of the time
-	l, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, but nobody reads from them
+	l, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, but they are never read
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,7 +160,7 @@ func TestUploadIsNotTimed(t *testing.T) {
 				if got.OK != tc.ok || got.FailSlow != tc.slow || got.FailFast != 0 || got.OKLatency.Round(ms) != tc.latency {
 					t.Errorf("counted %+v", got)
 				}
-				time.Sleep(time.Minute) // until the reader is through
+				time.Sleep(time.Minute) // until the reader has finished
 			})
 		})
 	}
@@ -193,7 +193,7 @@ func TestLateReaderIsNotTimed(t *testing.T) {
 		if d := time.Since(start); d != time.Second {
 			t.Errorf("took %v", d)
 		}
-		time.Sleep(3 * time.Hour) // until the reader is through
+		time.Sleep(3 * time.Hour) // until the reader has finished
 	})
 }
 

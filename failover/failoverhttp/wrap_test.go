@@ -30,7 +30,7 @@ func TestWrap(t *testing.T) {
 		Retry:     retry.Policy{AttemptTimeout: 200 * ms},
 	}, failoverhttp.Wrap(failoverhttp.Wrap(plain, mark), mark))
 	t.Cleanup(s.transport.CloseIdleConnections)
-	for range 2 { // the second time on the connection of the first, which is silent
+	for range 2 { // the second call reuses the connection, which is unresponsive
 		resp, err := s.client.Get("http://svc/")
 		if err != nil {
 			t.Fatal(err)

@@ -45,7 +45,7 @@ func one(t *testing.T, o console.Options, operators ...ed25519.PublicKey) (*goss
 	return c, s
 }
 
-// post sends an order and returns the status and the decoded answer.
+// post sends an override, and returns the status and the decoded response.
 func post(t *testing.T, url string, order any, header ...string) (int, map[string]any) {
 	t.Helper()
 	body, err := json.Marshal(order)

@@ -18,8 +18,8 @@ func TestContradictions(t *testing.T) {
 	for _, tt := range []struct {
 		first, second string // kind and endpoint
 		author        string // of the second; the first one is Ada's
-		says          string // "": no question
-		overruled     bool   // the first order has no effect then
+		says          string // "": no confirmation is required
+		overruled     bool   // the first override then has no effect
 	}{
 		{"force-open eu", "force-closed eu", "bob", `overrule ada, who placed force-open of payments/eu`, true},
 		{"drain eu", "drain us", "bob", "no endpoint of payments would be left, because of ada", false},

@@ -24,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	_ = flag.Set("test.parallel", "16") // those that run side by side wait for members or for Node.js
+	_ = flag.Set("test.parallel", "16") // parallel tests mostly wait for members or for Node.js
 	goleak.VerifyTestMain(m)
 }
 
@@ -125,7 +125,7 @@ func get(t *testing.T, url string) (*http.Response, string) {
 	return r, string(b)
 }
 
-// read decodes a JSON answer and fails the test if that has an unknown field.
+// read decodes a JSON response and fails the test if that has an unknown field.
 func read[T any](t *testing.T, url string) (v T) {
 	t.Helper()
 	r, body := get(t, url)

@@ -36,7 +36,7 @@ func TestIncidents(t *testing.T) {
 	}
 	open(t, m, "payments", evil)
 	open(t, m, "search", "a")
-	if err := m.Close(); err != nil { // so that there need not be ten calm seconds
+	if err := m.Close(); err != nil { // ends the incident without waiting for ten healthy seconds
 		t.Fatal(err)
 	}
 

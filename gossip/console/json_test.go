@@ -76,7 +76,7 @@ func TestJSON(t *testing.T) {
 	if !slices.EqualFunc(shown, m.Members(), same) || len(shown) != 3 {
 		t.Errorf("members %+v", shown)
 	}
-	for _, x := range shown { // all three report on payments, and all three are its stewards
+	for _, x := range shown { // all three report on payments, and all three are its aggregators
 		if x.Self != x.Heard.IsZero() || x.Self != (x.Trust == nil) || !x.Self && (*x.Trust < 0 || *x.Trust > 1) {
 			t.Errorf("of %s: heard %v, trust %v", x.Name, x.Heard, x.Trust)
 		}
@@ -151,7 +151,7 @@ func TestJSON(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// No answer contains a name as markup, and none contains a key.
+	// No response contains a name as markup, and none contains a key.
 	_, index := get(t, serve(t, console.Handler(nil, quiet)).URL+"/")
 	for _, p := range paths {
 		_, body := get(t, at+p)

@@ -39,7 +39,7 @@ func calls(t *testing.T, g *failover.Group, n int, fail string) (ok, refused int
 	return ok, refused, at
 }
 
-// TestCluster checks that groups do what the cluster says, and go back to normal.
+// TestCluster checks that groups follow the cluster's advice, and go back to normal.
 func TestCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := gossiptest.New()

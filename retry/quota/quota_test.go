@@ -209,7 +209,7 @@ func TestBulkhead(t *testing.T) {
 			t.Fatal("a third call is under way")
 		}
 		went := make(chan error)
-		ctx, cancel := context.WithTimeout(t.Context(), time.Hour) // nobody knows how long the others take
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour) // the duration of the other calls is unknown
 		defer cancel()
 		go func() { went <- l.Wait(ctx) }()
 		time.Sleep(time.Minute)

@@ -18,7 +18,7 @@ type vendor struct {
 	sync.Mutex
 	count  float64
 	per    time.Duration
-	size   float64 // of a bucket; 0: it counts in windows
+	size   float64 // of a token bucket; 0: it counts in fixed windows
 	tells  bool
 	left   float64
 	at     time.Time
@@ -72,8 +72,8 @@ func TestStandaloneWithProvider(t *testing.T) {
 		name    string
 		vendor  *vendor
 		limit   quota.Limit
-		refused float64 // of what was sent, at most
-		used    float64 // of what is allowed, at least
+		refused float64 // maximum share of the sent calls
+		used    float64 // minimum share of the allowed calls
 	}{
 		{"the limit is known", &vendor{count: 100, per: time.Second, size: 100}, quota.Limit{Count: 100, Per: time.Second}, .01, .97},
 		{"and the vendor tells", &vendor{count: 100, per: time.Second, size: 100, tells: true}, quota.Limit{Count: 100, Per: time.Second}, .01, .97},

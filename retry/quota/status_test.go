@@ -135,7 +135,7 @@ func TestLongRetryAfter(t *testing.T) {
 	for _, tc := range []struct {
 		name         string
 		limit        quota.Limit
-		lasts, opens time.Duration // for how long the vendor refuses calls, and when the first one is accepted
+		lasts, opens time.Duration // how long the provider refuses calls, and when the first one is accepted
 		refused      int
 	}{
 		{"milliseconds by mistake", ten, time.Minute, 5 * time.Minute, 1},

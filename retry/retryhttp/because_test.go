@@ -30,7 +30,7 @@ func TestBecause(t *testing.T) {
 		{"an error", 500, func(ctx context.Context) { call(ctx, "payments", down) }, []string{"payments"}},
 		{"no capacity", 429, func(ctx context.Context) { call(ctx, "payments", down) }, []string{"payments"}},
 		{"the client's error", 404, func(ctx context.Context) { call(ctx, "mail", down) }, nil},
-		{"a success", 200, func(ctx context.Context) { call(ctx, "mail", down) }, nil}, // what it can do without,
+		{"a success", 200, func(ctx context.Context) { call(ctx, "mail", down) }, nil}, // an optional dependency
 		{"its own fault", 500, func(ctx context.Context) { call(ctx, "payments", well) }, []string{"*"}},
 		{"repaired by a retry", 500, func(ctx context.Context) {
 			n := 0
@@ -62,7 +62,7 @@ func TestBecause(t *testing.T) {
 			if got := answer.Result().Header[retryhttp.Because]; !slices.Equal(got, tc.want) {
 				t.Errorf("%s: it says %q, want %q", tc.name, got, tc.want)
 			}
-			tc.want = nil // Handler never says anything
+			tc.want = nil // Handler never sends a cause chain
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
-// A server whose own calls have run out of budget tells its client not to retry.
+// A server whose own calls have run out of budget asks its client not to retry.
 func ExampleHandler() {
 	policy := retry.Policy{
 		BaseDelay: -1, // no wait before a retry

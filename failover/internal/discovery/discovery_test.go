@@ -192,7 +192,7 @@ func TestLookupSchedule(t *testing.T) {
 		next(func() { answer(); p.Unreached("a") }, time.Duration(want)*time.Second)
 	}
 	names = names[1:]
-	next(func() { answer(); p.Unreached("b") }, time.Second) // there was news
+	next(func() { answer(); p.Unreached("b") }, time.Second) // the result has changed
 	p.Update(now, 0, names)
 	early := p.NextLookup() - now
 	p.Update(now, .999, names)
@@ -208,7 +208,7 @@ func TestLookupSchedule(t *testing.T) {
 func TestInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var p discovery.Pods
-		lacked := map[string]time.Duration{} // since when answers lack a pod
+		lacked := map[string]time.Duration{} // since when each pod has been missing from the results
 		var last []string
 		now := time.Duration(0)
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {

@@ -67,7 +67,7 @@ func TestForms(t *testing.T) {
 	}
 }
 
-// fixed is a Resolver with fixed answers.
+// fixed is a Resolver with fixed results.
 type fixed struct {
 	srv   []*net.SRV
 	addrs map[string][]string
@@ -110,7 +110,7 @@ func TestFamilies(t *testing.T) {
 		fails string
 		want  string
 	}{
-		{six, "ip4", "[::1]:80 [::2]:80 [::3]:80"}, // the first answer is better than none
+		{six, "ip4", "[::1]:80 [::2]:80 [::3]:80"}, // any first result is better than none
 		{slices.Concat(four, six[:1]), "", "[::1]:80"},
 		{four, "ip6", "a.: server misbehaving"},
 		{four, "", "127.0.0.1:80 127.0.0.2:80"},
@@ -254,7 +254,7 @@ func TestSRV(t *testing.T) {
 	})
 }
 
-// TestNetResolver checks that a net.Resolver answers as this package expects.
+// TestNetResolver checks that a net.Resolver behaves as this package expects.
 func TestNetResolver(t *testing.T) {
 	dns := testserver.NewDNS(t)
 	dns.Set("payments.test.", "127.0.0.3", "127.0.0.2", "::1")

@@ -40,7 +40,7 @@ func testLife(t *testing.T, timed func(context.Context) (context.Context, func()
 		return lifetime.Begin(caller, loop), loop
 	}
 	caller, leave := context.WithCancel(t.Context())
-	// Until the endpoint answers, the timeout of the attempt counts.
+	// Until the endpoint responds, the timeout of the attempt counts.
 	l, loop := begin(caller)
 	ctx := l.Context()
 	if _, ok := ctx.Deadline(); ok || ctx.Value(key{}) != "v" {
@@ -51,7 +51,7 @@ func testLife(t *testing.T, timed func(context.Context) (context.Context, func()
 	if ctx.Err() == nil || l.Responded() {
 		t.Error("late, and the context goes on")
 	}
-	// After the answer, the context lasts until what was kept ends.
+	// After the response, the context lasts until its holder ends it.
 	l, loop = begin(caller)
 	ctx = l.Context()
 	if !l.Responded() {

@@ -102,14 +102,14 @@ func in(domain string, r any) answer {
 	}
 }
 
-// by has the two servers answer differently.
+// by has the two servers respond differently.
 func by(first, second testserver.Reply) answer {
 	return func(server int, _ string, _ testserver.Question) testserver.Reply {
 		return []testserver.Reply{first, second}[server]
 	}
 }
 
-// of answer differently for IPv4 and IPv6.
+// of responds differently for IPv4 and IPv6.
 func of(four, six testserver.Reply) answer {
 	return func(_ int, _ string, q testserver.Question) testserver.Reply {
 		if q.Type == dnsmessage.TypeA {
@@ -190,7 +190,7 @@ func TestOrdinaryNames(t *testing.T) {
 	}
 }
 
-// compare makes the same call alone and by a group.
+// compare makes the same call with a plain client and through a group.
 func compare(t testing.TB, alone, grouped process) {
 	t.Helper()
 	timed := func(call func(context.Context) error) (time.Duration, error) {
@@ -319,7 +319,7 @@ func TestChangingNames(t *testing.T) {
 	}
 }
 
-// client starts processes that call a name, alone and by a group.
+// client starts processes that call a name, with a plain client and through a group.
 type client struct {
 	name           string
 	alone, grouped func() process

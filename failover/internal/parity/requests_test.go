@@ -34,7 +34,7 @@ import (
 // shape is a way of using an http.Client.
 type shape struct {
 	name  string
-	serve http.HandlerFunc                                 // nil: answer "ok"
+	serve http.HandlerFunc                                 // nil: respond with "ok"
 	via   string                                           // the proxy: "open", "closed" or the password that it wants
 	tls   bool                                             // the server speaks https and HTTP/2
 	open2 bool                                             // the server speaks HTTP/2 without TLS
@@ -272,7 +272,7 @@ var groups = []struct {
 	{name: "with a base of another kind", around: func(base *http.Transport) http.RoundTripper { return opaque{base} }},
 }
 
-// opaque is a RoundTripper of which nothing is known.
+// opaque is a RoundTripper of a type that the Transport does not know.
 type opaque struct{ next http.RoundTripper }
 
 func (o opaque) RoundTrip(r *http.Request) (*http.Response, error) { return o.next.RoundTrip(r) }
@@ -360,7 +360,8 @@ func loopback(ctx context.Context, network, addr string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, network, addr)
 }
 
-// kind says what callers can tell from an error. Its text is a documented difference.
+// kind returns the properties of an error that callers can test for. The error's text is a
+// documented difference.
 func kind(err error) string {
 	if err == nil {
 		return "well"
@@ -386,7 +387,7 @@ func headers(h http.Header) string {
 	return strings.Join(s, " ")
 }
 
-// told returns all that a caller gets.
+// told returns everything that a caller receives.
 func told(resp *http.Response, err error) (string, error) {
 	if err != nil {
 		return "", err
@@ -491,7 +492,7 @@ func raw(answer string) http.HandlerFunc {
 	}
 }
 
-// proxy starts an HTTP proxy, whatever for, to the server at an address.
+// proxy starts an HTTP proxy that forwards to the server at an address, whatever host is requested.
 func (s *shape) proxy(t *testing.T, at string, note func(string)) *url.URL {
 	t.Helper()
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {

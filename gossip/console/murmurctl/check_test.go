@@ -214,7 +214,7 @@ func TestLoopbackBind(t *testing.T) {
 		t.Fatal(err)
 	}
 	own := map[string]bool{"127.0.0.2": false, "203.0.113.7": true}
-	for _, a := range interfaces { // replicas tell others one of these, even if the seeds are on loopback
+	for _, a := range interfaces { // replicas advertise one of these, even if the seeds are on loopback
 		own[a.(*net.IPNet).IP.String()] = false
 	}
 	for ip, want := range own {

@@ -68,8 +68,8 @@ func calls(t *testing.T, c *gossip.Cluster, service string, endpoints ...failove
 	return g
 }
 
-// operator makes an operator's key, and a member that accepts its orders. It returns the key's file, the member, and the URL of its
-// console.
+// operator makes an operator's key, and a member that accepts its overrides. It returns the key's
+// file, the member, and the URL of its console.
 func operator(t *testing.T) (file string, c *gossip.Cluster, page string) {
 	t.Helper()
 	file = filepath.Join(t.TempDir(), "operator.pem")
@@ -453,8 +453,8 @@ func TestClockSkew(t *testing.T) {
 		says   string
 	}{
 		{0, "2s", true, ""},
-		{90 * time.Second, "1m", false, "apart; synchronize them"}, // it would be over there
-		{-2 * time.Minute, "1m", false, "apart; synchronize them"}, // it would not have begun
+		{90 * time.Second, "1m", false, "apart; synchronize them"}, // the override would have expired there
+		{-2 * time.Minute, "1m", false, "apart; synchronize them"}, // the override would not have begun there
 		{10 * time.Minute, "1h", true, " behind that of the console's host"},
 		{-45 * time.Second, "1h", true, " ahead of that of the console's host"},
 	} {

@@ -104,7 +104,7 @@ func TestWithoutExited(t *testing.T) {
 		{Member: "web-3", Protocol: "tcp", Inbound: true, To: "a check"},
 	}
 	for name, test := range map[string]struct {
-		ends time.Duration // when it is no member any more
+		ends time.Duration // when it leaves the member list
 		want int
 		took time.Duration
 	}{

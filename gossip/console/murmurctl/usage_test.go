@@ -19,7 +19,7 @@ import (
 	"time"
 )
 
-// asMurmurctl has the test's program be murmurctl.
+// asMurmurctl makes the test binary act as murmurctl.
 const asMurmurctl = "TEST_AS_MURMURCTL"
 
 func TestMain(m *testing.M) {
@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 		main()
 	}
 	flag.Parse()
-	_ = flag.Set("test.parallel", "32") // those that run side by side wait for members, and hardly need a core
+	_ = flag.Set("test.parallel", "32") // parallel tests wait for members, and use little CPU
 	os.Exit(m.Run())
 }
 
@@ -176,7 +176,7 @@ func TestBadResponses(t *testing.T) {
 func TestUnresponsiveConsole(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	defer s.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond) // in place of patience
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond) // in place of the default timeout
 	defer cancel()
 	if _, err := (&remote{at: s.URL}).list(ctx); err == nil || !strings.Contains(err.Error(), s.URL+"/ did not respond within") {
 		t.Error(err)

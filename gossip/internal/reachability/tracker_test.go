@@ -142,7 +142,7 @@ func TestClosedPathsAreTriedAgain(t *testing.T) {
 	for now := time.Hour; ; now += time.Second {
 		for _, p := range live {
 			b.Received(now, p.Addr)
-			if now <= time.Hour+minFaultTime { // after that nobody has another reason to connect
+			if now <= time.Hour+minFaultTime { // after that there is no other reason to connect
 				b.Dialled(now, p.Addr, refused)
 			}
 		}
@@ -170,7 +170,7 @@ func TestBounded(t *testing.T) {
 		b.Received(1, a)
 		b.Dialled(1, a, errors.New("down"))
 		b.Unprobed(1, a.String())
-		b.ProbeAcked(1, fmt.Sprint("another ", a)) // not the same, because an answer removes what Unprobed notes
+		b.ProbeAcked(1, fmt.Sprint("another ", a)) // a different address, because an ack removes what Unprobed records
 	}
 	if len(b.received) > maxEntries || len(b.failed) > maxEntries || len(b.unprobed) > maxEntries || len(b.acked) > maxEntries {
 		t.Errorf("%d, %d, %d and %d are kept", len(b.received), len(b.failed), len(b.unprobed), len(b.acked))

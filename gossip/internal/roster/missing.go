@@ -21,7 +21,7 @@ const (
 // none, for example because a whole node died, it replaces any missing member. The new replica
 // often appears before the old one's death is detected.
 //
-// A member that has just started is told of recently dead members as if they were alive, but never
+// A member that has just started learns of recently dead members as if they were alive, but never
 // receives a packet from them. It is most likely one of their replacements, so they do not count as
 // missing.
 type losses struct {

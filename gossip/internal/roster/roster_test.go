@@ -157,7 +157,7 @@ func TestReplaced(t *testing.T) {
 		come(12)
 		time.Sleep(2 * replacesFor)
 		wants("a minute later", 2)
-		come(13, 14, 15) // one of them replaces nobody
+		come(13, 14, 15) // one of them is not a replacement
 		time.Sleep(2 * replacesFor)
 		die(10)
 		wants("a newcomer of long ago replaces nobody", 1)

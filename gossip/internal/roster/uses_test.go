@@ -19,7 +19,7 @@ func TestUnrelatedPrograms(t *testing.T) {
 		{Meta: Meta{Program: "orders", Uses: uses("payments")}},
 		{Meta: Meta{Program: "payments", Uses: uses("bank")}},
 		{Meta: Meta{Program: "reports", Uses: uses("bank", "archive")}},
-		{Meta: Meta{Program: "new"}}, // has not told yet
+		{Meta: Meta{Program: "new"}}, // has not announced its services yet
 		{Meta: Meta{Program: "cinema", Uses: uses("films")}},
 		{Meta: Meta{Program: "cinema", Uses: uses("films")}},
 		{Meta: Meta{Program: "films", Uses: uses("disks")}},

@@ -189,7 +189,7 @@ func TestUnits(t *testing.T) {
 		}
 	}
 
-	// Dimmed for 300 s or for 300 ms, of 10 minutes?
+	// Was the endpoint throttled for 300 s or for 300 ms of the 10 minutes?
 	unclear := record(2)
 	unclear.Ended = unclear.Began.Add(10 * time.Minute)
 	unclear.Dimmed, unclear.Recovery, unclear.BreakerOpen, unclear.Avoided, unclear.Evidence = 300*time.Second, 0, 0, 0, gossip.Evidence{}

@@ -62,7 +62,7 @@ func record(member int, at time.Time, service, endpoint string, watches bool) go
 	return r
 }
 
-// story is two weeks of a fleet of twelve, of which eight only watch.
+// story is two weeks of a fleet of twelve, of which eight run in shadow mode.
 func story() (all []gossip.Incident) {
 	for m := range 12 {
 		all = append(all, record(m, stall, "payments", "eu", m >= 4))
@@ -154,12 +154,12 @@ func TestStory(t *testing.T) {
 // number.
 func TestStrategies(t *testing.T) {
 	follow, watch := record(0, stall, "payments", "eu", false), record(1, stall, "payments", "eu", true)
-	free := follow // its calls failed fast, and the cluster let them all through
+	free := follow // its calls failed fast, and the cluster admitted them all
 	free.Calls = gossip.IncidentCalls{Wanted: 1094, Attempts: 1094, Failed: 910}
 	for _, tt := range []struct {
 		name    string
 		records []gossip.Incident
-		want    []string // attempts and successes as it was, all following, each alone, and without retries
+		want    []string // attempts and successes: as recorded, all enforcing, each standalone, and without retries
 	}{
 		{"all follow", []gossip.Incident{follow}, []string{"437, 395", "437, 395", "not known, not known", "437, 395"}},
 		{"all follow, and none is rejected", []gossip.Incident{free}, []string{"1,094, 184", "1,094, 184", "up to 1,094, up to 184", "1,094, 184"}},
@@ -300,7 +300,8 @@ func TestMissed(t *testing.T) {
 	}
 }
 
-// TestClasses: the report says which calls were refused, also where some of the records come from a release without classes.
+// TestClasses checks that the report says which calls were refused, also where some of the records
+// come from a release without classes.
 func TestClasses(t *testing.T) {
 	follow, old, watch := record(0, stall, "payments", "eu", false), record(1, stall, "payments", "eu", false), record(2, stall, "payments", "eu", true)
 	follow.Calls.ByClass, follow.Calls.Denied = gossip.ClassCounts{Critical: 3, Sheddable: 800}, 1
@@ -366,7 +367,7 @@ func TestSwitchedOff(t *testing.T) {
 func TestOverrideRejections(t *testing.T) {
 	r, other := record(1, stall, "payments", "eu", false), record(1, stall.Add(time.Hour), "payments", "eu", false)
 	r.FoundBy, r.Override, r.Evidence = breaker.SourceOperator, "force-open by ada until 2026-12-15T15:00:00Z: \"x\"", gossip.Evidence{}
-	watched := record(2, stall.Add(time.Hour), "payments", "eu", true) // which tells of the cluster's refusals, and not of an operator's
+	watched := record(2, stall.Add(time.Hour), "payments", "eu", true) // which records refusals by the cluster, and not by an override
 	text, page := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r, other, watched}, nil))
 	for _, want := range []string{
 		"the cluster or an override rejected 1,606 of 2,480 first attempts, 803 of them in incidents with an override",
