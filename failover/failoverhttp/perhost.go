@@ -43,7 +43,7 @@ type PerHostConfig struct {
 	Configure func(host string, t *Transport)
 
 	// MaxHosts is how many hosts with the Default settings are remembered. Beyond that, one that
-	// has not been called lately is evicted, and starts afresh with its next request. Zero means
+	// has not been called recently is evicted, and starts afresh with its next request. Zero means
 	// 1000.
 	MaxHosts int
 

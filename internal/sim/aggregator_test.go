@@ -32,7 +32,7 @@ func TestAggregatorsThatDoNotCall(t *testing.T) {
 			if r := c.recovered(from + int(lasts/time.Second)); r < 0 || r > 13 {
 				t.Errorf("seed %d: recovered in %d s from a stall of %v", seed, r, lasts)
 			}
-			if n := c.count().Restricted; n > 0 {
+			if n := c.count().RestrictedMembers; n > 0 {
 				t.Errorf("seed %d: %d members are still restricted", seed, n)
 			}
 		}

@@ -153,8 +153,8 @@ func (a *auditor) look(w *sim.World) {
 			}
 		}
 	}
-	if c := w.Service(0).Count; a.wrong == "" && (c.Throttled != throttled || c.Restricted != restricted) {
-		a.wrong = fmt.Sprintf("%d are throttled and %d restricted, not %d and %d", throttled, restricted, c.Throttled, c.Restricted)
+	if c := w.Service(0).Count; a.wrong == "" && (c.Throttled != throttled || c.RestrictedMembers != restricted) {
+		a.wrong = fmt.Sprintf("%d are throttled and %d restricted, not %d and %d", throttled, restricted, c.Throttled, c.RestrictedMembers)
 	}
 }
 

@@ -74,7 +74,7 @@ func TestHardDown(t *testing.T) {
 	if r := c.recovered(from); r < 0 || r > 1 {
 		t.Errorf("recovered after %d s, want at most 1", r)
 	}
-	if n := c.count().Restricted; n > 0 {
+	if n := c.count().RestrictedMembers; n > 0 {
 		t.Errorf("%d members still restricted 20 s later", n)
 	}
 }
@@ -115,7 +115,7 @@ func TestLyingAggregator(t *testing.T) {
 			from := c.Second()
 			c.stall(10 * time.Second)
 			c.Run(5 * time.Second)
-			if n := c.count().Restricted; n < len(c.Members())-1 {
+			if n := c.count().RestrictedMembers; n < len(c.Members())-1 {
 				t.Errorf("only %d of %d members act on the stall", n, len(c.Members()))
 			}
 			c.Run(65 * time.Second)
@@ -150,7 +150,7 @@ func TestLyingReporter(t *testing.T) {
 				from := c.Second()
 				c.stall(10 * time.Second)
 				c.Run(4 * time.Second)
-				if r := c.count().Restricted; r < n {
+				if r := c.count().RestrictedMembers; r < n {
 					t.Errorf("%d members act on the stall", r)
 				}
 				c.Run(66 * time.Second)
@@ -209,7 +209,7 @@ func TestSplit(t *testing.T) {
 	if r < 0 || r > 35 {
 		t.Errorf("recovered in %d s", r)
 	}
-	if n := c.count().Restricted; n > 0 {
+	if n := c.count().RestrictedMembers; n > 0 {
 		t.Errorf("%d members are still restricted", n)
 	}
 }
@@ -227,7 +227,7 @@ func TestDemandFalls(t *testing.T) {
 			c.SetLoad(0, load)
 			c.Run(72 * time.Second)
 			if r := c.recovered(35); r < 0 || r > 20 {
-				t.Errorf("demand falls from 400 to %.0f, seed %d: recovered in %d s; %d of 12 members are still restricted", load, seed, r, c.count().Restricted)
+				t.Errorf("demand falls from 400 to %.0f, seed %d: recovered in %d s; %d of 12 members are still restricted", load, seed, r, c.count().RestrictedMembers)
 			}
 		}
 	}

@@ -139,7 +139,7 @@ type ChainFigures struct {
 // watchChain counts the restricted members ten times a second until the world ends.
 func (r *run) watchChain() {
 	for i, s := range r.Services() {
-		r.restricted[i] += .1 * float64(s.Count.Restricted) / float64(r.callers(i))
+		r.restricted[i] += .1 * float64(s.Count.RestrictedMembers) / float64(r.callers(i))
 	}
 	r.at(100*time.Millisecond, r.watchChain)
 }

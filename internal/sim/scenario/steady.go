@@ -44,7 +44,7 @@ func (s *Steady) Run() SteadyResult {
 	restricted, samples := 0, 0
 	var look func()
 	look = func() {
-		restricted += count.Restricted
+		restricted += count.RestrictedMembers
 		samples += s.N
 		w.After(100*time.Millisecond, look)
 	}

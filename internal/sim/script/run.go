@@ -238,7 +238,7 @@ func (r *run) show() {
 	firsts := o.Calls.Firsts - was.calls.Firsts
 	var b bytes.Buffer
 	say := func(format string, args ...any) { fmt.Fprintf(&b, "  "+format+"\n", args...) }
-	say("%.1f s: %d members, %d of them throttled, %d restricted, %d at their concurrency limit", o.Elapsed.Seconds(), o.Members, s.Count.Throttled, s.Count.Restricted, r.limitedMembers())
+	say("%.1f s: %d members, %d of them throttled, %d restricted, %d at their concurrency limit", o.Elapsed.Seconds(), o.Members, s.Count.Throttled, s.Count.RestrictedMembers, r.limitedMembers())
 	say("%d calls, %.1f %% of them succeeded; %d refused; %d attempts, %d of them retries", firsts,
 		100*float64(o.Calls.OK-was.calls.OK)/float64(max(firsts, 1)), o.Calls.Refused-was.calls.Refused,
 		o.Calls.Attempts-was.calls.Attempts, o.Calls.Retries-was.calls.Retries)

@@ -103,7 +103,7 @@ func decideAlike(t *testing.T, rules budget.Rules, shadow int, edit func(script.
 			with, without := service.Count, b.w.Services()[i].Count
 			throttled += with.Trips
 			// What members were advised does not count: without a cluster there is no advice.
-			with.LowestAdmitRatio, with.Trips, with.RetryLimits, with.Throttled, with.Restricted = 0, 0, 0, 0, 0
+			with.LowestAdmitRatio, with.Trips, with.RetryLimits, with.Throttled, with.RestrictedMembers = 0, 0, 0, 0, 0
 			if !reflect.DeepEqual(with, without) {
 				t.Fatalf("seed %d: %+v in the cluster, %+v without one", seed, with, without)
 			}

@@ -15,7 +15,7 @@ import (
 var routed = map[string]string{"failover": "targets.go", "internal/sim": "view.go"}
 
 // routingInputs are the methods whose results decide where an attempt may go.
-var routingInputs = []string{"AcceptsSpillover", "HasCapacity", "InTrouble", "Strained", "Retryable", "OpenFor"}
+var routingInputs = []string{"AcceptsSpillover", "HasCapacity", "InTrouble", "Restricted", "Strained", "Retryable", "OpenFor"}
 
 // TestBalancerDecides checks that package failover and the simulator leave the choice of an endpoint
 // to package balancer, so that the two cannot diverge. Only their balancer.View may read its inputs.
@@ -47,7 +47,7 @@ func TestBalancerDecides(t *testing.T) {
 				return true
 			})
 		}
-		if asked < 3 {
+		if asked < 4 {
 			t.Errorf("%s/%s reads only %d routing inputs; does it still implement balancer.View?", folder, view, asked)
 		}
 	}
