@@ -202,12 +202,13 @@ func (d *driver) handle(now time.Duration, data []byte) {
 
 // applyBetweenTicks executes output that the node has produced between two ticks.
 func (d *driver) applyBetweenTicks(now time.Duration, out *member.Output) {
-	if d.noteAdvice(out.Advice) && d.watcher.extraScans.Allow() {
+	newAdvice, newVerdicts := d.noteAdvice(out.Advice), len(out.Broadcasts) > 0
+	scan := (newAdvice || newVerdicts) && d.watcher.extraScans.AllowN(time.Unix(0, int64(now)), 1)
+	if scan && newAdvice {
 		d.watcher.observe(now, &d.driverState)
 	}
-	changed := len(out.Broadcasts) > 0
 	d.apply(now, out)
-	if changed { // a member that joins before the next tick must get the new verdicts too
+	if scan && newVerdicts { // a member that joins before the next tick must get them too
 		d.snapshotRestrictions(now)
 	}
 }
