@@ -250,6 +250,9 @@ func (f *fleet) record(err error) {
 // refusal checks that a refusal is explained.
 func (f *fleet) refusal(e *breaker.OpenError) {
 	f.refusals.Add(1)
+	if e.Spillover > 0 { // the configured Capacity is its explanation
+		return
+	}
 	if err := explained(e.Source, e.Age, &e.Evidence, e.Override); err != nil {
 		f.violate("a refusal is not explained, %v: %v", err, e)
 	}

@@ -69,7 +69,8 @@ func (b *callLog) run(ctx context.Context, m *member, due time.Duration) {
 	i := len(b.calls)
 	b.calls = append(b.calls, call{zone: m.zone, due: due, began: began, at: nowhere})
 	b.mu.Unlock()
-	from := time.Now() // after b.mu is released, so that only the call is measured
+	from := time.Now()            // after b.mu is released, so that only the call is measured
+	ctx = retry.WithFailFast(ctx) // The report measures refusals, so calls must not wait in the queue.
 	err := m.call(context.WithValue(ctx, routingKey{}, t))
 	took := time.Since(from)
 

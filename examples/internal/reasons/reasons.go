@@ -20,7 +20,7 @@ import (
 // The evidence need not include failures, because there are none while traffic to a recovered
 // endpoint ramps up.
 func Refusal(e *breaker.OpenError) bool {
-	return e.Window > 0 || complete(e.Source, e.Age, &e.Evidence)
+	return e.Window > 0 || e.Spillover > 0 || complete(e.Source, e.Age, &e.Evidence)
 }
 
 // Diversion reports whether a diversion is explained.

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
+	"github.com/murmuration-go/murmuration/retry"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -139,7 +140,7 @@ func TestChains(t *testing.T) {
 			if open := c.AdmitRatio(); open != 1 {
 				t.Errorf("%s: before all calls %v of them may go", id, open)
 			}
-			ctx, trip := NewAttemptLog(t.Context())
+			ctx, trip := NewAttemptLog(retry.WithFailFast(t.Context())) // attempts from the wait queue have their own bound
 			if err := c.Call(ctx); err == nil {
 				t.Errorf("%s: no error", id)
 			}
