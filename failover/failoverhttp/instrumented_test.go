@@ -195,7 +195,7 @@ func TestBaseSeesAttemptTimeout(t *testing.T) {
 	instrumented(t, retry.Policy{MaxAttempts: 1, AttemptTimeout: 100 * time.Millisecond}, hang, func(t *testing.T, s *setup, recorder *spanRecorder) {
 		for _, body := range []io.Reader{nil, io.MultiReader(strings.NewReader("an upload has a timeout of another kind"))} {
 			req, _ := http.NewRequestWithContext(t.Context(), "PUT", "http://svc/", body)
-			_, err := s.transport.RoundTrip(req) //nolint:bodyclose // there is no response
+			_, err := s.transport.RoundTrip(req)
 			if !errors.Is(err, context.DeadlineExceeded) || strings.Count(err.Error(), "deadline exceeded") != 1 {
 				t.Errorf("the caller got %v", err)
 			}
@@ -222,7 +222,7 @@ func TestBaseSeesCallersCancellation(t *testing.T) {
 			}
 			return nil, derived.Err()
 		}), "http://a")
-		if _, err := s.transport.RoundTrip(request(t, "GET", "http://svc/", "").WithContext(ctx)); !errors.Is(err, context.Canceled) { //nolint:bodyclose // there is no response
+		if _, err := s.transport.RoundTrip(request(t, "GET", "http://svc/", "").WithContext(ctx)); !errors.Is(err, context.Canceled) {
 			t.Errorf("the caller got %v", err)
 		}
 	})

@@ -28,8 +28,9 @@ func (c Cause) String() string {
 		return "throttled during a traffic spike"
 	case CauseOverride:
 		return "restricted by an operator"
+	default:
+		return string(c)
 	}
-	return string(c)
 }
 
 // Impact is what the callers of a service experience.
@@ -186,8 +187,9 @@ func (c Cause) severity() int {
 		return 2
 	case CauseUnresponsive:
 		return 3
+	default:
+		return 1
 	}
-	return 1
 }
 
 // Sentence says what is wrong and what callers experience. subject includes the verb, as in "eu is".

@@ -113,7 +113,7 @@ func (r *remote) resolve(ctx context.Context, cluster string, o *gossip.Override
 	var known []scope.Endpoint // JSON keys match the fields Service and Name
 	if err := r.do(ctx, http.MethodGet, "api/v1/endpoints", nil, &known); err != nil {
 		// A proxy may expose only the overrides. That must not keep an operator from acting.
-		return scope.Resolution{Scopes: []scope.Scope{typed}, Note: "the names could not be checked: " + err.Error()}, nil
+		return scope.Resolution{Scopes: []scope.Scope{typed}, Note: "the names could not be checked: " + err.Error()}, nil //nolint:nilerr // The note reports the error.
 	}
 	return scope.Resolve(o.Kind, typed, known), nil
 }

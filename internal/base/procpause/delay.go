@@ -17,10 +17,11 @@ type delay struct{ at, by time.Duration }
 
 var processDelays delays
 
-const (
-	DelayMemory = 10 * time.Second      // how long a delay is remembered
-	minDelay    = 10 * time.Millisecond // shorter delays are ignored
-)
+// DelayMemory is how long a delay is remembered.
+const DelayMemory = 10 * time.Second
+
+// minDelay is the shortest delay that is recorded.
+const minDelay = 10 * time.Millisecond
 
 // RecordDelay records that an event in this process ran late by the given time.
 func RecordDelay(now, by time.Duration) {
