@@ -121,17 +121,25 @@ func (h *storedVerdict) evidence() model.Evidence {
 	}
 }
 
+// maxLegacyProbeRate is the most calls a second that aggregators of earlier releases admit as probes.
+// In a fleet with little traffic, that is a large share of all calls.
+const maxLegacyProbeRate = 6.5
+
 // outage returns the state of the shared circuit breaker in the verdict. Aggregators of earlier
 // releases have no such state, so an unresponsive endpoint is inferred from a low admit ratio and
 // the evidence.
 func (r *CompactVerdict) outage() model.Outage {
-	stalled := r.Outcomes > 0 && 10*r.Failures > 9*r.Outcomes && 2*r.Silent > r.Failures
+	// The first releases send neither Silent nor CallerTimeout, and throttle only for slow failures.
+	slow := 2*r.Silent > r.Failures || r.Silent == 0 && r.CallerTimeout == 0 && r.State == wire.Throttled
+	stalled := r.Outcomes > 0 && 10*r.Failures > 9*r.Outcomes && slow
+	admitted := r.Phi.Float() * float64(r.Demand) / 1000 // calls a second
+	probing := r.Phi <= model.ProbeRatio || r.Phi < model.AdmitAll && admitted <= maxLegacyProbeRate
 	switch {
 	case r.Outage.State != model.NoOutage:
 		return r.Outage
-	case r.Outage.ProbeChance > 0, r.Phi > model.ProbeRatio, !stalled:
+	case r.Outage.ProbeChance > 0, !probing, !stalled:
 		return model.Outage{}
 	}
-	probesPerTick := r.Phi.Float() * float64(r.Demand) / 1000 * aggregator.Tick.Seconds()
+	probesPerTick := admitted * aggregator.Tick.Seconds()
 	return model.Outage{State: model.Unresponsive, ProbeChance: max(model.RatioOf(probesPerTick/float64(max(r.Reporters, 1))), 1)}
 }
