@@ -12,7 +12,7 @@
 //	go run ./examples/failover -alone   # the same traffic, without a cluster
 //	go run ./examples/failover -grpc    # the same over gRPC
 //
-// For a program to copy, see examples/replica.
+// For a program to copy, see examples/zones.
 package main
 
 import (
