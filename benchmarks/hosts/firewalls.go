@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/murmuration-go/murmuration/benchmarks/hosts/internal/network"
+	"github.com/murmuration-go/murmuration/benchmarks/internal/network"
 )
 
 // firewallFault is a misconfiguration of the firewalls between the replicas of a group.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/murmuration-go/murmuration/benchmarks/hosts/internal/network"
+	"github.com/murmuration-go/murmuration/benchmarks/internal/network"
 )
 
 // keys rotates the gossip key: one rolling restart adds the new key, and a second one removes the

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/murmuration-go/murmuration/benchmarks/hosts/internal/network"
+	"github.com/murmuration-go/murmuration/benchmarks/internal/network"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 )

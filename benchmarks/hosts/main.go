@@ -25,14 +25,12 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/murmuration-go/murmuration/benchmarks/hosts/internal/network"
 	"github.com/murmuration-go/murmuration/benchmarks/internal/command"
+	"github.com/murmuration-go/murmuration/benchmarks/internal/network"
 )
 
 func main() {
-	// Each host is a thread with its own namespaces, and exits with the host. The main thread
-	// cannot exit, so it must not become a host.
-	runtime.LockOSThread()
+	runtime.LockOSThread() // Package network requires this.
 	command.Main("hosts", run)
 }
 

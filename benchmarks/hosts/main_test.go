@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/benchmarks/hosts/internal/network"
+	"github.com/murmuration-go/murmuration/benchmarks/internal/network"
 	"github.com/murmuration-go/murmuration/benchmarks/internal/program"
 )
 

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/murmuration-go/murmuration/benchmarks/hosts/internal/network"
+	"github.com/murmuration-go/murmuration/benchmarks/internal/network"
 )
 
 func dns(l *lab) {

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/murmuration-go/murmuration/benchmarks/hosts/internal/network"
+	"github.com/murmuration-go/murmuration/benchmarks/internal/network"
 )
 
 // deployment is a set of pods behind one name, like a headless service of Kubernetes. Each pod is a

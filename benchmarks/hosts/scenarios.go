@@ -1,6 +1,6 @@
 package main
 
-import "github.com/murmuration-go/murmuration/benchmarks/hosts/internal/network"
+import "github.com/murmuration-go/murmuration/benchmarks/internal/network"
 
 // scenario is a sequence of events in a deployment, with checks of the outcome.
 type scenario struct {

@@ -6,8 +6,8 @@
 //	go run ./quota -n 3,20 moving cut
 //	go run ./quota -way ours,store,store-open outage
 //
-// All processes run in a network namespace that has only a loopback interface. It needs Linux,
-// root, iproute2 and nftables, and redis-server for the limiters store and store-open.
+// All processes share the loopback interface of a virtual host on an isolated network. It needs
+// Linux, root, iproute2 and nftables, and redis-server for the limiters store and store-open.
 package main
 
 import (
@@ -16,18 +16,24 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/murmuration-go/murmuration/benchmarks/internal/command"
+	"github.com/murmuration-go/murmuration/benchmarks/internal/network"
 )
 
-func main() { command.Main("quota", run) }
+func main() {
+	runtime.LockOSThread() // Package network requires this.
+	command.Main("quota", run)
+}
 
 // options are the values of the flags.
 type options struct {
@@ -96,8 +102,17 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if err := o.parse(args, stdout, stderr); err != nil {
 		return err
 	}
-	if !isolated() {
-		return isolate(ctx, args, stdout, stderr)
+	if err := network.Missing(); err != nil {
+		return err
+	}
+	sandbox, err := network.New()
+	if err != nil {
+		return err
+	}
+	defer sandbox.Close()
+	host := &network.Host{IP4: netip.MustParseAddr("10.77.0.10")}
+	if err := sandbox.Add(host); err != nil {
+		return err
 	}
 	dir, err := os.MkdirTemp("", "quota-")
 	if err != nil {
@@ -118,7 +133,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 				continue // This scenario ignores -n.
 			}
 			for _, limiter := range o.limiters {
-				l := &lab{ctx: ctx, program: program, limiter: limiter, limit: o.limit, minute: o.minute, logs: o.logs, began: time.Now(), progress: stderr}
+				l := &lab{ctx: ctx, host: host, program: program, limiter: limiter, limit: o.limit, minute: o.minute, logs: o.logs, began: time.Now(), progress: stderr}
 				r, err := l.run(s, cmp.Or(s.fixedSize, n))
 				if err != nil {
 					return err

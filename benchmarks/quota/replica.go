@@ -15,6 +15,24 @@ import (
 	"github.com/murmuration-go/murmuration/benchmarks/internal/program"
 )
 
+const hostname = "quota" // of all processes
+
+// The replicas on each side of a partition run as a different user, by which the firewall
+// identifies their packets, and have addresses with a common prefix.
+var sides = [2]struct {
+	user    uint32
+	network string
+}{{40001, "127.1.0."}, {40002, "127.2.0."}}
+
+// partition makes the firewall drop all packets between the two sides.
+func (l *lab) partition() error {
+	var rules []string
+	for i, s := range sides {
+		rules = append(rules, fmt.Sprintf("meta skuid %d ip daddr %s0/24 drop", s.user, sides[1-i].network))
+	}
+	return l.host.FilterOutput(rules...)
+}
+
 // replica is a process that calls the vendor.
 type replica struct {
 	*program.Process
@@ -33,14 +51,14 @@ func (l *lab) start(side int) (*replica, error) {
 		"-bind", r.addr, "-seeds", l.seeds(), "-keys", strings.Repeat("k", 32),
 		"-services", "vendor", "-url", "http://"+vendorAddr, "-deadline", "1s", "-idle-conns", "100",
 		"-limiter", l.limiter, "-limit", fmt.Sprint(l.limit), "-burst", strconv.Itoa(burst), fmt.Sprint("-minute=", l.minute))
-	cmd.SysProcAttr = r.attributes()
+	start := func() error { return l.host.StartAs(sides[side].user, cmd, hostname) }
 	logFile := ""
 	if l.logs != "" {
 		logFile = filepath.Join(l.logs, r.name+".log")
 	}
 	r.ready = make(chan struct{})
 	var err error
-	if r.Process, err = program.Start(cmd, cmd.Start, logFile, func(struct{}) { close(r.ready) }); err != nil {
+	if r.Process, err = program.Start(cmd, start, logFile, func(struct{}) { close(r.ready) }); err != nil {
 		return nil, err
 	}
 	l.replicas = append(l.replicas, r)

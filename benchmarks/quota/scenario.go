@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/benchmarks/internal/command"
+	"github.com/murmuration-go/murmuration/benchmarks/internal/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // lab is a vendor and the replicas that call it.
 type lab struct {
 	ctx                    context.Context //nolint:containedctx // of the command
+	host                   *network.Host   // runs all processes
 	program, limiter, logs string
 	limit                  float64 // calls per second that the vendor allows
 	minute                 bool    // configure the replicas with a limit per minute
@@ -59,7 +61,7 @@ func (l *lab) logf(format string, args ...any) {
 
 func (l *lab) run(s scenario, n int) (r result, err error) {
 	l.logf("%s with %d replicas: %s", s.name, n, l.limiter)
-	if l.vendor, err = newVendor(l.ctx, l.limit); err != nil {
+	if l.vendor, err = newVendor(l.host, l.limit); err != nil {
 		return r, err
 	}
 	defer l.vendor.Close()
@@ -73,7 +75,7 @@ func (l *lab) run(s scenario, n int) (r result, err error) {
 		go l.vendor.logCounts(log, done)
 	}
 	if strings.HasPrefix(l.limiter, "store") {
-		if err := l.store.start(); err != nil {
+		if err := l.store.start(l.host); err != nil {
 			return r, err
 		}
 		defer l.store.stop()
@@ -151,11 +153,11 @@ func moving(l *lab, n int) error {
 func halved(l *lab, _ int) error {
 	l.even()
 	l.sleep(15 * time.Second) // Otherwise, recent arrivals would count as replacements of the unreachable members.
-	if err := partition(true); err != nil {
+	if err := l.partition(); err != nil {
 		return err
 	}
 	l.sleep(time.Minute)
-	if err := partition(false); err != nil {
+	if err := l.host.FilterOutput(); err != nil {
 		return err
 	}
 	l.sleep(15 * time.Second)
@@ -215,7 +217,7 @@ func outage(l *lab, n int) error {
 			l.logf("the store is down")
 			l.store.stop()
 			l.sleep(10 * time.Second)
-			if err := l.store.start(); err != nil {
+			if err := l.store.start(l.host); err != nil {
 				return err
 			}
 			continue

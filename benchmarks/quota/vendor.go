@@ -6,9 +6,11 @@ import (
 	"io"
 	"math"
 	"net/http"
+	"net/netip"
 	"sync"
 	"time"
 
+	"github.com/murmuration-go/murmuration/benchmarks/internal/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
@@ -28,10 +30,15 @@ type vendor struct {
 	accepted, refused int
 }
 
-func newVendor(ctx context.Context, limit float64) (*vendor, error) {
+func newVendor(host *network.Host, limit float64) (*vendor, error) {
+	l, err := host.Listen(netip.MustParseAddrPort(vendorAddr))
+	if err != nil {
+		return nil, err
+	}
 	v := &vendor{limit: limit, tokens: burst, at: time.Now()}
-	v.Server = testbed.Server{Handler: v.handle, Addr: vendorAddr, NoBody: true}
-	return v, v.Start(ctx)
+	v.Server = testbed.Server{Handler: v.handle, NoBody: true}
+	v.Serve(l)
+	return v, nil
 }
 
 func (v *vendor) handle(context.Context, string) error {

@@ -1,5 +1,8 @@
 // Package network builds virtual hosts from Linux namespaces, and an isolated network between them.
 // Each host has its own addresses, resolver configuration and firewall.
+//
+// A host is an OS thread that exits with the host. The main thread cannot exit, so a program must
+// keep it from becoming a host by calling runtime.LockOSThread in main.
 package network
 
 import (

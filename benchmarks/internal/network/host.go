@@ -73,8 +73,11 @@ func (n *Network) Add(h *Host) (err error) {
 }
 
 // Start starts a program on the host, with the given hostname. Removing the host kills the program.
-func (h *Host) Start(cmd *exec.Cmd, hostname string) error {
-	cmd.SysProcAttr = killWithParent()
+func (h *Host) Start(cmd *exec.Cmd, hostname string) error { return h.StartAs(0, cmd, hostname) }
+
+// StartAs is like Start, but runs the program with a user ID that firewall rules can match.
+func (h *Host) StartAs(user uint32, cmd *exec.Cmd, hostname string) error {
+	cmd.SysProcAttr = processAttributes(user)
 	return h.t.do(func() error { return errors.Join(setHostname(hostname), cmd.Start()) })
 }
 
@@ -100,6 +103,12 @@ func (h *Host) Filter(rules ...string) error {
 	return err
 }
 
+// FilterOutput is like Filter, for outgoing packets.
+func (h *Host) FilterOutput(rules ...string) error {
+	_, err := h.t.run(chain("output", rules), "nft", "-f", "-")
+	return err
+}
+
 // chain returns an nft script that replaces the rules of a hook, in a separate table.
 func chain(hook string, rules []string) string {
 	return fmt.Sprintf("table inet %[1]s {}\nflush table inet %[1]s\ntable inet %[1]s {\nchain %[1]s {\ntype filter hook %[1]s priority 0\n%s\n}\n}\n",
@@ -109,8 +118,7 @@ func chain(hook string, rules []string) string {
 // CountOversized starts counting the datagrams of more than size bytes that the host sends to port.
 func (h *Host) CountOversized(port, size int) error {
 	const header = 8
-	_, err := h.t.run(chain("output", []string{fmt.Sprintf("udp dport %d udp length > %d counter", port, size+header)}), "nft", "-f", "-")
-	return err
+	return h.FilterOutput(fmt.Sprintf("udp dport %d udp length > %d counter", port, size+header))
 }
 
 // Oversized returns the count that CountOversized started.
