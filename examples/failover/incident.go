@@ -42,7 +42,7 @@ func newFleet(ctx context.Context, s settings, v *view) (*fleet, error) {
 	}
 	f.log.start = time.Now().Add(100 * time.Millisecond)
 	for _, z := range f.zones {
-		z.Start = f.log.start
+		z.Begin(f.log.start)
 	}
 	v.note("%d members, zone a %.0f of %.0f calls per second, zone b %.0f of %.0f", s.members, s.demand[0], s.capacity[0], s.demand[1], s.capacity[1])
 	return f, nil

@@ -104,7 +104,7 @@ func (f *fleet) report() *report {
 	calls := f.log.all()
 	var load [2][]time.Duration
 	for i, z := range f.zones {
-		load[i], _ = z.Times()
+		load[i] = z.Arrived()
 	}
 	for _, p := range f.phases() {
 		over := func(zone int, window time.Duration) float64 {

@@ -45,9 +45,16 @@ func (v *view) show(f *fleet, now time.Duration) {
 	sinceStart := phase{to: now}
 	line := fmt.Sprintf("%5.1f s  %-16s", now.Seconds(), name)
 	for i, z := range f.zones {
-		arrived, completed := z.Times()
+		var completed []time.Duration
+		for _, work := range z.Busy() {
+			completed = append(completed, work.To)
+		}
+		capacity := 0.0
+		if state := z.StateAt(now); !state.Down() {
+			capacity = z.Capacity * state.Share
+		}
 		line += fmt.Sprintf(" | %s: %3d requests, capacity %3.0f, served %3d, users' calls ok %3.0f %%",
-			z.name, second.count(arrived), z.Capacity*z.Outage.CapacityFraction(now),
+			z.name, second.count(z.Arrived()), capacity,
 			second.count(completed), 100*count(calls, i, sinceStart).Goodput)
 	}
 	a, b := count(calls, 0, sinceStart), count(calls, 1, sinceStart)

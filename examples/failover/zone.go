@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -17,16 +18,11 @@ type zone struct {
 	server testbed.Server
 }
 
-// newZone starts the server of zone a (index 0) or b. Only zone a has an outage.
+// newZone starts the server of zone a (index 0) or b.
 func newZone(ctx context.Context, s settings, index int) (*zone, error) {
 	z := &zone{name: zoneNames[index]}
 	z.Capacity = s.capacity[index]
-	if index == 0 {
-		z.Outage = testbed.Outage{Kind: testbed.Refuse, From: s.warm, To: s.warm + s.down, WarmUp: s.cold}
-		if s.how == "vanish" {
-			z.Outage.Kind = testbed.Drop
-		}
-	}
+	z.StateAt = func(t time.Duration) testbed.State { return s.zoneState(index, t) }
 	z.server = testbed.Server{
 		Handler:     z.Handle,
 		GRPC:        s.grpc,
@@ -34,6 +30,20 @@ func newZone(ctx context.Context, s settings, index int) (*zone, error) {
 		GRPCOptions: []grpc.ServerOption{grpc.ChainUnaryInterceptor(retrygrpc.UnaryServerInterceptor)},
 	}
 	return z, z.server.Start(ctx)
+}
+
+// zoneState returns the state of a zone's server at t. Only zone a has an outage.
+func (s settings) zoneState(index int, t time.Duration) testbed.State {
+	back := s.warm + s.down
+	switch {
+	case index > 0 || t < s.warm:
+		return testbed.State{Share: 1}
+	case t >= back:
+		return testbed.WarmingUp(float64(t-back) / float64(s.cold))
+	case s.how == "vanish":
+		return testbed.State{Share: 1, Loses: 1}
+	}
+	return testbed.State{Share: 1, Refuses: true}
 }
 
 var zoneNames = []string{"a", "b"}

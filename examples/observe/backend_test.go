@@ -3,36 +3,32 @@ package main
 import (
 	"testing"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// TestBackend checks in virtual time when a backend responds, and which requests it refuses.
+// TestBackend checks when a backend responds under each fault, and that it can refuse requests.
 func TestBackend(t *testing.T) {
 	const takes = time.Second / capacity
-	b, start := &backend{}, time.Now()
-	due := func(now time.Duration) time.Duration {
-		at, ok := b.queue(start.Add(now), .5)
-		if !ok {
-			return -1
-		}
-		return at.Sub(start)
+	b, err := newBackend("payments", "a")
+	if err != nil {
+		t.Fatal(err)
 	}
-	for i, want := range []time.Duration{takes, 2 * takes} {
-		if got := due(0); got != want {
-			t.Errorf("request %d is done after %v, not %v", i, got, want)
+	defer b.server.Close()
+	wantDue := func(arrival, want time.Duration) {
+		t.Helper()
+		if got, err := b.queue.Enqueue(arrival); err != nil || (got-want).Abs() > testbed.IntegrationStep {
+			t.Errorf("request at %v: got %v, %v; want %v", arrival, got, err, want)
 		}
 	}
-	b.stall(start.Add(time.Second), 2*time.Second)
-	if got, want := due(time.Second), 3*time.Second+takes; got != want {
-		t.Errorf("in a stall until 3 s one is done at %v, not %v", got, want)
-	}
+	wantDue(0, takes)
+	wantDue(0, 2*takes)
+	b.stall(time.Minute)
+	wantDue(time.Second, b.stallEnd+takes)
 	b.setFaults(0, 4)
-	if got, want := due(10*time.Second), 10*time.Second+4*takes; got.Round(time.Microsecond) != want.Round(time.Microsecond) {
-		t.Errorf("one that takes four times as long is done at %v, not %v", got, want)
-	}
-	if b.setFaults(.6, 0); due(20*time.Second) != -1 {
-		t.Error("a chance of .5 is not refused with .6")
-	}
-	if b.setFaults(.4, 0); due(20*time.Second) == -1 {
-		t.Error("a chance of .5 is refused with .4")
+	wantDue(time.Hour, time.Hour+4*takes)
+	b.setFaults(1, 0)
+	if _, err := b.queue.Enqueue(2 * time.Hour); err == nil {
+		t.Error("a backend that refuses all requests accepted one")
 	}
 }

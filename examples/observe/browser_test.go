@@ -185,7 +185,7 @@ func TestConsoleInABrowser(t *testing.T) {
 
 	// The page shows an incident, and its end. It lasts for long enough to be seen on a busy machine.
 	bad := f.backend("payments-a")
-	bad.stall(time.Now(), 12*time.Second)
+	bad.stall(12 * time.Second)
 	page.until("the reasons", says("#now", "ed by ")+" && "+says("#now", "attempts"))
 	page.until("the log", says("#decisions", "payments / payments-a")+" && "+says("#decisions", "attempts")) // On a busy machine, the local breaker decides first.
 	page.shoot("incident")
@@ -297,7 +297,7 @@ func TestShadowModeInABrowser(t *testing.T) {
 	page := b.open(f.consoles[1])
 	page.until("the mode", says("#now", "because of Config.Shadow"))
 	page.openServices()
-	f.backend("payments-a").stall(time.Now(), 12*time.Second)
+	f.backend("payments-a").stall(12 * time.Second)
 	page.until("what would be in force", says("#now", "the cluster would decide: throttled to")+" && "+says("#services", "the cluster would decide: throttled to"))
 	page.shoot("shadow")
 

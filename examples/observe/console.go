@@ -10,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 const (
@@ -46,7 +47,9 @@ func (f *fleet) serveConsoles() error {
 			f.metrics = append(f.metrics, "http://"+l.Addr().String()+metricsPath)
 			f.logf("metrics of member %d: %s", m.number, f.metrics[i])
 		}
-		f.serving = append(f.serving, serve(&http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}, l))
+		server := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}
+		done := testbed.Go(func() { _ = server.Serve(l) })
+		f.serving = append(f.serving, func() { _ = server.Close(); <-done })
 		at = net.JoinHostPort(host, "0")
 	}
 	f.operator.logUsage(f)

@@ -54,7 +54,7 @@ func (f *fleet) begin(s step) {
 	f.logf("%s %s for %v", s.backend, s.what, s.lasts)
 	b.setFaults(s.refuse, s.slow)
 	if s.stall {
-		b.stall(time.Now(), s.lasts)
+		b.stall(s.lasts)
 	}
 }
 

@@ -136,7 +136,7 @@ func (f *fleet) close() error {
 	}
 	ends.Wait()
 	for _, b := range f.backends {
-		b.close()
+		b.server.Close()
 	}
 	return errors.Join(errs...)
 }

@@ -72,7 +72,7 @@ func newMember(ctx context.Context, s settings, number int, zone string, backend
 	endpoints := map[string][]failover.Endpoint{}
 	for _, b := range backends {
 		endpoints[b.service] = append(endpoints[b.service], failover.Endpoint{
-			Name: b.name(), URL: b.url, Zone: b.zone, Capacity: capacity, Internal: true,
+			Name: b.name(), URL: b.server.URL(), Zone: b.zone, Capacity: capacity, Internal: true,
 		})
 	}
 	for service, list := range endpoints {

@@ -119,7 +119,7 @@ func TestOutages(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer b.close()
+			defer b.server.Close()
 			r.backends = append(r.backends, b)
 		}
 	}

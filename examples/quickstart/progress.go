@@ -56,7 +56,7 @@ func (p *progress) note(format string, args ...any) { fmt.Fprintf(p.w, format+"\
 // calls that ended in success.
 func (r *run) recent(now time.Duration) (rate, ok float64) {
 	const window = time.Second
-	arrived, _ := r.queue.Times()
+	arrived := r.queue.Arrived()
 	for i := len(arrived) - 1; i >= 0 && arrived[i] > now-window; i-- {
 		rate++
 	}

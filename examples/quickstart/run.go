@@ -27,6 +27,14 @@ type settings struct {
 // last calls to finish their attempts.
 func (s settings) traffic() time.Duration { return s.duration - 5*time.Second }
 
+// serverState returns the state of each server at t.
+func (s settings) serverState(t time.Duration) testbed.State {
+	if t >= s.stallAt && t < s.stallAt+s.stall {
+		return testbed.State{Share: 0}
+	}
+	return testbed.State{Share: 1}
+}
+
 // run is the trial of one strategy. It has its own server, and the same traffic as the other runs.
 type run struct {
 	name      string // in JSON
@@ -59,8 +67,8 @@ func arrivals(s settings, member int) []time.Duration {
 
 // prepare starts the server and creates the clients.
 func (r *run) prepare(ctx context.Context, s settings, start time.Time) error {
-	r.queue.Capacity, r.queue.Start = s.capacity, start
-	r.queue.Outage = testbed.Outage{Kind: testbed.Stall, From: s.stallAt, To: s.stallAt + s.stall}
+	r.queue.Capacity, r.queue.StateAt = s.capacity, s.serverState
+	r.queue.Begin(start)
 	r.server.Handler = r.queue.Handle
 	if err := r.server.Start(ctx); err != nil {
 		return err
@@ -154,7 +162,7 @@ func (r *run) result(s settings) result {
 	calls := slices.Clone(r.calls)
 	late := r.late
 	r.mu.Unlock()
-	arrived, _ := r.queue.Times()
+	arrived := r.queue.Arrived()
 	end := s.stallAt + s.stall
 	res := result{title: r.title, Name: r.name, ThrottledRetries: r.tally.throttledRetries.Load(), LateMS: float64(late.Microseconds()) / 1000}
 	res.Refused, res.Unexplained = r.tally.refused.Load(), r.tally.unexplained.Load()

@@ -3,108 +3,167 @@ package testbed
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
 )
 
-// An OutageKind determines what happens to requests during an Outage.
-type OutageKind int
+// State is the condition of a Queue at one moment. The zero value is a stall.
+type State struct {
+	Share   float64 // fraction of its capacity; at 0 it stalls and keeps its queue
+	Refuses bool    // it rejects all requests immediately
+	Fails   float64 // probability of an immediate 503 that is unrelated to load
+	Bug     bool    // those errors are 500, for which it is unclear whether a retry helps
+	Loses   float64 // probability that a request is dropped without a response
 
-// The kinds of outage.
-const (
-	Stall  OutageKind = iota // requests stay in the queue and are processed afterwards
-	Refuse                   // queued and new requests fail immediately
-	Drop                     // queued and new requests never get a response
+	Pushback   float64       // fraction of the rejections that carry a Retry-After
+	MinLatency time.Duration // minimum latency, even with an empty queue
+}
+
+// Down reports whether no request can succeed.
+func (s State) Down() bool { return s.Refuses || s.Share == 0 || s.Fails >= 1 || s.Loses >= 1 }
+
+// WarmingUp returns the state of a server that has completed a fraction of its warm-up, in which
+// the capacity rises linearly from 30 %.
+func WarmingUp(fraction float64) State { return State{Share: min(0.3+0.7*fraction, 1)} }
+
+// The errors of a Queue.
+var (
+	ErrRefused  = errors.New("the server refuses")
+	ErrPushback = StatusError{Code: http.StatusServiceUnavailable, RetryAfter: 2 * time.Second}
+	ErrBug      = StatusError{Code: http.StatusInternalServerError}
+	ErrDropped  = errors.New("the server has dropped the request")
 )
 
-// An Outage is a period in which a Queue does no work. The zero value is no outage.
-type Outage struct {
-	Kind     OutageKind
-	From, To time.Duration // since Queue.Start
-	WarmUp   time.Duration // after To, the capacity rises linearly from 30 % over this period
-}
+// IntegrationStep is the time step in which a Queue integrates work over a changing capacity.
+const IntegrationStep = 5 * time.Millisecond
 
-// coldFraction is the fraction of the capacity that is available at the start of the warm-up.
-const coldFraction = 0.3
+// A Span is the period in which a Queue works on a request.
+type Span struct{ From, To time.Duration }
 
-func (o Outage) covers(t time.Duration) bool { return t >= o.From && t < o.To }
-
-// CapacityFraction returns the fraction of the capacity that is available at t.
-func (o Outage) CapacityFraction(t time.Duration) float64 {
-	switch {
-	case o.covers(t):
-		return 0
-	case o.From == o.To || t < o.From || t >= o.To+o.WarmUp:
-		return 1
-	}
-	return coldFraction + (1-coldFraction)*float64(t-o.To)/float64(o.WarmUp)
-}
-
-// A Queue models a server with bounded capacity: one worker behind an unbounded FIFO queue. Like
-// many real servers it ignores cancellation, so a request that has timed out costs as much as any
-// other. Set the exported fields before the first request; the methods are safe for concurrent use.
+// A Queue models a server with bounded capacity: one worker behind a FIFO queue. Like many real
+// servers it ignores cancellation, so a request that has timed out costs as much as any other.
+// Rejected and dropped requests use no capacity.
+//
+// Set the exported fields and call Begin before the first request. All times count from Begin. The
+// methods are safe for concurrent use.
 type Queue struct {
-	Capacity float64   // requests per second
-	Start    time.Time // origin of all times
-	Outage   Outage
+	Capacity  float64    // requests per second
+	MaxQueued int        // requests are rejected while more than this many are queued; 0 for no limit
+	Rand      *rand.Rand // selects the requests that fail; nil for a random seed
+	NoHistory bool       // record nothing for Arrived and Busy, so that the queue can run indefinitely
 
-	mu        sync.Mutex
-	idleAt    time.Duration // when the queue will be empty
-	arrived   []time.Duration
-	completed []time.Duration
+	// StateAt returns the state at a time, which may be in the future. Every stall must end. It is
+	// called with the queue's lock held.
+	StateAt func(time.Duration) State
+
+	mu      sync.Mutex
+	start   time.Time
+	idleAt  time.Duration   // when the queue will be empty
+	queued  []time.Duration // completion times of the queued requests, including the one in progress
+	arrived []time.Duration
+	busy    []Span
 }
 
-var errDown = errors.New("the server is down")
+// Begin sets the origin of all times.
+func (q *Queue) Begin(start time.Time) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.start = start
+}
+
+// Now returns the time since the origin.
+func (q *Queue) Now() time.Duration {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return time.Since(q.start)
+}
 
 // Handle is a Handler. It returns when the response is due or the client has given up.
 func (q *Queue) Handle(ctx context.Context, _ string) error {
-	due, ok := q.enqueue(time.Since(q.Start))
-	if !ok && q.Outage.Kind == Drop {
+	due, err := q.Enqueue(q.Now())
+	if errors.Is(err, ErrDropped) {
 		<-ctx.Done()
-		return ctx.Err()
 	}
-	if err := Sleep(ctx, time.Until(q.Start.Add(due))); err != nil {
+	if err != nil {
 		return err
 	}
-	if !ok {
-		return errDown
+	return Sleep(ctx, due-q.Now())
+}
+
+// Enqueue adds a request that arrives now, and returns when its response is due.
+func (q *Queue) Enqueue(now time.Duration) (time.Duration, error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.NoHistory {
+		q.arrived = append(q.arrived, now)
+	}
+	state := q.StateAt(now)
+	if err := q.injectedError(state); err != nil {
+		return 0, err
+	}
+	for len(q.queued) > 0 && q.queued[0] <= now {
+		q.queued = q.queued[1:]
+	}
+	if q.MaxQueued > 0 && len(q.queued) > q.MaxQueued {
+		return 0, ErrRefused
+	}
+	begin := max(now, q.idleAt)
+	q.idleAt = q.completion(begin)
+	q.queued = append(q.queued, q.idleAt)
+	if !q.NoHistory {
+		q.busy = append(q.busy, Span{begin, q.idleAt})
+	}
+	return max(q.idleAt, now+state.MinLatency), nil
+}
+
+// injectedError draws the error of a request that arrives in a state, or nil.
+func (q *Queue) injectedError(s State) error {
+	if q.Rand == nil {
+		q.Rand = rand.New(rand.NewPCG(rand.Uint64(), 0))
+	}
+	switch random := q.Rand.Float64(); {
+	case s.Refuses && random < s.Pushback:
+		return ErrPushback
+	case s.Refuses:
+		return ErrRefused
+	case random < s.Fails && s.Bug:
+		return ErrBug
+	case random < s.Fails:
+		return ErrRefused
+	case random < s.Fails+s.Loses:
+		return ErrDropped
 	}
 	return nil
 }
 
-// enqueue adds a request. It returns when the request will end, and whether it will succeed.
-func (q *Queue) enqueue(now time.Duration) (due time.Duration, ok bool) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.arrived = append(q.arrived, now)
-	o := q.Outage
-	if o.Kind != Stall && o.covers(now) {
-		return now, false
+// completion returns when a request is complete if the work on it begins at t.
+func (q *Queue) completion(t time.Duration) time.Duration {
+	left := float64(time.Second) / q.Capacity // at full capacity
+	for ; ; t += IntegrationStep {
+		share := q.StateAt(t).Share
+		done := share * float64(IntegrationStep)
+		if done >= left {
+			return t + time.Duration(left/share)
+		}
+		left -= done
 	}
-	begin := max(now, q.idleAt)
-	if o.covers(begin) {
-		begin = o.To
-	}
-	due = begin + time.Duration(float64(time.Second)/(q.Capacity*o.CapacityFraction(begin)))
-	switch {
-	case o.Kind == Stall && begin < o.From && due > o.From:
-		due += o.To - o.From
-	case o.Kind != Stall && now < o.From && due > o.From && o.To > o.From:
-		q.idleAt = o.From // The outage begins while the request is queued.
-		return o.From, false
-	}
-	q.idleAt = due
-	q.completed = append(q.completed, due)
-	return due, true
 }
 
-// Times returns when requests arrived, and when the successful ones completed or will complete.
-// Both lists are sorted.
-func (q *Queue) Times() (arrived, completed []time.Duration) {
+// Arrived returns the sorted arrival times of all requests.
+func (q *Queue) Arrived() []time.Duration {
 	q.mu.Lock()
-	arrived, completed = slices.Clone(q.arrived), slices.Clone(q.completed)
+	arrived := slices.Clone(q.arrived)
 	q.mu.Unlock()
 	slices.Sort(arrived)
-	return arrived, completed
+	return arrived
+}
+
+// Busy returns the periods of work on the accepted requests, in order. Some may be in the future.
+func (q *Queue) Busy() []Span {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.Clone(q.busy)
 }

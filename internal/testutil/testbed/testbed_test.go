@@ -20,30 +20,38 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const ms = time.Millisecond
 
+// during returns a Queue.StateAt for a fault from 1 s to 2 s.
+func during(fault State) func(time.Duration) State {
+	return func(t time.Duration) State {
+		if t >= time.Second && t < 2*time.Second {
+			return fault
+		}
+		return State{Share: 1}
+	}
+}
+
 func TestQueue(t *testing.T) {
 	type request struct {
 		at, due time.Duration
-		ok      bool
+		err     error
 	}
-	for outage, requests := range map[Outage][]request{
-		{}: {{0, 100 * ms, true}, {0, 200 * ms, true}, {500 * ms, 600 * ms, true}},
-		{Kind: Stall, From: 1000 * ms, To: 2000 * ms}: {
-			{950 * ms, 2050 * ms, true}, // interrupted by the stall
-			{1500 * ms, 2150 * ms, true},
-			{3000 * ms, 3100 * ms, true},
+	for fault, requests := range map[State][]request{
+		{Share: 1}: {{0, 100 * ms, nil}, {0, 200 * ms, nil}, {0, 0, ErrRefused}, {500 * ms, 600 * ms, nil}},
+		{}: {
+			{950 * ms, 2050 * ms, nil}, // interrupted by the stall
+			{1500 * ms, 2150 * ms, nil},
+			{3000 * ms, 3100 * ms, nil},
 		},
-		{Kind: Refuse, From: 1000 * ms, To: 2000 * ms, WarmUp: 1000 * ms}: {
-			{950 * ms, 1000 * ms, false}, // lost with the queue
-			{960 * ms, 1000 * ms, false},
-			{1500 * ms, 1500 * ms, false},
-			{2000 * ms, 2333 * ms, true}, // at 30 % of the capacity
-			{3500 * ms, 3600 * ms, true},
-		},
+		WarmingUp(0):                           {{1000 * ms, 1333 * ms, nil}},
+		{Share: 1, MinLatency: time.Second}:    {{1000 * ms, 2000 * ms, nil}},
+		{Share: 1, Refuses: true}:              {{1500 * ms, 0, ErrRefused}, {2000 * ms, 2100 * ms, nil}},
+		{Share: 1, Refuses: true, Pushback: 1}: {{1500 * ms, 0, ErrPushback}},
+		{Share: 1, Fails: 1, Bug: true}:        {{1500 * ms, 0, ErrBug}},
 	} {
-		q := &Queue{Capacity: 10, Outage: outage}
+		q := &Queue{Capacity: 10, MaxQueued: 1, StateAt: during(fault)}
 		for _, r := range requests {
-			if due, ok := q.enqueue(r.at); due.Truncate(ms) != r.due || ok != r.ok {
-				t.Errorf("%+v, request at %v: got %v, %v; want %v, %v", outage, r.at, due, ok, r.due, r.ok)
+			if due, err := q.Enqueue(r.at); due.Round(ms) != r.due || err != r.err {
+				t.Errorf("%+v, request at %v: got %v, %v; want %v, %v", fault, r.at, due, err, r.due, r.err)
 			}
 		}
 	}
@@ -51,11 +59,12 @@ func TestQueue(t *testing.T) {
 
 func TestDroppedRequestGetsNoResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := &Queue{Capacity: 10, Start: time.Now(), Outage: Outage{Kind: Drop, To: time.Second}}
+		q := &Queue{Capacity: 10, StateAt: during(State{Share: 1, Loses: 1})}
+		q.Begin(time.Now().Add(-time.Second))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if err := q.Handle(ctx, ""); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("got %v, want a timeout", err)
+		if err := q.Handle(ctx, ""); err == nil || ctx.Err() == nil {
+			t.Errorf("got %v before the client gave up", err)
 		}
 	})
 }

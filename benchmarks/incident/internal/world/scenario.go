@@ -7,22 +7,12 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // State is the condition of a server at one moment.
-type State struct {
-	Share   float64 // fraction of its capacity; at 0 it stalls and keeps its queue
-	Refuses bool    // it rejects all requests immediately
-	Fails   float64 // probability of an immediate 503 that is unrelated to load
-	Bug     bool    // those errors are 500, for which it is unclear whether a retry helps
-	Loses   float64 // probability that a request is dropped without a response
-
-	Pushback   float64       // fraction of the rejections that carry a Retry-After
-	MinLatency time.Duration // minimum latency, even with an empty queue
-}
-
-// Down reports whether no request can succeed.
-func (s State) Down() bool { return s.Refuses || s.Share == 0 || s.Fails >= 1 || s.Loses >= 1 }
+type State = testbed.State
 
 // Scenario is an incident. Its durations are shorter than those of the simulator, but the time
 // constants of the libraries are not scaled.
@@ -79,7 +69,7 @@ func cold(dead, grows time.Duration, how State) func(time.Duration) State {
 		if t < dead {
 			return how
 		}
-		return State{Share: .3 + .7*float64(t-dead)/float64(grows)}
+		return testbed.WarmingUp(float64(t-dead) / float64(grows))
 	}
 }
 

@@ -16,6 +16,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -95,7 +97,7 @@ func TestRelay(t *testing.T) {
 	last := started(t, "C2-refuse", false, true)
 	r, err := NewRelay(false, nil, nil, func(ctx context.Context) error {
 		if code := get(t, last.URL); code != http.StatusOK {
-			return errRefused
+			return testbed.ErrRefused
 		}
 		return ctx.Err()
 	})

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // plan returns a scenario with a server of 100 requests per second and the onset at 1 s.
@@ -39,7 +41,7 @@ func TestWork(t *testing.T) {
 	} {
 		s := NewServer(plan(t, x.scenario), 0)
 		for i, a := range x.arrive {
-			done, err := s.take(at(a))
+			done, err := s.Enqueue(at(a))
 			if err != nil || !near(done, at(x.done[i])) {
 				t.Errorf("%s: what arrives at %v is done at %v (%v), want %v", x.scenario, a, done, err, x.done[i])
 			}
@@ -54,20 +56,20 @@ func TestWork(t *testing.T) {
 func TestCacheFills(t *testing.T) {
 	s := NewServer(plan(t, "S15"), 0)
 	s.recordSuccess()
-	if got := s.share(at(2)); got != .3 {
+	if got := s.stateAt(at(2)).Share; got != .3 {
 		t.Errorf("the server has %v of its capacity at first", got)
 	}
 	s.Begin(time.Now().Add(-2 * sec))
 	for range 250 { // half of its capacity for 5 s
 		s.recordSuccess()
 	}
-	if got := s.share(at(2)); got < .649 || got > .651 {
+	if got := s.stateAt(at(2)).Share; got < .649 || got > .651 {
 		t.Errorf("with half of the cache it has %v of its capacity", got)
 	}
 	for range 300 {
 		s.recordSuccess()
 	}
-	if before, full := s.share(at(.5)), s.share(at(60)); before != 1 || full != 1 {
+	if before, full := s.stateAt(at(.5)).Share, s.stateAt(at(60)).Share; before != 1 || full != 1 {
 		t.Errorf("it has %v of its capacity before and %v when the cache is full", before, full)
 	}
 }
@@ -77,9 +79,9 @@ func TestCacheFills(t *testing.T) {
 func TestAbandonedWorkIsDone(t *testing.T) {
 	s := NewServer(plan(t, "S1"), 0)
 	for i := range 800 { // 80 per second for 10 s
-		_, _ = s.take(at(1 + float64(i)/80))
+		_, _ = s.Enqueue(at(1 + float64(i)/80))
 	}
-	if done, _ := s.take(at(11)); !near(done, at(11+8.01)) {
+	if done, _ := s.Enqueue(at(11)); !near(done, at(11+8.01)) {
 		t.Errorf("the backlog is done at %v", done)
 	}
 }
@@ -88,13 +90,13 @@ func TestFates(t *testing.T) {
 	fates := func(id string, zone int) (ok, refused, failed, lost int) {
 		s := NewServer(plan(t, id), zone)
 		for i := range 1000 {
-			done, err := s.take(at(1.5 + float64(i)/100))
+			_, err := s.Enqueue(at(1.5 + float64(i)/100))
 			switch {
-			case errors.Is(err, errRefused):
+			case errors.Is(err, testbed.ErrRefused):
 				refused++
-			case errors.Is(err, errFailed):
+			case errors.Is(err, testbed.ErrBug):
 				failed++
-			case done < 0:
+			case errors.Is(err, testbed.ErrDropped):
 				lost++
 			default:
 				ok++
@@ -134,14 +136,14 @@ func TestShortQueue(t *testing.T) {
 	s := NewServer(plan(t, "S3r"), 0)
 	taken := 0
 	for range 100 {
-		if _, err := s.take(0); err == nil {
+		if _, err := s.Enqueue(0); err == nil {
 			taken++
 		}
 	}
 	if taken != 11 { // One is in progress.
 		t.Errorf("%d are taken", taken)
 	}
-	if _, err := s.take(at(.2)); err != nil {
+	if _, err := s.Enqueue(at(.2)); err != nil {
 		t.Error("refused although nothing waits")
 	}
 }

@@ -4,10 +4,9 @@ import (
 	"cmp"
 	"slices"
 	"time"
-)
 
-// span is the period in which a server works on a request.
-type span struct{ from, to time.Duration }
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
+)
 
 // Unsent is an attempt that a client did not make.
 type Unsent struct {
@@ -21,9 +20,7 @@ func Servable(servers []*Server, all []Unsent, timeout time.Duration) (n int) {
 	slices.SortFunc(all, func(a, b Unsent) int { return cmp.Compare(a.At, b.At) })
 	idle := make([]*idleTime, len(servers))
 	for i, s := range servers {
-		s.mu.Lock()
-		idle[i] = &idleTime{s: s, busy: slices.Clone(s.busy)}
-		s.mu.Unlock()
+		idle[i] = &idleTime{s: s, busy: s.Busy()}
 	}
 	for _, x := range all {
 		if idle[x.Server].serves(x.At, timeout) {
@@ -36,28 +33,28 @@ func Servable(servers []*Server, all []Unsent, timeout time.Duration) (n int) {
 // idleTime allocates the idle time of a server to unsent attempts.
 type idleTime struct {
 	s    *Server
-	at   time.Duration // idle time before this has been allocated
-	busy []span        // the remaining busy periods
+	at   time.Duration  // idle time before this has been allocated
+	busy []testbed.Span // the remaining busy periods
 }
 
 func (i *idleTime) serves(made, timeout time.Duration) bool {
 	p := i.s.plan
-	if state := p.At(i.s.index, made-p.Onset); state.Down() || state.Fails+state.Loses > 0 && i.s.rng.Float64() < state.Fails+state.Loses {
+	if state := p.At(i.s.index, made-p.Onset); state.Down() || state.Fails+state.Loses > 0 && i.s.Rand.Float64() < state.Fails+state.Loses {
 		return false
 	}
 	t := max(i.at, made)
-	for len(i.busy) > 0 && i.busy[0].to <= t {
+	for len(i.busy) > 0 && i.busy[0].To <= t {
 		i.busy = i.busy[1:]
 	}
 	busy := i.busy
-	for left := float64(time.Second) / p.CapacityOf(i.s.index); left > 0; t += integrationStep {
-		for len(busy) > 0 && busy[0].from < t+integrationStep {
-			t, busy = max(t, busy[0].to), busy[1:]
+	for left := float64(time.Second) / p.CapacityOf(i.s.index); left > 0; t += testbed.IntegrationStep {
+		for len(busy) > 0 && busy[0].From < t+testbed.IntegrationStep {
+			t, busy = max(t, busy[0].To), busy[1:]
 		}
 		if t-made >= timeout {
 			return false
 		}
-		left -= p.At(i.s.index, t-p.Onset).Share * float64(integrationStep)
+		left -= p.At(i.s.index, t-p.Onset).Share * float64(testbed.IntegrationStep)
 	}
 	i.at, i.busy = t, busy
 	return true

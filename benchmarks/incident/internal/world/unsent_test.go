@@ -24,7 +24,7 @@ func TestServable(t *testing.T) {
 	} {
 		s := NewServer(plan(t, x.scenario), 0)
 		for _, a := range x.sent {
-			if _, err := s.take(at(a)); err != nil {
+			if _, err := s.Enqueue(at(a)); err != nil {
 				t.Fatal(err)
 			}
 		}
