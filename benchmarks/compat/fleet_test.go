@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // conditionTimeout limits the wait for a condition. Most take a few seconds, but a member that
@@ -24,7 +26,7 @@ const conditionTimeout = 90 * time.Second
 type fleet struct {
 	t       *testing.T
 	began   time.Time
-	backend *backend
+	backend testbed.Backend
 	members []*member
 	key     string        // file of the operator's private key
 	heard   chan struct{} // signals a new status
@@ -33,8 +35,12 @@ type fleet struct {
 // newFleet starts each members of every version. They are killed when ctx ends.
 func newFleet(ctx context.Context, t *testing.T, each int, builds []built) (*fleet, error) {
 	t.Helper()
-	f := &fleet{t: t, began: time.Now(), backend: newBackend(), heard: make(chan struct{}, 1)}
-	t.Cleanup(f.backend.Close)
+	f := &fleet{t: t, began: time.Now(), heard: make(chan struct{}, 1)}
+	server := &testbed.Server{Handler: f.backend.Handle, NoBody: true}
+	if err := server.Start(ctx); err != nil {
+		return f, err
+	}
+	t.Cleanup(server.Close)
 	key := (rand.Text() + rand.Text())[:32]
 	f.key = filepath.Join(t.TempDir(), "operator.pem")
 	if err := newOperator(f.key); err != nil {
@@ -46,7 +52,7 @@ func newFleet(ctx context.Context, t *testing.T, each int, builds []built) (*fle
 			args := []string{
 				"-cluster", "compat", "-keys", key, "-operator", f.key, "-rejoin", "5s",
 				"-zone", string(rune('a' + i%2)), "-seeds", strings.Join(seeds, ","),
-				"-url", f.backend.URL, "-services", strings.Join(services, ","), "-capacity", "1000",
+				"-url", server.URL(), "-services", strings.Join(services, ","), "-capacity", "1000",
 				"-rate", "20", "-timeout", "500ms", "-deadline", "2s", "-limiter", "ours", "-limit", "10000", "-burst", "10000",
 			}
 			m, err := start(ctx, fmt.Sprintf("%s member %d", b.name, i+1), b, args, f.notify)

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"time"
 )
 
 // services are the services that the replicas call. Each has one endpoint.
@@ -29,9 +30,9 @@ func (f *fleet) incident(builds []built) error {
 	for _, m := range f.members {
 		m.forget()
 	}
-	f.backend.stall()
+	f.backend.Stall(time.Hour)
 	err := f.await("the cluster throttles the calls to all services, which stall", func(s sight) bool { return len(s.throttled) == len(services) })
-	f.backend.recover()
+	f.backend.Stall(0)
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
@@ -34,31 +33,32 @@ var faults = []fault{
 	{name: "flaky", title: "half of the requests fail", status: http.StatusServiceUnavailable, errorRatio: 0.5},
 }
 
-// A server is an HTTP or gRPC server on loopback with unlimited capacity and injectable faults.
-// Only one goroutine may inject faults, restore the server or close it.
+// A server is an HTTP or gRPC server on loopback that logs its requests. Only one goroutine may
+// inject faults, restore the server or close it.
 type server struct {
 	testbed.Server
+	backend  testbed.Backend
 	protocol protocol
 	log      requestLog
-
-	mu       sync.Mutex
-	fault    fault
-	restored chan struct{} // closed when the fault ends; nil without a fault
-	random   *rand.Rand
 }
 
 // newServer starts a healthy server.
 func newServer(ctx context.Context, p protocol, seed uint64) (*server, error) {
-	s := &server{protocol: p, random: rand.New(rand.NewPCG(seed, 2))}
+	s := &server{protocol: p}
+	s.backend.Rand = rand.New(rand.NewPCG(seed, 2))
+	s.inject(fault{})
 	s.Server = testbed.Server{Handler: s.handle, GRPC: p.name == "grpc", NoBody: true}
 	return s, s.StartReserved(ctx)
 }
 
-// inject starts a fault in a healthy server.
+// inject starts a fault.
 func (s *server) inject(f fault) {
-	s.mu.Lock()
-	s.fault, s.restored = f, make(chan struct{})
-	s.mu.Unlock()
+	s.backend.Set(testbed.Behavior{
+		Latency: serviceTime, ErrorRatio: f.errorRatio, ErrorStatus: f.status, ErrorLatency: serviceTime,
+	})
+	if f.hangs {
+		s.backend.Stall(time.Hour)
+	}
 	if f.refuses {
 		s.Stop()
 	}
@@ -66,10 +66,7 @@ func (s *server) inject(f fault) {
 
 // restore ends the fault that inject started.
 func (s *server) restore(ctx context.Context) error {
-	s.mu.Lock()
-	close(s.restored)
-	s.fault, s.restored = fault{}, nil
-	s.mu.Unlock()
+	s.inject(fault{})
 	return s.Start(ctx)
 }
 
@@ -85,24 +82,5 @@ func (s *server) dial(ctx context.Context, id callID) (net.Conn, error) {
 // handle processes one request. The path is the ID of its call.
 func (s *server) handle(ctx context.Context, path string) error {
 	s.log.record(parseCallID(path))
-	s.mu.Lock()
-	f, restored := s.fault, s.restored
-	fails := s.random.Float64() < f.errorRatio
-	s.mu.Unlock()
-
-	if f.hangs {
-		select {
-		case <-restored:
-		case <-ctx.Done():
-		}
-	}
-	switch {
-	case testbed.Sleep(ctx, serviceTime) != nil:
-		// A gRPC server knows the deadline, so this response can overtake the client's own timeout.
-		return testbed.StatusError{Code: http.StatusGatewayTimeout}
-	case fails:
-		return testbed.StatusError{Code: f.status}
-	default:
-		return nil
-	}
+	return s.backend.Handle(ctx, path)
 }

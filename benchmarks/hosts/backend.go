@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
-	"math/rand/v2"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -16,20 +14,15 @@ import (
 // backend is the service that the replicas call: a pool of workers behind a queue that survives a
 // stall. It runs in this process and listens on its own host.
 type backend struct {
+	testbed.Backend
 	host   *network.Host
-	addr   netip.AddrPort
 	server testbed.Server
 
 	workers  chan struct{}
 	inFlight atomic.Int64
 
-	mu          sync.Mutex
-	latency     time.Duration // time to process a request
-	slowPercent int           // percentage of requests that take slowLatency instead
-	slowLatency time.Duration
-	until       time.Time // end of the stall
-	failing     bool      // fail every request immediately with 503 or UNAVAILABLE
-	arrivals    []time.Time
+	mu       sync.Mutex
+	arrivals []time.Time
 }
 
 const (
@@ -38,14 +31,15 @@ const (
 )
 
 func newBackend(h *network.Host, rpc bool) (*backend, error) {
-	b := &backend{host: h, addr: netip.AddrPortFrom(netip.IPv6Unspecified(), 8080), workers: make(chan struct{}, workers), latency: defaultLatency}
+	b := &backend{host: h, workers: make(chan struct{}, workers)}
+	b.Set(testbed.Behavior{Latency: defaultLatency})
 	b.server = testbed.Server{Handler: b.handle, GRPC: rpc, NoBody: true}
 	return b, b.up()
 }
 
 // up starts the server.
 func (b *backend) up() error {
-	l, err := b.host.Listen(b.addr)
+	l, err := b.host.Listen(netip.AddrPortFrom(netip.IPv6Unspecified(), 8080))
 	if err != nil {
 		return err
 	}
@@ -78,43 +72,16 @@ func (b *backend) drain() int {
 	return int(b.inFlight.Load())
 }
 
-func (b *backend) handle(context.Context, string) error {
+// handle ignores cancellation, so a request that has timed out keeps its worker.
+func (b *backend) handle(ctx context.Context, path string) error {
 	b.inFlight.Add(1)
 	defer b.inFlight.Add(-1)
 	b.mu.Lock()
 	b.arrivals = append(b.arrivals, time.Now())
-	failing := b.failing
 	b.mu.Unlock()
-	if failing {
-		return errors.New("injected fault")
-	}
 	b.workers <- struct{}{}
 	defer func() { <-b.workers }()
-	for {
-		b.mu.Lock()
-		stalled, takes := time.Until(b.until), b.latency
-		if rand.IntN(100) < b.slowPercent {
-			takes = b.slowLatency
-		}
-		b.mu.Unlock()
-		if stalled <= 0 {
-			time.Sleep(takes)
-			return nil
-		}
-		time.Sleep(min(stalled, 20*time.Millisecond)) // The stall may be ended early.
-	}
-}
-
-// set changes the server while it runs.
-func (b *backend) set(change func(*backend)) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	change(b)
-}
-
-// stall suspends all responses for d. Queued requests are processed afterwards.
-func (b *backend) stall(d time.Duration) {
-	b.set(func(b *backend) { b.until = time.Now().Add(d) })
+	return b.Handle(context.WithoutCancel(ctx), path)
 }
 
 // requests returns the number of requests that arrived in [from, to).

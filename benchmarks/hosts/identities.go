@@ -154,7 +154,7 @@ func (l *lab) expectMixedEnvironmentWarning(all []*replica) {
 func (l *lab) expectUnaffected(production []*replica, staging *backend) {
 	l.logf("staging's backend stalls")
 	since := time.Now()
-	staging.stall(10 * time.Second)
+	staging.Stall(10 * time.Second)
 	l.sleep(15 * time.Second)
 	l.expectNoLossBy(production, since, "production, while staging's backend stalls")
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"syscall"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // These constants bound the requests to a backend that hangs. The replicas cannot detect the hang
@@ -33,7 +35,7 @@ func (l *lab) expectThrottled(from time.Time, when string, deciders int) {
 // recover soon after the stall.
 func (l *lab) incident(lasts time.Duration) {
 	stalled := time.Now()
-	l.backend.stall(lasts)
+	l.backend.Stall(lasts)
 	l.sleep(lasts)
 	l.expectThrottled(stalled, "stall", 1)
 	l.expectRecovery(stalled.Add(lasts))
@@ -86,20 +88,20 @@ func stall(l *lab) {
 
 func coldstart(l *lab) {
 	l.serveNames()
-	l.backend.stall(time.Hour)
+	l.backend.Stall(time.Hour)
 	l.startMany("new", 8, setup{rate: 30})
 	began := time.Now()
 	l.awaitConverged(10 * time.Second)
 	l.sleep(time.Until(began.Add(15 * time.Second)))
 	l.expectThrottled(began, "cold start", 1)
-	l.backend.stall(0)
+	l.backend.Stall(0)
 	l.expectRecovery(time.Now())
 }
 
 func restart(l *lab) {
 	old := l.fleet(8, setup{rate: 30})
 	stalled := time.Now()
-	l.backend.stall(20 * time.Second)
+	l.backend.Stall(20 * time.Second)
 	l.sleep(4 * time.Second)
 	l.logf("all replicas are killed and restarted")
 	l.end(syscall.SIGKILL, old...)
@@ -124,13 +126,13 @@ func redeploy(l *lab) {
 
 // aroundStall changes the backend's latency before and after a stall. It checks that no call is
 // refused because of that, since the backend serves all of them.
-func aroundStall(before, later func(*backend)) func(*lab) {
+func aroundStall(before, later func(*testbed.Behavior)) func(*lab) {
 	return func(l *lab) {
-		l.backend.set(before)
+		l.backend.Update(before)
 		l.fleet(8, setup{rate: 20})
 		l.sleep(15 * time.Second)
-		l.backend.set(later)
-		l.backend.stall(5 * time.Second)
+		l.backend.Update(later)
+		l.backend.Stall(5 * time.Second)
 		l.sleep(25 * time.Second)
 		since := time.Now()
 		l.sleep(20 * time.Second)
@@ -138,21 +140,21 @@ func aroundStall(before, later func(*backend)) func(*lab) {
 	}
 }
 
-func asBefore(*backend) {}
-func slower(b *backend) { b.latency = 30 * time.Millisecond }
-func tailed(b *backend) { b.slowPercent, b.slowLatency = 5, 400*time.Millisecond }
+func asBefore(*testbed.Behavior) {}
+func slower(b *testbed.Behavior) { b.Latency = 30 * time.Millisecond }
+func tailed(b *testbed.Behavior) { b.TailRatio, b.TailLatency = 0.05, 400*time.Millisecond }
 
 // pauses simulates a backend with garbage collection pauses.
 func pauses(l *lab) {
 	l.fleet(8, setup{rate: 20})
 	pausing := func(lasts time.Duration) {
 		for end := time.Now().Add(lasts); time.Now().Before(end); {
-			l.backend.stall(400 * time.Millisecond)
+			l.backend.Stall(400 * time.Millisecond)
 			l.sleep(3 * time.Second)
 		}
 	}
 	pausing(15 * time.Second)
-	l.backend.stall(5 * time.Second)
+	l.backend.Stall(5 * time.Second)
 	l.sleep(5 * time.Second)
 	pausing(20 * time.Second)
 	since := time.Now()

@@ -56,7 +56,7 @@ func TestVerdicts(t *testing.T) {
 	}
 	o := options{times: 1, parallel: 4, scenarios: []scenario{
 		{"good", "", func(l *lab) {
-			l.backend.stall(time.Hour)
+			l.backend.Stall(time.Hour)
 			l.note("measured")
 		}},
 		{"bad", "", func(l *lab) {

@@ -48,7 +48,7 @@ func partition(l *lab) {
 	all := l.fleet(10, setup{})
 	l.sleep(15 * time.Second) // For 20 s after it joins, a replica counts as the replacement of one that fails.
 	stalled := time.Now()
-	l.backend.stall(8 * time.Second)
+	l.backend.Stall(8 * time.Second)
 	l.sleep(2 * time.Second)
 	l.split(all[:6], all[6:])
 	l.logf("split into 6 and 4")
@@ -160,7 +160,7 @@ func mtu(on network.Host, services int) func(*lab) {
 		l.awaitConverged(30 * time.Second)
 		l.within(30*time.Second, "all are coordinated", all, coordinated)
 		l.sleep(10 * time.Second)
-		l.backend.stall(5 * time.Second)
+		l.backend.Stall(5 * time.Second)
 		l.sleep(5 * time.Second)
 		l.expectRecovery(time.Now())
 		long := 0

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/benchmarks/internal/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // deployment is a set of pods behind one name, like a headless service of Kubernetes. Each pod is a
@@ -160,26 +161,21 @@ func badpod(l *lab) {
 	defer d.down()
 	all := l.fleet(6, setup{url: d.url(), rate: 50})
 	faults := []struct {
-		name string
-		set  func(b *backend, on bool)
+		name   string
+		inject func(*testbed.Behavior)
 	}{
-		{"hangs", func(b *backend, on bool) {
-			b.until = time.Time{}
-			if on {
-				b.until = time.Now().Add(time.Hour)
-			}
-		}},
-		{"returns 503", func(b *backend, on bool) { b.failing = on }},
+		{"hangs", func(b *testbed.Behavior) { b.StalledUntil = time.Now().Add(time.Hour) }},
+		{"returns 503", func(b *testbed.Behavior) { b.ErrorRatio = 1 }},
 	}
 	for i, fault := range faults {
 		began, pod := time.Now(), d.pods[i]
-		pod.set(func(b *backend) { fault.set(b, true) })
+		pod.Update(fault.inject)
 		l.sleep(lasts)
 		c, _ := callsSince(all, began)
 		l.note("one pod %s: %.2f %% of %d calls succeed, %s, and it gets %d requests in %v and %d in the %v after that",
 			fault.name, 100*float64(c["ok"])/float64(c.all()), c.all(), l.tailLatency(all, began),
 			pod.requests(began, began.Add(spared)), spared, pod.requests(began.Add(spared), time.Now()), lasts-spared)
-		pod.set(func(b *backend) { fault.set(b, false) })
+		pod.Set(testbed.Behavior{Latency: defaultLatency})
 		l.sleep(10 * time.Second)
 	}
 }

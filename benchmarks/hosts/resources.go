@@ -62,7 +62,7 @@ func starved(aggregators bool) func(*lab) {
 			ends := []func(){l.starve(slow[0], share), l.starve(slow[1], share)}
 			l.sleep(25 * time.Second)
 			l.expectNoLossBy(fast, since, fmt.Sprintf("the others, beside two that get %v", share))
-			l.backend.stall(6 * time.Second)
+			l.backend.Stall(6 * time.Second)
 			l.sleep(16 * time.Second)
 			since = time.Now()
 			l.sleep(5 * time.Second)

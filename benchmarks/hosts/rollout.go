@@ -108,7 +108,7 @@ func crashloop(l *lab) {
 		l.end(syscall.SIGKILL, victim)
 		l.sleep(time.Second)
 		if i == 4 {
-			l.backend.stall(5 * time.Second)
+			l.backend.Stall(5 * time.Second)
 			well = time.Now().Add(5 * time.Second)
 		}
 		victim = l.start(setup{name: victim.name, host: victim.host})
@@ -122,7 +122,7 @@ func crashloop(l *lab) {
 func scaleup(l *lab) {
 	l.fleet(6, setup{})
 	stalled := time.Now()
-	l.backend.stall(15 * time.Second)
+	l.backend.Stall(15 * time.Second)
 	l.sleep(3 * time.Second)
 	l.startMany("new", 6, setup{})
 	l.awaitConverged(10 * time.Second)

@@ -10,7 +10,7 @@ import (
 func shadow(l *lab) {
 	began := time.Now()
 	all := l.fleet(6, setup{shadow: true})
-	l.backend.stall(6 * time.Second)
+	l.backend.Stall(6 * time.Second)
 	recorded := func(r *replica, _ *status) string {
 		if !r.logged("record of an incident", "service=backend", "shadow=true", "would.refuse.failed=") {
 			return "it has logged no record"

@@ -12,6 +12,8 @@ import (
 
 const serviceTime = 20 * time.Millisecond
 
+var healthy = testbed.Behavior{Latency: serviceTime}
+
 // A protocol selects HTTP or gRPC.
 type protocol int
 
@@ -20,13 +22,11 @@ const (
 	overGRPC
 )
 
-// A server is an HTTP or gRPC server on loopback with unlimited capacity and injectable faults.
-// Only one goroutine may inject faults, restore the server or close it.
+// A server is an HTTP or gRPC server on loopback that counts its requests. Only one goroutine may
+// inject faults, restore the server or close it.
 type server struct {
 	testbed.Server
-
-	rejecting atomic.Bool
-	paused    atomic.Pointer[chan struct{}] // closed when the pause ends; nil without a pause
+	backend testbed.Backend
 
 	// requests counts the requests of calls that arrived during the fault, and failed dials.
 	requests atomic.Int64
@@ -35,19 +35,17 @@ type server struct {
 // newServer starts a healthy server.
 func newServer(ctx context.Context, p protocol) (*server, error) {
 	s := &server{}
+	s.backend.Set(healthy)
 	s.Server = testbed.Server{Handler: s.handle, GRPC: p == overGRPC, NoBody: true}
 	return s, s.StartReserved(ctx)
 }
 
-func (s *server) reject() { s.rejecting.Store(true) }
-func (s *server) pause()  { s.paused.Store(new(make(chan struct{}))) }
+func (s *server) reject() { s.backend.Set(testbed.Behavior{ErrorRatio: 1}) }
+func (s *server) pause()  { s.backend.Stall(time.Hour) }
 
 // restore ends any fault.
 func (s *server) restore(ctx context.Context) error {
-	s.rejecting.Store(false)
-	if resumed := s.paused.Swap(nil); resumed != nil {
-		close(*resumed)
-	}
+	s.backend.Set(healthy)
 	return s.Start(ctx)
 }
 
@@ -65,21 +63,12 @@ func (s *server) handle(ctx context.Context, path string) error {
 	if phase(path) == during {
 		s.requests.Add(1)
 	}
-	failure := testbed.StatusError{Code: http.StatusBadGateway}
-	if s.GRPC {
-		failure.Code = http.StatusServiceUnavailable // UNAVAILABLE
+	switch {
+	case s.backend.Handle(ctx, path) == nil:
+		return nil
+	case s.GRPC:
+		return testbed.StatusError{Code: http.StatusServiceUnavailable} // UNAVAILABLE
+	default:
+		return testbed.StatusError{Code: http.StatusBadGateway}
 	}
-	if s.rejecting.Load() {
-		return failure
-	}
-	if resumed := s.paused.Load(); resumed != nil {
-		select {
-		case <-*resumed:
-		case <-ctx.Done():
-		}
-	}
-	if testbed.Sleep(ctx, serviceTime) != nil {
-		return failure
-	}
-	return nil
 }

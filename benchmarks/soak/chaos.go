@@ -46,7 +46,7 @@ var kinds = []kind{
 		percent := 3 + rng.Uint32N(pick(rng, []uint32{20, 98}))
 		set := func(percent uint32) {
 			for _, z := range failing {
-				z.failing.Store(percent)
+				z.setErrorRatio(float64(percent) / 100)
 			}
 		}
 		return fmt.Sprintf("%s %d %%", name, percent), func(context.Context) (func(), error) {

@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -20,7 +18,7 @@ var services = []string{"web", "rpc"}
 // zone has a server for each service, each behind a proxy.
 type zone struct {
 	name    string
-	failing atomic.Uint32 // percentage of requests that fail
+	backend testbed.Backend
 	arrived atomic.Uint64
 	proxies map[string]*proxy // by service
 	closers []func()
@@ -30,6 +28,7 @@ const serviceTime = 2 * time.Millisecond // latency of a request
 
 func newZone(name string, seed uint64) (_ *zone, err error) {
 	z := &zone{name: name, proxies: map[string]*proxy{}}
+	z.setErrorRatio(0)
 	defer func() {
 		if err != nil {
 			z.close()
@@ -55,13 +54,13 @@ func newZone(name string, seed uint64) (_ *zone, err error) {
 	return z, nil
 }
 
-func (z *zone) handle(ctx context.Context, _ string) error {
+func (z *zone) setErrorRatio(ratio float64) {
+	z.backend.Set(testbed.Behavior{Latency: serviceTime, ErrorRatio: ratio, ErrorLatency: serviceTime})
+}
+
+func (z *zone) handle(ctx context.Context, path string) error {
 	z.arrived.Add(1)
-	_ = testbed.Sleep(ctx, serviceTime)
-	if rand.Uint32N(100) < z.failing.Load() {
-		return errors.New("injected fault")
-	}
-	return nil
+	return z.backend.Handle(ctx, path)
 }
 
 func (z *zone) close() {

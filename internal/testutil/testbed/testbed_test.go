@@ -168,3 +168,30 @@ func TestDrainCompletesInFlightRequests(t *testing.T) {
 		<-drained
 	}
 }
+
+func TestBackend(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var b Backend
+		want := func(what string, latency time.Duration, status error) {
+			t.Helper()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			start := time.Now()
+			if err := b.Handle(ctx, ""); err != status || time.Since(start) != latency {
+				t.Errorf("%s: got %v after %v, want %v after %v", what, err, time.Since(start), status, latency)
+			}
+		}
+		want("zero value", 0, nil)
+		b.Set(Behavior{Latency: 5 * ms, ErrorRatio: 1, ErrorLatency: ms})
+		want("error", ms, StatusError{Code: 503})
+		b.Set(Behavior{Latency: 5 * ms, TailRatio: 1, TailLatency: 400 * ms})
+		want("tail", 400*ms, nil)
+		b.Set(Behavior{Latency: 5 * ms})
+		b.Stall(time.Second)
+		want("stall", 1005*ms, nil)
+		b.Stall(time.Hour)
+		want("timeout", time.Minute, StatusError{Code: 504})
+		time.AfterFunc(time.Second, func() { b.Stall(0) })
+		want("stall that is ended early", 1005*ms, nil)
+	})
+}
