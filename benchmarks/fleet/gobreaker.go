@@ -52,11 +52,10 @@ func openDistributed(_ context.Context, f *fleet, s *server, n int) error {
 // addBreaker adds a replica that sends each attempt through b. The retry loop has a jittered
 // exponential backoff, and stops when b rejects an attempt.
 func addBreaker(f *fleet, s *server, b breaker) error {
-	send, disconnect, err := s.protocol.connect(s, nil)
+	send, err := f.connect(s, nil)
 	if err != nil {
 		return err
 	}
-	f.onClose(disconnect)
 	f.replicas = append(f.replicas, func(ctx context.Context) error {
 		attempt := func() (any, error) {
 			_, err := b.Execute(func() (any, error) {

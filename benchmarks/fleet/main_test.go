@@ -31,19 +31,18 @@ func faultNamed(t *testing.T, name string) fault {
 
 func TestArrivals(t *testing.T) {
 	const length = 1000 * time.Second
-	all := arrivals(1, 10, 4, length)
+	times, replicas := arrivals(1, 10, 4, length)
 	perReplica := make([]int, 4)
-	for _, a := range all {
-		perReplica[a.replica]++
+	for _, r := range replicas {
+		perReplica[r]++
 	}
 	if slices.Min(perReplica) < 2300 || slices.Max(perReplica) > 2700 { // four standard deviations
 		t.Errorf("got %v arrivals, want about 2500 for each replica", perReplica)
 	}
-	sameTime := func(a, b arrival) bool { return a.at == b.at }
-	if !slices.EqualFunc(all, arrivals(1, 10, 100, length), sameTime) {
+	if other, _ := arrivals(1, 10, 100, length); !slices.Equal(times, other) {
 		t.Error("the times depend on the number of replicas")
 	}
-	if slices.EqualFunc(all, arrivals(2, 10, 4, length), sameTime) {
+	if other, _ := arrivals(2, 10, 4, length); slices.Equal(times, other) {
 		t.Error("the seed has no effect")
 	}
 }

@@ -1,22 +1,19 @@
 package main
 
 import (
-	"context"
+	"errors"
+	"net/http"
 
-	"github.com/murmuration-go/murmuration/failover"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// A caller makes the call whose ID is in the context. It is safe for concurrent use.
-type caller func(context.Context) error
-
-// A protocol is the client side of HTTP or gRPC.
+// A protocol is HTTP or gRPC.
 type protocol struct {
 	name  string
 	title string // for tables and charts
-
-	// connect creates a caller with its own connections, and a function that closes them. The calls
-	// go through g. If g is nil, each call is a single attempt.
-	connect func(s *server, g *failover.Group) (caller, func(), error)
 
 	// retryable reports whether Murmuration's defaults would retry an attempt that failed with err.
 	retryable func(err error) bool
@@ -25,6 +22,20 @@ type protocol struct {
 func (p protocol) String() string { return p.name }
 
 var protocols = []protocol{
-	{"http", "HTTP", connectHTTP, retryableHTTP},
-	{"grpc", "gRPC", connectGRPC, retryableGRPC},
+	{"http", "HTTP", retryableHTTP},
+	{"grpc", "gRPC", retryableGRPC},
+}
+
+func retryableHTTP(err error) bool {
+	e, ok := errors.AsType[testbed.StatusError](err)
+	if !ok {
+		return true // This is a transport error or a timeout.
+	}
+	return e.Code == http.StatusTooManyRequests || e.Code == http.StatusBadGateway ||
+		e.Code == http.StatusServiceUnavailable || e.Code == http.StatusGatewayTimeout
+}
+
+func retryableGRPC(err error) bool {
+	code := status.Code(err)
+	return code == codes.Unavailable || code == codes.DeadlineExceeded
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"math/rand/v2"
-	"sync"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
@@ -29,21 +28,16 @@ type trial struct {
 	seed     uint64
 }
 
-// An arrival schedules one call.
-type arrival struct {
-	at      time.Duration // since the start of the trial
-	replica int
-}
-
-// arrivals returns a Poisson process with the given rate per second, up to length. The times do not
-// depend on the number of replicas, so fleets of all sizes get the same load.
-func arrivals(seed uint64, rate float64, replicas int, length time.Duration) []arrival {
-	targets := rand.New(rand.NewPCG(seed, 1))
-	var all []arrival
-	for _, at := range testbed.Arrivals(seed, 0, rate, length) {
-		all = append(all, arrival{at, targets.IntN(replicas)})
+// arrivals returns the times of a Poisson process with the given rate per second, up to length, and
+// the replica that makes each call. The times do not depend on the number of replicas, so fleets of
+// all sizes get the same load.
+func arrivals(seed uint64, rate float64, size int, length time.Duration) (times []time.Duration, replicas []int) {
+	times = testbed.Arrivals(seed, 0, rate, length)
+	random := rand.New(rand.NewPCG(seed, 1))
+	for range times {
+		replicas = append(replicas, random.IntN(size))
 	}
-	return all
+	return times, replicas
 }
 
 // run starts each call on schedule, whether or not earlier calls have returned.
@@ -59,32 +53,19 @@ func (t trial) run(ctx context.Context) (result, error) {
 	}
 	defer f.close()
 
-	// One goroutine starts the calls and switches the fault, so their order holds on a busy machine.
-	var calls sync.WaitGroup
-	schedule := arrivals(t.seed, t.rate, t.replicas, trialEnd)
-	outcomes := make([]outcome, len(schedule))
-	start, next := time.Now(), 0
-	play := func(until time.Duration) {
-		for ; next < len(schedule) && schedule[next].at < until && ctx.Err() == nil; next++ {
-			id, a, o := callID(next+1), schedule[next], &outcomes[next]
-			due := start.Add(a.at)
-			_ = testbed.Sleep(ctx, time.Until(due))
-			calls.Go(func() {
-				ctx, cancel := context.WithDeadline(withCallID(ctx, id), due.Add(deadline))
-				defer cancel()
-				o.at, o.lag = a.at, time.Since(due)
-				o.failed = f.replicas[a.replica](ctx) != nil
-				o.latency = time.Since(due)
-			})
-		}
-		_ = testbed.Sleep(ctx, time.Until(start.Add(until)))
+	times, replicas := arrivals(t.seed, t.rate, t.replicas, trialEnd)
+	outcomes := make([]outcome, len(times))
+	start := time.Now()
+	call := func(i int) {
+		due, o := start.Add(times[i]), &outcomes[i]
+		ctx, cancel := context.WithDeadline(withCallID(ctx, callID(i+1)), due.Add(deadline))
+		defer cancel()
+		o.at, o.lag = times[i], time.Since(due)
+		o.failed = f.replicas[replicas[i]](ctx) != nil
+		o.latency = time.Since(due)
 	}
-	play(faultStart)
-	s.inject(t.fault)
-	play(faultEnd)
-	if err = s.restore(ctx); err == nil {
-		play(trialEnd)
-	}
-	calls.Wait()
+	testbed.Drive(ctx, start, times, call,
+		testbed.Event{At: faultStart, Do: func() { s.inject(t.fault) }},
+		testbed.Event{At: faultEnd, Do: func() { err = s.restore(ctx) }})
 	return tally(outcomes, s.log.since(start)), err
 }

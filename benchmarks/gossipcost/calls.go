@@ -45,7 +45,7 @@ type load struct {
 func (f *fleet) call(ctx context.Context, services []*dependency, cluster bool) (*load, error) {
 	l := &load{}
 	ctx, l.stop = context.WithCancel(ctx)
-	for _, m := range f.members {
+	for _, m := range f.Members() {
 		var groups []*failover.Group
 		for _, u := range services {
 			c := failover.Config{
@@ -62,27 +62,17 @@ func (f *fleet) call(ctx context.Context, services []*dependency, cluster bool) 
 			}
 			groups = append(groups, g)
 		}
-		l.work.Go(func() { l.drive(ctx, services, groups, f.rate) })
+		if len(groups) == 0 {
+			continue
+		}
+		l.work.Go(func() {
+			testbed.DriveAtRate(ctx, f.rate*float64(len(groups)), func() {
+				at := rand.IntN(len(groups))
+				_ = groups[at].Do(ctx, services[at].serve)
+			})
+		})
 	}
 	return l, nil
-}
-
-func (l *load) drive(ctx context.Context, services []*dependency, groups []*failover.Group, rate float64) {
-	if len(groups) == 0 {
-		return
-	}
-	t := time.NewTimer(0)
-	defer t.Stop()
-	for {
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			return
-		}
-		at := rand.IntN(len(groups))
-		l.work.Go(func() { _ = groups[at].Do(ctx, services[at].serve) })
-		t.Reset(testbed.Gap(rate * float64(len(groups))))
-	}
 }
 
 // end cancels the calls and waits for them.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -30,28 +29,23 @@ type lab struct {
 // fleet holds the members and a meter of their traffic.
 type fleet struct {
 	lab
+	testbed.Fleet
 	meter   nettest.Meter
 	started int // including members that have left
-	members []*gossip.Cluster
 	seeds   []string
 }
 
-// start starts a member and joins the cluster.
+// start starts the member with a number.
 func (f *fleet) start(ctx context.Context, number int) (*gossip.Cluster, error) {
-	return gossip.Join(network.With(ctx, f.meter.Over(f.open)), gossip.Config{
+	return f.Join(network.With(ctx, f.meter.Over(f.open)), gossip.Config{
 		Cluster: "cost", Bind: f.addr(number), AllowPlaintext: true, Seeds: f.seeds,
-		Logger: slog.New(slog.DiscardHandler),
 	})
 }
 
-// add starts a member and adds it to the fleet.
+// add starts the next member.
 func (f *fleet) add(ctx context.Context) (*gossip.Cluster, error) {
 	f.started++
-	m, err := f.start(ctx, f.started)
-	if err == nil {
-		f.members = append(f.members, m)
-	}
-	return m, err
+	return f.start(ctx, f.started)
 }
 
 // pace returns the interval between the starts of members. Members that start at the same instant
@@ -67,21 +61,16 @@ func (f *fleet) gather(ctx context.Context, n int) (time.Duration, error) {
 		return 0, err
 	}
 	f.seeds = []string{first.Addr()}
-	members, faults := make([]*gossip.Cluster, n), make([]error, n)
+	faults := make([]error, n)
 	var starts sync.WaitGroup
 	for i := 1; i < n; i++ {
 		time.Sleep(pace(n))
 		f.started++
 		number := f.started
-		starts.Go(func() { members[i], faults[i] = f.start(ctx, number) })
+		starts.Go(func() { _, faults[i] = f.start(ctx, number) })
 	}
 	last := time.Now()
 	starts.Wait()
-	for _, m := range members {
-		if m != nil {
-			f.members = append(f.members, m)
-		}
-	}
 	if err := errors.Join(faults...); err != nil {
 		return 0, err
 	}
@@ -91,7 +80,7 @@ func (f *fleet) gather(ctx context.Context, n int) (time.Duration, error) {
 
 // complete waits until all member lists are complete.
 func (f *fleet) complete(ctx context.Context) error {
-	n := len(f.members)
+	n := len(f.Members())
 	return f.until(ctx, "complete lists", func(m *gossip.Cluster) bool { return len(m.Members()) == n })
 }
 
@@ -105,10 +94,8 @@ const waitTimeout = 10 * time.Minute
 
 // until waits until a condition holds for every member.
 func (f *fleet) until(ctx context.Context, what string, ok func(*gossip.Cluster) bool) error {
-	if err := testbed.AwaitAll(ctx, f.members, waitTimeout, ok); err != nil {
+	if err := testbed.AwaitAll(ctx, f.Members(), waitTimeout, ok); err != nil {
 		return fmt.Errorf("waiting for %s: %w", what, err)
 	}
 	return nil
 }
-
-func (f *fleet) close() error { return testbed.CloseAll(f.members, (*gossip.Cluster).Close) }

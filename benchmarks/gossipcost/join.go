@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
@@ -35,8 +34,7 @@ func (f *fleet) join(ctx context.Context, j *joinTimes) error {
 		}
 		// An old member leaves. A new one is still rebroadcasting its member list, which in a large
 		// fleet delays its leave message too much.
-		m = f.members[1]
-		f.members = slices.Delete(f.members, 1, 2)
+		m = f.Remove(1)
 		began = time.Now()
 		if err := m.Leave(ctx); err != nil {
 			return err
@@ -52,8 +50,7 @@ func (f *fleet) join(ctx context.Context, j *joinTimes) error {
 		j.Join, j.Known, j.Left = append(j.Join, joined.Seconds()), append(j.Known, known.Seconds()), append(j.Left, left.Seconds())
 	}
 	for range f.joins {
-		last := f.members[len(f.members)-1]
-		f.members = f.members[:len(f.members)-1]
+		last := f.Remove(len(f.Members()) - 1)
 		if err := last.Close(); err != nil { // without Leave
 			return err
 		}

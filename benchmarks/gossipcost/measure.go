@@ -36,7 +36,7 @@ const (
 // measure takes all measurements for one fleet size.
 func (l *lab) measure(ctx context.Context, n int, r *report) (err error) {
 	f := &fleet{lab: *l}
-	defer func() { err = errors.Join(err, f.close()) }()
+	defer func() { err = errors.Join(err, f.Close()) }()
 	began := time.Now()
 	j := joinTimes{Virtual: l.cpu == nil, Members: n}
 	fleet, err := f.gather(ctx, n)
@@ -81,10 +81,10 @@ func (l *lab) measure(ctx context.Context, n int, r *report) (err error) {
 // late returns the fraction of the members' 250 ms ticks that were over 100 ms late.
 func (f *fleet) late(began time.Time) float64 {
 	late := uint64(0)
-	for _, m := range f.members {
+	for _, m := range f.Members() {
 		late += m.Health().LateTicks
 	}
-	return float64(late) / (4 * time.Since(began).Seconds() * float64(len(f.members)))
+	return float64(late) / (4 * time.Since(began).Seconds() * float64(len(f.Members())))
 }
 
 // costs measures each load.
@@ -128,9 +128,9 @@ func (f *fleet) watch(ctx context.Context, what string) cost {
 	began, before, busy := time.Now(), f.meter.Sent(), used()
 	_ = testbed.Sleep(ctx, f.measureFor)
 	took, after := time.Since(began).Seconds(), f.meter.Sent()
-	share := 1 / (took * float64(len(f.members)))
+	share := 1 / (took * float64(len(f.Members())))
 	c := cost{
-		Virtual: f.cpu == nil, Members: len(f.members), Load: what,
+		Virtual: f.cpu == nil, Members: len(f.Members()), Load: what,
 		Bytes:   testbed.Round(float64(after.Bytes-before.Bytes) * share),
 		Packets: testbed.Round(float64(after.Packets-before.Packets) * share),
 	}
@@ -176,7 +176,7 @@ func (f *fleet) fault(ctx context.Context, o *onset) error {
 	u.stalled.Store(true)
 	began := time.Now()
 	var acting []float64
-	waiting := slices.Clone(f.members)
+	waiting := f.Members()
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
 	for len(waiting) > 0 {

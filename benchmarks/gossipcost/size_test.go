@@ -53,7 +53,7 @@ func TestManyEndpoints(t *testing.T) {
 			}
 			outside, within := measure(false), measure(true)
 			dropped := uint64(0)
-			for _, m := range f.members {
+			for _, m := range f.Members() {
 				dropped += m.Health().Dropped["cast-overflow"]
 			}
 			what := "all well"
@@ -64,7 +64,7 @@ func TestManyEndpoints(t *testing.T) {
 			if dropped > 0 && !load.stalled {
 				t.Error("broadcasts are dropped although all is well")
 			}
-			if err := f.close(); err != nil {
+			if err := f.Close(); err != nil {
 				t.Error(err)
 			}
 			time.Sleep(time.Minute) // memberlist's goroutines exit after their timeouts.

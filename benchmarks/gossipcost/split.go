@@ -29,9 +29,9 @@ const (
 
 // partition measures how the fleet heals after short and long partitions.
 func (f *fleet) partition(ctx context.Context, p *healTimes) error {
-	half := len(f.members) / 2 // The seed is in the first half.
+	half := len(f.Members()) / 2 // The seed is in the first half.
 	var away []string
-	for _, m := range f.members[half:] {
+	for _, m := range f.Members()[half:] {
 		away = append(away, m.Addr())
 	}
 	for range f.splits {
@@ -66,10 +66,10 @@ func (f *fleet) partition(ctx context.Context, p *healTimes) error {
 // apart waits until each half lists only its own members.
 func (f *fleet) apart(ctx context.Context, half int) error {
 	side := map[*gossip.Cluster]int{}
-	for i, m := range f.members {
+	for i, m := range f.Members() {
 		side[m] = half
 		if i >= half {
-			side[m] = len(f.members) - half
+			side[m] = len(f.Members()) - half
 		}
 	}
 	return f.until(ctx, "two halves", func(m *gossip.Cluster) bool { return len(m.Members()) == side[m] })

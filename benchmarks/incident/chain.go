@@ -27,7 +27,8 @@ type Chain struct {
 func (e *trial) chain(ctx context.Context, p *world.Plan, overGRPC bool) error {
 	last := world.NewServer(p, 0)
 	e.servers = []*world.Server{last}
-	env := strategy.Env{GRPC: overGRPC, Pods: true}
+	e.fleet = new(testbed.Fleet)
+	env := strategy.Env{GRPC: overGRPC, Pods: true, Fleet: e.fleet}
 	for i := range p.Members {
 		last.Addr = "" // Add a listener on a new port.
 		if err := last.Listen(overGRPC); err != nil {
@@ -43,9 +44,6 @@ func (e *trial) chain(ctx context.Context, p *world.Plan, overGRPC bool) error {
 			c, err := e.strategy.New(ctx, env)
 			if err != nil {
 				return err
-			}
-			if g, ok := c.(strategy.Gossiper); ok && len(env.Seeds) < 3 {
-				env.Seeds = append(env.Seeds, g.Addr())
 			}
 			if tier == 0 {
 				e.clients = append(e.clients, c)
@@ -68,15 +66,11 @@ func (e *trial) chain(ctx context.Context, p *world.Plan, overGRPC bool) error {
 func (e *trial) chainResult(p *world.Plan, bins int) *Chain {
 	all, own := func(*call) bool { return true }, func(c *call) bool { return c.own }
 	c := &Chain{
-		Before:    ratio(succeeded(e.calls, 0, p.Onset, all)),
-		After:     ratio(succeeded(e.calls, p.End(), p.Traffic(), all)),
+		Before:    testbed.Ratio(succeeded(e.calls, 0, p.Onset, all)),
+		After:     testbed.Ratio(succeeded(e.calls, p.End(), p.Traffic(), all)),
 		FirstTier: share(succeeded(e.calls, p.Onset, p.End(), own)),
 	}
-	arrived := 0
-	for _, t := range e.servers[0].Arrived() {
-		arrived += one(t >= p.Onset && t < p.End())
-	}
-	c.Attempts = ratio(arrived, needed(e.calls, p))
+	c.Attempts = testbed.Ratio(testbed.Count(e.servers[0].Arrived(), p.Onset, p.End()), needed(e.calls, p))
 	for _, open := range e.open {
 		open = open[:min(len(open), bins)]
 		held := 0

@@ -20,6 +20,7 @@ type trial struct {
 	path     *world.Path  // the first member's proxy, in scenarios that break it
 	env      strategy.Env // common to all members
 	mu       sync.Mutex
+	fleet    *testbed.Fleet    // empty unless the strategy gossips
 	clients  []strategy.Client // by member; a restart replaces them all
 	calls    [][]call          // by member; each written by its own goroutine
 	open     [][]float64
@@ -112,11 +113,11 @@ func (e *trial) prepare(ctx context.Context, p *world.Plan, overGRPC bool) error
 // start starts a new set of members, and then closes the previous ones.
 func (e *trial) start(ctx context.Context, p *world.Plan) error {
 	var started []strategy.Client
-	var seeds []string
+	fleet := new(testbed.Fleet)
 	var err error
 	for m := range p.Members {
 		mine := e.env
-		mine.Preferred, mine.Seeds = p.ZoneOf(m), seeds
+		mine.Preferred, mine.Fleet = p.ZoneOf(m), fleet
 		if p.Path && m == 0 {
 			x := mine.Endpoints[0]
 			x.Addr, x.URL = e.path.Addr, "http://"+e.path.Addr
@@ -127,13 +128,10 @@ func (e *trial) start(ctx context.Context, p *world.Plan) error {
 			break
 		}
 		started = append(started, c)
-		if g, ok := c.(strategy.Gossiper); ok && len(seeds) < 3 {
-			seeds = append(seeds, g.Addr())
-		}
 	}
 	e.mu.Lock()
 	ended := e.clients
-	e.clients = started
+	e.clients, e.fleet = started, fleet
 	e.mu.Unlock()
 	closeAll(ended)
 	return err
@@ -148,11 +146,7 @@ func closeAll(l []strategy.Client) {
 func (b *lab) awaitFormation(ctx context.Context) error {
 	late := time.Now().Add(formationTimeout)
 	for _, e := range b.trials {
-		all := slices.Concat(e.callers()...)
-		_ = testbed.AwaitAll(ctx, all, time.Until(late), func(c strategy.Client) bool {
-			g, ok := c.(strategy.Gossiper)
-			return !ok || g.Members() >= len(all)
-		})
+		_ = e.fleet.AwaitFormation(ctx, time.Until(late))
 	}
 	return ctx.Err()
 }
@@ -161,8 +155,10 @@ func (b *lab) awaitFormation(ctx context.Context) error {
 func (b *lab) run(ctx context.Context, show *progress) error {
 	b.start = time.Now().Add(200 * time.Millisecond)
 	var users sync.WaitGroup
+	var arrivals [][]time.Duration // by member
 	for m := range b.plan.Members {
 		due := b.plan.Arrivals(m)
+		arrivals = append(arrivals, due)
 		for _, e := range b.trials {
 			e.calls = append(e.calls, make([]call, len(due)))
 			calls := e.calls[m]
@@ -176,8 +172,8 @@ func (b *lab) run(ctx context.Context, show *progress) error {
 		for _, s := range e.servers {
 			s.Begin(b.start)
 		}
-		for m := range b.plan.Members {
-			users.Go(func() { b.drive(ctx, e, m, &users) })
+		for m, due := range arrivals {
+			users.Go(func() { b.drive(ctx, e, m, due) })
 		}
 		if b.plan.Restart > 0 {
 			users.Go(func() {
@@ -199,26 +195,19 @@ func (b *lab) until(ctx context.Context, t time.Duration) bool {
 	return testbed.Sleep(ctx, time.Until(b.start.Add(t))) == nil
 }
 
-// drive makes one member's calls when they are due, whether or not earlier ones have
-// ended (an open loop: users do not wait for each other).
-func (b *lab) drive(ctx context.Context, e *trial, member int, users *sync.WaitGroup) {
-	calls := e.calls[member]
-	for i := range calls {
-		if !b.until(ctx, calls[i].due) {
-			return
-		}
-		users.Go(func() {
-			c := &calls[i]
-			c.began = time.Since(b.start)
-			b.call(ctx, e.members()[member], c)
-			for ; !c.ok && c.reloads > 0; c.reloads-- {
-				if next := c.ended + world.ReloadAfter; next > b.plan.Traffic() || !b.until(ctx, next) {
-					return
-				}
-				b.call(ctx, e.members()[member], c)
+// drive makes one member's calls when they are due, and the reloads of those that fail.
+func (b *lab) drive(ctx context.Context, e *trial, member int, due []time.Duration) {
+	testbed.Drive(ctx, b.start, due, func(i int) {
+		c := &e.calls[member][i]
+		c.began = time.Since(b.start)
+		b.call(ctx, e.members()[member], c)
+		for ; !c.ok && c.reloads > 0; c.reloads-- {
+			if next := c.ended + world.ReloadAfter; next > b.plan.Traffic() || !b.until(ctx, next) {
+				return
 			}
-		})
-	}
+			b.call(ctx, e.members()[member], c)
+		}
+	})
 }
 
 func (b *lab) call(ctx context.Context, client strategy.Client, c *call) {

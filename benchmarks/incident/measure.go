@@ -185,13 +185,13 @@ func (e *trial) result(p *world.Plan, bins int) Result {
 			}
 		}
 	}
-	r.Calls, r.Failed, r.Goodput, r.FaultGoodput = calls, calls-ok, ratio(ok, calls), ratio(okInFault, inFault)
+	r.Calls, r.Failed, r.Goodput, r.FaultGoodput = calls, calls-ok, testbed.Ratio(ok, calls), testbed.Ratio(okInFault, inFault)
 	if p.Pods == 0 && p.Tiers == 0 {
-		r.Needless = ratio(world.Servable(e.servers, refused, strategy.AttemptTimeout), calls)
-		r.Unretried = ratio(world.Servable(e.servers, unretried, strategy.AttemptTimeout), calls)
+		r.Needless = testbed.Ratio(world.Servable(e.servers, refused, strategy.AttemptTimeout), calls)
+		r.Unretried = testbed.Ratio(world.Servable(e.servers, unretried, strategy.AttemptTimeout), calls)
 	}
 	r.P99All = ms(all.ValueAtPercentile(99))
-	r.Amplification = ratio(attempts, firsts)
+	r.Amplification = testbed.Ratio(attempts, firsts)
 	if ok > 0 {
 		for _, q := range percentiles {
 			r.Latency = append(r.Latency, ms(latency.ValueAtPercentile(q)))
@@ -214,7 +214,7 @@ func (e *trial) result(p *world.Plan, bins int) Result {
 		if z == 0 {
 			r.Peak = testbed.Round(testbed.Peak(arrived, time.Second, p.End()+time.Second, p.Traffic()) / p.CapacityOf(z))
 		} else if p.Zoned {
-			r.Own, r.PeakB = ratio(okOwn, own), testbed.Round(testbed.Peak(arrived, time.Second, p.Onset+time.Second, p.Traffic())/p.CapacityOf(z))
+			r.Own, r.PeakB = testbed.Ratio(okOwn, own), testbed.Round(testbed.Peak(arrived, time.Second, p.Onset+time.Second, p.Traffic())/p.CapacityOf(z))
 		}
 	}
 	r.Open = e.open[0][:min(len(e.open[0]), bins)]
@@ -229,25 +229,15 @@ func (e *trial) result(p *world.Plan, bins int) Result {
 }
 
 // atBadPod counts the attempts that reach the bad pod after detectionGrace.
-func atBadPod(p *world.Plan, arrived []time.Duration) (n int) {
-	for _, t := range arrived {
-		n += one(t >= p.Onset+detectionGrace && t < p.End())
-	}
-	return n
+func atBadPod(p *world.Plan, arrived []time.Duration) int {
+	return testbed.Count(arrived, p.Onset+detectionGrace, p.End())
 }
 
-// recovery returns the time from the end of the fault to the start of the first 5 s in which 97 %
-// of the calls succeed, in steps of 250 ms. It returns nil if there is no such window.
+// recovery returns the recovery time of the calls, as testbed.Recovery defines it.
 func recovery(calls [][]call, end, traffic time.Duration) *float64 {
-	const window, step = 5 * time.Second, 250 * time.Millisecond
-	for from := end; from+window <= traffic; from += step {
-		ok, wanted := succeeded(calls, from, from+window, func(*call) bool { return true })
-		if wanted > 0 && float64(ok) >= .97*float64(wanted) {
-			s := (from - end).Seconds()
-			return &s
-		}
-	}
-	return nil
+	return testbed.Recovery(end, traffic, func(from, to time.Duration) (ok, all int) {
+		return succeeded(calls, from, to, func(*call) bool { return true })
+	})
 }
 
 func newHistogram() *hdrhistogram.Histogram { return hdrhistogram.New(1, 60e6, 3) } // microseconds
@@ -265,12 +255,10 @@ func one(b bool) int {
 	return 0
 }
 
-func ratio(n, of int) float64 { return testbed.Round(float64(n) / float64(max(of, 1))) }
-
 func share(n, of int) *float64 {
 	if of == 0 {
 		return nil
 	}
-	f := ratio(n, of)
+	f := testbed.Ratio(n, of)
 	return &f
 }

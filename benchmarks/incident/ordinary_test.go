@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/strategy"
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // TestBlackholedConnection silently drops all data of a connection. Only one attempt may time out;
@@ -49,13 +51,14 @@ func TestBlackholedConnection(t *testing.T) {
 	}
 }
 
-// ours returns a Murmuration client.
+// ours returns a Murmuration client. Without env.Fleet, it is the only member of its cluster.
 func ours(t *testing.T, env strategy.Env) strategy.Client {
 	t.Helper()
 	protocol, name := "http", strategy.Ours
 	if env.GRPC {
 		protocol, name = "grpc", strategy.OursRPC
 	}
+	env.Fleet = cmp.Or(env.Fleet, new(testbed.Fleet))
 	us, _ := strategy.All.Find(protocol, []string{name})
 	c, err := us[0].New(t.Context(), env)
 	if err != nil {
@@ -113,12 +116,11 @@ func restart(t *testing.T, protocol string, together bool) (calls, lost int64) {
 	var callers, underway sync.WaitGroup
 	var made, failed atomic.Int64
 	var clients []strategy.Client
+	if together {
+		env.Fleet = new(testbed.Fleet)
+	}
 	for range members {
-		c := ours(t, env)
-		clients = append(clients, c)
-		if together && env.Seeds == nil {
-			env.Seeds = []string{c.(strategy.Gossiper).Addr()}
-		}
+		clients = append(clients, ours(t, env))
 	}
 	for _, c := range clients {
 		callers.Go(func() {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"math"
 	"net"
 	"net/http"
@@ -16,7 +15,6 @@ import (
 	grpcbackoff "google.golang.org/grpc/backoff"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -38,16 +36,16 @@ type client struct {
 // have no breaker, retry budget or attempt timeout, because those give up on calls or attempts that
 // a server with unlimited capacity would still complete.
 var clients = []client{
-	{"net/http", overHTTP, openPlainHTTP},
+	{"net/http", overHTTP, openPlain},
 	{"go-retryablehttp", overHTTP, openRetryableHTTP},
 	{"failsafe-go", overHTTP, openFailsafe},
 	{"cenkalti/backoff", overHTTP, openBackoff},
-	{"**Murmuration, HTTP**", overHTTP, murmurationHTTP(0)},
-	{"Murmuration, HTTP, `Await: -1`", overHTTP, murmurationHTTP(-1)},
-	{"grpc-go", overGRPC, grpcGo()},
-	{"grpc-go, wait-for-ready and retries", overGRPC, grpcGo(grpcRetries...)},
-	{"**Murmuration, gRPC**", overGRPC, murmurationGRPC(0)},
-	{"Murmuration, gRPC, `Await: -1`", overGRPC, murmurationGRPC(-1)},
+	{"**Murmuration, HTTP**", overHTTP, murmuration(0)},
+	{"Murmuration, HTTP, `Await: -1`", overHTTP, murmuration(-1)},
+	{"grpc-go", overGRPC, openPlain},
+	{"grpc-go, wait-for-ready and retries", overGRPC, openGRPCRetries},
+	{"**Murmuration, gRPC**", overGRPC, murmuration(0)},
+	{"Murmuration, gRPC, `Await: -1`", overGRPC, murmuration(-1)},
 }
 
 // maxBackoff caps the other libraries' delays, so that a call does not sleep through the recovery.
@@ -66,31 +64,32 @@ var grpcRetries = []grpc.DialOption{
 	}),
 }
 
-func newTransport(s *server) *http.Transport {
+// openClient creates a client with its own connections, whose dials the server counts.
+func openClient(s *server, config testbed.ClientConfig) (caller, func(), error) {
 	dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return s.dial(ctx, addr) }
-	return &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 100}
+	config.URL, config.GRPC = s.URL(), s.GRPC
+	config.Transport = &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 100}
+	config.GRPCOptions = append([]grpc.DialOption{grpc.WithContextDialer(s.dial)}, config.GRPCOptions...)
+	c, err := testbed.NewClient(config)
+	if err != nil {
+		return nil, nil, err
+	}
+	return func(ctx context.Context, p phase) error { return c.Call(ctx, string(p)) }, c.Close, nil
 }
 
-// httpCaller sends GET requests through rt. Any status but 200 is an error.
-func httpCaller(s *server, rt http.RoundTripper) caller {
-	c := &http.Client{Transport: rt}
-	return func(ctx context.Context, p phase) error { return testbed.Get(ctx, c, s.URL()+"/"+string(p)) }
-}
-
-func openPlainHTTP(s *server) (caller, func(), error) {
-	t := newTransport(s)
-	return httpCaller(s, t), t.CloseIdleConnections, nil
-}
+func openPlain(s *server) (caller, func(), error) { return openClient(s, testbed.ClientConfig{}) }
 
 func openRetryableHTTP(s *server) (caller, func(), error) {
-	t, c := newTransport(s), retryablehttp.NewClient()
-	c.HTTPClient, c.Logger = &http.Client{Transport: t}, nil
-	c.RetryMax, c.RetryWaitMax = math.MaxInt, maxBackoff
-	return httpCaller(s, &retryablehttp.RoundTripper{Client: c}), t.CloseIdleConnections, nil
+	return openClient(s, testbed.ClientConfig{Middleware: func(base http.RoundTripper) http.RoundTripper {
+		c := retryablehttp.NewClient()
+		c.HTTPClient, c.Logger = &http.Client{Transport: base}, nil
+		c.RetryMax, c.RetryWaitMax = math.MaxInt, maxBackoff
+		return &retryablehttp.RoundTripper{Client: c}
+	}})
 }
 
 func openFailsafe(s *server) (caller, func(), error) {
-	attempt, closeClient, err := openPlainHTTP(s)
+	attempt, closeClient, err := openPlain(s)
 	policy := retrypolicy.NewBuilder[any]().WithMaxRetries(-1).
 		WithBackoff(500*time.Millisecond, maxBackoff).WithJitterFactor(0.25).Build()
 	return func(ctx context.Context, p phase) error {
@@ -99,7 +98,7 @@ func openFailsafe(s *server) (caller, func(), error) {
 }
 
 func openBackoff(s *server) (caller, func(), error) {
-	attempt, closeClient, err := openPlainHTTP(s)
+	attempt, closeClient, err := openPlain(s)
 	return func(ctx context.Context, p phase) error {
 		b := backoff.NewExponentialBackOff()
 		b.MaxInterval = maxBackoff
@@ -109,52 +108,17 @@ func openBackoff(s *server) (caller, func(), error) {
 	}, closeClient, err
 }
 
-// newGroup returns a group with the configuration of the project's README.
-func newGroup(url string, await time.Duration) (*failover.Group, error) {
-	return failover.New("payments", failover.Config{
-		Endpoints: []failover.Endpoint{{URL: url}},
-		Retry:     retry.Policy{AttemptTimeout: time.Second},
-		Await:     await,
-	})
+func openGRPCRetries(s *server) (caller, func(), error) {
+	return openClient(s, testbed.ClientConfig{GRPCOptions: grpcRetries})
 }
 
-func murmurationHTTP(await time.Duration) opener {
+// murmuration returns an opener of groups with the configuration of the project's README.
+func murmuration(await time.Duration) opener {
 	return func(s *server) (caller, func(), error) {
-		g, err := newGroup(s.URL(), await)
-		if err != nil {
-			return nil, nil, err
-		}
-		t := newTransport(s)
-		closeClient := func() { _ = g.Close(); t.CloseIdleConnections() }
-		return httpCaller(s, failoverhttp.NewTransport(g, t)), closeClient, nil
-	}
-}
-
-func grpcCaller(conn grpc.ClientConnInterface) caller {
-	return func(ctx context.Context, p phase) error { return testbed.Check(ctx, conn, string(p)) }
-}
-
-func grpcGo(options ...grpc.DialOption) opener {
-	return func(s *server) (caller, func(), error) {
-		base := []grpc.DialOption{testbed.Plaintext(), grpc.WithContextDialer(s.dial)}
-		conn, err := grpc.NewClient(s.Addr, append(base, options...)...)
-		if err != nil {
-			return nil, nil, err
-		}
-		return grpcCaller(conn), func() { _ = conn.Close() }, nil
-	}
-}
-
-func murmurationGRPC(await time.Duration) opener {
-	return func(s *server) (caller, func(), error) {
-		g, err := newGroup(s.URL(), await)
-		if err != nil {
-			return nil, nil, err
-		}
-		conn, err := testbed.Dial(g, grpc.WithContextDialer(s.dial))
-		if err != nil {
-			return nil, nil, errors.Join(err, g.Close())
-		}
-		return grpcCaller(conn), func() { _, _ = conn.Close(), g.Close() }, nil
+		return openClient(s, testbed.ClientConfig{Service: "payments", Group: &failover.Config{
+			Endpoints: []failover.Endpoint{{URL: s.URL()}},
+			Retry:     retry.Policy{AttemptTimeout: time.Second},
+			Await:     await,
+		}})
 	}
 }

@@ -98,7 +98,7 @@ func TestClientsCompleteACall(t *testing.T) {
 }
 
 func TestFaultsFailCallsUntilRestored(t *testing.T) {
-	plain := []client{{"HTTP", overHTTP, openPlainHTTP}, {"gRPC", overGRPC, grpcGo()}}
+	plain := []client{{"HTTP", overHTTP, openPlain}, {"gRPC", overGRPC, openPlain}}
 	injections := map[string]func(*server){"stop": (*server).Stop, "reject": (*server).reject}
 	for _, c := range plain {
 		for name, inject := range injections {

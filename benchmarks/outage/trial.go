@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
@@ -43,6 +42,16 @@ const (
 	after  phase = "after"
 )
 
+func (f fault) phaseAt(t time.Duration) phase {
+	switch {
+	case t < warmUp:
+		return before
+	case t < warmUp+f.duration:
+		return during
+	}
+	return after
+}
+
 // An outcome records one call. Its lag and latency both count from the scheduled arrival.
 type outcome struct {
 	phase        phase
@@ -64,31 +73,19 @@ func runTrial(ctx context.Context, c client, f fault, times []time.Duration) (re
 	}
 	defer closeClient()
 
-	// One goroutine starts the calls and switches the fault, so their order holds on a busy machine.
-	var calls sync.WaitGroup
 	outcomes := make([]outcome, len(times))
-	start, next := time.Now(), 0
-	play := func(p phase, until time.Duration) {
-		for ; next < len(times) && times[next] < until; next++ {
-			arrival, o := start.Add(times[next]), &outcomes[next]
-			_ = testbed.Sleep(ctx, time.Until(arrival))
-			calls.Go(func() {
-				ctx, cancel := context.WithDeadline(ctx, arrival.Add(deadline))
-				defer cancel()
-				o.phase, o.lag = p, time.Since(arrival)
-				o.failed = call(ctx, p) != nil
-				o.latency = time.Since(arrival)
-			})
-		}
-		_ = testbed.Sleep(ctx, time.Until(start.Add(until)))
+	start := time.Now()
+	makeCall := func(i int) {
+		arrival, o := start.Add(times[i]), &outcomes[i]
+		ctx, cancel := context.WithDeadline(ctx, arrival.Add(deadline))
+		defer cancel()
+		o.phase, o.lag = f.phaseAt(times[i]), time.Since(arrival)
+		o.failed = call(ctx, o.phase) != nil
+		o.latency = time.Since(arrival)
 	}
-	play(before, warmUp)
-	f.inject(s)
-	play(during, warmUp+f.duration)
-	if err = s.restore(ctx); err == nil {
-		play(after, f.trialLength())
-	}
-	calls.Wait()
+	testbed.Drive(ctx, start, times, makeCall,
+		testbed.Event{At: warmUp, Do: func() { f.inject(s) }},
+		testbed.Event{At: warmUp + f.duration, Do: func() { err = s.restore(ctx) }})
 	return tally(outcomes, int(s.requests.Load())), err
 }
 

@@ -14,7 +14,6 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
@@ -30,20 +29,18 @@ const (
 type member struct {
 	fleet   *fleet
 	cluster *gossip.Cluster
-	groups  map[string]*failover.Group
-	calls   map[string]func(context.Context) error
-	idle    func()
-	closers []func()
+	clients map[string]*testbed.Client // by service
 
-	stop     chan struct{} // closed to stop the calls
-	driver   sync.WaitGroup
-	inFlight sync.WaitGroup
-	health   gossip.Health // at the previous check
+	stop    context.CancelFunc // stops new calls
+	drivers sync.WaitGroup
+	health  gossip.Health // at the previous check
 }
 
 // newMember joins the cluster, names the endpoints and wraps the transports.
 func (f *fleet) newMember(ctx context.Context, bind, zone string) (_ *member, err error) {
-	m := &member{fleet: f, groups: map[string]*failover.Group{}, calls: map[string]func(context.Context) error{}, stop: make(chan struct{})}
+	m := &member{fleet: f, clients: map[string]*testbed.Client{}}
+	calling, stop := context.WithCancel(ctx)
+	m.stop = stop
 	for _, b := range f.audits {
 		b.joins()
 	}
@@ -62,7 +59,6 @@ func (f *fleet) newMember(ctx context.Context, bind, zone string) (_ *member, er
 		return nil, fmt.Errorf("join at %s: %w", bind, err)
 	}
 	for _, service := range services {
-		b := f.audits[service]
 		c := failover.Config{
 			Cluster: m.cluster,
 			Retry: retry.Policy{AttemptTimeout: attemptTimeout, Hooks: retry.Hooks{
@@ -83,20 +79,18 @@ func (f *fleet) newMember(ctx context.Context, bind, zone string) (_ *member, er
 			}
 			c.Endpoints = append(c.Endpoints, failover.Endpoint{Name: service + "-" + z.name, URL: url, Zone: z.name, Capacity: f.capacity(), Internal: true})
 		}
-		g, err := failover.New(service, c)
+		client, err := testbed.NewClient(testbed.ClientConfig{
+			Service: service, Group: &c, GRPC: service == "rpc",
+			Middleware:  func(base http.RoundTripper) http.RoundTripper { return counting{base} },
+			GRPCOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(countRPC)},
+		})
 		if err != nil {
 			return nil, err
 		}
-		m.closers = append(m.closers, func() { _ = g.Close() })
-		m.groups[service] = g
-		if service == "web" {
-			m.overHTTP(g, b)
-		} else if err := m.overGRPC(g, b); err != nil {
-			return nil, err
-		}
+		m.clients[service] = client
 	}
-	for service, call := range m.calls {
-		m.driver.Go(func() { m.drive(service, call) })
+	for _, service := range services {
+		m.drivers.Go(func() { testbed.DriveAtRate(calling, f.rate, func() { m.makeCall(service) }) })
 	}
 	return m, nil
 }
@@ -109,58 +103,18 @@ func (c counting) RoundTrip(r *http.Request) (*http.Response, error) {
 	return c.base.RoundTrip(r)
 }
 
-func (m *member) overHTTP(g *failover.Group, b *budgetAudit) {
-	base := testbed.NewTransport(16)
-	m.idle = base.CloseIdleConnections
-	m.closers = append(m.closers, base.CloseIdleConnections)
-	client := &http.Client{Transport: failoverhttp.NewTransport(g, counting{base})}
-	m.calls["web"] = func(ctx context.Context) error {
-		ctx, e := b.begin(ctx)
-		defer e.end()
-		return testbed.Get(ctx, client, "http://web/")
-	}
+// countRPC is the gRPC counterpart of counting.
+func countRPC(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	entryOf(ctx).attempt()
+	return next(ctx, method, req, reply, cc, opts...)
 }
 
-func (m *member) overGRPC(g *failover.Group, b *budgetAudit) error {
-	conn, err := testbed.Dial(g,
-		grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-			entryOf(ctx).attempt()
-			return next(ctx, method, req, reply, cc, opts...)
-		}))
-	if err != nil {
-		return err
+// makeCall makes one call and records its outcome, unless calls are suspended.
+func (m *member) makeCall(service string) {
+	if !m.fleet.gate.enter() {
+		return
 	}
-	m.closers = append(m.closers, func() { _ = conn.Close() })
-	m.calls["rpc"] = func(ctx context.Context) error {
-		ctx, e := b.begin(ctx)
-		defer e.end()
-		return testbed.Check(ctx, conn, "")
-	}
-	return nil
-}
-
-// drive makes calls as a Poisson process, whether or not earlier ones have ended.
-func (m *member) drive(service string, call func(context.Context) error) {
-	t := time.NewTimer(0)
-	defer t.Stop()
-	for {
-		select {
-		case <-t.C:
-		case <-m.stop:
-			return
-		}
-		if m.fleet.gate.enter() {
-			m.inFlight.Go(func() {
-				defer m.fleet.gate.leave()
-				m.makeCall(service, call)
-			})
-		}
-		t.Reset(testbed.Gap(m.fleet.rate))
-	}
-}
-
-// makeCall makes one call and records its outcome.
-func (m *member) makeCall(service string, call func(context.Context) error) {
+	defer m.fleet.gate.leave()
 	defer func() {
 		if p := recover(); p != nil {
 			m.fleet.violate("panic in a call to %s: %v", service, p)
@@ -168,8 +122,10 @@ func (m *member) makeCall(service string, call func(context.Context) error) {
 	}()
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
+	ctx, entry := m.fleet.audits[service].begin(ctx)
+	defer entry.end()
 	began := time.Now()
-	err := call(ctx)
+	err := m.clients[service].Call(ctx, "")
 	if took := time.Since(began); took > callTimeout+lateCall {
 		m.fleet.violate("a call to %s ended after %v; its deadline was %v", service, took, callTimeout)
 	}
@@ -187,29 +143,20 @@ func (m *member) crash() error {
 
 // leave shuts a member down gracefully.
 func (m *member) leave() error {
-	close(m.stop)
-	m.driver.Wait()
-	m.inFlight.Wait()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	_ = m.cluster.Leave(ctx) // If the message is lost, the others see a crash.
-	err := m.cluster.Close()
+	m.stop()
+	m.drivers.Wait()
+	err := testbed.Leave(m.cluster)
 	m.end()
 	return err
 }
 
-// end releases the member's remaining resources in reverse order.
+// end releases the member's remaining resources.
 func (m *member) end() {
 	m.fleet.trackClosed(m.cluster)
-	select {
-	case <-m.stop:
-	default:
-		close(m.stop)
-	}
-	m.driver.Wait()
-	m.inFlight.Wait()
-	for i := len(m.closers) - 1; i >= 0; i-- {
-		m.closers[i]()
+	m.stop()
+	m.drivers.Wait()
+	for _, c := range m.clients {
+		c.Close()
 	}
 	for _, b := range m.fleet.audits {
 		b.ends()

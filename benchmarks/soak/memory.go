@@ -79,7 +79,7 @@ func (f *fleet) checkpoint() checkpoint {
 	f.gate.close()
 	defer f.gate.open()
 	for _, m := range f.running() {
-		m.idle()
+		m.clients["web"].CloseIdleConnections()
 	}
 	c := checkpoint{At: time.Since(f.began).Seconds(), HeapMB: math.Inf(1), Goroutines: math.MaxInt}
 	for range 10 {

@@ -131,7 +131,8 @@ func (f *fleet) problems() (wrong, restricted string) {
 		case h.Overrides > 0:
 			w = append(w, fmt.Sprintf("%s has %d overrides in force.", h.Name, h.Overrides))
 		}
-		for _, g := range m.groups {
+		for _, client := range m.clients {
+			g := client.Group
 			for _, e := range g.Explain().Endpoints {
 				if e.Phi < 1 || e.State != breaker.Closed || e.Retries != breaker.RetryAll {
 					i = append(i, fmt.Sprintf("%s lets %.3f of the calls to %s through by %v, retries %v.", h.Name, e.Phi, e.Name, e.Source, e.Retries))

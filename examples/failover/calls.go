@@ -10,7 +10,6 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/examples/internal/reasons"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -71,7 +70,7 @@ func (b *callLog) run(ctx context.Context, m *member, due time.Duration) {
 	b.mu.Unlock()
 	from := time.Now()            // after b.mu is released, so that only the call is measured
 	ctx = retry.WithFailFast(ctx) // The report measures refusals, so calls must not wait in the queue.
-	err := m.call(context.WithValue(ctx, routingKey{}, t))
+	err := m.Call(context.WithValue(ctx, routingKey{}, t), "")
 	took := time.Since(from)
 
 	b.mu.Lock()
@@ -106,16 +105,5 @@ func (b *callLog) all() []call {
 	return slices.Clone(b.calls)
 }
 
-// drive makes each of a member's calls when it is due, even if earlier calls have
-// not ended (an open loop: users do not wait for each other).
-func (b *callLog) drive(ctx context.Context, m *member, due []time.Duration, calls *sync.WaitGroup) {
-	for _, d := range due {
-		if testbed.Sleep(ctx, time.Until(b.start.Add(d))) != nil {
-			return
-		}
-		calls.Go(func() { b.run(ctx, m, d) })
-	}
-}
-
 // state is the member's view of the endpoint in its own zone, which Explain returns first.
-func (m *member) state() failover.EndpointState { return m.group.Explain().Endpoints[0] }
+func (m *member) state() failover.EndpointState { return m.Group.Explain().Endpoints[0] }

@@ -15,6 +15,7 @@ import (
 type fleet struct {
 	settings
 	zones   []*zone
+	cluster testbed.Fleet // empty with -alone
 	members []*member
 	log     callLog
 	spans   reasons.Spans
@@ -50,16 +51,12 @@ func newFleet(ctx context.Context, s settings, v *view) (*fleet, error) {
 
 // run makes the users' calls and waits until all of them have ended.
 func (f *fleet) run(ctx context.Context, v *view) (*report, error) {
-	var drivers, calls sync.WaitGroup
+	var drivers sync.WaitGroup
 	for i, m := range f.members {
 		due := testbed.Arrivals(f.seed, i, f.demand[m.zone]/float64(f.membersIn(m.zone)), f.end())
-		drivers.Go(func() { f.log.drive(ctx, m, due, &calls) })
+		drivers.Go(func() { testbed.Drive(ctx, f.log.start, due, func(n int) { f.log.run(ctx, m, due[n]) }) })
 	}
-	finished := testbed.Go(func() {
-		drivers.Wait()
-		calls.Wait()
-	})
-	v.watch(f, finished)
+	v.watch(f, testbed.Go(drivers.Wait))
 	if ctx.Err() != nil {
 		return nil, errors.New("interrupted")
 	}
@@ -77,39 +74,26 @@ func (f *fleet) start(ctx context.Context, v *view) error {
 	}
 	share := f.demand[0] / (f.demand[0] + f.demand[1])
 	inA := min(max(int(math.Round(share*float64(f.settings.members))), 1), f.settings.members-1)
-	var seeds []string
 	for i := range f.settings.members {
 		at := 0
 		if i >= inA {
 			at = 1
 		}
-		m, err := newMember(ctx, f.settings, f.zones, at, seeds, &f.spans)
+		m, err := f.newMember(ctx, at)
 		if err != nil {
 			return err
 		}
 		f.members = append(f.members, m)
-		if m.cluster != nil && len(seeds) < 3 {
-			seeds = append(seeds, m.cluster.Addr())
-		}
 	}
-	return f.awaitFormation(ctx, v)
-}
-
-// formationTimeout limits the wait for the members to find each other. That is usually quick, but
-// after a lost packet it takes until memberlist's next full state exchange.
-const formationTimeout = 10 * time.Second
-
-// awaitFormation waits until every member knows all others. After formationTimeout it continues
-// regardless, because the cluster also works with incomplete member lists.
-func (f *fleet) awaitFormation(ctx context.Context, v *view) error {
-	err := testbed.AwaitAll(ctx, f.members, formationTimeout, func(m *member) bool {
-		return m.cluster == nil || m.cluster.Health().Members >= len(f.members)
-	})
-	if err != nil && ctx.Err() == nil {
+	if f.cluster.AwaitFormation(ctx, formationTimeout) != nil && ctx.Err() == nil {
 		v.note("some members have not found all others; starting anyway")
 	}
 	return ctx.Err()
 }
+
+// formationTimeout limits the wait for the members to find each other. The cluster also works with
+// incomplete member lists.
+const formationTimeout = 10 * time.Second
 
 // membersIn returns the number of members in a zone.
 func (f *fleet) membersIn(zone int) int {
@@ -122,10 +106,12 @@ func (f *fleet) membersIn(zone int) int {
 	return n
 }
 
-// close ends the members and the zones. It closes all members at the same time, since
-// each may be waiting for another.
+// close closes the cluster, the clients and the servers.
 func (f *fleet) close() {
-	_ = testbed.CloseAll(f.members, func(m *member) error { m.close(); return nil })
+	_ = f.cluster.Close()
+	for _, m := range f.members {
+		m.Close()
+	}
 	for _, z := range f.zones {
 		z.server.Close()
 	}

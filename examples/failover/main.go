@@ -116,16 +116,6 @@ type phase struct {
 
 func (p phase) contains(t time.Duration) bool { return t >= p.from && t < p.to }
 
-// count returns how many of the times fall into the phase.
-func (p phase) count(times []time.Duration) (n int) {
-	for _, t := range times {
-		if p.contains(t) {
-			n++
-		}
-	}
-	return n
-}
-
 func (s settings) phases() []phase {
 	dies := s.warm
 	back := dies + s.down

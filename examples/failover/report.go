@@ -144,7 +144,7 @@ func count(calls []call, zone int, p phase) users {
 			u.Refused++
 		}
 	}
-	u.Goodput = testbed.Round(float64(ok) / float64(max(u.Calls, 1)))
+	u.Goodput = testbed.Ratio(ok, u.Calls)
 	return u
 }
 

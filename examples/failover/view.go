@@ -5,6 +5,8 @@ import (
 	"io"
 	"slices"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // A view prints the progress of the incident, one line per second. A nil view prints nothing.
@@ -54,8 +56,8 @@ func (v *view) show(f *fleet, now time.Duration) {
 			capacity = z.Capacity * state.Share
 		}
 		line += fmt.Sprintf(" | %s: %3d requests, capacity %3.0f, served %3d, users' calls ok %3.0f %%",
-			z.name, second.count(z.Arrived()), capacity,
-			second.count(completed), 100*count(calls, i, sinceStart).Goodput)
+			z.name, testbed.Count(z.Arrived(), second.from, now), capacity,
+			testbed.Count(completed, second.from, now), 100*count(calls, i, sinceStart).Goodput)
 	}
 	a, b := count(calls, 0, sinceStart), count(calls, 1, sinceStart)
 	v.note("%s | spillover %3d, refused %3d, admit ratio of a %.2f",

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // fleet is the backends, the members and their calls.
@@ -18,6 +19,7 @@ type fleet struct {
 
 	operator *operator
 	backends []*backend
+	cluster  testbed.Fleet
 	members  []*member
 	serving  []func() // stop the consoles
 	tally    tally
@@ -58,47 +60,24 @@ func (f *fleet) startParts(ctx context.Context) (err error) {
 		}
 		f.backends = append(f.backends, b)
 	}
-	var seeds []string
 	for i := range f.settings.members {
-		m, err := newMember(ctx, f.settings, i+1, []string{"a", "b"}[i%2], f.backends, seeds, f.operator.public, f.logIncident)
+		m, err := f.newMember(ctx, i+1, []string{"a", "b"}[i%2])
 		if err != nil {
 			return err
 		}
 		f.members = append(f.members, m)
-		if len(seeds) < 3 {
-			seeds = append(seeds, m.cluster.Addr())
-		}
 	}
-	if err := f.awaitMembership(ctx); err != nil {
-		return err
+	if err := f.cluster.AwaitFormation(ctx, formationTimeout); err != nil {
+		if ctx.Err() != nil {
+			return err
+		}
+		f.logf("some members have not found all others; starting anyway")
 	}
 	return f.serveConsoles()
 }
 
-// joinTimeout is how long awaitMembership waits for the members to find each other. That usually
-// takes only a moment.
-const joinTimeout = 10 * time.Second
-
-// awaitMembership waits until every member knows all others, or until joinTimeout has passed.
-func (f *fleet) awaitMembership(ctx context.Context) error {
-	late := time.NewTimer(joinTimeout)
-	defer late.Stop()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for _, m := range f.members {
-		for m.cluster.Health().Members < len(f.members) {
-			select {
-			case <-tick.C:
-			case <-late.C:
-				f.logf("member %d knows only %d members; starting anyway", m.number, m.cluster.Health().Members)
-				return nil
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		}
-	}
-	return nil
-}
+// formationTimeout limits the wait for the members to find each other.
+const formationTimeout = 10 * time.Second
 
 // logIncident logs an incident record, if it is from a member with a console.
 func (f *fleet) logIncident(member int, r gossip.Incident) {
@@ -121,22 +100,16 @@ func (f *fleet) logf(format string, args ...any) {
 	fmt.Fprintf(f.log, "%6.1f s  %s\n", time.Since(f.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// close stops everything. It closes all members at the same time, since each may be waiting
-// for another.
+// close stops the calls, the consoles, the members and the backends.
 func (f *fleet) close() error {
 	f.stop()
 	f.work.Wait()
 	for _, end := range f.serving {
 		end()
 	}
-	errs := make([]error, len(f.members))
-	var ends sync.WaitGroup
-	for i, m := range f.members {
-		ends.Go(func() { errs[i] = m.close() })
-	}
-	ends.Wait()
+	err := testbed.CloseAll(f.members, (*member).close)
 	for _, b := range f.backends {
 		b.server.Close()
 	}
-	return errors.Join(errs...)
+	return err
 }

@@ -96,7 +96,6 @@ type recording struct {
 	fleet
 	t      *testing.T
 	mu     sync.Mutex
-	seeds  []string
 	series map[string][]string // a value for each second; "_" if there is none
 }
 
@@ -164,14 +163,13 @@ func (r *recording) inject(ctx context.Context, o outage) {
 // runMember runs one member, which calls all services, until ctx ends.
 func (r *recording) runMember(ctx context.Context, number int) {
 	r.mu.Lock()
-	m, err := newMember(context.WithoutCancel(ctx), r.settings, number, "", r.backends, r.seeds, r.operator.public, r.logIncident)
+	m, err := r.newMember(context.WithoutCancel(ctx), number, "")
 	if err != nil {
 		r.mu.Unlock()
 		r.t.Error(err)
 		r.stop()
 		return
 	}
-	r.seeds = append(r.seeds, m.cluster.Addr())
 	r.mu.Unlock()
 	page := httptest.NewServer(m.providers.page)
 	defer page.Close()
@@ -181,6 +179,9 @@ func (r *recording) runMember(ctx context.Context, number int) {
 	}
 	r.scrape(ctx, page.URL, number)
 	calls.Wait()
+	r.mu.Lock()
+	r.cluster.Remove(slices.Index(r.cluster.Members(), m.cluster)) // It must no longer be a seed.
+	r.mu.Unlock()
 	if err := m.close(); err != nil {
 		r.t.Error(err)
 	}

@@ -3,15 +3,10 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
-	"math/rand/v2"
-	"net/http"
-	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // tally counts how calls end.
@@ -52,35 +47,7 @@ func (f *fleet) traffic(ctx context.Context) {
 	}
 }
 
-// drive makes a member's calls to a service as a Poisson process with the given rate per second. It
-// does not wait for earlier calls (an open loop: users do not wait for each other).
+// drive makes a member's calls to a service at a rate per second, until ctx ends.
 func (f *fleet) drive(ctx context.Context, m *member, service string, rate float64) {
-	var calls sync.WaitGroup
-	defer calls.Wait()
-	for due := time.Now(); ; {
-		due = due.Add(time.Duration(rand.ExpFloat64() / rate * float64(time.Second)))
-		select {
-		case <-time.After(time.Until(due)):
-		case <-ctx.Done():
-			return
-		}
-		calls.Go(func() { f.tally.record(ctx, get(ctx, m.clients[service], service)) })
-	}
-}
-
-func get(ctx context.Context, client *http.Client, service string) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+service+"/", http.NoBody)
-	if err != nil {
-		return err
-	}
-	resp, err := client.Do(req)
-	if err != nil {
-		return err
-	}
-	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, 4<<10))
-	_ = resp.Body.Close()
-	if resp.StatusCode >= 500 {
-		return fmt.Errorf("status %d", resp.StatusCode)
-	}
-	return nil
+	testbed.DriveAtRate(ctx, rate, func() { f.tally.record(ctx, m.clients[service].Call(ctx, "")) })
 }

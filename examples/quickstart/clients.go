@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"log/slog"
-	"net/http"
 	"sync/atomic"
 	"time"
 
@@ -13,7 +11,6 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/examples/internal/reasons"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry"
@@ -24,7 +21,6 @@ const (
 	maxAttempts    = 4 // the first attempt and three retries
 	baseDelay      = 100 * time.Millisecond
 	maxDelay       = 2 * time.Second
-	maxIdleConns   = 16
 )
 
 // client stands for one process that calls the server with one of the five strategies.
@@ -60,33 +56,35 @@ func (t *tally) record(err error) {
 // plainClient is a conventional client: it retries with backoff and jitter, and may have a local
 // circuit breaker.
 type plainClient struct {
-	http    *http.Client
-	url     string
+	*testbed.Client
 	policy  retry.Policy
 	breaker *gobreaker.CircuitBreaker[struct{}]
 }
 
-func newPlainClient(url string, b *gobreaker.Settings) *plainClient {
-	c := &plainClient{url: url, policy: retry.Policy{
+func newPlainClient(url string, b *gobreaker.Settings) (client, error) {
+	single, err := testbed.NewClient(testbed.ClientConfig{URL: url})
+	if err != nil {
+		return nil, err
+	}
+	c := &plainClient{Client: single, policy: retry.Policy{
 		MaxAttempts: maxAttempts, BaseDelay: baseDelay, MaxDelay: maxDelay, AttemptTimeout: attemptTimeout,
 		Retryable: func(err error) bool {
 			return !errors.Is(err, gobreaker.ErrOpenState) && !errors.Is(err, gobreaker.ErrTooManyRequests)
 		},
 	}}
-	c.http = &http.Client{Transport: testbed.NewTransport(maxIdleConns)}
 	if b != nil {
 		c.breaker = gobreaker.NewCircuitBreaker[struct{}](*b)
 	}
-	return c
+	return c, nil
 }
 
 func (c *plainClient) call(ctx context.Context) error {
 	return retry.Do(ctx, c.policy, func(ctx context.Context) error {
 		if c.breaker == nil {
-			return testbed.Get(ctx, c.http, c.url)
+			return c.Call(ctx, "")
 		}
 		_, err := c.breaker.Execute(func() (struct{}, error) {
-			return struct{}{}, testbed.Get(ctx, c.http, c.url)
+			return struct{}{}, c.Call(ctx, "")
 		})
 		return err
 	})
@@ -99,7 +97,7 @@ func (c *plainClient) admitRatio() float64 {
 	return 1
 }
 
-func (c *plainClient) kill() { c.http.CloseIdleConnections() }
+func (c *plainClient) kill() { c.Close() }
 
 // shortOutageSettings tunes a gobreaker for short outages, with a rolling window of 10 s and the
 // given open period. The comparison then shows the effect of coordination and not that of
@@ -117,40 +115,24 @@ func shortOutageSettings(open time.Duration) *gobreaker.Settings {
 // groupClient is a client that calls through Murmuration.
 type groupClient struct {
 	cluster *gossip.Cluster // nil for a standalone client
-	group   *failover.Group
-	http    *http.Client
-	idle    *http.Transport
+	*testbed.Client
 }
 
 // newStandalone returns a client without a cluster.
-func newStandalone(_ context.Context, url string, t *tally) (client, error) {
-	return newGroupClient(url, nil, t)
+func newStandalone(_ context.Context, r *run) (client, error) {
+	return newGroupClient(r.server.URL(), nil, &r.tally)
 }
 
-// fleet makes clients that are members of one cluster. The first three are the seeds of the others.
-type fleet struct{ seeds []string }
-
-func (f *fleet) newMember(ctx context.Context, url string, t *tally) (client, error) {
-	cluster, err := gossip.Join(ctx, gossip.Config{
-		Cluster: "quickstart", Bind: "127.0.0.1:0", Seeds: f.seeds,
-		Logger: slog.New(slog.DiscardHandler),
-	})
+// newMember returns a client that is a member of the run's cluster.
+func newMember(ctx context.Context, r *run) (client, error) {
+	cluster, err := r.fleet.Join(ctx, gossip.Config{Cluster: "quickstart"})
 	if err != nil {
 		return nil, err
 	}
-	c, err := newGroupClient(url, cluster, t)
-	if err != nil {
-		_ = cluster.Close()
-		return nil, err
-	}
-	if len(f.seeds) < 3 {
-		f.seeds = append(f.seeds, cluster.Addr())
-	}
-	return c, nil
+	return newGroupClient(r.server.URL(), cluster, &r.tally)
 }
 
-// newGroupClient shows all that a program has to do to use Murmuration: name the endpoints and wrap
-// the HTTP transport. The cluster may be nil. The hooks only collect statistics.
+// newGroupClient returns a client whose hooks collect statistics in t. The cluster may be nil.
 func newGroupClient(url string, cluster *gossip.Cluster, t *tally) (client, error) {
 	c := &groupClient{cluster: cluster}
 	telemetry, err := t.spans.Telemetry()
@@ -165,7 +147,7 @@ func newGroupClient(url string, cluster *gossip.Cluster, t *tally) (client, erro
 		}
 		return start(ctx, a)
 	}
-	c.group, err = failover.New("backend", failover.Config{
+	c.Client, err = testbed.NewClient(testbed.ClientConfig{Service: "backend", Group: &failover.Config{
 		Endpoints: []failover.Endpoint{{Name: "primary", URL: url}},
 		Cluster:   c.cluster,
 		Retry: retry.Policy{
@@ -174,36 +156,19 @@ func newGroupClient(url string, cluster *gossip.Cluster, t *tally) (client, erro
 		},
 		Breaker: breaker.Config{Hooks: telemetry.Breaker()},
 		Hooks:   telemetry.Failover(),
-	})
-	if err != nil {
-		return nil, err
-	}
-	c.idle = testbed.NewTransport(maxIdleConns)
-	c.http = &http.Client{Transport: failoverhttp.NewTransport(c.group, c.idle)}
-	return c, nil
+	}})
+	return c, err
 }
 
-func (c *groupClient) call(ctx context.Context) error {
-	return testbed.Get(ctx, c.http, "http://backend/")
-}
+func (c *groupClient) call(ctx context.Context) error { return c.Call(ctx, "") }
 
-func (c *groupClient) state() breaker.Status { return c.group.Explain().Endpoints[0].Status }
+func (c *groupClient) state() breaker.Status { return c.Group.Explain().Endpoints[0].Status }
 
 func (c *groupClient) admitRatio() float64 { return c.state().Phi }
 
-func (c *groupClient) self() string {
-	for _, m := range c.cluster.Members() {
-		if m.Self {
-			return m.Name
-		}
-	}
-	return ""
-}
+func (c *groupClient) self() string { return c.cluster.Health().Name }
 
 func (c *groupClient) kill() {
-	if c.cluster != nil {
-		_ = c.cluster.Close()
-	}
-	_ = c.group.Close()
-	c.idle.CloseIdleConnections()
+	_ = c.cluster.Close()
+	c.Close()
 }

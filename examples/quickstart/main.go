@@ -122,8 +122,8 @@ func (s settings) check() error {
 
 // strategies returns a run for each strategy. The runs are not prepared yet.
 func strategies(s settings) []*run {
-	plain := func(b *gobreaker.Settings) func(context.Context, string, *tally) (client, error) {
-		return func(_ context.Context, url string, _ *tally) (client, error) { return newPlainClient(url, b), nil }
+	plain := func(b *gobreaker.Settings) func(context.Context, *run) (client, error) {
+		return func(_ context.Context, r *run) (client, error) { return newPlainClient(r.server.URL(), b) }
 	}
 	return []*run{
 		withRetries: {
@@ -144,7 +144,7 @@ func strategies(s settings) []*run {
 			about: "each client has an adaptive concurrency limit and a retry budget",
 		},
 		withCluster: {
-			name: "murmuration", title: "as a cluster", newClient: new(fleet).newMember,
+			name: "murmuration", title: "as a cluster", newClient: newMember,
 			about: "the same, and the clients share their state by gossip",
 		},
 	}
@@ -170,10 +170,10 @@ func incident(ctx context.Context, s settings, p *progress) ([]result, error) {
 	p.begin(runs, s)
 	defer fmt.Fprintln(p.w) // separates the progress from the results
 
-	var drivers, calls sync.WaitGroup
+	var drivers sync.WaitGroup
 	for _, r := range runs {
 		for m := range s.members {
-			drivers.Go(func() { r.drive(ctx, start, m, arrivals(s, m), &calls) })
+			drivers.Go(func() { r.drive(ctx, start, m, arrivals(s, m)) })
 		}
 	}
 	together := runs[withCluster]
@@ -185,13 +185,10 @@ func incident(ctx context.Context, s settings, p *progress) ([]result, error) {
 					due = append(due, d)
 				}
 			}
-			drivers.Go(func() { together.drive(ctx, start, m, due, &calls) })
+			drivers.Go(func() { together.drive(ctx, start, m, due) })
 		})
 	})
-	finished := testbed.Go(func() {
-		drivers.Wait()
-		calls.Wait()
-	})
+	finished := testbed.Go(drivers.Wait)
 	begun := time.After(time.Until(start))
 	var tick <-chan time.Time
 	for waiting := true; waiting; {

@@ -140,17 +140,16 @@ func onset(b *testing.B) time.Duration {
 	s := shortened
 	s.seed = uint64(b.N)
 	start := time.Now().Add(time.Second)
-	r := &run{newClient: new(fleet).newMember}
+	r := &run{newClient: newMember}
 	if err := r.prepare(ctx, s, start); err != nil {
 		b.Fatal(err)
 	}
 	defer r.close()
-	var drivers, calls sync.WaitGroup
-	defer calls.Wait()
+	var drivers sync.WaitGroup
 	defer drivers.Wait()
 	defer cancel()
 	for m := range s.members {
-		drivers.Go(func() { r.drive(ctx, start, m, arrivals(s, m), &calls) })
+		drivers.Go(func() { r.drive(ctx, start, m, arrivals(s, m)) })
 	}
 	acting := make([]bool, s.members)
 	for left := s.members; left > 0; {

@@ -5,6 +5,8 @@ import (
 	"io"
 	"strings"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // progressInterval is the time between two lines of progress.
@@ -56,10 +58,7 @@ func (p *progress) note(format string, args ...any) { fmt.Fprintf(p.w, format+"\
 // calls that ended in success.
 func (r *run) recent(now time.Duration) (rate, ok float64) {
 	const window = time.Second
-	arrived := r.queue.Arrived()
-	for i := len(arrived) - 1; i >= 0 && arrived[i] > now-window; i-- {
-		rate++
-	}
+	rate = float64(testbed.Count(r.queue.Arrived(), now-window, now))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	ended, good := 0.0, 0.0

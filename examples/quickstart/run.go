@@ -40,7 +40,8 @@ type run struct {
 	name      string // in JSON
 	title     string // in tables
 	about     string
-	newClient func(ctx context.Context, url string, t *tally) (client, error)
+	newClient func(context.Context, *run) (client, error)
+	fleet     testbed.Fleet // empty unless the strategy has a cluster
 	server    testbed.Server
 	queue     testbed.Queue
 	tally     tally
@@ -82,7 +83,7 @@ func (r *run) prepare(ctx context.Context, s settings, start time.Time) error {
 }
 
 func (r *run) join(ctx context.Context) error {
-	c, err := r.newClient(ctx, r.server.URL(), &r.tally)
+	c, err := r.newClient(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -93,31 +94,25 @@ func (r *run) join(ctx context.Context) error {
 	return nil
 }
 
-// drive makes each of a member's calls when it is due, even if earlier calls have
-// not ended (an open loop: users do not wait for each other).
-func (r *run) drive(ctx context.Context, start time.Time, member int, due []time.Duration, calls *sync.WaitGroup) {
-	for _, d := range due {
-		if testbed.Sleep(ctx, time.Until(start.Add(d))) != nil {
-			return
-		}
+// drive makes a member's calls at the given times, until the member crashes.
+func (r *run) drive(ctx context.Context, start time.Time, member int, due []time.Duration) {
+	testbed.Drive(ctx, start, due, func(n int) {
 		r.mu.Lock()
 		if r.dead[member] {
 			r.mu.Unlock()
 			return
 		}
-		i := len(r.calls)
-		r.calls = append(r.calls, call{due: d})
-		r.late = max(r.late, time.Since(start.Add(d)))
-		c := r.clients[member]
+		i, c := len(r.calls), r.clients[member]
+		r.calls = append(r.calls, call{due: due[n]})
+		r.late = max(r.late, time.Since(start)-due[n])
 		r.mu.Unlock()
-		calls.Go(func() {
-			err := c.call(ctx)
-			r.tally.record(err)
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			r.calls[i].done, r.calls[i].ok = time.Since(start), err == nil
-		})
-	}
+
+		err := c.call(ctx)
+		r.tally.record(err)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.calls[i].done, r.calls[i].ok = time.Since(start), err == nil
+	})
 }
 
 // kill crashes a member.
@@ -129,9 +124,9 @@ func (r *run) kill(member int) {
 	c.kill()
 }
 
-// close closes all clients. It does not call gossip.Cluster.Leave, because no member remains that
-// would mistake this for a crash. A real service calls Leave before Close.
+// close closes the cluster, the clients and the server.
 func (r *run) close() {
+	_ = r.fleet.Close()
 	for i, c := range r.clients {
 		if !r.dead[i] {
 			c.kill()
@@ -168,53 +163,23 @@ func (r *run) result(s settings) result {
 	res.Refused, res.Unexplained = r.tally.refused.Load(), r.tally.unexplained.Load()
 	res.RefusedSpans, res.UnexplainedSpans = r.tally.spans.Refused.Load(), r.tally.spans.Unexplained.Load()
 
-	between := func(t, from, to time.Duration) bool { return t >= from && t < to }
-	firsts, attempts, wanted, ok := 0, 0, 0, 0
-	for _, c := range calls {
-		if between(c.due, s.stallAt, min(end+10*time.Second, s.traffic())) {
-			firsts++
-		}
-		if c.due >= s.stallAt {
-			wanted++
-			if c.ok {
-				ok++
-			}
-		}
-	}
-	for _, t := range arrived {
-		if between(t, s.stallAt, min(end+10*time.Second, s.traffic())) {
-			attempts++
-		}
-		if between(t, s.stallAt, end) {
-			res.AttemptsDown++
-		}
-	}
-	res.Amplification = testbed.Round(float64(attempts) / float64(max(firsts, 1)))
-	res.Goodput = testbed.Round(float64(ok) / float64(max(wanted, 1)))
-	res.Peak = testbed.Round(testbed.Peak(arrived, time.Second, end+time.Second, s.traffic()) / s.capacity)
-	res.RecoveryS = recovery(calls, end, s.traffic())
-	return res
-}
-
-// recovery looks for the first five seconds after the stall in which 97 % of the calls
-// succeed, in steps of a quarter of a second. It returns how long after the end of the stall
-// they begin, in seconds, or nil if there are none.
-func recovery(calls []call, end, traffic time.Duration) *float64 {
-	const window, step = 5 * time.Second, 250 * time.Millisecond
-	for from := end; from+window <= traffic; from += step {
-		wanted, ok := 0, 0
+	countCalls := func(from, to time.Duration) (ok, all int) {
 		for _, c := range calls {
-			if c.due >= from && c.due < from+window {
-				wanted++
+			if c.due >= from && c.due < to {
+				all++
 				if c.ok {
 					ok++
 				}
 			}
 		}
-		if wanted > 0 && float64(ok) >= .97*float64(wanted) {
-			s := (from - end).Seconds()
-			return &s
-		}
+		return ok, all
 	}
-	return nil
+	settled := min(end+10*time.Second, s.traffic())
+	_, firstAttempts := countCalls(s.stallAt, settled)
+	res.Amplification = testbed.Ratio(testbed.Count(arrived, s.stallAt, settled), firstAttempts)
+	res.AttemptsDown = testbed.Count(arrived, s.stallAt, end)
+	res.Goodput = testbed.Ratio(countCalls(s.stallAt, s.traffic()))
+	res.Peak = testbed.Round(testbed.Peak(arrived, time.Second, end+time.Second, s.traffic()) / s.capacity)
+	res.RecoveryS = testbed.Recovery(end, s.traffic(), countCalls)
+	return res
 }

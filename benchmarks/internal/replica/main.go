@@ -29,6 +29,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
@@ -104,7 +105,7 @@ func (r *replica) run(ctx context.Context) (err error) {
 	if err := r.join(ctx); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, r.leave()) }()
+	defer func() { err = errors.Join(err, testbed.Leave(r.member)) }()
 	if err := r.connect(); err != nil {
 		return err
 	}
@@ -133,13 +134,6 @@ func (r *replica) join(ctx context.Context) (err error) {
 		return err
 	}
 	return r.startConsole(ctx)
-}
-
-func (r *replica) leave() error {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	_ = r.member.Leave(ctx) // If this fails, the other members see a crash, which they must tolerate.
-	return r.member.Close()
 }
 
 // serve makes calls, executes commands and prints the status until ctx or the input ends.

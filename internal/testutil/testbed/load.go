@@ -2,8 +2,8 @@ package testbed
 
 import (
 	"context"
-	"math"
 	"math/rand/v2"
+	"sync"
 	"time"
 )
 
@@ -27,23 +27,49 @@ func Arrivals(seed uint64, stream int, rate float64, length time.Duration) []tim
 	}
 }
 
-// Peak returns the largest number of events in any window of the given length that ends in
-// [from, to). The times must be sorted.
-func Peak(times []time.Duration, window, from, to time.Duration) float64 {
-	peak, oldest := 0, 0
-	for i, t := range times {
-		for times[oldest] <= t-window {
-			oldest++
-		}
-		if t >= from && t < to {
-			peak = max(peak, i-oldest+1)
-		}
-	}
-	return float64(peak)
+// An Event is an action at a time since the start of a run, such as the onset of a fault.
+type Event struct {
+	At time.Duration
+	Do func()
 }
 
-// Round rounds a figure to three decimal places.
-func Round(x float64) float64 { return math.Round(x*1000) / 1000 }
+// Drive generates open-loop load: it runs call(i) in a new goroutine at times[i] after start,
+// whether or not earlier calls have returned. It stops when ctx ends, and waits for all calls.
+//
+// The goroutine that starts the calls also runs the events, so their order holds on a busy machine.
+// Both lists must be sorted by time.
+func Drive(ctx context.Context, start time.Time, times []time.Duration, call func(i int), events ...Event) {
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	reached := func(t time.Duration) bool { return ctx.Err() == nil && Sleep(ctx, time.Until(start.Add(t))) == nil }
+	for next := 0; next < len(times) || len(events) > 0; {
+		if len(events) > 0 && (next == len(times) || events[0].At <= times[next]) {
+			if !reached(events[0].At) {
+				return
+			}
+			events[0].Do()
+			events = events[1:]
+			continue
+		}
+		if !reached(times[next]) {
+			return
+		}
+		i := next
+		calls.Go(func() { call(i) })
+		next++
+	}
+}
+
+// DriveAtRate is like Drive, for a Poisson process with the given rate per second that begins at
+// once and lasts until ctx ends.
+func DriveAtRate(ctx context.Context, rate float64, call func()) {
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	for ctx.Err() == nil {
+		calls.Go(call)
+		_ = Sleep(ctx, Gap(rate))
+	}
+}
 
 // Sleep waits for d. If ctx ends first, it returns the context's error.
 func Sleep(ctx context.Context, d time.Duration) error {
@@ -53,4 +79,14 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// Go runs f in a new goroutine, and returns a channel that is closed when f returns.
+func Go(f func()) <-chan struct{} {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		f()
+	}()
+	return done
 }

@@ -1,6 +1,10 @@
-// Package testbed provides the parts that the benchmarks and demos share: an HTTP and gRPC test
-// server, a queueing model of a server with bounded capacity, clients for the server, and open-loop
-// load generation.
+// Package testbed provides the parts that the benchmarks and demos share:
+//
+//   - Server serves a Handler over HTTP or gRPC.
+//   - Queue is a Handler with bounded capacity, and Backend one with unlimited capacity.
+//   - Client calls a Server, directly or through a failover.Group.
+//   - Fleet is a gossip cluster in one process.
+//   - Drive and DriveAtRate generate open-loop load.
 //
 // The replica program of the benchmarks compiles this package into the source tree of the latest
 // release, so it must not import internal packages.

@@ -3,9 +3,11 @@ package testbed
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +16,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/murmuration-go/murmuration/failover"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -194,4 +198,73 @@ func TestBackend(t *testing.T) {
 		time.AfterFunc(time.Second, func() { b.Stall(0) })
 		want("stall that is ended early", 1005*ms, nil)
 	})
+}
+
+func TestDrive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start, log := time.Now(), make(chan string, 10)
+		record := func(what string) { log <- fmt.Sprint(what, " at ", time.Since(start)) }
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		Drive(ctx, start, []time.Duration{10 * ms, 20 * ms, 40 * ms}, func(i int) {
+			record(fmt.Sprint("call ", i))
+			time.Sleep(time.Second) // A slow call must not delay the next one.
+		}, Event{20 * ms, func() { record("fault") }}, Event{30 * ms, cancel})
+		record("end")
+		close(log)
+		for _, want := range []string{"call 0 at 10ms", "fault at 20ms", "call 1 at 20ms", "end at 1.02s"} {
+			if got := <-log; got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+	})
+}
+
+func TestDriveAtRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Second)
+		defer cancel()
+		var calls atomic.Int64
+		DriveAtRate(ctx, 10, func() {
+			<-ctx.Done()
+			calls.Add(1)
+		})
+		if n := calls.Load(); n < 800 || n > 1200 { // six standard deviations
+			t.Errorf("got %d calls, want about 1000", n)
+		}
+	})
+}
+
+// TestClient checks both protocols, and that only a client with a group retries.
+func TestClient(t *testing.T) {
+	for _, overGRPC := range []bool{false, true} {
+		for _, withGroup := range []bool{false, true} {
+			var requests atomic.Int64
+			s := &Server{GRPC: overGRPC, Handler: func(ctx context.Context, path string) error {
+				if requests.Add(1) == 1 {
+					path = "503"
+				}
+				return echoStatus(ctx, path)
+			}}
+			if err := s.Start(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			defer s.Close()
+			config := ClientConfig{URL: s.URL(), GRPC: overGRPC}
+			if withGroup {
+				config.Service, config.Group = "test", &failover.Config{Endpoints: []failover.Endpoint{{URL: s.URL()}}}
+			}
+			c, err := NewClient(config)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+			if err := c.Call(t.Context(), "200"); (err == nil) != withGroup {
+				t.Errorf("gRPC %v, group %v: the first call returned %v", overGRPC, withGroup, err)
+			}
+			if err := c.Call(t.Context(), "200"); err != nil {
+				t.Errorf("gRPC %v, group %v: %v", overGRPC, withGroup, err)
+			}
+		}
+	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
@@ -41,9 +42,9 @@ type Endpoint struct {
 // Env is the environment of one member.
 type Env struct {
 	Endpoints []Endpoint
-	Preferred int      // index of the endpoint in its own zone
-	GRPC      bool     // gRPC rather than HTTP
-	Seeds     []string // addresses of existing members
+	Preferred int            // index of the endpoint in its own zone
+	GRPC      bool           // gRPC rather than HTTP
+	Fleet     *testbed.Fleet // the cluster that a gossiping client joins
 	Zoned     bool
 	Pods      bool // the endpoints are equivalent, and a call may start at any
 
@@ -87,12 +88,6 @@ type Client interface {
 	AdmitRatio() float64
 	// Close releases the client's resources.
 	Close()
-}
-
-// Gossiper is a client that is a member of a cluster.
-type Gossiper interface {
-	Addr() string // for Env.Seeds
-	Members() int // size of the cluster, as this member sees it
 }
 
 // Strategy is a library in one configuration.
@@ -151,11 +146,11 @@ var All = Set{
 		Zones:  "a channel a zone, and a gobreaker as above around each: the nearest that is not open",
 	},
 	{
-		Name: OursAlone, HTTP: true, New: standalone(newOurs),
+		Name: OursAlone, HTTP: true, New: newOursAlone,
 		Config: "failoverhttp: 4 attempts, 100 ms x2 to 2 s, every status from 500 on is resent; its breaker as it is by default; without a cluster", Zones: "failover.Group with both zones and their capacities",
 	},
 	{
-		Name: OursRPCAlone, RPC: true, New: standalone(newOursRPC),
+		Name: OursRPCAlone, RPC: true, New: newOursAlone,
 		Config: "failovergrpc, the same", Zones: "the same",
 	},
 	{
@@ -163,7 +158,7 @@ var All = Set{
 		Config: "failoverhttp as above; a gossip node a member", Zones: "the same",
 	},
 	{
-		Name: OursRPC, RPC: true, New: newOursRPC,
+		Name: OursRPC, RPC: true, New: newOurs,
 		Config: "failovergrpc, the same", Zones: "the same",
 	},
 }
@@ -199,11 +194,11 @@ var Pods = Set{
 		Config: "the same for clients that make few calls: ejects every 5 s what fails 40 % of two or more requests, up to half of the pods",
 	},
 	{
-		Name: OursAlone, HTTP: true, New: standalone(newOurs),
+		Name: OursAlone, HTTP: true, New: newOursAlone,
 		Config: "failoverhttp as above, without a cluster",
 	},
 	{
-		Name: OursRPCAlone, RPC: true, New: standalone(newOursRPC),
+		Name: OursRPCAlone, RPC: true, New: newOursAlone,
 		Config: "failovergrpc, the same",
 	},
 	{
@@ -211,7 +206,7 @@ var Pods = Set{
 		Config: "failoverhttp as above; a gossip node a member",
 	},
 	{
-		Name: OursRPC, RPC: true, New: newOursRPC,
+		Name: OursRPC, RPC: true, New: newOurs,
 		Config: "failovergrpc, the same",
 	},
 }
@@ -235,7 +230,7 @@ var Chains = Set{
 		Config: "failoverhttp and retryhttp.Handler; Internal endpoints and an AttemptTimeout, all else as it is by default; one cluster of all tiers",
 	},
 	{
-		Name: OursRPC, RPC: true, New: newOursRPC, Options: []grpc.ServerOption{grpc.ChainUnaryInterceptor(retrygrpc.UnaryServerInterceptor)},
+		Name: OursRPC, RPC: true, New: newOurs, Options: []grpc.ServerOption{grpc.ChainUnaryInterceptor(retrygrpc.UnaryServerInterceptor)},
 		Config: "failovergrpc and retrygrpc's interceptor, the same",
 	},
 }

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -24,7 +25,7 @@ func member(t *testing.T, w *Strategy, protocol, scenario string) Client {
 		t.Fatal(err)
 	}
 	p := &world.Plan{Scenario: l[0], Members: 2, Capacity: 1000, Load: .5, Seed: 1}
-	e := Env{GRPC: w.OverGRPC(protocol), Zoned: p.Zoned, Pods: p.Pods > 0}
+	e := Env{Fleet: new(testbed.Fleet), GRPC: w.OverGRPC(protocol), Zoned: p.Zoned, Pods: p.Pods > 0}
 	if p.Tiers > 0 {
 		e.Tier, e.Pods, e.Timeout = "orders", true, 100*time.Millisecond
 	}
