@@ -14,6 +14,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/retry"
 )
 
 // TestMemory measures the heap that a service retains after its first call, and the increase per
@@ -28,24 +29,32 @@ func TestMemory(t *testing.T) {
 	var within, without [2]float64
 	for i, endpoints := range []int{1, 1 + more} {
 		c := cluster(t)
-		within[i] = each(t, inCluster, 2*time.Second, func(n int) any { return used(t, c, n, endpoints) })
-		without[i] = each(t, alone, 12*time.Second, func(n int) any { return used(t, nil, n, endpoints) })
+		within[i] = each(t, inCluster, 2*time.Second, func(n int) any { return used(t, failover.Config{Cluster: c}, n, endpoints) })
+		without[i] = each(t, alone, 12*time.Second, func(n int) any { return used(t, failover.Config{}, n, endpoints) })
 	}
-	c := clusterOf(t, 3)
-	third := each(t, inCluster, 2*time.Second, func(n int) any { return used(t, c, n, 1) })
+	c := cluster(t)
+	localBudget := each(t, inCluster, 2*time.Second, func(n int) any {
+		return used(t, failover.Config{Cluster: c, Retry: retry.Policy{Budget: retry.NewBudget(retry.BudgetConfig{})}}, n, 1)
+	})
+	c = clusterOf(t, 3)
+	third := each(t, inCluster, 2*time.Second, func(n int) any { return used(t, failover.Config{Cluster: c}, n, 1) })
 	t.Log("| held on the heap | bytes a service with one endpoint | each further endpoint |") // as in README.md
 	t.Log("|---|---|---|")
 	for _, row := range []struct {
 		name        string
 		bytes, most [2]float64 // limits: with one endpoint, and per additional one
-	}{{"in a cluster", within, [2]float64{10_000, 4_800}}, {"without a cluster", without, [2]float64{5_000, 3_600}}} {
+	}{{"in a cluster", within, [2]float64{11_500, 4_800}}, {"without a cluster", without, [2]float64{5_000, 3_600}}} {
 		one, further := row.bytes[0], (row.bytes[1]-row.bytes[0])/more
 		t.Logf("| %s | %.0f | %.0f |", row.name, one, further)
 		if one > row.most[0] || further > row.most[1] {
 			t.Errorf("%s: the limits are %.0f and %.0f", row.name, row.most[0], row.most[1])
 		}
 	}
-	t.Logf("| at each further steward, which does not call it | %.0f | |", third-within[0])
+	t.Logf("| in a cluster, with a retry budget that is not shared | %.0f | |", localBudget)
+	if localBudget > 10_000 {
+		t.Error("in a cluster, with a retry budget that is not shared: the limit is 10000")
+	}
+	t.Logf("| at each further aggregator, which does not call it | %.0f | |", third-within[0])
 	t.Logf("| gobreaker, rolling window | %.0f | |", each(t, alone, 0, func(int) any {
 		return gobreaker.NewCircuitBreaker[any](gobreaker.Settings{Interval: 10 * time.Second, BucketPeriod: time.Second})
 	}))
@@ -55,8 +64,7 @@ func TestMemory(t *testing.T) {
 }
 
 // used returns the group of the n-th service, after its first call.
-func used(t *testing.T, c failover.Cluster, n, endpoints int) *failover.Group {
-	config := failover.Config{Cluster: c}
+func used(t *testing.T, config failover.Config, n, endpoints int) *failover.Group {
 	for i := range endpoints {
 		config.Endpoints = append(config.Endpoints, failover.Endpoint{Name: fmt.Sprint("endpoint", i)})
 	}

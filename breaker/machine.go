@@ -1,6 +1,7 @@
 package breaker
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -56,7 +57,7 @@ func (m *machine) Refused(ctx context.Context, refusal error, r *attempts.Reques
 	e, ok := refusal.(*OpenError)
 	if r != nil {
 		r.Failed(attempts.Failure{
-			Service: m.record.Owner, Timeout: timeout, Refused: true, Uncertain: ok && (e.Surge || e.Source != SourceOperator && e.Evidence.State == "closed"),
+			Service: m.Owner(), Timeout: timeout, Refused: true, Uncertain: ok && (e.Surge || e.Source != SourceOperator && e.Evidence.State == "closed"),
 		})
 	}
 	if h := m.config.Load().Hooks.Refused; h != nil && ok {
@@ -209,3 +210,5 @@ func (b *Breaker) install(old, l *local) *local {
 	}
 	return l
 }
+
+func (m *machine) Owner() string { return cmp.Or(m.config.Load().Service, m.endpoint) }

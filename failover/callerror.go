@@ -48,7 +48,7 @@ func (l *retryLoop) finalError(ctx context.Context, ran bool) error {
 	if l.call.Sent() > 0 {
 		return l.waiter.annotate(l.addDetails(err))
 	}
-	if h := l.group.config.Hooks.Refused; h != nil && diverted {
+	if h := l.group.current().Hooks.Refused; h != nil && diverted {
 		h(ctx, l.group.service, err)
 	}
 	return err
@@ -87,7 +87,7 @@ func (g *Group) reportRefusedCall(ctx context.Context, terms *attempts.Terms, re
 			r.Discourage()
 		}
 	}
-	if h := g.config.Hooks.Refused; h != nil {
+	if h := g.current().Hooks.Refused; h != nil {
 		h(ctx, g.service, refusal)
 	}
 }

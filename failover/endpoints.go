@@ -50,7 +50,7 @@ func (g *Group) buildTable(targets []*target) *endpointTable {
 	for _, t := range targets {
 		t.disabled = t.disabled && (anyInUse || t.drained) // ignore operators' drains that would leave no endpoint
 	}
-	r := newEndpointTable(g.config.Zone, targets)
+	r := newEndpointTable(g.current().Zone, targets)
 	for i, t := range r.targets {
 		switch {
 		case !r.HasSibling(i):
@@ -65,7 +65,7 @@ func (g *Group) buildTable(targets []*target) *endpointTable {
 			t.spillover = newSpilloverLimiter()
 		}
 		t.OnlyEndpoint.Store(len(r.targets) == 1 && g.current().Breaker.OpenTimeout == 0)
-		p := model.Place{Zone: g.config.Zone, Spillover: !r.IsPreferred(i), Capacity: t.Capacity, Yields: g.config.GiveWay}
+		p := model.Place{Zone: g.current().Zone, Spillover: !r.IsPreferred(i), Capacity: t.Capacity, Yields: g.current().GiveWay}
 		if g.standalone == nil { // serverHash reads a file, and only other members need it
 			p.Target = t.serverHash()
 		}
@@ -215,7 +215,7 @@ func (g *Group) Update(endpoints []Endpoint) error {
 	if g.parent != nil {
 		return g.parent.Update(endpoints)
 	}
-	if err := g.config.checkEndpoints(endpoints); err != nil {
+	if err := g.current().checkEndpoints(endpoints); err != nil {
 		return err
 	}
 	g.mu.Lock()

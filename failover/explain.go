@@ -73,7 +73,7 @@ func (g *Group) Explain() Explanation {
 	x := Explanation{
 		Service:      g.service,
 		Status:       g.Status(),
-		Zone:         g.config.Zone,
+		Zone:         g.current().Zone,
 		Shadow:       g.shared.InShadow() != 0 || g.shared.WatchOnly(),
 		BudgetTokens: g.current().Retry.Budget.Tokens(),
 		BudgetEarns:  g.current().Retry.Budget.Stats().Earns,

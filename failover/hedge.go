@@ -13,7 +13,7 @@ import (
 // Hedges reports whether the retry policy of the group has a Hedge.
 //
 // Deprecated: Hedges is for the library's own use. Check Config.Retry.Hedge instead.
-func (g *Group) Hedges() bool { return g.config.Retry.Hedge != nil }
+func (g *Group) Hedges() bool { return g.current().Retry.Hedge != nil }
 
 // Unhedged is Value without hedging, whatever the group's policy says. Use it for calls that must
 // not run twice at the same time. fn runs only on the caller's goroutine, so the variables that

@@ -17,13 +17,13 @@ func (c *Config) hasAttemptHooks() bool {
 // errUnresolved without running fn. diverted is nil unless the attempt is a spillover.
 func runWithHooks[T any](ctx context.Context, t *target, c *retry.Call, diverted *diversion, fn attemptFunc[T]) (v T, err error) {
 	g := t.group
-	if h := g.config.Hooks.Diverted; h != nil && diverted != nil {
+	if h := g.current().Hooks.Diverted; h != nil && diverted != nil {
 		h(ctx, g.service, diverted.from.Name, diverted.to.Name)
 	}
-	if h := g.config.Hooks.DivertedFor; h != nil && diverted != nil {
+	if h := g.current().Hooks.DivertedFor; h != nil && diverted != nil {
 		h(ctx, diverted.reason(g))
 	}
-	if h := g.config.Hooks.Routed; h != nil {
+	if h := g.current().Hooks.Routed; h != nil {
 		h(ctx, g.service, t.Name, c.Number())
 	}
 	if t.unresolved() {

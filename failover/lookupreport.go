@@ -30,8 +30,8 @@ type lookupReporter struct {
 }
 
 func (g *Group) newLookupReporter(s *source) *lookupReporter {
-	r := &lookupReporter{status: upstream.Lookup{Service: g.service, Entry: s.name}, log: g.config.listeners().Log}
-	if c, ok := g.config.Cluster.(interface{ CoordLogger() monitor.Logger }); ok && g.standalone == nil {
+	r := &lookupReporter{status: upstream.Lookup{Service: g.service, Entry: s.name}, log: g.current().listeners().Log}
+	if c, ok := g.current().Cluster.(interface{ CoordLogger() monitor.Logger }); ok && g.standalone == nil {
 		r.log = c.CoordLogger()
 	}
 	r.remove = g.shared.AddLookup(&r.status)

@@ -36,8 +36,8 @@ func (g *Group) configure(list []Endpoint) {
 	for i, e := range list {
 		g.entries[i] = g.entry(e, old)
 	}
-	if g.config.Discover != nil {
-		s := newResolverSource(g.config.Discover)
+	if g.current().Discover != nil {
+		s := newResolverSource(g.current().Discover)
 		if len(old) > 0 {
 			s = old[0].source
 		}
@@ -98,7 +98,7 @@ func (g *Group) entry(e Endpoint, old []entry) entry {
 			return o
 		}
 	}
-	return entry{&member{Endpoint: e.unresolvedEndpoint(n)}, newDNSSource(e, n, g.config.DNS)}
+	return entry{&member{Endpoint: e.unresolvedEndpoint(n)}, newDNSSource(e, n, g.current().DNS)}
 }
 
 // selectMembers returns the endpoints that should be in use now: the static ones, and this
@@ -182,7 +182,7 @@ func (g *Group) pruneDrainTables(r, current *endpointTable) *endpointTable {
 	if len(remaining) == 0 {
 		return nil
 	}
-	p := newEndpointTable(g.config.Zone, remaining)
+	p := newEndpointTable(g.current().Zone, remaining)
 	p.beforeDrain, p.drainStart = g.pruneDrainTables(r.beforeDrain, current), r.drainStart
 	return p
 }

@@ -19,28 +19,28 @@ import (
 //
 // Deprecated: Quotas is for the library's own use. Keep the limiters that you pass in
 // Config.Quotas, or read their state from Group.Explain.
-func (g *Group) Quotas() []*limits.Limiter { return g.config.Quotas }
+func (g *Group) Quotas() []*limits.Limiter { return g.current().Quotas }
 
 // HasQuotas reports whether attempts need any quotas.
 //
 // Deprecated: HasQuotas is for the library's own use. Check Config.Quotas and Config.QuotasOf
 // instead.
-func (g *Group) HasQuotas() bool { return len(g.config.Quotas) > 0 || g.config.QuotasOf != nil }
+func (g *Group) HasQuotas() bool { return len(g.current().Quotas) > 0 || g.current().QuotasOf != nil }
 
 // quotasFor returns the quotas that an attempt at an endpoint needs.
 func (g *Group) quotasFor(t *target) []*limits.Limiter {
-	if g.config.QuotasOf == nil {
-		return g.config.Quotas
+	if g.current().QuotasOf == nil {
+		return g.current().Quotas
 	}
-	return slices.Concat(g.config.Quotas, g.config.QuotasOf(t.Endpoint))
+	return slices.Concat(g.current().Quotas, g.current().QuotasOf(t.Endpoint))
 }
 
 // allQuotas returns the quotas of all endpoints, without duplicates.
 func (g *Group) allQuotas() []*limits.Limiter {
-	all := slices.Clone(g.config.Quotas)
-	if g.config.QuotasOf != nil {
+	all := slices.Clone(g.current().Quotas)
+	if g.current().QuotasOf != nil {
 		for _, t := range g.table.Load().targets {
-			for _, q := range g.config.QuotasOf(t.Endpoint) {
+			for _, q := range g.current().QuotasOf(t.Endpoint) {
 				if q != nil && !slices.Contains(all, q) {
 					all = append(all, q)
 				}
@@ -115,7 +115,7 @@ func (l *retryLoop) acquireQuotas(ctx context.Context) (attemptCtx context.Conte
 // may move the attempt to an endpoint that has quota left.
 func (l *retryLoop) acquireAtAnyEndpoint(ctx context.Context) (attemptCtx context.Context, ticket limits.Ticket, err error) {
 	planned := l.quotasAt(l.step.At)
-	if l.group.config.QuotasOf == nil && l.innerQuotas == nil || len(l.targets) == 1 || l.step.For == balancer.Diverted {
+	if l.group.current().QuotasOf == nil && l.innerQuotas == nil || len(l.targets) == 1 || l.step.For == balancer.Diverted {
 		return limits.Begin(ctx, planned)
 	}
 	at, ok := l.course.FindQuota(&l.Table, l.endpointTable, l.step.At, func(endpoint int) (wait time.Duration, ok bool) {

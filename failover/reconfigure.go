@@ -135,7 +135,7 @@ func (g *Group) checkFixed(c, next Config) error {
 			}
 		}
 	}
-	if !g.madeBudget && budgetRules(&next) != budgetRules(&g.config.Config) {
+	if !g.madeBudget && budgetRules(&next) != budgetRules(&g.current().Config) {
 		faults = append(faults, &ConfigError{"Budget", "cannot change, because the group uses the budget in Retry.Budget; leave that nil for New"})
 	}
 

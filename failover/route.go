@@ -109,7 +109,8 @@ func (g *Group) newRoute(name string) *Group {
 	if g.closed.Load() || coord.CheckName(g.routeName(name)) != nil {
 		return g
 	}
-	p := &Group{service: g.routeName(name), config: snapshot{Config: g.current().ofRoute(name)}, parent: g, switcher: g.switcher}
+	p := &Group{service: g.routeName(name), parent: g, switcher: g.switcher}
+	p.live.Store(&snapshot{Config: g.current().ofRoute(name)})
 	p.start()
 	all = maps.Clone(all)
 	if all == nil {

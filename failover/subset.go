@@ -32,7 +32,7 @@ func (g *Group) chooseSubset(found []*member, limit int) []*member {
 	}
 	r := syncutil.LoadOrInit(&g.balancing)
 	if r.subset == nil {
-		r.subset = newSubsetter(g.config.Subset, g.config.Cluster)
+		r.subset = newSubsetter(g.current().Subset, g.current().Cluster)
 	}
 	pods := make([]subset.Pod, len(found))
 	for i, m := range found {
@@ -43,7 +43,7 @@ func (g *Group) chooseSubset(found []*member, limit int) []*member {
 		size = min(r.subset.size, limit)
 	}
 	var chosen []*member
-	for _, i := range r.subset.rule(g.config.Zone, pods, size, limit) {
+	for _, i := range r.subset.rule(g.current().Zone, pods, size, limit) {
 		chosen = append(chosen, found[i])
 	}
 	return chosen

@@ -49,7 +49,7 @@ type switcher struct {
 
 // newSwitcher returns the switcher of a group that is not in use yet.
 func newSwitcher(g *Group) (*switcher, error) {
-	c := &g.config.Config
+	c := &g.current().Config
 	s := &switcher{
 		group: g, config: c.ActivePassive.withDefaults(), log: c.listeners().Log, epoch: time.Now().Add(-clock.Now()),
 		pending: make(chan Active, maxPendingSwitches), checks: map[string]*healthCheck{},
@@ -105,7 +105,7 @@ func (s *switcher) start() {
 	joined := make(chan struct{})
 	go s.run(joined)
 	<-joined
-	if s.group.config.Hooks.Switched != nil {
+	if s.group.current().Hooks.Switched != nil {
 		go s.runHook()
 	}
 }
@@ -289,7 +289,7 @@ func (s *switcher) runHook() {
 		case <-s.life.Done():
 			return
 		case a := <-s.pending:
-			s.group.config.Hooks.Switched(a)
+			s.group.current().Hooks.Switched(a)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func init() {
 	}
 	startup.LogError = func(group any, msg string, err error) {
 		g := group.(*Group)
-		logger := g.config.listeners().Log
+		logger := g.current().listeners().Log
 		if logger == nil {
 			log.Printf("%s: %v", msg, err) // slog.Default would add 200 kB to every client.
 			return

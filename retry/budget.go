@@ -171,15 +171,20 @@ func newBudget(c BudgetConfig, shared coord.Service) *Budget {
 	rules := budget.Rules{Ratio: c.Ratio, MaxRatio: c.MaxRatio, Burst: c.Burst, BaseRate: c.Stipend, MaxMembers: c.MaxMembers, PerSecond: max(c.PerSecond, 0)}
 	b := &Budget{service: c.Service, shared: cmp.Or[coord.Service](shared, coord.NoCluster), budget: budget.New(clock.Now(), rules, shared)}
 	b.coordinator, b.reports = coord.CoordinatorOf(b.shared), shared != nil
-	hook := func(f func(string, float64)) func(budget.Tokens) {
-		if f == nil {
-			return nil
-		}
-		return func(t budget.Tokens) { f(b.service, t.Float()) }
+	if h := c.Hooks; h.Burned != nil || h.Lent != nil || h.Borrowed != nil {
+		b.budget.Hooks = &budget.Hooks{Burned: b.tokenHook(h.Burned), Lent: b.tokenHook(h.Lent), Borrowed: b.tokenHook(h.Borrowed)}
 	}
-	b.budget.Burned, b.budget.Lent, b.budget.Borrowed = hook(c.Hooks.Burned), hook(c.Hooks.Lent), hook(c.Hooks.Borrowed)
 	b.shared.RegisterBudget(rules.Values(coord.ValuesOf("budget")), b.Stats)
 	return b
+}
+
+// tokenHook adapts one of the BudgetHooks, which may be nil, to the internal budget.
+func (b *Budget) tokenHook(f func(service string, tokens float64)) func(budget.Tokens) {
+	return func(t budget.Tokens) {
+		if f != nil {
+			f(b.service, t.Float())
+		}
+	}
 }
 
 // core returns the internal budget that makes the decisions, or nil if b is nil.

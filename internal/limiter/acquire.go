@@ -82,7 +82,7 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 		req.Timeout = min(req.Timeout, l.timeout+l.timeout/timeoutSmoothingSamples)
 	}
 	l.timeout = max(req.Timeout, l.timeout-(l.timeout-req.Timeout)/timeoutSmoothingSamples)
-	l.fleetSize = cmp.Or(req.FleetSize, defaultFleetSize)
+	l.fleetSize = int32(cmp.Or(req.FleetSize, defaultFleetSize))
 	// The old state may be hours out of date.
 	if l.lastOnTarget == never || now-l.lastRequest > idleReset {
 		l.missStreak, l.lastOnTarget, l.rate = 0, now, requestRate{}

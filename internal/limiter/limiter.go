@@ -77,7 +77,6 @@ type Limiter struct {
 
 	mu        sync.Mutex
 	limit     float64       // in requests; infinite if there is none. Below 1, requests are spaced out
-	spillover bool          // this process's requests are spillover traffic
 	timeout   time.Duration // the caller timeout; the longest one if callers differ
 	estimator timeoutEstimator
 	rate      requestRate
@@ -104,8 +103,9 @@ type Limiter struct {
 	unresponsive   bool // the endpoint is unresponsive
 
 	// Spillover traffic; see spillover.go.
-	slowStreak int  // slow responses in a row, weighted by their latency
-	slowStart  bool // the limit has not been cut since it was reset
+	spillover  bool  // this process's requests are spillover traffic
+	slowStart  bool  // the limit has not been cut since it was reset
+	slowStreak int32 // slow responses in a row, weighted by their latency
 
 	// Times of the latest events.
 	lastOnTarget      time.Duration // a response within the target
@@ -120,7 +120,7 @@ type Limiter struct {
 
 	// Copied from the latest Request.
 	pauseEnd     time.Duration // end of the last process pause; earlier waiting does not count
-	fleetSize    int
+	fleetSize    int32
 	onlyEndpoint bool
 
 	admitRatio float64 // share of recent first attempts that were admitted

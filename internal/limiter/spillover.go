@@ -56,11 +56,11 @@ func (l *Limiter) SetSpillover(is bool) {
 
 // recordSlowSpillover records a response above the target, and backs off after a streak of them.
 func (l *Limiter) recordSlowSpillover(now, latency, target time.Duration) {
-	streak := spilloverSlowStreak
+	streak := int32(spilloverSlowStreak)
 	if max(l.rate.recent, l.rate.count) < lowRateRPS {
 		streak = lowRateSlowStreak
 	}
-	l.slowStreak += int(min((latency-l.baseline)/max(target-l.baseline, 1), maxSlowWeight))
+	l.slowStreak += int32(min((latency-l.baseline)/max(target-l.baseline, 1), maxSlowWeight))
 	if l.slowStreak >= streak {
 		l.backOffSpillover(now, latency)
 	}

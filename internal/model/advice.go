@@ -43,32 +43,32 @@ type Advice struct {
 	// local breaker then keeps its state.
 	Frozen bool
 
-	// Rebalance is the probability that the balancer picks again after it has picked this endpoint
-	// for a first attempt, because the endpoint's siblings are less loaded.
-	Rebalance Share
+	// RecentlyCoordinated means that at least two verdicts were fresh a short time ago. When the
+	// aggregators change, members must not act on their own before the new ones have sent verdicts.
+	RecentlyCoordinated bool
 
 	// Spillover is how many attempts per second this member may send to the endpoint in place of a
 	// nearer one, given the endpoint's capacity. It is 0 if the cluster has set no limit.
 	Spillover float32
 
+	// Rebalance is the probability that the balancer picks again after it has picked this endpoint
+	// for a first attempt, because the endpoint's siblings are less loaded.
+	Rebalance Share
+
 	// Eject is the fraction of the endpoint's first attempts that outlier detection sends to its
 	// siblings instead, and Fault is the reason; see package outlier. Ejection holds the evidence,
 	// and may be nil while Eject is 0.
-	Eject Ratio
 	Fault Fault
+	Eject Ratio
 	*Ejection
 
 	// FreshVerdicts is the number of aggregators whose verdict is fresh.
-	//
-	// RecentlyCoordinated means that at least two verdicts were fresh a short time ago. When the
-	// aggregators change, members must not act on their own before the new ones have sent verdicts.
 	//
 	// HealthyUntil is approximately the latest local time at which two aggregators saw most
 	// attempts succeed, or 0 if they never have. It is needed because aggregators that report no
 	// problem may simply have seen no attempts. HealthyFrom is the start of that unbroken period of
 	// successes.
 	FreshVerdicts             int
-	RecentlyCoordinated       bool
 	HealthyUntil, HealthyFrom time.Duration
 
 	// RecentlyThrottled is the last advice that throttled calls, and is kept for a while after the

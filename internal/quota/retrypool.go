@@ -27,6 +27,7 @@ const (
 	scarcityMemory = time.Second      // how long members are held to their fair shares after a denial
 	idleRefresh    = 5 * time.Second  // between allocations while the fleet makes no retries
 	callerExpiry   = 10 * time.Second // without a report, after which a member is no longer a caller
+	smallFleet     = 128              // members up to which a tick allocates nothing
 	negligibleRate = 0.05             // retries per second below which the fleet counts as making none
 )
 
@@ -63,16 +64,16 @@ type RetryPool struct {
 	lent, spent, denied average
 	at, refusedAt       time.Duration
 	fairShare           float64 // tokens per second for each member if demand exceeds the supply
-	numbers             []float64
 }
 
 // borrower is a member's latest report to the pool, and its latest allocation.
 type borrower struct {
-	name      string
-	life, seq uint64
-	Report
-	reportedAt time.Duration
-	rate       average // of the tokens that it borrows
+	name        string
+	life, seq   uint64
+	retries     RetryReport
+	want, limit float64 // per second; see Report
+	reportedAt  time.Duration
+	rate        average // of the tokens that it borrows
 
 	allowance float64
 	grantedAt time.Duration
@@ -88,7 +89,7 @@ func (b *borrower) granted(now time.Duration) float64 {
 	if now-b.grantedAt > grantExpiry {
 		return 0
 	}
-	return max(b.allowance-b.Retries.Borrowed, 0)
+	return max(b.allowance-b.retries.Borrowed, 0)
 }
 
 // average is an exponentially weighted rate of events.
@@ -115,12 +116,12 @@ func (p *RetryPool) Report(now time.Duration, member string, life, seq uint64, r
 	switch {
 	case b != nil && (life < b.life || life == b.life && seq <= b.seq):
 		return
-	case b == nil || life != b.life || r.Retries.Lent < b.Retries.Lent:
+	case b == nil || life != b.life || r.Retries.Lent < b.retries.Lent:
 		// The member's totals start here.
-		b = &borrower{name: member, Report: r, reportedAt: now, sentAt: now - idleRefresh, grantedAt: now - LongAgo}
+		b = &borrower{name: member, retries: r.Retries, reportedAt: now, sentAt: now - idleRefresh, grantedAt: now - LongAgo}
 		p.members.Set(b)
 	}
-	is, was := &r.Retries, &b.Retries
+	is, was := &r.Retries, &b.retries
 	elapsed := min(max(Since(now, b.reportedAt), Tick.Seconds()), Lease.Seconds())
 	lent := min(is.Lent-was.Lent, 2*max(MaxLentPerTick, p.limit))
 	// A member cannot empty the pool by claiming to have used what it was never granted. The other
@@ -130,7 +131,8 @@ func (p *RetryPool) Report(now time.Duration, member string, life, seq uint64, r
 	p.denied.add(now, max(is.Denied-was.Denied, 0))
 	p.lent.add(now, lent)
 	b.rate.add(now, borrowed)
-	b.Report, b.life, b.seq, b.reportedAt = r, life, seq, now
+	b.retries, b.want, b.limit = r.Retries, r.Want, r.Limit
+	b.life, b.seq, b.reportedAt = life, seq, now
 	if !p.begun {
 		p.electSettings(now)
 		p.begun, p.tokens = true, p.capacity(now)
@@ -159,19 +161,26 @@ func (p *RetryPool) capacity(now time.Duration) float64 {
 
 // electSettings adopts the median of the members' settings, so that no single member decides them.
 func (p *RetryPool) electSettings(now time.Duration) {
+	var buffer [smallFleet]float64
 	median := func(of func(*borrower) float64) float64 {
-		p.numbers = p.numbers[:0]
-		for _, b := range p.members.All() {
-			p.numbers = append(p.numbers, of(b))
-		}
-		slices.Sort(p.numbers)
-		return p.numbers[(len(p.numbers)-1)/2]
+		values := p.collect(buffer[:0], of)
+		slices.Sort(values)
+		return values[(len(values)-1)/2]
 	}
 	if p.members.Len() > 0 {
-		p.minCapacity = median(func(b *borrower) float64 { return b.Retries.Capacity })
-		p.limit = median(func(b *borrower) float64 { return b.Limit })
+		p.minCapacity = median(func(b *borrower) float64 { return b.retries.Capacity })
+		p.limit = median(func(b *borrower) float64 { return b.limit })
 		p.tokens = min(p.tokens, p.capacity(now))
 	}
+}
+
+// collect appends a value for each member to dst.
+func (p *RetryPool) collect(dst []float64, of func(*borrower) float64) []float64 {
+	dst = slices.Grow(dst, p.members.Len())
+	for _, b := range p.members.All() {
+		dst = append(dst, of(b))
+	}
+	return dst
 }
 
 // free returns the tokens that no member has been given.
@@ -194,18 +203,18 @@ func (p *RetryPool) Allocate(now time.Duration, member string) (Allocation, bool
 	if now-p.refusedAt < scarcityMemory && b.rate.value(now) > p.fairShare {
 		free -= p.capacity(now) / 2 // the rest is for members that have had less than their share
 	}
-	grant := min(b.Retries.Waiting, max(math.Floor(free), 0))
-	if grant < b.Retries.Waiting {
+	grant := min(b.retries.Waiting, max(math.Floor(free), 0))
+	if grant < b.retries.Waiting {
 		p.refusedAt = now
 	}
-	b.allowance, b.grantedAt = b.Retries.Borrowed+grant, now
+	b.allowance, b.grantedAt = b.retries.Borrowed+grant, now
 	return p.allocation(now, b), true
 }
 
 func (p *RetryPool) allocation(now time.Duration, b *borrower) Allocation {
 	b.sentAt = now
 	return Allocation{Level: b.level, Limit: p.limit, Retries: RetryAllocation{
-		Allowance: b.Retries.Borrowed + b.granted(now), Request: b.Retries.Request,
+		Allowance: b.retries.Borrowed + b.granted(now), Request: b.retries.Request,
 		Members: float64(p.members.Len()), Tokens: max(p.tokens, 0),
 		Lent: p.lent.value(now), Spent: p.spent.value(now), Denied: p.denied.value(now),
 	}}
@@ -217,19 +226,17 @@ func (p *RetryPool) Tick(now time.Duration, send func(member string, a Allocatio
 	p.members.DropFunc(func(b *borrower) bool { return now-b.reportedAt > callerExpiry+GoneAfter })
 	p.electSettings(now)
 	want := func(b *borrower) float64 {
-		if now-b.reportedAt > OverdueAfter || b.Want < minLeasedWant {
+		if now-b.reportedAt > OverdueAfter || b.want < minLeasedWant {
 			return 0
 		}
-		return wantHeadroom * b.Want
+		return wantHeadroom * b.want
 	}
-	p.numbers = p.numbers[:0]
-	for _, b := range p.members.All() {
-		p.numbers = append(p.numbers, want(b))
-	}
-	p.fairShare = maxMinLevel(p.numbers, p.lent.value(now))
+	var buffer [smallFleet]float64
+	wants := p.collect(buffer[:0], want)
+	p.fairShare = maxMinLevel(wants, p.lent.value(now))
 	// Levels come from tokens that the pool has, not from expected ones: when an outage begins,
 	// demand rises just as the members stop earning.
-	level := maxMinLevel(p.numbers, max(p.free(now), 0)/(2*Tick.Seconds()))
+	level := maxMinLevel(wants, max(p.free(now), 0)/(2*Tick.Seconds()))
 	every := idleRefresh
 	if p.spent.value(now)+p.denied.value(now) > negligibleRate {
 		every = refreshInterval

@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,12 +23,12 @@ const (
 // it is taken from the attempt counters of its endpoint when those are read.
 type callCounter struct {
 	exact                    atomic.Bool   // see Service.CountCalls
-	failed, rejected, waited atomic.Uint64 // not yet added to total
-	broken                   atomic.Uint64 // likewise; see Service.CallBroke
+	failed, rejected, waited atomic.Uint32 // not yet added to total
+	broken                   atomic.Uint32 // likewise; see Service.CallBroke
 
 	mu      sync.Mutex
 	total   model.CallCounts
-	seconds *[windowSeconds]callBucket // a ring; nil until there is a call
+	seconds []callBucket // the seconds with calls that the rolling window may include, oldest first
 
 	// excess is how many successes must not be counted because their calls broke later. It applies
 	// until the end of the second after excessAt, since a long call's success has left the window.
@@ -72,19 +73,13 @@ func (s *Service) Calls(now time.Duration) model.CallCounts {
 func (c *callCounter) add(now time.Duration, d model.CallCounts, failed model.FailedAttempts) model.CallCounts {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	rejected := c.rejected.Swap(0)
-	d.Add(model.CallCounts{Failed: c.failed.Swap(0) + rejected, Rejected: rejected, Waited: c.waited.Swap(0)})
+	rejected := uint64(c.rejected.Swap(0))
+	d.Add(model.CallCounts{Failed: uint64(c.failed.Swap(0)) + rejected, Rejected: rejected, Waited: uint64(c.waited.Swap(0))})
 	c.countBroken(secondOf(now), &d)
 	if d == (model.CallCounts{}) && failed == (model.FailedAttempts{}) {
 		return c.total
 	}
-	if c.seconds == nil {
-		c.seconds = new([windowSeconds]callBucket)
-	}
 	b := c.bucket(secondOf(now))
-	if b.second != secondOf(now) {
-		*b = callBucket{second: secondOf(now)}
-	}
 	b.succeeded += uint32(d.Succeeded)
 	b.failed += uint32(d.Failed)
 	b.rejected += uint32(d.Rejected)
@@ -95,6 +90,11 @@ func (c *callCounter) add(now time.Duration, d model.CallCounts, failed model.Fa
 	return c.total
 }
 
+// pending reports whether any call has not been added to the totals yet.
+func (c *callCounter) pending() bool {
+	return c.failed.Load()|c.broken.Load()|c.rejected.Load()|c.waited.Load() != 0
+}
+
 // countBroken adds the calls that broke after their success to the failures in d, in place of as
 // many successes. The caller holds mu.
 func (c *callCounter) countBroken(second int32, d *model.CallCounts) {
@@ -102,15 +102,42 @@ func (c *callCounter) countBroken(second int32, d *model.CallCounts) {
 		c.excess = 0
 	}
 	if n := c.broken.Swap(0); n > 0 {
-		d.Failed += n
-		c.excess, c.excessAt = c.excess+uint32(n), second
+		d.Failed += uint64(n)
+		c.excess, c.excessAt = c.excess+n, second
 	}
 	n := min(uint64(c.excess), d.Succeeded)
 	d.Succeeded, c.excess = d.Succeeded-n, c.excess-uint32(n)
 }
 
+// bucket returns the bucket of the given second. When it starts a new one, it drops those that have
+// left the rolling window for good. The caller holds mu.
 func (c *callCounter) bucket(second int32) *callBucket {
-	return &c.seconds[(second%windowSeconds+windowSeconds)%windowSeconds]
+	// Concurrent callers may have read the clock in a different order.
+	for i, b := range slices.Backward(c.seconds) {
+		if b.second == second || b.second == second+1 {
+			return &c.seconds[i]
+		}
+	}
+	inWindow, _ := c.window(second)
+	c.seconds = append(c.seconds[:copy(c.seconds, inWindow)], callBucket{second: second})
+	return &c.seconds[len(c.seconds)-1]
+}
+
+// window returns the buckets in the rolling window that ends with the given second, and the
+// window's length in seconds. The caller holds mu.
+func (c *callCounter) window(second int32) (buckets []callBucket, length int32) {
+	first, calls := len(c.seconds), uint32(0)
+	for length = windowSeconds; first > 0; first-- {
+		b := &c.seconds[first-1]
+		age := second - b.second
+		if age >= length || age < -1 { // a testing/synctest bubble can set the clock back
+			break
+		}
+		if calls += b.succeeded + b.failed; calls >= minWindowCalls {
+			length = min(length, max(age+1, minWindowSeconds))
+		}
+	}
+	return c.seconds[first:], length
 }
 
 // recent returns the calls and the failed attempts in the rolling window, and its length.
@@ -118,21 +145,13 @@ func (c *callCounter) recent(now time.Duration) (n model.CallCounts, failed mode
 	c.add(now, model.CallCounts{}, model.FailedAttempts{})
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.seconds == nil {
-		return n, failed, windowSeconds * time.Second
+	buckets, length := c.window(secondOf(now))
+	for _, b := range buckets {
+		n.Add(model.CallCounts{Succeeded: uint64(b.succeeded), Failed: uint64(b.failed), Rejected: uint64(b.rejected), Waited: uint64(b.waited)})
+		failed.TimedOut += uint64(b.timedOutAttempts)
+		failed.Other += uint64(b.failedAttempts)
 	}
-	for age := range int32(windowSeconds) {
-		if age >= minWindowSeconds && n.Succeeded+n.Failed >= minWindowCalls {
-			break
-		}
-		if b := c.bucket(secondOf(now) - age); b.second == secondOf(now)-age {
-			n.Add(model.CallCounts{Succeeded: uint64(b.succeeded), Failed: uint64(b.failed), Rejected: uint64(b.rejected), Waited: uint64(b.waited)})
-			failed.TimedOut += uint64(b.timedOutAttempts)
-			failed.Other += uint64(b.failedAttempts)
-		}
-		window += time.Second
-	}
-	return n, failed, window
+	return n, failed, time.Duration(length) * time.Second
 }
 
 // recentOutcomes summarises an endpoint's latest attempts. The counts are readings of cumulative
@@ -172,7 +191,7 @@ func (e *Endpoint) countOutcomes(now time.Duration) {
 	if !c.exact.Load() {
 		d.Failed, d.Rejected = timedOut+failed-min(retries, timedOut+failed)+rejected, rejected
 	}
-	if d != (model.CallCounts{}) || timedOut|failed|c.failed.Load()|c.broken.Load()|c.rejected.Load()|c.waited.Load() != 0 {
+	if d != (model.CallCounts{}) || timedOut+failed > 0 || c.pending() {
 		c.add(now, d, model.FailedAttempts{TimedOut: timedOut, Other: failed})
 	}
 }

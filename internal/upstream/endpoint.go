@@ -35,10 +35,10 @@ type Endpoint struct {
 	overdue overdueCounter
 	quota   *quota // nil while there is none
 	history localHistory
-	recent  recentOutcomes
 	logged  *model.Advice // the advice as of the last logged decision; see skipLog
-	unused  bool          // all users have left
-	ended   bool          // the endpoint is forgotten; later advice is ignored
+	recent  recentOutcomes
+	unused  bool // all users have left
+	ended   bool // the endpoint is forgotten; later advice is ignored
 }
 
 func newEndpoint(s *Service, name string) *Endpoint {

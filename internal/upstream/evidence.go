@@ -7,9 +7,14 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// localHistory holds the totals of this process's attempts at each tick of the last two seconds.
+// snapshotInterval is the time between two snapshots of a localHistory.
+const snapshotInterval = time.Second
+
+// localHistory holds the totals of this process's attempts at the last tick, and at the start of a
+// rolling window that is about one to two snapshot intervals long.
 type localHistory struct {
-	seen [9]reading // newest first
+	latest    reading
+	snapshots [2]reading // newest first
 }
 
 // reading is the part of model.Totals that LocalEvidence needs. The counts may wrap, since only
@@ -19,9 +24,15 @@ type reading struct {
 	demand, ok, failSlow, failFast uint32
 }
 
-func (o *localHistory) record(now time.Duration, t *model.Totals) {
-	copy(o.seen[1:], o.seen[:])
-	o.seen[0] = reading{now, t.OKLatency, uint32(t.Demand), uint32(t.OK), uint32(t.FailSlow), uint32(t.FailFast)}
+func (h *localHistory) record(now time.Duration, t *model.Totals) {
+	previous := h.latest
+	h.latest = reading{now, t.OKLatency, uint32(t.Demand), uint32(t.OK), uint32(t.FailSlow), uint32(t.FailFast)}
+	switch {
+	case previous.at == 0:
+		h.snapshots = [2]reading{h.latest, h.latest}
+	case previous.at-h.snapshots[0].at >= snapshotInterval:
+		h.snapshots = [2]reading{previous, h.snapshots[0]}
+	}
 }
 
 // LocalEvidence returns this process's recent outcomes at the endpoint. It explains decisions of
@@ -34,12 +45,7 @@ func (e *Endpoint) LocalEvidence() model.Evidence {
 	w := e.limiter.State(now)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	is, was := &e.history.seen[0], &e.history.seen[0]
-	for i := range e.history.seen {
-		if s := &e.history.seen[i]; s.at > 0 {
-			was = s
-		}
-	}
+	is, was := &e.history.latest, &e.history.snapshots[1]
 	v := model.Evidence{Reporters: 1, State: "closed", Baseline: w.Baseline, Window: (is.at - was.at).Round(10 * time.Millisecond), Silent: uint64(is.failSlow - was.failSlow)}
 	if w.AdmitRatio < 1 {
 		v.State = "dim"

@@ -24,7 +24,7 @@ func (e *Endpoint) SampleAt(now time.Duration) model.Sample {
 	s := e.read(now)
 	e.overdue.record(now, &s, e.untimed.Load())
 	if c := e.byClass.Load(); c != nil {
-		c.mix.add(uint64(uint32(s.Totals.Demand)-e.history.seen[0].demand), c.read())
+		c.mix.add(uint64(uint32(s.Totals.Demand)-e.history.latest.demand), c.read())
 		s.Mix = c.mix.last
 	}
 	e.history.record(now, &s.Totals)

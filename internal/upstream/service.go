@@ -26,7 +26,6 @@ type Service struct {
 	log         Log
 	calls       callCounter
 
-	routing  watchers
 	implicit *implicitEndpoint // nil unless ReportAttempts was called
 
 	initial atomic.Pointer[func(e *Endpoint) model.Advice]
@@ -39,6 +38,7 @@ type Service struct {
 	mu       sync.Mutex // guards the fields below, and writes to endpoints
 	inUse    InUse[*Endpoint]
 	attached []attachment
+	watchers []RoutingWatcher
 }
 
 // attachment is a value stored by Attach.

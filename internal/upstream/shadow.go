@@ -163,7 +163,7 @@ func (s *Service) wouldSpillOver(preferred *Endpoint) bool {
 func (s *Service) canSpillOver(preferred *Endpoint, by func(*Endpoint) *model.Advice) bool {
 	preferred.mu.Lock()
 	// The time of the last tick is also correct in the simulator, unlike the clock.
-	now := cmp.Or(preferred.history.seen[0].at, clock.Now())
+	now := cmp.Or(preferred.history.latest.at, clock.Now())
 	preferred.mu.Unlock()
 	for _, e := range s.Endpoints() {
 		if e == preferred {

@@ -19,8 +19,8 @@ func TestShadow(t *testing.T) {
 	if s.InShadow() != ShadowBySwitch {
 		t.Fatalf("in shadow mode by %b", s.InShadow())
 	}
-	routed := 0
-	defer s.WatchRouting(func() { routed++ })()
+	var routed reroutes
+	s.WatchRouting(&routed)
 
 	e.Publish(model.Advice{AdmitRatio: model.RatioOf(.25), Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3, RecentlyCoordinated: true, Routing: &model.Override{}})
 	other.Publish(model.Advice{AdmitRatio: model.AdmitAll})

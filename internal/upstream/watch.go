@@ -1,35 +1,30 @@
 package upstream
 
-import (
-	"slices"
-	"sync"
-)
+import "slices"
 
-// watchers are functions to be called on some event.
-type watchers struct {
-	mu  sync.Mutex
-	all []*func()
+// RoutingWatcher is notified after each change of the routing overrides for a service's endpoints,
+// on the goroutine that publishes advice. Its values must be comparable.
+type RoutingWatcher interface{ Rerouted() }
+
+// WatchRouting notifies w until UnwatchRouting is called.
+func (s *Service) WatchRouting(w RoutingWatcher) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.watchers = append(s.watchers, w)
 }
 
-// WatchRouting calls f after each change of the routing overrides for the service's endpoints,
-// until stop is called. f runs on the goroutine that publishes advice.
-func (s *Service) WatchRouting(f func()) (stop func()) {
-	w := &s.routing
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.all = append(w.all, &f)
-	return func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.all = slices.DeleteFunc(w.all, func(o *func()) bool { return o == &f })
-	}
+// UnwatchRouting ends the notifications of w, if it gets any.
+func (s *Service) UnwatchRouting(w RoutingWatcher) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.watchers = slices.DeleteFunc(s.watchers, func(other RoutingWatcher) bool { return other == w })
 }
 
 func (s *Service) rerouted() {
-	s.routing.mu.Lock()
-	all := slices.Clone(s.routing.all)
-	s.routing.mu.Unlock()
-	for _, f := range all {
-		(*f)()
+	s.mu.Lock()
+	all := slices.Clone(s.watchers)
+	s.mu.Unlock()
+	for _, w := range all {
+		w.Rerouted()
 	}
 }

@@ -6,29 +6,34 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
+// reroutes is a RoutingWatcher that counts its notifications.
+type reroutes int
+
+func (n *reroutes) Rerouted() { *n++ }
+
 // TestWatchRouting checks that a watcher is called for changes of routing overrides, and for
 // nothing else, until it stops watching.
 func TestWatchRouting(t *testing.T) {
 	s := NewService("svc")
-	told := 0
-	stop := s.WatchRouting(func() { told++ })
+	var notified reroutes
+	s.WatchRouting(&notified)
 	e := s.Endpoint("a")
 	drain := &model.Override{Kind: model.Drain}
 	for i, tc := range []struct {
 		a    model.Advice
-		want int
+		want reroutes
 	}{
 		{model.Advice{AdmitRatio: model.AdmitAll}, 0},
 		{model.Advice{AdmitRatio: 9, Routing: drain}, 1},
 		{model.Advice{AdmitRatio: 10, Routing: drain}, 1},
 		{model.Advice{AdmitRatio: 10}, 2},
 	} {
-		if e.Publish(tc.a); told != tc.want {
-			t.Errorf("told %d times after number %d", told, i)
+		if e.Publish(tc.a); notified != tc.want {
+			t.Errorf("%d notifications after advice %d", notified, i)
 		}
 	}
-	stop()
-	if e.Publish(model.Advice{AdmitRatio: model.AdmitAll, Routing: drain}); told != 2 {
-		t.Error("told afterwards")
+	s.UnwatchRouting(&notified)
+	if e.Publish(model.Advice{AdmitRatio: model.AdmitAll, Routing: drain}); notified != 2 {
+		t.Error("a notification arrived after UnwatchRouting")
 	}
 }

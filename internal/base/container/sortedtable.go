@@ -15,29 +15,27 @@ type Named interface{ Name() string }
 // slower for callers that look up all values in order. The zero value is empty. It is not safe for
 // concurrent use, not even by readers only.
 type SortedTable[V Named] struct {
-	all  []V
-	last int // index of the last value found; the next lookup is usually for it or its successor
-
+	all   []V
 	hints *hints // nil until Get has had to search a large table
 }
 
 // maxUnhinted is the number of values up to which a binary search costs no more than a hash.
 const maxUnhinted = 8
 
-// hints maps the hash of a name to the index at which such a name was last found. Get verifies each
-// hint, so changes of the table need not update them.
-type hints []uint16
+// hints speed up the lookups in a large table. Get verifies each hint, so changes of the table need
+// not update them.
+type hints struct {
+	last   int      // index of the last value found; the next lookup is usually for it or its successor
+	byHash []uint16 // index at which a name with that hash was last found
+}
 
-// hint returns the entry of hints for a name.
-func (t *SortedTable[V]) hint(name string) *uint16 {
-	if t.hints == nil || len(*t.hints) < 4*len(t.all) { // in a smaller table many names would collide
-		t.hints = new(make(hints, 4<<bits.Len(uint(len(t.all)))))
-	}
+// of returns the hint for a name.
+func (h *hints) of(name string) *uint16 {
 	hash := uint32(2166136261) // FNV-1a
 	for i := range len(name) {
 		hash = (hash ^ uint32(name[i])) * 16777619
 	}
-	return &(*t.hints)[int((hash^hash>>16)>>1)&(len(*t.hints)-1)]
+	return &h.byHash[int((hash^hash>>16)>>1)&(len(h.byHash)-1)]
 }
 
 // All returns all values. The caller must not change the slice, and may use it only until the table
@@ -49,24 +47,35 @@ func (t *SortedTable[V]) Len() int { return len(t.all) }
 
 // Get returns the value with the given name, or the zero value if there is none.
 func (t *SortedTable[V]) Get(name string) (v V) {
-	for at := t.last; at < min(t.last+2, len(t.all)); at++ {
-		if t.all[at].Name() == name {
-			t.last = at
-			return t.all[at]
-		}
-	}
-	hint := new(uint16)
-	if len(t.all) > maxUnhinted {
-		if hint = t.hint(name); int(*hint) < len(t.all) && t.all[*hint].Name() == name {
-			t.last = int(*hint)
-			return t.all[t.last]
-		}
-	}
-	if at, found := t.find(name); found {
-		t.last, *hint = at, uint16(at)
+	if at, found := t.lookUp(name); found {
 		return t.all[at]
 	}
 	return v
+}
+
+// lookUp is find with the help of hints.
+func (t *SortedTable[V]) lookUp(name string) (at int, found bool) {
+	if len(t.all) <= maxUnhinted {
+		return t.find(name)
+	}
+	if t.hints == nil || len(t.hints.byHash) < 4*len(t.all) { // in a smaller table many names would collide
+		t.hints = &hints{byHash: make([]uint16, 4<<bits.Len(uint(len(t.all))))}
+	}
+	h := t.hints
+	for at := h.last; at < min(h.last+2, len(t.all)); at++ {
+		if t.all[at].Name() == name {
+			h.last = at
+			return at, true
+		}
+	}
+	hint := h.of(name)
+	if at = int(*hint); at >= len(t.all) || t.all[at].Name() != name {
+		if at, found = t.find(name); !found {
+			return at, false
+		}
+	}
+	h.last, *hint = at, uint16(at)
+	return at, true
 }
 
 func (t *SortedTable[V]) find(name string) (at int, found bool) {

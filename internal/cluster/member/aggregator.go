@@ -22,9 +22,9 @@ type endpointState struct {
 	agg             aggregator.Aggregator
 	sent            verdictSummary // the last verdict that was sent as a change
 	sentShed        model.Share    // the last shed ratio that was sent as a change
+	rebalanced      model.Share    // the last rebalancing share that was decided
 	sentProbeChance model.Ratio    // the last probe chance that was sent as a change
 	sentSpillover   float32        // the last spillover limit that was sent as a change
-	rebalanced      model.Share    // the last rebalancing share that was decided
 	changeSentAt    time.Duration  // when a change was last sent
 	pushback        *pushback      // nil until there is one
 

@@ -57,7 +57,7 @@ func (n *Member) queueRow(now time.Duration, s *service, row *wire.ReportRow) {
 }
 
 // flushReports adds the quota reports to the batches and sends them all. Batches that were not
-// empty keep their memory for the next time.
+// empty keep the memory of their row numbers for the next time. Quota rows are too large to keep.
 func (n *Member) flushReports(now time.Duration, quotas []wire.QuotaRow) {
 	m := &n.reports
 	for _, row := range quotas {
@@ -81,7 +81,7 @@ func (n *Member) flushReports(now time.Duration, quotas []wire.QuotaRow) {
 			parts, err := n.encoder.Report(n.origin(), l.rows, l.quotas)
 			n.send(l.to, parts, err)
 		}
-		l.rows, l.quotas = l.rows[:0], l.quotas[:0]
+		l.rows, l.quotas = l.rows[:0], nil
 	}
 	m.own = wire.Origin{}
 	n.encoder.Reset()

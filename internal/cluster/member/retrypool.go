@@ -42,7 +42,7 @@ func isBudget(row *wire.QuotaRow) bool {
 // retryPool is an aggregator's state for the retry budget of one program and one service.
 type retryPool struct {
 	key, quota string
-	pool       *quota.RetryPool
+	pool       quota.RetryPool
 	mentions   quorum.Witnesses
 }
 
@@ -67,7 +67,7 @@ func (n *Member) receiveBudget(now time.Duration, from wire.Origin, row *wire.Qu
 			}
 			n.retryPools.Drop(victim.key)
 		}
-		p = &retryPool{key: key, quota: row.Name, pool: quota.NewRetryPool(now)}
+		p = &retryPool{key: key, quota: row.Name, pool: *quota.NewRetryPool(now)}
 		n.retryPools.Set(p)
 	}
 	p.mentions.Record(now, from.Member)

@@ -20,10 +20,9 @@ type ClusterSize struct {
 	// previous one. Time without peers is not counted, so a member that has lost its cluster keeps
 	// its last share of the base retry rate and never gets a larger one.
 	mu          sync.Mutex
-	now, before int
+	now, before int32
 	began       time.Duration
-	joined      bool
-	joinedAt    time.Duration
+	joinedAt    time.Duration // valid once now is not 0
 }
 
 const (
@@ -45,13 +44,13 @@ func (c *ClusterSize) Record(now time.Duration, rate uint64, members int) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.joined {
-		c.joined, c.joinedAt, c.began = true, now, now
+	if c.now == 0 {
+		c.joinedAt, c.began = now, now
 	}
 	if now-c.began > 10*time.Minute {
 		c.before, c.now, c.began = c.now, 0, now
 	}
-	c.now = max(c.now, members)
+	c.now = max(c.now, int32(members))
 	if few := max(c.now, c.before) <= maxSmallCluster; few != c.small.Load() {
 		c.small.Store(few)
 	}
@@ -94,8 +93,8 @@ func (c *ClusterSize) Peak(now time.Duration) int {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.joined || now-c.joinedAt < 5*time.Second {
+	if c.now == 0 || now-c.joinedAt < 5*time.Second {
 		return 0
 	}
-	return max(c.now, c.before)
+	return int(max(c.now, c.before))
 }

@@ -42,10 +42,10 @@ type Share struct {
 	ask     func() // makes the driver call Urgent
 
 	mu            sync.Mutex
-	replicas      int
+	replicas      int32
+	established   bool // two aggregators have responded at some time; until then local rules apply
 	aggregators   []string
 	allocations   []received
-	established   bool          // two aggregators have responded at some time; until then local rules apply
 	limiter       *rate.Limiter // nil without a grant
 	leasedAt      time.Duration
 	fallbackUntil time.Duration
@@ -60,14 +60,15 @@ type Share struct {
 	earned           budget.Tokens
 	tickedAt         time.Duration
 	reported         quota.RetryReport
-	asked, short     uint64
+	short            uint64 // requests that were not granted in full
 }
 
 // received is the latest allocation from one aggregator.
 type received struct {
-	by string
-	at time.Duration
-	quota.Allocation
+	by           string
+	at           time.Duration
+	level, limit float64 // tokens per second for this member, and for the fleet
+	quota.RetryAllocation
 }
 
 // request is one urgent request for the tokens of all waiting retries.
@@ -90,7 +91,7 @@ func New(now time.Duration, a *budget.Budget, ask func()) *Share {
 func (s *Share) SetMembership(now time.Duration, replicas int, aggregators []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.replicas, s.aggregators = replicas, aggregators
+	s.replicas, s.aggregators = int32(replicas), aggregators
 	s.allocations = slices.DeleteFunc(s.allocations, func(a received) bool { return !slices.Contains(aggregators, a.by) })
 	if s.configure(now); !s.hasFleet() {
 		end(&s.sent)
@@ -139,7 +140,6 @@ func (s *Share) Urgent(now time.Duration) (quota.Report, bool) {
 		return quota.Report{}, false
 	}
 	s.requests++
-	s.asked++
 	s.sent, s.next = s.next, nil
 	s.sent.number, s.sent.at = s.requests, now
 	r := s.report()
@@ -167,7 +167,7 @@ func (s *Share) Apply(now time.Duration, by string, a quota.Allocation) {
 	if !slices.Contains(s.aggregators, by) {
 		return
 	}
-	s.allocations = append(slices.DeleteFunc(s.allocations, func(a received) bool { return a.by == by }), received{by, now, a})
+	s.allocations = append(slices.DeleteFunc(s.allocations, func(a received) bool { return a.by == by }), received{by, now, a.Level, a.Limit, a.Retries})
 	var level, allowance quorum.Largest[float64]
 	fresh, replies, refusals := 0, 0, 0
 	for _, a := range s.allocations {
@@ -175,10 +175,10 @@ func (s *Share) Apply(now time.Duration, by string, a quota.Allocation) {
 			continue
 		}
 		fresh++
-		level.Add(a.Level)
-		allowance.Add(a.Retries.Allowance)
-		if s.sent != nil && a.Retries.Request == s.sent.number {
-			if replies++; a.Retries.Allowance < s.borrowed+1 {
+		level.Add(a.level)
+		allowance.Add(a.Allowance)
+		if s.sent != nil && a.Request == s.sent.number {
+			if replies++; a.Allowance < s.borrowed+1 {
 				refusals++
 			}
 		}
@@ -220,7 +220,7 @@ func instant(now time.Duration) time.Time { return time.Unix(0, int64(now)) }
 func (s *Share) finish(now time.Duration) {
 	replies := 0
 	for _, a := range s.allocations {
-		if a.Retries.Request == s.sent.number {
+		if a.Request == s.sent.number {
 			replies++
 		}
 	}
@@ -292,9 +292,9 @@ func (s *Share) Stats(now time.Duration) (f coord.FleetBudget, asked, short uint
 	if n := len(s.allocations); n > 0 && now-s.allocations[n-1].at < figuresExpiry && s.hasFleet() {
 		a := &s.allocations[n-1]
 		f = coord.FleetBudget{
-			Members: int(a.Retries.Members), Tokens: a.Retries.Tokens, PerSecond: a.Limit,
-			LendRate: a.Retries.Lent, RetryRate: a.Retries.Spent, DenyRate: a.Retries.Denied, Age: now - a.at,
+			Members: int(a.Members), Tokens: a.Tokens, PerSecond: a.limit,
+			LendRate: a.Lent, RetryRate: a.Spent, DenyRate: a.Denied, Age: now - a.at,
 		}
 	}
-	return f, s.asked, s.short
+	return f, s.requests, s.short
 }

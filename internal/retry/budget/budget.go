@@ -91,12 +91,17 @@ type Budget struct {
 	lastFreeFailover atomic.Int64 // when a failover retry was last free; see Retry.Failover
 	timeouts         timeoutGuard
 
-	// Burned, if set before the budget is used, is called with the number of tokens that a verdict
-	// of the cluster has drained. It runs on the first goroutine that notices the verdict.
+	// Hooks may be set before the budget is used.
+	Hooks *Hooks
+}
+
+// Hooks observe the tokens of a Budget. All must be set.
+type Hooks struct {
+	// Burned is called with the number of tokens that a verdict of the cluster has drained. It runs
+	// on the first goroutine that notices the verdict.
 	Burned func(Tokens)
 
-	// Lent and Borrowed, if set before the budget is used, are called with the tokens that go to
-	// and come from the fleet's pool.
+	// Lent and Borrowed are called with the tokens that go to and come from the fleet's pool.
 	Lent, Borrowed func(Tokens)
 }
 
@@ -141,7 +146,20 @@ type resolvedRules struct {
 	limiter   *rate.Limiter // nil without Rules.PerSecond
 }
 
+// Nearly all budgets have the default rules, so they share one copy.
+var defaultRules, defaultRulesWithoutCluster = Rules{}.withDefaults(false), Rules{}.withDefaults(true)
+
 func (r Rules) resolve(noCluster bool) *resolvedRules {
+	switch {
+	case r != Rules{}:
+		return r.withDefaults(noCluster)
+	case noCluster:
+		return defaultRulesWithoutCluster
+	}
+	return defaultRules
+}
+
+func (r Rules) withDefaults(noCluster bool) *resolvedRules {
 	v := &resolvedRules{
 		given: r, noCluster: noCluster,
 		ratio:      Of(orDefault(r.Ratio, DefaultRatio)),
@@ -357,8 +375,8 @@ func (b *Budget) applyAdvice(now time.Duration, mode coord.Mode) {
 	if ok || mode == coord.RetryNone {
 		b.bucket.Refill(now, 0, b.limit())
 	}
-	if burned > 0 && b.Burned != nil {
-		b.Burned(burned)
+	if burned > 0 && b.Hooks != nil {
+		b.Hooks.Burned(burned)
 	}
 }
 

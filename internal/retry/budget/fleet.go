@@ -80,8 +80,8 @@ func (b *Budget) Lend(now time.Duration) {
 	}
 	b.bucket.Refill(now, b.baseRate(now, mode), b.limit())
 	lent := b.bucket.Lend(b.size(), mode != coord.RetryNone && b.Pooled())
-	if lent > 0 && b.Lent != nil {
-		b.Lent(lent)
+	if lent > 0 && b.Hooks != nil {
+		b.Hooks.Lent(lent)
 	}
 }
 
@@ -100,8 +100,8 @@ func (b *Budget) takePooled(now time.Duration, t Token) (Token, bool) {
 		return t, true
 	case (*b.fleet.Load()).Borrow(now, t.price):
 		b.bucket.Borrow(t.price)
-		if t.source = Borrowed; b.Borrowed != nil {
-			b.Borrowed(t.price)
+		if t.source = Borrowed; b.Hooks != nil {
+			b.Hooks.Borrowed(t.price)
 		}
 		return t, true
 	}

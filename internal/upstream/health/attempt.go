@@ -352,7 +352,9 @@ func (at *Attempt) judge(ctx context.Context, err error) {
 		paused = lost > at.Took
 	}
 	if err == nil && !r.Classifies && !r.Unreached() {
-		request.Succeeded(r.Owner)
+		if request != nil {
+			request.Succeeded(r.Owner())
+		}
 		return
 	}
 	took := at.Took

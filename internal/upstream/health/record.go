@@ -27,7 +27,6 @@ type Record struct {
 	Service *upstream.Service // of the group; nil outside of one
 
 	// These fields are copied from the breaker's configuration.
-	Owner      string       // the service's name, or else the endpoint's
 	Timeout    atomic.Int64 // the attempt timeout, as a time.Duration
 	Classifies bool         // Classify is set, so even a success must be classified
 	Standalone bool         // no group and no cluster, but a concurrency limit of its own
@@ -62,6 +61,9 @@ type Record struct {
 // Breaker is the interface to the state machine of a circuit breaker.
 type Breaker interface {
 	upstream.LocalBreaker
+
+	// Owner returns the name of the service, or else that of the endpoint.
+	Owner() string
 
 	// Enter asks the state machine to admit an attempt, and reports whether the attempt is the
 	// probe. The Pass is nil if the state machine is bypassed.
