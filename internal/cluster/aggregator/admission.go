@@ -71,8 +71,9 @@ type controller struct {
 	admitAllUntil     time.Duration // all calls are admitted until then; see contradicted
 	probingSince      time.Duration // since when only probes are admitted; 0 if more are
 	shedding          shedDetector
-	wasSlow           bool // latency was above the target in the previous tick
-	soleWitness       bool // the endpoint is unresponsive according to its only reporter
+	inFlight          float32 // in-flight attempts in the previous tick
+	wasSlow           bool    // latency was above the target in the previous tick
+	soleWitness       bool    // the endpoint is unresponsive according to its only reporter
 }
 
 func newController() controller { return controller{admitRatio: 1} }
@@ -123,6 +124,8 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 	} else if c.probingSince == 0 {
 		c.probingSince = now
 	}
+	lastInFlight := float64(c.inFlight)
+	c.inFlight = float32(obs.inFlight)
 	reason := Healthy
 	if c.contradicted(now, obs) {
 		return Recovering
@@ -147,7 +150,8 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 		}
 	case late && c.recoveredAt > 0 && (now-c.recoveredAt).Seconds() < obs.timeout: // these calls were sent before the recovery
 		reason = Overloaded
-	case late && c.admitRatio == 1 && !c.wasSlow: // one slow tick may be only a pause
+	// One slow tick may be only a pause, and a queue that shrinks by itself needs no throttling.
+	case late && c.admitRatio == 1 && (!c.wasSlow || obs.inFlight < lastInFlight):
 		c.wasSlow, reason = true, Overloaded
 	case late:
 		c.wasSlow, c.capacity, reason = true, throughput, Overloaded

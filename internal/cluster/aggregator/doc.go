@@ -16,7 +16,8 @@
 //  1. While latency is within the target, all calls are admitted.
 //  2. If latency exceeds the target, or the in-flight count shows that it will, the admitted rate
 //     drops to the endpoint's throughput, less what is needed to drain its queue within the caller
-//     timeout. This rule is suspended while rebalancing moves calls to the endpoint's siblings.
+//     timeout. Throttling does not begin while the queue shrinks by itself, as after a pause, or
+//     while rebalancing moves calls to the endpoint's siblings.
 //  3. If the endpoint is unresponsive, only a few probes are admitted. As soon as two members get
 //     responses, most of its known capacity is admitted again.
 //  4. Otherwise the ratio grows: quickly up to the known capacity, and then by a fifth in each
