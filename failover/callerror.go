@@ -54,12 +54,13 @@ func (l *retryLoop) finalError(ctx context.Context, ran bool) error {
 	return err
 }
 
-// addDetails adds to a *retry.Error what package retry does not know: the endpoint, the reason for
-// a spillover, and a failure of endpoint discovery.
+// addDetails adds to a *retry.Error what package retry does not know: the endpoint, why retries
+// are off, the reason for a spillover, and a failure of endpoint discovery.
 func (l *retryLoop) addDetails(err error) error {
 	if e, ok := err.(*retry.Error); ok {
 		if l.failedAt != nil {
 			e.Endpoint = l.failedAt.Name
+			explainRetriesOff(e, l.failedAt)
 		}
 		if l.diversion.from != nil {
 			addStopReason(e, l.diversion.reason(l.group))
@@ -67,6 +68,18 @@ func (l *retryLoop) addDetails(err error) error {
 		l.group.addLookupError(e)
 	}
 	return err
+}
+
+// explainRetriesOff adds the refusal of t's breaker, which has the source and the evidence, to a
+// call that ended only with retry.ErrRetriesOff. That happens if the shared breaker is open at the
+// end of a backoff.
+func explainRetriesOff(e *retry.Error, t *target) {
+	if _, explained := errors.AsType[*breaker.OpenError](e.Stop); explained || !errors.Is(e.Stop, retry.ErrRetriesOff) {
+		return
+	}
+	if _, refusal := t.breaker.Retryable(); refusal != nil {
+		addStopReason(e, refusal)
+	}
 }
 
 // addStopReason adds a reason to those for which a call made no further attempt.

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/attempts"
@@ -263,6 +264,27 @@ func TestBackoffOutlastsSharedOutage(t *testing.T) {
 		l.pending.Wait()
 		if failed += l.failed.Load(); failed > calls/4 {
 			t.Errorf("%d calls failed, of %d that were made during the outage", failed, calls)
+		}
+	})
+}
+
+// A retry whose backoff ends after the shared breaker has opened is not sent. Its error must carry
+// the cluster's evidence, like that of any other rejection.
+func TestRetryStoppedBySharedBreakerIsExplained(t *testing.T) {
+	inVirtualFleet(t, 10, func(t testing.TB, members []*gossip.Cluster) {
+		var stopped, unexplained atomic.Int64
+		hooks := retry.Hooks{CallEnd: func(_ context.Context, c retry.CallInfo) {
+			if !errors.Is(c.Err, retry.ErrRetriesOff) {
+				return
+			}
+			stopped.Add(1)
+			if e, ok := errors.AsType[*breaker.OpenError](c.Err); !ok || e.Source != breaker.SourceCluster || e.Evidence.Outcomes == 0 {
+				unexplained.Add(1)
+			}
+		}}
+		newFleetLoad(t, members, failover.Config{Await: -1, Retry: retry.Policy{Hooks: hooks}}).outage(serverFaults["hang"])
+		if stopped.Load() == 0 || unexplained.Load() > 0 {
+			t.Errorf("%d calls ended with ErrRetriesOff, and %d of them without evidence; want some, and none without", stopped.Load(), unexplained.Load())
 		}
 	})
 }

@@ -62,8 +62,10 @@ func wasRefused(attrs map[attribute.Key]attribute.Value) bool {
 			return true
 		}
 	}
+	// A call that was rejected and then waited has been sent after all, unless its error says otherwise.
 	_, refused := attrs["murmuration.refused_endpoint"]
-	return refused
+	_, waited := attrs["murmuration.queue.wait"]
+	return refused && !waited
 }
 
 func count(all, unexplained *atomic.Int64, attrs map[attribute.Key]attribute.Value, counts bool) {
