@@ -143,8 +143,8 @@ func answered(t *testing.T, gap time.Duration, programs ...fate) (share []float6
 						since := time.Since(begins)
 						err := g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error {
 							takes, err := 20*time.Millisecond, error(nil)
-							if since > 0 {
-								takes, err = f.meets(attempts.Add(1), since)
+							if sent := time.Since(begins); sent > 0 { // the call may have waited
+								takes, err = f.meets(attempts.Add(1), sent)
 							}
 							select {
 							case <-ctx.Done():

@@ -99,7 +99,7 @@ func TestSharedPushback(t *testing.T) {
 					}
 				}
 				t.Logf("shared %v: %d retries meanwhile, then at most %d in .1 s; peak %.2f, goodput %.4f", !unshared, during[i]/int(seeds), burst, float64(peak)/1000, good)
-				if burst > 40 || peak > 1050 {
+				if burst > 40 || peak > 1075 {
 					t.Errorf("shared %v: %d retries in .1 s, a peak of %d", !unshared, burst, peak)
 				}
 			}

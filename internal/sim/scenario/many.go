@@ -21,16 +21,16 @@ type Many struct {
 // ManyResult says how fresh the members' verdicts were during and shortly after the stall, and how
 // much traffic that took. Shares are over all pairs of a member and a service.
 type ManyResult struct {
-	Fresh     float64       // share with two fresh verdicts, on average
-	Least     float64       // the same in the worst second
-	Throttled float64       // share that was throttled at the end of the stall
-	Age99     time.Duration // 99th percentile of the age of advice in force
-	GossipBps float64       // bytes of gossip that each member sent in the busiest second
-	DirectBps float64       // bytes that each member sent directly to others in the busiest second
-	Packets   float64       // direct messages a second that each member sent, on average
-	Pruned    uint64        // messages that full queues of gossip dropped
-	Virtual   time.Duration
-	Events    uint64
+	Fresh      float64       // share with two fresh verdicts, on average
+	Least      float64       // the same in the worst second
+	Restricted float64       // share that was throttled, or followed an open shared breaker, at the end of the stall
+	Age99      time.Duration // 99th percentile of the age of advice in force
+	GossipBps  float64       // bytes of gossip that each member sent in the busiest second
+	DirectBps  float64       // bytes that each member sent directly to others in the busiest second
+	Packets    float64       // direct messages a second that each member sent, on average
+	Pruned     uint64        // messages that full queues of gossip dropped
+	Virtual    time.Duration
+	Events     uint64
 }
 
 // GossipCap is how many bytes a second a member can gossip with the library's settings of
@@ -60,7 +60,7 @@ func (s *Many) Run() (r ManyResult) {
 	seconds := int(watched / time.Second)
 	for i := range seconds {
 		if settle+time.Duration(i)*time.Second == s.Stall {
-			r.Throttled = throttledShare(w)
+			r.Restricted = restrictedShare(w)
 			for _, svc := range w.Services() {
 				svc.Servers[0].Resume(w)
 			}
@@ -106,10 +106,10 @@ func freshness(w *sim.World, ages *[]time.Duration) float64 {
 	return float64(fresh) / float64(max(all, 1))
 }
 
-func throttledShare(w *sim.World) float64 {
+func restrictedShare(w *sim.World) float64 {
 	n, all := 0, 0
 	for _, s := range w.Services() {
-		n += s.Count.Throttled
+		n += s.Count.RestrictedMembers
 		all += len(w.Live())
 	}
 	return float64(n) / float64(max(all, 1))

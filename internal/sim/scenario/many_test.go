@@ -34,7 +34,7 @@ func TestManyStalls(t *testing.T) {
 		r := s.Run()
 		t.Logf("%d members, %g calls a second each: fresh %.4f, %.4f in the worst second; advice %v old at the 99th percentile; gossip %.0f of %d bytes a second and member in the busiest second, %.0f messages and %.0f bytes direct",
 			members, each, r.Fresh, r.Least, r.Age99, r.GossipBps, GossipCap, r.Packets, r.DirectBps)
-		if r.Fresh < .99 || r.Least < .98 || r.Throttled < .98 || r.GossipBps > GossipCap || r.Pruned > 0 {
+		if r.Fresh < .99 || r.Least < .98 || r.Restricted < .98 || r.GossipBps > GossipCap || r.Pruned > 0 {
 			t.Errorf("out of bounds: %+v", r)
 		}
 	}

@@ -30,6 +30,9 @@ var worse = map[string]float64{
 	"S10, 3 members": .025,
 	// At first, responses that all exceed the timeout look like a stall.
 	"S3q, 10 members": .02,
+	// The shared breaker closes about 0.4 s after each of the six outages. Simulated calls fail in
+	// that time, whereas real ones wait.
+	"S5, 10 members": .02,
 }
 
 // sizes returns the numbers of members with which to run a scenario.
