@@ -133,8 +133,7 @@ func (l *Limiter) HasCapacity(now time.Duration, req Request) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// After an idle period, Acquire would reset the limit.
-	return l.hasCapacity(now, req) || !req.Retry && !l.unresponsive && now-l.lastRequest > idleReset
+	return l.hasCapacity(now, req)
 }
 
 // hasCapacity checks a request against its share of the limit, and spaces out the probes of an

@@ -146,10 +146,10 @@ func (l *Limiter) resetLimit() {
 	}
 }
 
-// limitExpired reports whether the limit is suspended: no response has been slow for limitExpiry,
-// and that is not merely because the limit refuses requests. The next slow response reinstates it.
+// limitExpired reports whether the limit is suspended, because no response has been slow for
+// limitExpiry. The next slow response reinstates it.
 func (l *Limiter) limitExpired(now time.Duration) bool {
-	return !l.spillover && now-l.lastSlow > limitExpiry && (now-l.lastRefusal > refusalMemory || !l.estimator.latencyRisen(l.target()))
+	return !l.spillover && now-l.lastSlow > limitExpiry
 }
 
 // unconstrained reports whether the limit is absent, expired, or far above the demand.

@@ -68,7 +68,7 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 	r.Timeout, l.timeout = l.estimator.effective(now, r.Timeout), l.estimator.effective(now, l.timeout)
 	busy := l.tracked + l.untracked()
 	overtaken := !untracked && p.sequence() < l.headSequence
-	if r.OK && !untracked && !l.estimator.unusuallyFast(r.Latency, l.baseline) {
+	if r.OK && !untracked {
 		l.updateBaseline(p.inFlight(), busy, r.Latency)
 	}
 
@@ -140,10 +140,6 @@ func (l *Limiter) queueTooLong(n, busy int, latency, target time.Duration) bool 
 // one was sent, and busy are now. Any faster response lowers the baseline. Only a request that had
 // few or no others ahead of it can raise it.
 func (l *Limiter) updateBaseline(n, busy int, latency time.Duration) {
-	// Replace the guess made before the first response.
-	if l.baseline == 0 && l.timeout == coldStartTimeout {
-		l.timeout = l.estimator.assumedTimeout(latency)
-	}
 	alone, previous := busy == 1 && n == 1, l.soloLatency
 	if alone {
 		l.soloLatency = latency

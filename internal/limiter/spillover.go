@@ -17,11 +17,6 @@ const (
 	// Some responses are slow at any endpoint.
 	spilloverSlowStreak = 6
 
-	// lowRateSlowStreak replaces spilloverSlowStreak below lowRateRPS requests per second,
-	// where the longer streak would take too long.
-	lowRateSlowStreak = 2
-	lowRateRPS        = 2.5
-
 	// maxSlowWeight is the most that one response adds to the streak. A response counts once for
 	// each multiple of the allowed queueing delay that it took.
 	maxSlowWeight = 3
@@ -56,12 +51,8 @@ func (l *Limiter) SetSpillover(is bool) {
 
 // recordSlowSpillover records a response above the target, and backs off after a streak of them.
 func (l *Limiter) recordSlowSpillover(now, latency, target time.Duration) {
-	streak := int32(spilloverSlowStreak)
-	if max(l.rate.recent, l.rate.count) < lowRateRPS {
-		streak = lowRateSlowStreak
-	}
 	l.slowStreak += int32(min((latency-l.baseline)/max(target-l.baseline, 1), maxSlowWeight))
-	if l.slowStreak >= streak {
+	if l.slowStreak >= spilloverSlowStreak {
 		l.backOffSpillover(now, latency)
 	}
 }

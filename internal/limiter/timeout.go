@@ -133,12 +133,6 @@ func (t *timeoutEstimator) latencyRisen(target time.Duration) bool {
 	return t.mean > min(t.median.Value()*3/2, target)
 }
 
-// unusuallyFast reports whether the last response was too fast to represent the baseline. If nine
-// in ten requests are inherently slow, the tenth would otherwise make them appear to be queued.
-func (t *timeoutEstimator) unusuallyFast(latency, baseline time.Duration) bool {
-	return 0 < t.fastStreak && t.fastStreak < bypassStreak && bypassFactor*latency < baseline
-}
-
 // recordFailure records a request that got no response. It reports whether the request is part of a
 // streak that callers abandoned before the target latency, and that therefore did not count as
 // missed responses.

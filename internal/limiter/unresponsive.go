@@ -100,14 +100,3 @@ func (l *Limiter) RecordDownstreamFailure(now time.Duration) {
 	l.lastOnTarget, l.missStreak, l.unresponsive = now, 0, false
 	l.adjustLimit(1, l.baseline, l.target())
 }
-
-// RecordPeerRecovery records that another process has got a response from an endpoint that was
-// unresponsive. It ends the pauses between requests. The limit then grows with this process's own
-// responses.
-func (l *Limiter) RecordPeerRecovery() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.unresponsive && !l.spillover {
-		l.lastOnTarget, l.missStreak, l.unresponsive, l.limit = l.lastRequest, 0, false, max(l.limit, clusterManagedMinLimit)
-	}
-}

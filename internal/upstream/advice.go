@@ -40,7 +40,6 @@ func (e *Endpoint) update(next func(was *model.Advice) model.Advice) {
 		e.service.rerouted()
 	}
 	if is.Outage.EndsOutage(was.Outage) {
-		e.limiter.RecordPeerRecovery()
 		for _, q := range e.service.queues() {
 			q.Recovered()
 		}

@@ -67,7 +67,6 @@ type controller struct {
 	unresponsiveSince time.Duration // 0 while the endpoint responds
 	lastSuccess       time.Duration // when any reporter last had a success
 	lastQueued        time.Duration // when the latency of successes last showed a queue
-	recoveredAt       time.Duration // when the endpoint last ceased to be unresponsive
 	admitAllUntil     time.Duration // all calls are admitted until then; see contradicted
 	probingSince      time.Duration // since when only probes are admitted; 0 if more are
 	shedding          shedDetector
@@ -87,7 +86,7 @@ type observation struct {
 	latency        float64 // mean latency of the successes, in seconds
 	inFlight       float64 // in-flight attempts that are not overdue
 	missing        float64 // attempts that are overdue, or have timed out since the last success
-	succeeding     int     // reporters with a success in this tick, or recently during a stall
+	succeeding     int     // reporters with a success
 	rejected       int     // reporters with fast failures
 	waiting        int     // reporters with overdue or timed-out attempts
 	present        int     // reporters with recent traffic
@@ -143,13 +142,11 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 			reason = Unresponsive
 		}
 	case c.unresponsiveSince > 0 && obs.latency <= target && hasQuorum(obs.succeeding, obs.present):
-		c.unresponsiveSince, c.recoveredAt, c.admitRatio, reason = 0, now, max(c.admitRatio, resumeFraction*c.capacity/demand), Recovering
+		c.unresponsiveSince, c.admitRatio, reason = 0, max(c.admitRatio, resumeFraction*c.capacity/demand), Recovering
 	case late && c.probingSince > 0:
 		if reason = Overloaded; now-c.probingSince > rebaselineAfter+time.Duration(obs.latency*float64(time.Second)) {
 			c.baseline, reason = obs.latency, Recovering
 		}
-	case late && c.recoveredAt > 0 && (now-c.recoveredAt).Seconds() < obs.timeout: // these calls were sent before the recovery
-		reason = Overloaded
 	// One slow tick may be only a pause, and a queue that shrinks by itself needs no throttling.
 	case late && c.admitRatio == 1 && (!c.wasSlow || obs.inFlight < lastInFlight):
 		c.wasSlow, reason = true, Overloaded

@@ -169,7 +169,7 @@ func (agg *Aggregator) observe(t *Pool, rebalanced model.Share) observation {
 	}
 	var most quorum.Largest[float64]
 	for r := range t.all {
-		if r.ok > 0 || agg.controller.unresponsiveSince > 0 && r.lastSuccess > agg.controller.unresponsiveSince && now-r.lastSuccess < confirmWithin {
+		if r.ok > 0 {
 			x.succeeding++
 		}
 		if r.fast > 0 {

@@ -48,8 +48,6 @@ const (
 	// minStalledRate is the lowest probe rate, per second, at an unresponsive endpoint, which may
 	// queue the probes.
 	minStalledRate = 1.0
-	// longStall is the duration of an outage after which minStalledRate no longer applies.
-	longStall = 15 * time.Second
 	// minRecovery is the shortest recovery: long enough for every member to learn of it.
 	minRecovery = time.Second
 	// maxRecovery is the time after which all members release their waiting calls.
@@ -124,7 +122,7 @@ func (agg *Aggregator) stepBreaker(t *Pool, x *observation) model.Outage {
 		// A nonzero probe chance keeps members from inferring an outage from the timeouts.
 		return model.Outage{ProbeChance: model.AdmitAll}
 	}
-	return b.outage(t.now, x.demand)
+	return b.outage(x.demand)
 }
 
 // onlyBlocksRetries reports whether the breaker has been open for a long time for a fleet with so
@@ -268,7 +266,7 @@ func (b *sharedBreaker) countContenders(t *Pool) {
 }
 
 // outage returns the breaker's part of the verdict. demand is the fleet's calls per second.
-func (b *sharedBreaker) outage(now time.Duration, demand float64) model.Outage {
+func (b *sharedBreaker) outage(demand float64) model.Outage {
 	perTick := probeRate * Tick.Seconds()
 	switch b.state {
 	case model.NoOutage:
@@ -276,11 +274,7 @@ func (b *sharedBreaker) outage(now time.Duration, demand float64) model.Outage {
 	case model.Recovering:
 		perTick = b.releases
 	case model.Unresponsive:
-		floor := minStalledRate
-		if now-b.since > longStall {
-			floor = stalledProbeRPS
-		}
-		perTick = min(max(stalledProbeFraction*demand, floor), probeRate) * Tick.Seconds()
+		perTick = min(max(stalledProbeFraction*demand, minStalledRate), probeRate) * Tick.Seconds()
 	case model.Failing:
 	}
 	return model.Outage{State: b.state, ProbeChance: max(model.RatioOf(perTick/max(b.contenders, 0.01)), 1)}
