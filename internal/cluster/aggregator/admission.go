@@ -40,6 +40,10 @@ const (
 	smoothingSamples = 10
 	// unhealthyFailureRate is the failure rate above which an endpoint is not healthy.
 	unhealthyFailureRate = .07
+	// pauseTicks is the number of ticks after a pause in which the measured throughput is too low,
+	// because it is averaged over two ticks and reports arrive up to a tick late. Throttling to that
+	// throughput would shed calls that the endpoint can serve.
+	pauseTicks = 2
 	// rebalancingThreshold is the share of calls moved to siblings from which high latency is left
 	// to rebalancing: the siblings evidently have spare capacity.
 	rebalancingThreshold = .25
@@ -71,7 +75,7 @@ type controller struct {
 	probingSince      time.Duration // since when only probes are admitted; 0 if more are
 	shedding          shedDetector
 	inFlight          float32 // in-flight attempts in the previous tick
-	wasSlow           bool    // latency was above the target in the previous tick
+	slowTicks         int8    // ticks with too long a queue since the endpoint was healthy, up to pauseTicks
 	soleWitness       bool    // the endpoint is unresponsive according to its only reporter
 }
 
@@ -147,11 +151,11 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 		if reason = Overloaded; now-c.probingSince > rebaselineAfter+time.Duration(obs.latency*float64(time.Second)) {
 			c.baseline, reason = obs.latency, Recovering
 		}
-	// One slow tick may be only a pause, and a queue that shrinks by itself needs no throttling.
-	case late && c.admitRatio == 1 && (!c.wasSlow || obs.inFlight < lastInFlight):
-		c.wasSlow, reason = true, Overloaded
+	// The queue may only be due to a pause, and one that shrinks by itself needs no throttling.
+	case late && c.admitRatio == 1 && (c.slowTicks < pauseTicks || obs.inFlight < lastInFlight):
+		c.slowTicks, reason = min(c.slowTicks+1, pauseTicks), Overloaded
 	case late:
-		c.wasSlow, c.capacity, reason = true, throughput, Overloaded
+		c.capacity, reason = throughput, Overloaded
 		c.admitRatio = (throughput + (targetUtilization*target*throughput-inFlight)/max(1, obs.timeout)) / demand
 	case c.admitRatio < 1:
 		growth := fastGrowth
@@ -162,7 +166,7 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 		c.admitRatio *= 1 + (growth-1)*dt/(feedbackDelay+obs.latency)
 		reason = Recovering
 	default:
-		c.wasSlow = false
+		c.slowTicks = 0
 		c.capacity += (throughput - c.capacity) * .1
 	}
 	c.admitRatio = min(max(c.admitRatio, floor), 1)

@@ -17,7 +17,7 @@ func TestBurstAfterFailedProbeIsRejected(t *testing.T) {
 // In these histories a server pauses for 0.4 s every 3 s. The queue that a pause leaves drains by
 // itself, so the cluster must not throttle calls.
 func TestPauseIsNotOverload(t *testing.T) {
-	for _, seed := range []uint64{2825, 3019} {
+	for _, seed := range []uint64{2610, 2825, 3019} {
 		if _, err := attempt(script.Random(seed)); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
