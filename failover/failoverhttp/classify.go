@@ -52,13 +52,14 @@ func isGateway(code int) bool {
 // or nil for a success. Only internal endpoints may signal that a retry is useless or that a
 // downstream dependency is at fault. These headers are removed from all other responses, so that no
 // upstream service obeys them.
-func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, internal bool) error {
-	if !internal {
+func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, internal, hasReserved bool) error {
+	if !internal && hasReserved {
 		delete(resp.Header, httpheader.Retry)
 		delete(resp.Header, httpheader.Fault)
 	}
-	a.recordExternalWait(resp.Header, internal)
-	delete(resp.Header, httpheader.Waited)
+	if a.recordExternalWait(resp.Header, internal); hasReserved {
+		delete(resp.Header, httpheader.Waited)
+	}
 	code := resp.StatusCode
 	status := ""
 	if code == http.StatusOK && isGRPC(resp) {
@@ -68,7 +69,10 @@ func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, intern
 	if a.group.HasQuotas() {
 		a.reportToQuotas(resp, code)
 	}
-	chain := takeCauseChain(resp, code, internal)
+	chain := ""
+	if hasReserved || status != "" { // gRPC may have sent it in the trailer
+		chain = takeCauseChain(resp, code, internal)
+	}
 	wanted := a.t.RetryResponse != nil && code != http.StatusSwitchingProtocols && a.t.RetryResponse(resp)
 	if code == http.StatusSwitchingProtocols || code >= 200 && code <= 399 && !wanted {
 		return nil

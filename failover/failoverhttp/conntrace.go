@@ -82,6 +82,8 @@ var traceKey = lifetime.KeyOf(httptrace.ContextClientTrace)
 // Value implements context.Context.
 func (s *connTrace) Value(key any) any {
 	switch {
+	case key == traceKey:
+		return s.clientTrace()
 	case attempts.IsKey(key):
 		return attempts.Of(s.Context).Untimed()
 	case key == (poolKey{}) && s.via != nil:
@@ -91,9 +93,12 @@ func (s *connTrace) Value(key any) any {
 	case key == (limits.AcquirerKey{}): // later attempts get a quotaContext
 		s.pools.hasQuotas.Store(true)
 		return nil
-	case key != traceKey:
-		return s.Context.Value(key)
 	}
+	return s.Context.Value(key)
+}
+
+// clientTrace returns the trace that net/http reports to, and creates it on the first call.
+func (s *connTrace) clientTrace() *httptrace.ClientTrace {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.asked && !s.got && !s.dials { // net/http looks up the trace again when it dials
@@ -250,18 +255,22 @@ func (s *connTrace) connected() bool {
 // assumed to do so for every request that it sends; it may serve others from a cache.
 func (t *Transport) untraced() bool { return t.skipsTrace.Load() && !t.traces.Load() && !t.wraps }
 
-// recordTracing records whether the base has reported the connection of an attempt that got a
-// response.
-func (t *Transport) recordTracing(s *connTrace) {
-	flag := &t.skipsTrace
-	if traced, _, _ := s.seen(); traced {
+// recordResponse records what an attempt that got a response shows: whether the base reports its
+// connections, whether it reaches the endpoint without a proxy, and that a reused connection is
+// responsive. The checks before the writes spare most calls a write to shared memory.
+func (t *Transport) recordResponse(s *connTrace, health *connHealth) {
+	p, flag := s.read(), &t.skipsTrace
+	if p.trace != nil {
 		flag = &t.traces
 	}
-	if !flag.Load() { // the check spares most calls the write
+	if !flag.Load() {
 		flag.Store(true)
 	}
-	if s.endpoint != nil && !s.endpoint.direct.Load() && s.read().askedEndpoint {
+	if s.endpoint != nil && p.askedEndpoint && !s.endpoint.direct.Load() {
 		s.endpoint.direct.Store(true)
+	}
+	if p.got && p.reused && health.lastResponse.Load() < int64(p.gotAt) {
+		health.lastResponse.Store(int64(p.gotAt))
 	}
 }
 
@@ -288,6 +297,9 @@ func (s *connTrace) mostlyQueued() bool {
 
 // queueTime returns how long the attempt waited for a free connection.
 func (s *connTrace) queueTime() time.Duration {
+	if s == nil || s.pools.canCopy() { // the base does not limit its connections
+		return 0
+	}
 	p := s.read()
 	if p.queued < time.Millisecond { // even a free connection takes a moment to get
 		return 0
@@ -313,14 +325,6 @@ func (s *connTrace) timedOutOnReusedConn(ctx context.Context, callEnded bool) bo
 	p := s.read()
 	return p.got && p.reused && errors.Is(context.Cause(ctx), context.DeadlineExceeded) &&
 		(!callEnded || clock.Now()-p.gotAt >= minUnresponsiveTime)
-}
-
-// recordResponse records in t that the attempt got a response, if its connection was reused.
-func (s *connTrace) recordResponse(t *connHealth) {
-	p := s.read()
-	if p.got && p.reused && t.lastResponse.Load() < int64(p.gotAt) {
-		t.lastResponse.Store(int64(p.gotAt))
-	}
 }
 
 // multiplexes reports whether the attempt's connection may carry other requests.

@@ -207,8 +207,7 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 		return nil, false, retry.Permanent(breaker.Neutral(err))
 	}
 	if a.trace != nil {
-		x.t.recordTracing(a.trace)
-		a.trace.recordResponse(a.health)
+		x.t.recordResponse(a.trace, a.health)
 		r.body.trace = a.trace
 	}
 	if resp.Body == nil {
@@ -218,8 +217,11 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 		_ = resp.Body.Close()
 		return nil, false, a.classifyError(out, context.Cause(loop))
 	}
-	err = a.classifyResponse(resp, out.Header, e.Internal)
-	x.translate(resp, e, to, host)
+	has := x.t.scanHeaders(resp)
+	err = a.classifyResponse(resp, out.Header, e.Internal, has.reserved)
+	if resp.Request = x.req; has.references {
+		x.translate(resp, e, to, host)
+	}
 	if err != nil {
 		a.quotas.releaseSlots()
 	} else if resp.Body != http.NoBody && x.group.HasQuotas() {

@@ -50,3 +50,29 @@ func hasHeader(r *http.Request, names ...string) bool {
 	}
 	return false
 }
+
+// responseHeaders says which kinds of header a response may have. Most responses have none of them,
+// and one pass over their few headers costs less than looking up each name.
+type responseHeaders struct {
+	reserved   bool // those of package httpheader
+	references bool // those with URLs or cookies; see exchange.translate
+}
+
+// maxScannedHeaders is the number of headers above which lookups are cheaper than a pass.
+const maxScannedHeaders = 8
+
+// scanHeaders returns which kinds of header resp may have.
+func (t *Transport) scanHeaders(resp *http.Response) (has responseHeaders) {
+	if len(resp.Header) > maxScannedHeaders || len(resp.Trailer) > 0 || t.RetryResponse != nil { // which may add headers
+		return responseHeaders{reserved: true, references: true}
+	}
+	for name := range resp.Header {
+		switch name {
+		case httpheader.Retry, httpheader.Fault, httpheader.Waited, httpheader.Because:
+			has.reserved = true
+		case "Location", "Content-Location", "Link", "Set-Cookie":
+			has.references = true
+		}
+	}
+	return has
+}

@@ -55,9 +55,6 @@ func (t *Transport) sendOutside(req *http.Request) (*http.Response, error) {
 
 // translate rewrites the URLs in an endpoint's response headers so that the caller can use them.
 func (x *exchange) translate(resp *http.Response, e *failover.Endpoint, sent *url.URL, host string) {
-	if resp.Request = x.req; len(resp.Header) == 0 {
-		return
-	}
 	if l := resp.Header["Location"]; len(l) > 0 && l[0] != "" {
 		var stays bool
 		if l[0], stays = x.translateRef(l[0], e, sent, host); !stays {
