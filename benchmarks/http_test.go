@@ -60,16 +60,15 @@ func stubbed() (subjects []subject) {
 	return subjects
 }
 
-// served returns requests to a server on loopback.
-func served() (subjects []subject) {
+// served returns requests to a server on loopback. All subjects share the server and the base
+// transport, because one connection can be several percent faster than another.
+func served(tb testing.TB) (subjects []subject) {
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok") }))
+	tb.Cleanup(srv.Close)
+	base := &http.Transport{MaxIdleConnsPerHost: 100}
+	tb.Cleanup(base.CloseIdleConnections)
 	for _, t := range transports {
-		subjects = append(subjects, subject{t.name, func(tb testing.TB) func() {
-			srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok") }))
-			tb.Cleanup(srv.Close)
-			base := &http.Transport{MaxIdleConnsPerHost: 100}
-			tb.Cleanup(base.CloseIdleConnections)
-			return sending(tb, t.over(tb, base, srv.URL), srv.URL)
-		}})
+		subjects = append(subjects, subject{t.name, func(tb testing.TB) func() { return sending(tb, t.over(tb, base, srv.URL), srv.URL) }})
 	}
 	return subjects
 }
@@ -111,4 +110,4 @@ func (empty) Close() error                     { return nil }
 func BenchmarkHTTPStub(b *testing.B) { benchmark(b, stubbed()) }
 
 // BenchmarkHTTPLoopback measures a request to a server in the same process.
-func BenchmarkHTTPLoopback(b *testing.B) { benchmark(b, served()) }
+func BenchmarkHTTPLoopback(b *testing.B) { benchmark(b, served(b)) }

@@ -10,7 +10,7 @@ import (
 // call over loopback. The clients take turns in short runs, and the result is the median of the ratios
 // within a round, so that the load of the machine affects all alike.
 func BenchmarkLoopbackOverhead(b *testing.B) {
-	b.Run("HTTP", func(b *testing.B) { pairedRuns(b, served()) })
+	b.Run("HTTP", func(b *testing.B) { pairedRuns(b, served(b)) })
 	b.Run("gRPC", func(b *testing.B) { pairedRuns(b, called()) })
 }
 

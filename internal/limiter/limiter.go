@@ -94,13 +94,13 @@ type Limiter struct {
 	// The baseline; see updateBaseline.
 	baseline         time.Duration // latency without load; 0 before the first response
 	soloLatency      time.Duration // latency of the last request that was alone in flight
-	baselineInFlight int           // in-flight count when the baseline was just raised, or 0
+	baselineInFlight int32         // in-flight count when the baseline was just raised, or 0
 
 	// Missed responses; see unresponsive.go.
-	missStreak     int  // missed responses since the last one within the target
-	lastMissStreak int  // length of the latest such streak
-	timeoutStreak  int  // timeouts in a row
-	unresponsive   bool // the endpoint is unresponsive
+	lastMissStreak int32 // length of the current or last streak of missed responses
+	missStreak     int   // missed responses since the last one within the target
+	timeoutStreak  int8  // timeouts in a row, up to unresponsiveAfter
+	unresponsive   bool  // the endpoint is unresponsive
 
 	// Spillover traffic; see spillover.go.
 	spillover  bool  // this process's requests are spillover traffic
@@ -224,7 +224,7 @@ func (l *Limiter) State(now time.Duration) State {
 	s := State{
 		InFlight:        l.tracked + l.untracked(),
 		AdmitRatio:      1,
-		Missed:          cmp.Or(l.missStreak, l.lastMissStreak),
+		Missed:          cmp.Or(l.missStreak, int(l.lastMissStreak)),
 		Unresponsive:    l.missStreak > 1 && now-l.lastOnTarget > l.timeout/2,
 		NoRetry:         l.unresponsive,
 		ToleratesMisses: l.lastCut <= l.lastOnTarget && l.harmlessMisses() > 0,

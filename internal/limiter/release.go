@@ -46,7 +46,7 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 	if r.OK {
 		l.timeoutStreak = 0
 	} else if r.TimedOut {
-		if l.timeoutStreak++; l.timeoutStreak >= unresponsiveAfter {
+		if l.timeoutStreak = min(l.timeoutStreak+1, unresponsiveAfter); l.timeoutStreak == unresponsiveAfter {
 			l.lastTimeoutStreak = now
 		}
 	}
@@ -144,7 +144,7 @@ func (l *Limiter) updateBaseline(n, busy int, latency time.Duration) {
 	if alone {
 		l.soloLatency = latency
 	}
-	early, ahead := 4*n <= busy, l.baselineInFlight
+	early, ahead := 4*n <= busy, int(l.baselineInFlight)
 	if !early {
 		l.baselineInFlight = 0
 	}
@@ -152,7 +152,7 @@ func (l *Limiter) updateBaseline(n, busy int, latency time.Duration) {
 	case latency < l.baseline, l.baseline == 0:
 		l.baseline = latency
 	case early && ahead == 0:
-		l.baseline, l.baselineInFlight = latency, n
+		l.baseline, l.baselineInFlight = latency, int32(n)
 	case early: // discount the delay that each request ahead adds in a queue
 		l.baseline = max(l.baseline, latency*time.Duration(min(ahead, n))/time.Duration(n))
 	case alone && previous > 0 && latency > previous/10*9: // two requests that ran alone were this slow

@@ -44,11 +44,13 @@ type timeoutEstimator struct {
 
 	lastResponse, gap    time.Duration // time of the last response, and mean gap between responses
 	peak, peakAt         time.Duration // highest recent latency, and when it was observed
-	fastStreak           int           // responses in a row that were much faster than the median
-	abandonedStreak      int           // requests that were abandoned since the last response
-	longestWait          time.Duration // longest wait among those requests
 	inferred, inferredAt time.Duration // inferred timeout (0 if none), and when it was last confirmed
-	proxyTimeouts        int           // proxy timeouts with no slower response in between
+	longestWait          time.Duration // longest wait among the requests of abandonedStreak
+
+	// Each count stops at the value from which it makes no further difference.
+	abandonedStreak int8 // requests that were abandoned since the last response
+	fastStreak      int8 // responses in a row that were much faster than the median
+	proxyTimeouts   int8 // proxy timeouts with no slower response in between
 }
 
 // assumedTimeout returns the caller timeout to assume if the program has configured none.
@@ -92,7 +94,7 @@ func (l *Limiter) RecordProxyTimeout(now, latency time.Duration) {
 	if now-t.inferredAt > limitExpiry {
 		t.inferred, t.proxyTimeouts = 0, 0
 	}
-	t.inferred, t.inferredAt, t.proxyTimeouts = max(t.inferred, latency), now, t.proxyTimeouts+1
+	t.inferred, t.inferredAt, t.proxyTimeouts = max(t.inferred, latency), now, min(t.proxyTimeouts+1, 2)
 }
 
 // responsesStopped reports whether the gap since the last response is too long to be chance.
@@ -107,7 +109,7 @@ func (t *timeoutEstimator) recordResponse(now, latency, baseline time.Duration, 
 		t.peak, t.peakAt = latency, now
 	}
 	if bypassFactor*latency < t.median.Value() {
-		if t.fastStreak++; t.fastStreak < bypassStreak {
+		if t.fastStreak = min(t.fastStreak+1, bypassStreak); t.fastStreak < bypassStreak {
 			return !t.responsesStopped(now)
 		}
 	} else {
@@ -143,7 +145,7 @@ func (t *timeoutEstimator) recordFailure(now time.Duration, r *Result, target ti
 	if median := t.median.Value(); r.Latency < max(median, minInformativeWait) || !r.TimedOut && (median == 0 || r.Latency < slowFailureFactor*median) {
 		return false
 	}
-	t.fastStreak, t.abandonedStreak, t.longestWait = 0, t.abandonedStreak+1, max(t.longestWait, r.Latency)
+	t.fastStreak, t.abandonedStreak, t.longestWait = 0, min(t.abandonedStreak+1, unresponsiveAfter), max(t.longestWait, r.Latency)
 	if t.abandonedStreak < unresponsiveAfter || !t.responsesStopped(now) || t.longestWait > target {
 		return false
 	}

@@ -1,6 +1,7 @@
 package limiter
 
 import (
+	"math"
 	"time"
 )
 
@@ -51,7 +52,7 @@ func (l *Limiter) countMiss(r *trackedRequest) {
 	if !r.missed && !r.ended {
 		r.missed = true
 		l.missStreak++
-		l.lastMissStreak = l.missStreak
+		l.lastMissStreak = int32(min(l.missStreak, math.MaxInt32))
 	}
 }
 
