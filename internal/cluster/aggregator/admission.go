@@ -90,7 +90,7 @@ type observation struct {
 	latency        float64 // mean latency of the successes, in seconds
 	inFlight       float64 // in-flight attempts that are not overdue
 	missing        float64 // attempts that are overdue, or have timed out since the last success
-	succeeding     int     // reporters with a success
+	succeeding     int     // reporters with a success in this tick, or recently during a stall
 	rejected       int     // reporters with fast failures
 	waiting        int     // reporters with overdue or timed-out attempts
 	present        int     // reporters with recent traffic
@@ -133,6 +133,9 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 	if c.contradicted(now, obs) {
 		return Recovering
 	}
+	if obs.ok > 0 && c.admitRatio == 1 { // the other aggregators have not confirmed a stall
+		c.unresponsiveSince = 0
+	}
 	switch late := obs.rebalanced < rebalancingThreshold && (obs.latency > target || obs.latency > queueing && (c.admitRatio < 1 || inFlight > target*throughput)); {
 	case obs.ok == 0 && obs.missing >= minSampleSize && hasQuorum(obs.waiting, obs.present):
 		if c.unresponsiveSince == 0 {
@@ -151,8 +154,8 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 		if reason = Overloaded; now-c.probingSince > rebaselineAfter+time.Duration(obs.latency*float64(time.Second)) {
 			c.baseline, reason = obs.latency, Recovering
 		}
-	// The queue may only be due to a pause, and one that shrinks by itself needs no throttling.
-	case late && c.admitRatio == 1 && (c.slowTicks < pauseTicks || obs.inFlight < lastInFlight):
+	// The queue may only be due to a pause, and one that drains without timeouts needs no throttling.
+	case late && c.admitRatio == 1 && (c.slowTicks < pauseTicks || obs.inFlight < lastInFlight && obs.slow == 0):
 		c.slowTicks, reason = min(c.slowTicks+1, pauseTicks), Overloaded
 	case late:
 		c.capacity, reason = throughput, Overloaded

@@ -169,7 +169,8 @@ func (agg *Aggregator) observe(t *Pool, rebalanced model.Share) observation {
 	}
 	var most quorum.Largest[float64]
 	for r := range t.all {
-		if r.ok > 0 {
+		// The few probes of a stall rarely succeed in the same tick, so earlier successes count too.
+		if since := agg.controller.unresponsiveSince; r.ok > 0 || since > 0 && r.lastSuccess > since && now-r.lastSuccess < confirmWithin {
 			x.succeeding++
 		}
 		if r.fast > 0 {

@@ -23,3 +23,11 @@ func TestPauseIsNotOverload(t *testing.T) {
 		}
 	}
 }
+
+// In this history only one aggregator sees a stall, for one tick. It must forget that, or it would
+// later raise the admit ratio as it does after a stall.
+func TestUnconfirmedStallIsForgotten(t *testing.T) {
+	if _, err := attempt(script.Random(987)); err != nil {
+		t.Error(err)
+	}
+}

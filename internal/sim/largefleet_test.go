@@ -1,0 +1,72 @@
+package sim_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/sim"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+)
+
+// The seconds at which the fault of a large fleet begins and ends.
+const faultFrom, faultUntil = 20, 40
+
+// runLargeFleet lets 300 members make 60 calls a second in all. During the fault, the given share
+// of the requests meets the fate.
+func runLargeFleet(seed uint64, fate sim.Fate, share float64) *cluster {
+	c := &cluster{}
+	c.World = sim.New(sim.Config{
+		Seed: seed, Members: 300, Strategy: sim.Murmuration(sim.Options{}),
+		Services: []sim.ServiceConfig{{Load: 60, Servers: []sim.ServerConfig{{Capacity: 1000}}}},
+	})
+	c.Run(faultFrom * time.Second)
+	c.server().Fate = func(*sim.Member) sim.Fate {
+		if c.FaultRand().Float64() < share {
+			return fate
+		}
+		return sim.Queued
+	}
+	c.Run((faultUntil - faultFrom) * time.Second)
+	c.server().Fate = nil
+	c.Run(6 * time.Second)
+	return c
+}
+
+// TestLargeFleetSharesOutage checks that 300 members send a failing server as little as a few do.
+// The bounds apply to the mean of the seeds, because the arrivals are random.
+func TestLargeFleetSharesOutage(t *testing.T) {
+	testenv.SlowOnly(t, "takes a minute")
+	const seeds = 8
+	for name, fate := range map[string]sim.Fate{"error": sim.Rejected, "refused": sim.Unreached, "hang": sim.Dropped} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var first, later, retries, refusedAfter float64
+			for seed := range uint64(seeds) {
+				c := runLargeFleet(seed+1, fate, 1)
+				sent := func(from, to int) (n float64) {
+					for _, inSecond := range c.count().Sent[from:to] {
+						n += float64(inSecond)
+					}
+					return n
+				}
+				first += sent(faultFrom, faultFrom+5) / seeds
+				later += sent(faultFrom+5, faultUntil) / (faultUntil - faultFrom - 5) / seeds
+				retries += float64(c.server().Retried(faultFrom, faultUntil)) / seeds
+				refusedAfter += c.count().Refusals(faultUntil+2, faultUntil+5) / seeds
+			}
+			t.Logf("%.0f requests in the first 5 s, then %.1f a second; %.0f retries; %.1f %% rejected from 2 s after the recovery", first, later, retries, 100*refusedAfter)
+			if first > 120 || later > 4 || retries > 50 || refusedAfter > .01 {
+				t.Error("want at most 120 requests, then 4 a second, 50 retries and 1 % rejected")
+			}
+		})
+	}
+}
+
+func TestLargeFleetRetriesRandomFailures(t *testing.T) {
+	testenv.SlowOnly(t, "simulates 300 members")
+	t.Parallel()
+	got := runLargeFleet(1, sim.Rejected, .5).count().Goodput(faultFrom, faultUntil)
+	if t.Logf("%.1f %% of the calls succeed", 100*got); got < .96 {
+		t.Error("want 96 % at least")
+	}
+}
