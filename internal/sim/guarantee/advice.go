@@ -50,10 +50,11 @@ type entry struct {
 	until      time.Duration // end of a pushback, by the member's clock
 	ejects     bool          // the endpoint is ejected
 	exempts    bool          // it exempts members whose timeout is much longer than the verdict's
+	outage     bool          // the shared circuit breaker is open or recovering
 }
 
 func (e *entry) fresh(now time.Duration) bool {
-	if e.state == wire.Closed && e.admitRatio == model.AdmitAll && e.mode == coord.RetryAll && !e.ejects {
+	if e.state == wire.Closed && e.admitRatio == model.AdmitAll && e.mode == coord.RetryAll && !e.ejects && !e.outage {
 		return now-e.asOf < closedValidity
 	}
 	return now-e.asOf < restrictiveValidity
@@ -129,7 +130,7 @@ func (b *verdictLog) receive(w *sim.World, now time.Duration, data []byte) {
 		}
 		b.verdicts[p][v.Origin.Member] = entry{
 			v.Origin, now - v.Age, max(row.Phi, 1), row.Mode, row.Back, row.State, row.Reporters, pushbackEnd(now-v.Age, row.Pushback),
-			row.Avoid > 0, exempts(w, p, row.CallerTimeout),
+			row.Avoid > 0, exempts(w, p, row.CallerTimeout), row.Outage.State != model.NoOutage && row.Outage.State <= model.Failing,
 		}
 	}
 }
