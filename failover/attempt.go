@@ -91,7 +91,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *re
 		}
 	}
 	at.End(ctx, err)
-	if err == nil || !timedOut(err) {
+	if err == nil || t.group.endsStall(err) {
 		t.group.stall.reset()
 	}
 	if g := t.group; at.Outcome == model.Slow || err != nil || t.pod != nil || g.detectsOutliers() || g.queue.Load() != nil || g.switcher != nil {

@@ -38,7 +38,14 @@ func (d *stallDetector) sent(now time.Duration) {
 	}
 }
 
-// reset records that an attempt has ended in any other way than by a timeout.
+// endsStall reports whether a failed attempt shows that the service is not stalled. A timeout does
+// not. Neither does one of several endpoints that cannot be reached: if that was the leader, the
+// others hold their requests until they have elected a new one.
+func (g *Group) endsStall(err error) bool {
+	return !timedOut(err) && (len(g.table.Load().targets) == 1 || !attempts.Unreached(err))
+}
+
+// reset records that the service is not stalled.
 func (d *stallDetector) reset() {
 	if d.pending.Load() != 0 || d.since.Load() != 0 { // the check spares most calls the writes
 		d.pending.Store(0)

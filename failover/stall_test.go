@@ -2,10 +2,12 @@ package failover_test
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -27,8 +29,10 @@ func (delay delayedResponses) RoundTrip(r *http.Request) (*http.Response, error)
 
 // postEvery makes a POST request after each interval, for 20 s. It returns how many have failed,
 // and how many have taken over 100 ms.
-func postEvery(t *testing.T, interval time.Duration, c failover.Config, server delayedResponses) (failed, delayed int64) {
-	c.Endpoints = []failover.Endpoint{{Name: "a", URL: "http://a.invalid"}}
+func postEvery(t *testing.T, interval time.Duration, c failover.Config, server http.RoundTripper) (failed, delayed int64) {
+	if c.Endpoints == nil {
+		c.Endpoints = []failover.Endpoint{{Name: "a", URL: "http://a.invalid"}}
+	}
 	g := group(t, c)
 	client := &http.Client{Transport: failoverhttp.NewTransport(g, server)}
 	var all sync.WaitGroup
@@ -58,12 +62,12 @@ func TestUnrepeatableCallsWaitOutAPause(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		from := time.Now().Add(10 * time.Second)
 		to := from.Add(1900 * time.Millisecond)
-		failed, _ := postEvery(t, 50*time.Millisecond, failover.Config{Retry: withTimeout}, func() time.Duration {
+		failed, _ := postEvery(t, 50*time.Millisecond, failover.Config{Retry: withTimeout}, delayedResponses(func() time.Duration {
 			if now := time.Now(); now.After(from) && now.Before(to) {
 				return time.Until(to)
 			}
 			return 5 * time.Millisecond
-		})
+		}))
 		if failed > 3 {
 			t.Errorf("%d calls have failed; want at most 3", failed)
 		}
@@ -73,12 +77,12 @@ func TestUnrepeatableCallsWaitOutAPause(t *testing.T) {
 func TestOneSlowRequestHoldsNoCallBack(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		var requests atomic.Int64
-		failed, delayed := postEvery(t, 50*time.Millisecond, failover.Config{Retry: withTimeout}, func() time.Duration {
+		failed, delayed := postEvery(t, 50*time.Millisecond, failover.Config{Retry: withTimeout}, delayedResponses(func() time.Duration {
 			if requests.Add(1)%100 == 99 {
 				return 800 * time.Millisecond
 			}
 			return 5 * time.Millisecond
-		})
+		}))
 		if failed != 0 || delayed != 4 {
 			t.Errorf("%d calls have failed and %d were delayed; want only the 4 slow requests delayed", failed, delayed)
 		}
@@ -90,15 +94,53 @@ func TestTwoSlowRequestsCostNoCall(t *testing.T) {
 		inBubble(t, func(t *testing.T) {
 			var requests atomic.Int64
 			c := failover.Config{Retry: retry.Policy{AttemptTimeout: 30 * time.Second}, Queue: failover.QueueConfig{MaxWait: maxWait}}
-			failed, delayed := postEvery(t, 50*time.Millisecond, c, func() time.Duration {
+			failed, delayed := postEvery(t, 50*time.Millisecond, c, delayedResponses(func() time.Duration {
 				if n := requests.Add(1); n == 100 || n == 101 {
 					return 20 * time.Second
 				}
 				return 5 * time.Millisecond
-			})
+			}))
 			if failed != 0 || delayed > 25 {
 				t.Errorf("with a MaxWait of %v, %d calls have failed and %d were delayed; want none, and those of one second", maxWait, failed, delayed)
 			}
 		})
 	}
+}
+
+// byHost is a transport that passes each request to the transport for its host.
+type byHost func(host string) http.RoundTripper
+
+func (pick byHost) RoundTrip(r *http.Request) (*http.Response, error) {
+	return pick(r.URL.Hostname()).RoundTrip(r)
+}
+
+type refusingTransport struct{}
+
+func (refusingTransport) RoundTrip(*http.Request) (*http.Response, error) {
+	return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+}
+
+// The leader refuses connections, and the follower holds its requests until the election is over.
+// The refusals must not be taken for responses.
+func TestUnrepeatableCallsWaitOutAnElection(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		from := time.Now().Add(10 * time.Second)
+		to := from.Add(1900 * time.Millisecond)
+		follower := delayedResponses(func() time.Duration {
+			if time.Now().After(from) {
+				return max(time.Until(to), 5*time.Millisecond)
+			}
+			return 5 * time.Millisecond
+		})
+		c := failover.Config{Retry: withTimeout, Endpoints: []failover.Endpoint{{Name: "leader", URL: "http://leader.invalid"}, {Name: "follower", URL: "http://follower.invalid"}}}
+		failed, _ := postEvery(t, 100*time.Millisecond, c, byHost(func(host string) http.RoundTripper {
+			if host == "leader.invalid" && time.Now().After(from) {
+				return refusingTransport{}
+			}
+			return follower
+		}))
+		if failed > 2 {
+			t.Errorf("%d calls have failed; want at most 2", failed)
+		}
+	})
 }
