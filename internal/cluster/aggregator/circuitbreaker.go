@@ -90,7 +90,7 @@ func (agg *Aggregator) stepBreaker(t *Pool, x *observation) model.Outage {
 	stalled := t.ok == 0 && x.missing >= minSampleSize && x.waiting >= 2
 	if agg.breaker == nil {
 		if t.fast+t.slow == 0 && !stalled {
-			return model.Outage{}
+			return agg.noOutage(false)
 		}
 		agg.breaker = &sharedBreaker{streakBegan: t.now}
 	}
@@ -118,11 +118,20 @@ func (agg *Aggregator) stepBreaker(t *Pool, x *observation) model.Outage {
 	if b.state == model.NoOutage && b.fast+b.slow+b.last.failed == 0 && b.failureRate < negligibleRate && t.now >= b.distrustedUntil {
 		agg.breaker = nil
 	}
-	if b.state == model.NoOutage && b.slow > 0 {
-		// A nonzero probe chance keeps members from inferring an outage from the timeouts.
-		return model.Outage{ProbeChance: model.AdmitAll}
+	if b.state == model.NoOutage {
+		return agg.noOutage(b.slow > 0)
 	}
 	return b.outage(x.demand)
+}
+
+// noOutage returns the verdict of a closed breaker. Members infer an outage from timeouts and a low
+// admit ratio, as they must for aggregators of earlier releases, unless the probe chance is nonzero.
+// That would withhold the calls which admission control needs to confirm a recovery.
+func (agg *Aggregator) noOutage(timeouts bool) model.Outage {
+	if timeouts || agg.controller.unresponsiveSince > 0 {
+		return model.Outage{ProbeChance: model.AdmitAll}
+	}
+	return model.Outage{}
 }
 
 // onlyBlocksRetries reports whether the breaker has been open for a long time for a fleet with so

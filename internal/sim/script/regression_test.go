@@ -31,3 +31,11 @@ func TestUnconfirmedStallIsForgotten(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// In this history one successful probe closes the shared breaker, while admission control still waits
+// for a second one. Members must not take that verdict for an outage, and send almost nothing.
+func TestClosedBreakerIsNotTakenForAnOutage(t *testing.T) {
+	if _, err := attempt(script.Random(1287)); err != nil {
+		t.Error(err)
+	}
+}
