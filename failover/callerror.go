@@ -77,7 +77,7 @@ func explainRetriesOff(e *retry.Error, t *target) {
 	if _, explained := errors.AsType[*breaker.OpenError](e.Stop); explained || !errors.Is(e.Stop, retry.ErrRetriesOff) {
 		return
 	}
-	if _, refusal := t.breaker.Retryable(); refusal != nil {
+	if refusal := t.retryRefusal(); refusal != nil {
 		addStopReason(e, refusal)
 	}
 }

@@ -106,6 +106,12 @@ func (t *target) forcedClosed() bool {
 	return order != nil && order.Kind == model.ForceClosed
 }
 
+// retryRefusal returns the error with which the endpoint's breaker would refuse a retry, or nil.
+func (t *target) retryRefusal() error {
+	_, refusal := t.breaker.Retryable()
+	return refusal
+}
+
 // restricted reports whether the cluster, an operator or the local concurrency limit restricts
 // calls to the endpoint.
 func (t *target) restricted() bool { return t.Advice().Degraded() || t.LimiterState().Limit > 0 }
