@@ -126,7 +126,8 @@ func (l *Limiter) updateAdmitRatio(now time.Duration, admitted bool) {
 	}
 }
 
-// HasCapacity reports whether the limit would admit a request. It acquires nothing.
+// HasCapacity reports whether the limit would admit a request. It acquires nothing. After a long
+// idle period Acquire first discards the limit, and may then admit a request that this would not.
 func (l *Limiter) HasCapacity(now time.Duration, req Request) bool {
 	if l == nil {
 		return true

@@ -2,7 +2,6 @@ package upstream
 
 import (
 	"cmp"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -112,25 +111,34 @@ func (c *callCounter) countBroken(second int32, d *model.CallCounts) {
 // bucket returns the bucket of the given second. When it starts a new one, it drops those that have
 // left the rolling window for good. The caller holds mu.
 func (c *callCounter) bucket(second int32) *callBucket {
-	// Concurrent callers may have read the clock in a different order.
-	for i, b := range slices.Backward(c.seconds) {
-		if b.second == second || b.second == second+1 {
-			return &c.seconds[i]
-		}
+	second = c.notBeforeNewest(second)
+	if n := len(c.seconds); n > 0 && c.seconds[n-1].second == second {
+		return &c.seconds[n-1]
 	}
 	inWindow, _ := c.window(second)
 	c.seconds = append(c.seconds[:copy(c.seconds, inWindow)], callBucket{second: second})
 	return &c.seconds[len(c.seconds)-1]
 }
 
+// notBeforeNewest returns the second of the newest bucket if the given one is a little earlier,
+// because concurrent callers may have read the clock in a different order. A larger step back is
+// kept: a testing/synctest bubble has its own clock. The caller holds mu.
+func (c *callCounter) notBeforeNewest(second int32) int32 {
+	if n := len(c.seconds); n > 0 && c.seconds[n-1].second-second < windowSeconds {
+		return max(second, c.seconds[n-1].second)
+	}
+	return second
+}
+
 // window returns the buckets in the rolling window that ends with the given second, and the
 // window's length in seconds. The caller holds mu.
 func (c *callCounter) window(second int32) (buckets []callBucket, length int32) {
+	second = c.notBeforeNewest(second)
 	first, calls := len(c.seconds), uint32(0)
 	for length = windowSeconds; first > 0; first-- {
 		b := &c.seconds[first-1]
 		age := second - b.second
-		if age >= length || age < -1 { // a testing/synctest bubble can set the clock back
+		if age >= length || age < 0 {
 			break
 		}
 		if calls += b.succeeded + b.failed; calls >= minWindowCalls {

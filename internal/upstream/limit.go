@@ -70,7 +70,7 @@ func (e *Endpoint) trafficShifted() bool {
 	return !everywhere.IsSpike()
 }
 
-// HasCapacity reports whether Acquire would succeed.
+// HasCapacity reports whether Acquire would succeed; see limiter.Limiter.HasCapacity.
 func (e *Endpoint) HasCapacity(now time.Duration, a *model.Advice, as Request) bool {
 	return e == nil || a.Overridden() || e.WatchOnly() || e.limiter.HasCapacity(now, e.limiterRequest(now, a, as))
 }
