@@ -73,6 +73,17 @@ old
 	}
 }
 
+// TestRepeatedCommand checks that -write updates every block of a command that a page has twice.
+func TestRepeatedCommand(t *testing.T) {
+	file := readme(t, strings.Repeat("'echo new':\n<!-- figures 1s -->\nold\n<!-- end -->\n\n", 2))
+	if err := run(t.Context(), []string{"-o", filepath.Join(t.TempDir(), "report.md"), "-write", file}, io.Discard, io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	if page, _ := os.ReadFile(file); bytes.Contains(page, []byte("old")) {
+		t.Errorf("a block was not updated:\n%s", page)
+	}
+}
+
 // TestInterrupt checks that an interrupt ends the running command and its children, and that no
 // further command starts.
 func TestInterrupt(t *testing.T) {

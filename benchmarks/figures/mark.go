@@ -32,6 +32,7 @@ type mark struct {
 	takes      time.Duration
 	quoted     string // the sentence of an inline mark
 	begin, end int    // otherwise, the offsets of the output in the file
+	repeat     int    // and the number of earlier blocks in the file that have the same command
 }
 
 var (
@@ -50,9 +51,10 @@ func read(file string) ([]mark, error) {
 	text := string(b)
 	var found []mark
 	var faults []error
+	blocks := map[string]int{} // by command
 	all := marks.FindAllStringSubmatchIndex(text, -1)
 	if n := strings.Count(text, "<!-- figures"); n != len(all) {
-		faults = append(faults, fmt.Errorf("%s: %d of %d marks do not stand behind a command, or do not say how long it takes", file, n-len(all), n))
+		faults = append(faults, fmt.Errorf("%s: %d of %d marks do not follow a command, or do not say how long it takes", file, n-len(all), n))
 	}
 	for i, at := range all {
 		group := func(n int) string { return text[max(at[2*n], 0):max(at[2*n+1], 0)] }
@@ -68,7 +70,8 @@ func read(file string) ([]mark, error) {
 		if text[at[6]-1] != '\n' {
 			m.quoted = sentence(text, at[0], at[1])
 		} else if end := ends.FindStringIndex(text[at[1]:next]); end != nil {
-			m.begin, m.end = at[1], at[1]+end[1]
+			m.begin, m.end, m.repeat = at[1], at[1]+end[1], blocks[m.command]
+			blocks[m.command]++
 		} else {
 			faults = append(faults, fmt.Errorf("%s:%d: a mark that begins a line needs an <!-- end -->", file, m.line))
 		}
@@ -102,7 +105,8 @@ func (m *mark) dir() string {
 	}
 }
 
-// write replaces the output in the page. It rereads the page, which may have changed.
+// write replaces the output in the page. It rereads the page, which may have changed, and finds the
+// mark by its command and by how many earlier blocks have the same command.
 func (m *mark) write(printed string) error {
 	now, err := read(m.file)
 	if err != nil {
@@ -113,7 +117,7 @@ func (m *mark) write(printed string) error {
 		return err
 	}
 	for _, n := range now {
-		if n.command == m.command && n.quoted == "" {
+		if n.command == m.command && n.quoted == "" && n.repeat == m.repeat {
 			block := fmt.Sprintf("\n%s<!-- end, %s -->", markdown(printed), time.Now().Format(time.DateOnly))
 			return os.WriteFile(m.file, []byte(string(text[:n.begin])+block+string(text[n.end:])), 0o644)
 		}
