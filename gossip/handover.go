@@ -28,9 +28,9 @@ type restrictionSnapshot struct {
 
 // snapshotRestrictions publishes the node's current restrictions to other goroutines.
 func (d *driver) snapshotRestrictions(now time.Duration) {
-	is, was := d.node.Restrictions(now), d.c.restrictions.Load()
-	if len(is) > 0 || was != nil && len(was.all) > 0 {
-		d.c.restrictions.Store(&restrictionSnapshot{now, is})
+	current, previous := d.node.Restrictions(now), d.c.restrictions.Load()
+	if len(current) > 0 || previous != nil && len(previous.all) > 0 {
+		d.c.restrictions.Store(&restrictionSnapshot{now, current})
 	}
 }
 
@@ -82,7 +82,7 @@ func (c *cluster) appendVerdicts(state []byte) []byte {
 	if s == nil {
 		return state
 	}
-	held := clock.Now() - s.at
+	snapshotAge := clock.Now() - s.at
 	for i := range s.all {
 		for _, m := range s.all[i].Verdicts {
 			if len(state)+binary.MaxVarintLen16+len(m) > maxState {
@@ -90,7 +90,7 @@ func (c *cluster) appendVerdicts(state []byte) []byte {
 			}
 			state = appendEntry(state, m)
 			age, _ := wire.Age(m)
-			wire.SetAge(state[len(state)-len(m):], age+held)
+			wire.SetAge(state[len(state)-len(m):], age+snapshotAge)
 		}
 	}
 	return state
@@ -137,7 +137,7 @@ func (x *incidents) merge(now time.Time, rest []byte) {
 		if !ok {
 			return
 		}
-		if r := handover.Read(b, now); r != nil && r.Member != x.self { // never accept a peer's copy of our own
+		if r := handover.Read(b, now); r != nil && r.Member != x.self { // this member's own records take precedence
 			x.add(r)
 		}
 	}

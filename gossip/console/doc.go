@@ -57,7 +57,8 @@
 //	api/v1/services    a gossip.ServiceStatus for each service: what its callers experience
 //	api/v1/endpoints   all endpoints, each as {gossip.Endpoint, load, last, verdicts}:
 //	    load           the last second as {phi, wanted, ok, failed, rejected, retries, demand},
-//	                   see gossip.Point, or null
+//	                   see gossip.Point, or null. phi is the admit ratio: the fraction of first
+//	                   attempts that may be sent
 //	    last           the last gossip.Decision about which calls may go to the endpoint, or null
 //	    verdicts       a list of gossip.Verdict: the verdict of each aggregator
 //	    window         part of gossip.Endpoint: this member's concurrency limit, or 0 if there is
@@ -94,12 +95,12 @@
 // four of them are served concurrently, and further requests wait. A client that reads nothing for
 // 5 s is disconnected.
 //
-// # Growth of the JSON
+// # JSON compatibility
 //
 // A later release may add keys, and readers must skip those that they do not know. No key is
-// removed or changes its meaning. A later release may also add values to mode, source,
-// retries and fault: the types of this module read a value that they do not know as alone, cluster,
-// none and unknown, respectively.
+// removed or changes its meaning. A later release may also add values to four enumerations. The
+// types of this module read an unknown mode as "alone", an unknown source as "cluster", an unknown
+// value of retries as "none", and an unknown fault as "unknown".
 //
 // The types of the first release cannot read a document at all if it has such a value, and
 // its murmurctl fails on an override whose kind it does not know. That is why overrides of
@@ -115,10 +116,20 @@
 //   - An operator has signed the override: {"signed": base64 of what gossip.SignOverride
 //     returns}. The command murmurctl beside this package does that.
 //   - The console signs it with its Options.Signer: {kind, service, endpoint, reason, seconds}
-//     places an override, and {revoke: ID, reason} ends one. With {over: ""} it first asks, by
-//     status 409, if the override would contradict one of another person, or if its service or
-//     endpoint matches nothing known. The response has {error, over}; to confirm, repeat the
-//     request with these values in over, separated by commas.
+//     places an override, and {revoke: ID, reason} ends one.
+//
+// When the console signs, a client can ask to be warned of two likely mistakes: the override
+// contradicts one that another person has placed, or its service or endpoint matches nothing that
+// the member knows. The key "over" holds the client's confirmations. A request without that key is
+// never questioned. A request with it gets status 409 and {error, over} as long as a confirmation
+// is missing. In that response, over lists the IDs of the contradicted overrides, or the word
+// "name" for an unknown service or endpoint. To confirm, repeat the request with all values
+// received so far, separated by commas:
+//
+//	POST {"kind": "force-open", "service": "payments", ..., "over": ""}
+//	409  {"error": "this would overrule ...", "over": ["3f9a..."]}
+//	POST {"kind": "force-open", "service": "payments", ..., "over": "3f9a..."}
+//	201  {"override": {...}, "note": ""}
 //
 // Before it signs, the console translates an endpoint from the spelling of any alert, span or log
 // to the name that members use. A name that stands for several pods may yield one override for
