@@ -191,6 +191,8 @@ func TestBaseSeesAttemptTimeout(t *testing.T) {
 	hang := func(_ http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		<-r.Context().Done()
+		// Returning would send status 200, which a TLS client can still read while it is closing.
+		panic(http.ErrAbortHandler)
 	}
 	instrumented(t, retry.Policy{MaxAttempts: 1, AttemptTimeout: 100 * time.Millisecond}, hang, func(t *testing.T, s *setup, recorder *spanRecorder) {
 		for _, body := range []io.Reader{nil, io.MultiReader(strings.NewReader("an upload has a timeout of another kind"))} {
