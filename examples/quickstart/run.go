@@ -161,7 +161,7 @@ func (r *run) result(s settings) result {
 	end := s.stallAt + s.stall
 	res := result{title: r.title, Name: r.name, ThrottledRetries: r.tally.throttledRetries.Load(), LateMS: float64(late.Microseconds()) / 1000}
 	res.Refused, res.Unexplained = r.tally.refused.Load(), r.tally.unexplained.Load()
-	res.RefusedSpans, res.UnexplainedSpans = r.tally.spans.Refused.Load(), r.tally.spans.Unexplained.Load()
+	res.RefusedSpans, res.UnexplainedSpans = r.tally.spans.Failed.Load(), r.tally.spans.UnexplainedFailure.Load()
 
 	countCalls := func(from, to time.Duration) (ok, all int) {
 		for _, c := range calls {

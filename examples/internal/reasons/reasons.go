@@ -34,6 +34,7 @@ func complete(by breaker.Source, age time.Duration, e *breaker.Evidence) bool {
 // among them. It does not export spans.
 type Spans struct {
 	Refused, Unexplained           atomic.Int64 // a breaker or a verdict refused an attempt or a retry
+	Failed, UnexplainedFailure     atomic.Int64 // of these, the calls that ended with that refusal
 	Diverted, UnexplainedDiversion atomic.Int64
 }
 
@@ -51,21 +52,22 @@ func (s *Spans) OnEnd(span sdktrace.ReadOnlySpan) {
 	for _, kv := range span.Attributes() {
 		attrs[kv.Key] = kv.Value
 	}
-	count(&s.Refused, &s.Unexplained, attrs, wasRefused(attrs))
+	failed := endedWithRefusal(attrs)
+	count(&s.Failed, &s.UnexplainedFailure, attrs, failed)
+	// A span also records a refusal after which the call was sent, and may have succeeded.
+	_, refused := attrs["murmuration.refused_endpoint"]
+	count(&s.Refused, &s.Unexplained, attrs, failed || refused)
 	_, diverted := attrs["murmuration.diverted_from"]
 	count(&s.Diverted, &s.UnexplainedDiversion, attrs, diverted)
 }
 
-func wasRefused(attrs map[attribute.Key]attribute.Value) bool {
+func endedWithRefusal(attrs map[attribute.Key]attribute.Value) bool {
 	for _, key := range []attribute.Key{"error.type", "murmuration.stop"} {
 		if is := attrs[key].AsString(); is == "breaker_open" || is == "retries_off" {
 			return true
 		}
 	}
-	// A call that was rejected and then waited has been sent after all, unless its error says otherwise.
-	_, refused := attrs["murmuration.refused_endpoint"]
-	_, waited := attrs["murmuration.queue.wait"]
-	return refused && !waited
+	return false
 }
 
 func count(all, unexplained *atomic.Int64, attrs map[attribute.Key]attribute.Value, counts bool) {
