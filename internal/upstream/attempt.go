@@ -133,7 +133,7 @@ func (at Attempt) End(o model.Outcome, took time.Duration) {
 	c, a := at.counts, e.advice.Load()
 	if a.Outage.State != model.NoOutage && o != model.Neutral && !a.Overridden() {
 		e.tally().gate.working.Store(o == model.Success)
-		e.tally().gate.timedOut.Store(o == model.Slow)
+		e.tally().gate.follows.Store(o == model.Slow)
 	}
 	switch {
 	case o == model.Success:

@@ -29,10 +29,10 @@ const (
 // the time in which the member wants to send, and admits a probe when the sum reaches 1. That spaces
 // probes more evenly than independent draws would, and does not depend on how often calls ask.
 type probeGate struct {
-	working  atomic.Bool   // this member's last attempt during the outage has succeeded
-	timedOut atomic.Bool   // that attempt has timed out
-	renews   atomic.Bool   // the last attempt came from a transport that replaces stale connections itself
-	demand   atomic.Uint64 // nanoseconds in which the member has wanted to send
+	working atomic.Bool   // this member's last attempt during the outage has succeeded
+	follows atomic.Bool   // that attempt has timed out, or the gate has applied to a call since
+	renews  atomic.Bool   // the last attempt came from a transport that replaces stale connections itself
+	demand  atomic.Uint64 // nanoseconds in which the member has wanted to send
 
 	mu     sync.Mutex
 	credit float64
@@ -59,8 +59,8 @@ func (e *Endpoint) Gate(now time.Duration, a *model.Advice, as Request) Admissio
 }
 
 // InOutage reports whether the shared circuit breaker is open for this member. It is not if the member's
-// own attempts contradict the others: its last one has succeeded, or it makes many calls and has not
-// yet seen an attempt time out or become overdue.
+// own attempts contradict the others: its last one has succeeded, or it has been making many calls
+// and has not yet seen an attempt time out or become overdue.
 func (e *Endpoint) InOutage(now time.Duration, a *model.Advice) bool {
 	if e == nil || !a.Outage.Down() || e.tally().gate.working.Load() {
 		return false
@@ -71,7 +71,7 @@ func (e *Endpoint) InOutage(now time.Duration, a *model.Advice) bool {
 	// A pool that the library does not manage may be full of connections to a server that has gone. Each
 	// request uses up one of them, which would take minutes at the pace of the fleet's probes.
 	w := e.limiter.State(now)
-	return (w.Unresponsive || e.tally().gate.timedOut.Load()) && (!w.ToleratesMisses || e.tally().gate.renews.Load())
+	return (w.Unresponsive || e.tally().gate.follows.Load()) && (!w.ToleratesMisses || e.tally().gate.renews.Load())
 }
 
 func (g *probeGate) admits(now time.Duration, o model.Outage, resent bool, random uint32) bool {
@@ -80,6 +80,9 @@ func (g *probeGate) admits(now time.Duration, o model.Outage, resent bool, rando
 	wanted := min(max(now-g.asked, 0), probeTick)
 	if g.asked == 0 { // the random start keeps the members out of step
 		g.credit, wanted = float64(random)/(1<<32), probeTick
+	}
+	if o.Down() { // a later burst of calls must not exempt the member; see InOutage
+		g.follows.Store(true)
 	}
 	if g.asked = now; resent && o.Down() {
 		wanted /= resentDemandDivisor
@@ -100,7 +103,7 @@ func (g *probeGate) probeDemand() uint64 {
 // reset prepares the gate for a new outage.
 func (g *probeGate) reset() {
 	g.working.Store(false)
-	g.timedOut.Store(false)
+	g.follows.Store(false)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.asked = 0

@@ -7,8 +7,8 @@ import (
 )
 
 // In this history a member that had rarely called a dead endpoint suddenly sends it a burst. It must
-// follow the shared circuit breaker, because its last probe has timed out.
-func TestBurstAfterFailedProbeIsRejected(t *testing.T) {
+// keep following the shared circuit breaker, whether or not it has had its turn to probe.
+func TestBurstDuringSharedOutageIsRejected(t *testing.T) {
 	if _, err := attempt(script.Random(246)); err != nil {
 		t.Error(err)
 	}
