@@ -159,10 +159,8 @@ func TestFleetSharesOutage(t *testing.T) {
 				inVirtualFleet(t, n, func(t testing.TB, members []*gossip.Cluster) {
 					got := newFleetLoad(t, members, failover.Config{}).outage(fault)
 					t.Logf("%+v", got)
-					// Recovery mostly takes under a second, but the gaps between the probes of many
-					// members are random.
-					if got.first5s > 120 || got.probeRate > 4.5 || got.retries > 50 || got.recovery > 4*time.Second {
-						t.Errorf("got %+v, want at most 120 requests, then 4.5 a second, 50 retries, and recovery in 4 s", got)
+					if got.first5s > 120 || got.probeRate > 4.5 || got.retries > 50 || got.recovery > 2*time.Second {
+						t.Errorf("got %+v, want at most 120 requests, then 4.5 a second, 50 retries, and recovery in 2 s", got)
 					}
 				})
 			})

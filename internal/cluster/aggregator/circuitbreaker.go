@@ -43,11 +43,6 @@ const (
 	queuedTimeouts = 5
 	// distrustFor is how long a reporter that has closed the breaker on its own cannot do so again.
 	distrustFor = time.Minute
-	// probeRate is the number of probes per second from the whole fleet.
-	probeRate = 3.2
-	// minStalledRate is the lowest probe rate, per second, at an unresponsive endpoint, which may
-	// queue the probes.
-	minStalledRate = 1.0
 	// minRecovery is the shortest recovery: long enough for every member to learn of it.
 	minRecovery = time.Second
 	// maxRecovery is the time after which all members release their waiting calls.
@@ -77,6 +72,7 @@ type sharedBreaker struct {
 	// because its failures may be the beginning of an outage.
 	last struct{ ok, failed float64 }
 
+	probes     probePacer
 	contenders float64 // average number of members that want to send in a tick
 	releases   float64 // members that may begin to release their calls in this tick
 
@@ -96,6 +92,7 @@ func (agg *Aggregator) stepBreaker(t *Pool, x *observation) model.Outage {
 	}
 	b := agg.breaker
 	b.countContenders(t)
+	b.probes.observe(t)
 	for r := range t.all {
 		b.calls += r.demand
 	}
@@ -152,7 +149,7 @@ func (agg *Aggregator) MayInherit() bool {
 // only a few probes during an outage, so a new streak would take seconds to build, and a rolling
 // restart would close the breaker in the meantime.
 func (agg *Aggregator) Inherit(now time.Duration, o model.Outage) {
-	contenders := probeRate * Tick.Seconds() / max(o.ProbeChance, 1).Float()
+	contenders := baseProbeGain * probeRate * Tick.Seconds() / max(o.ProbeChance, 1).Float()
 	b := &sharedBreaker{state: o.State, since: now, streakBegan: now, lastFailure: now, contenders: contenders}
 	if o.State == model.Unresponsive {
 		b.slow = minFailedCalls
@@ -274,17 +271,12 @@ func (b *sharedBreaker) countContenders(t *Pool) {
 	b.contenders += weight * (n - b.contenders)
 }
 
-// outage returns the breaker's part of the verdict. demand is the fleet's calls per second.
+// outage returns this tick's verdict of a breaker that is not closed. demand is the fleet's calls
+// per second.
 func (b *sharedBreaker) outage(demand float64) model.Outage {
-	perTick := probeRate * Tick.Seconds()
-	switch b.state {
-	case model.NoOutage:
-		return model.Outage{}
-	case model.Recovering:
-		perTick = b.releases
-	case model.Unresponsive:
-		perTick = min(max(stalledProbeFraction*demand, minStalledRate), probeRate) * Tick.Seconds()
-	case model.Failing:
+	perTick := b.releases
+	if b.state != model.Recovering {
+		perTick = b.probes.next(b.state, demand)
 	}
 	return model.Outage{State: b.state, ProbeChance: max(model.RatioOf(perTick/max(b.contenders, 0.01)), 1)}
 }
