@@ -71,7 +71,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *re
 	}
 
 	// Run it.
-	if !terms.MayRepeat() && terms.Stopwatch == nil && !terms.LongPoll {
+	if !terms.MayRepeat() && !terms.LongLived() {
 		t.group.stall.sent(at.Start)
 	}
 	if t.group.hasAttemptHooks || t.placeholder {

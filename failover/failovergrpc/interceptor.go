@@ -118,10 +118,11 @@ func (i *interceptor) unary(ctx context.Context, method string, args, reply any,
 	if cancel := u.configure(i.configs.of(cc)); cancel != nil {
 		defer cancel()
 	}
+	u.ctx = u.until.Begin(u.ctx, nil, &u.call)
 	if i.hasStats {
-		u.excludeConnectWait()
+		u.excludeConnectWait(cc)
 		if u.pending != nil {
-			u.deferWaiting(u.excludeConnectWait)
+			u.deferWaiting(func() { u.excludeConnectWait(cc) })
 		}
 	}
 	return u.run()

@@ -133,9 +133,10 @@ type unaryCall struct {
 // excludeConnectWait lets a call with WaitForReady wait for its single target as long as the caller
 // allows, by starting the attempt's clock only once there is a connection. This needs a
 // statsHandler.
-func (u *unaryCall) excludeConnectWait() {
+func (u *unaryCall) excludeConnectWait(cc *grpc.ClientConn) {
 	if u.waits() {
 		u.clock = attempts.NewStopwatch(u.ctx, true)
+		u.clock.Connected = func() bool { return isReady(cc) }
 		u.ctx = u.clock
 	}
 }

@@ -56,10 +56,6 @@ type Attempt struct {
 	slot        limiter.Permit
 }
 
-// longLived reports whether attempts are long polls or streams, which wait by design. They are
-// exempt from the concurrency limit.
-func longLived(t *attempts.Terms) bool { return t.Stopwatch != nil || t.LongPoll }
-
 // Begin starts an attempt, unless the cluster's advice, the concurrency limit or the local breaker
 // refuses it. n is 0 for a spillover attempt, 1 for a first attempt and higher for a retry. at must
 // be zero except for the fields that a wait queue sets, and t must be the Terms of ctx.
@@ -80,7 +76,8 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 	if at.Ahead == 0 { // the fast path checks no limit, so it would overtake waiting calls
 		at.slot, counted = at.record.Shared.AcquireFast(at.Start)
 	}
-	if !counted && !longLived(at.terms) {
+	longLived := t.LongLived()
+	if !counted && !longLived {
 		if refusal = at.acquireSlot(); refusal != nil {
 			return at.refused(ctx, refusal)
 		}
@@ -108,7 +105,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 	} else {
 		at.counts = shared.SendClassed(at.advice, at.class(), at.limit.reported(), n, Spread(at.Start))
 	}
-	if longLived(at.terms) {
+	if longLived {
 		at.counts = at.counts.LongLived()
 		at.record.Shared.Cancel(at.slot)
 		at.slot = 0
@@ -124,7 +121,7 @@ func (at *Attempt) beginNested(ctx context.Context) bool {
 	}
 	at.limit.set(ctx, at.terms, time.Duration(at.record.Timeout.Load()))
 	at.counts = at.record.Shared.SendClassed(at.advice, at.class(), at.limit.reported(), 0, Spread(at.Start))
-	if longLived(at.terms) {
+	if at.terms.LongLived() {
 		at.counts = at.counts.LongLived()
 	}
 	return true
