@@ -88,18 +88,23 @@ func unstarted() (subjects []subject) {
 func called() (subjects []subject) {
 	for _, c := range connections {
 		subjects = append(subjects, subject{c.name, func(tb testing.TB) func() {
-			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				tb.Fatal(err)
-			}
-			s := grpc.NewServer()
-			testpb.RegisterTestServiceServer(s, answering{})
-			go func() { _ = s.Serve(l) }()
-			tb.Cleanup(s.Stop)
-			return calling(tb, c.dial(tb, l.Addr().String()))
+			return calling(tb, c.dial(tb, loopbackGRPC(tb)))
 		}})
 	}
 	return subjects
+}
+
+// loopbackGRPC starts a server and returns its address.
+func loopbackGRPC(tb testing.TB) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		tb.Fatal(err)
+	}
+	s := grpc.NewServer()
+	testpb.RegisterTestServiceServer(s, answering{})
+	go func() { _ = s.Serve(l) }()
+	tb.Cleanup(s.Stop)
+	return l.Addr().String()
 }
 
 type answering struct {

@@ -63,14 +63,20 @@ func stubbed() (subjects []subject) {
 // served returns requests to a server on loopback. All subjects share the server and the base
 // transport, because one connection can be several percent faster than another.
 func served(tb testing.TB) (subjects []subject) {
+	base, url := loopbackHTTP(tb)
+	for _, t := range transports {
+		subjects = append(subjects, subject{t.name, func(tb testing.TB) func() { return sending(tb, t.over(tb, base, url), url) }})
+	}
+	return subjects
+}
+
+// loopbackHTTP starts a server, and returns a bare transport and the server's URL.
+func loopbackHTTP(tb testing.TB) (*http.Transport, string) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok") }))
 	tb.Cleanup(srv.Close)
 	base := &http.Transport{MaxIdleConnsPerHost: 100}
 	tb.Cleanup(base.CloseIdleConnections)
-	for _, t := range transports {
-		subjects = append(subjects, subject{t.name, func(tb testing.TB) func() { return sending(tb, t.over(tb, base, srv.URL), srv.URL) }})
-	}
-	return subjects
+	return base, srv.URL
 }
 
 // sending returns a function that sends a cancelable request, as most are, and reads the response.
