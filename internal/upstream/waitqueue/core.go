@@ -87,15 +87,18 @@ func (q *core) outageLimit() time.Duration {
 	return q.MaxOutage
 }
 
+// longFrom returns when the present outage becomes a long one, or false if there is no outage.
+func (q *core) longFrom() (time.Duration, bool) {
+	if q.down {
+		return q.downSince + q.outageLimit(), true
+	}
+	return q.failingSince + q.MaxOutage, q.failingSince != 0 && !q.timedOut // as with nothing but 429
+}
+
 // longOutage reports whether nothing has succeeded for so long that calls fail fast.
 func (q *core) longOutage(now time.Duration) bool {
-	switch {
-	case now-q.lastTrouble > q.MaxOutage, q.reachable(now):
-		return false
-	case q.down:
-		return now-q.downSince >= q.outageLimit()
-	}
-	return q.failingSince != 0 && !q.timedOut && now-q.failingSince >= q.MaxOutage // as with nothing but 429
+	from, outage := q.longFrom()
+	return outage && now >= from && now-q.lastTrouble <= q.MaxOutage && !q.reachable(now)
 }
 
 // holds reports whether new calls should wait without being sent first.
@@ -174,6 +177,7 @@ func (q *core) join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 	if l == &q.main {
 		q.limited = r.Reason == Limited
 	}
+	r.ProbeAt = q.backoffEnd(now, &r)
 	c.request, c.lane, c.waiting = r, l, true
 	if r.NotBefore <= now {
 		l.add(c)

@@ -54,6 +54,20 @@ func (q *core) sendProbe(now time.Duration) (next time.Duration) {
 	return next
 }
 
+// backoffEnd returns when a call that joins the queue may be a probe. Its backoff is cut short just
+// before its wait ends. Otherwise a call that waits alone could fail although the server has been
+// back for seconds.
+func (q *core) backoffEnd(now time.Duration, r *Request) time.Duration {
+	end, outage := q.longFrom()
+	if !r.LastChance { // otherwise expire gives it an attempt at that time
+		end = min(end, r.Until)
+	}
+	if last := end - q.ProbeInterval; outage && r.MayHurry && !r.Exempt && now < last {
+		return min(r.ProbeAt, last)
+	}
+	return r.ProbeAt
+}
+
 // probeTime returns the earliest time for the next probe.
 func (q *core) probeTime(now time.Duration) time.Duration {
 	switch {
