@@ -5,6 +5,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,8 +21,8 @@ import (
 )
 
 // delayingServer starts a server in memory that calls delay before each response. It returns the
-// option that dials the server.
-func delayingServer(t *testing.T, delay func()) grpc.DialOption {
+// option that dials the server, which refuses connections before the time up.
+func delayingServer(t *testing.T, up time.Time, delay func()) grpc.DialOption {
 	listener := bufconn.Listen(1 << 16)
 	server := grpc.NewServer(grpc.WaitForHandlers(true), grpc.UnaryInterceptor(func(ctx context.Context, in any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 		delay()
@@ -30,7 +31,12 @@ func delayingServer(t *testing.T, delay func()) grpc.DialOption {
 	testpb.RegisterTestServiceServer(server, emptyServer{})
 	go func() { _ = server.Serve(listener) }()
 	t.Cleanup(server.Stop)
-	return grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) })
+	return grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+		if time.Now().Before(up) {
+			return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+		}
+		return listener.DialContext(ctx)
+	})
 }
 
 // checkEachEntryPoint makes 20 unrepeatable calls a second for 30 s through each entry point, in
@@ -65,7 +71,7 @@ func checkEachEntryPoint(t *testing.T, maxFailed int64, newDelay func() func()) 
 					t.Fatal(err)
 				}
 				t.Cleanup(func() { _ = g.Close() })
-				conn, err := connect(g, delayingServer(t, newDelay()))
+				conn, err := connect(g, delayingServer(t, time.Now(), newDelay()))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -117,4 +123,30 @@ func TestEachEntryPointLimitsConcurrency(t *testing.T) {
 			<-worker
 		}
 	})
+}
+
+// A call that waits alone may have only one probe left when the server returns, so that probe must
+// use the connection that it dials.
+func TestProbeUsesItsRedial(t *testing.T) {
+	if testenv.RaceDetector {
+		t.Skip("the race detector does not cope with virtual time")
+	}
+	for range 20 {
+		synctest.Test(t, func(t *testing.T) {
+			g, err := failover.New("svc", failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = g.Close() })
+			dialer := delayingServer(t, time.Now().Add(9*time.Second), func() {})
+			conn, err := grpc.NewClient("passthrough:///a", append(failovergrpc.DialOptions(g), plaintext, dialer)...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = conn.Close() })
+			if _, err := testpb.NewTestServiceClient(conn).EmptyCall(t.Context(), &testpb.Empty{}); err != nil {
+				t.Error(err)
+			}
+		})
+	}
 }
