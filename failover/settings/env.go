@@ -21,7 +21,7 @@ import (
 func FromEnv(prefix string) (Settings, error) { return fromEnv(prefix, os.Environ()) }
 
 func fromEnv(prefix string, environment []string) (Settings, error) {
-	if prefix = strings.TrimSuffix(strings.ToUpper(prefix), "_") + "_"; prefix == "_" {
+	if prefix = strings.TrimSuffix(canonicalVariable(prefix), "_") + "_"; prefix == "_" {
 		return Settings{}, errors.New("settings: FromEnv needs a prefix, such as the name of the service")
 	}
 	var s Settings
@@ -31,7 +31,7 @@ func fromEnv(prefix string, environment []string) (Settings, error) {
 	for _, entry := range slices.Sorted(slices.Values(environment)) {
 		name, text, _ := strings.Cut(entry, "=")
 		name, text = strings.TrimPrefix(name, byteOrderMark), strings.TrimSpace(text)
-		rest, ok := strings.CutPrefix(strings.ToUpper(name), prefix)
+		rest, ok := strings.CutPrefix(canonicalVariable(name), prefix)
 		if !ok || text == "" {
 			continue
 		}
@@ -52,6 +52,12 @@ func fromEnv(prefix string, environment []string) (Settings, error) {
 		return Settings{}, errors.Join(d.faults...)
 	}
 	return s, nil
+}
+
+// canonicalVariable spells a name as shells require it, so that a service name such as user-api works
+// as a prefix.
+func canonicalVariable(name string) string {
+	return strings.NewReplacer("-", "_", ".", "_").Replace(strings.ToUpper(name))
 }
 
 // variable is a field of Settings that an environment variable can set.

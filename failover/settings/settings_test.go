@@ -308,3 +308,13 @@ func TestManualListsEveryKey(t *testing.T) {
 		}
 	}
 }
+
+func TestServiceNameAsPrefix(t *testing.T) {
+	for _, prefix := range []string{"user-api", "user.api"} {
+		for _, variable := range []string{"USER_API_ENDPOINTS", prefix + "_endpoints"} {
+			if s, err := fromEnv(prefix, []string{variable + "=https://a.invalid"}); err != nil || len(s.Endpoints) != 1 {
+				t.Errorf("prefix %s, variable %s: got %v and %v", prefix, variable, s.Endpoints, err)
+			}
+		}
+	}
+}
