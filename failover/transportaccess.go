@@ -1,7 +1,9 @@
 package failover
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"log"
 	"log/slog"
 
@@ -9,6 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -31,9 +34,13 @@ func init() {
 
 	startup.Endpoints = func(group any) (list []startup.Endpoint) {
 		for _, e := range group.(*Group).endpoints() {
-			list = append(list, startup.Endpoint{Name: e.Name, URL: e.URL})
+			list = append(list, e.forTransport())
 		}
 		return list
+	}
+	startup.SetCheck = func(group any, check startup.Check) {
+		g := group.(*Group)
+		syncutil.LoadOrInit(&cmp.Or(g.parent, g).watchers).check.Store(&check)
 	}
 	startup.LogError = func(group any, msg string, err error) {
 		g := group.(*Group)
@@ -44,4 +51,22 @@ func init() {
 		}
 		logger.LogAttrs(context.Background(), slog.LevelError, msg, slog.String("service", g.service), slog.String("error", err.Error()))
 	}
+}
+
+func (e *Endpoint) forTransport() startup.Endpoint {
+	return startup.Endpoint{Name: e.Name, URL: e.URL, Host: e.Host}
+}
+
+// checkWithTransport returns an error for each endpoint of a valid list that the group's transport
+// cannot use.
+func (g *Group) checkWithTransport(list []Endpoint) error {
+	check := syncutil.LoadOrInit(&g.watchers).check.Load()
+	if check == nil {
+		return nil
+	}
+	var faults []error
+	for _, e := range list {
+		faults = append(faults, (*check)(g.entry(e, nil).forTransport()))
+	}
+	return errors.Join(faults...)
 }

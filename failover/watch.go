@@ -3,14 +3,18 @@ package failover
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 
+	"github.com/murmuration-go/murmuration/failover/internal/startup"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 )
 
-// watchers are the functions given to Group.Watch.
+// watchers are the functions that follow changes of a group's endpoints.
 type watchers struct {
 	mu   sync.Mutex // held while a watcher runs, so that they run one at a time
-	list []*watcher // guarded by mu
+	list []*watcher // given to Group.Watch; guarded by mu
+
+	check atomic.Pointer[startup.Check] // nil unless the group has a transport
 }
 
 type watcher struct{ fn func([]Endpoint) }

@@ -9,7 +9,46 @@ import (
 	"strings"
 
 	"google.golang.org/grpc"
+
+	"github.com/murmuration-go/murmuration/failover/internal/startup"
 )
+
+// open returns an idle connection for an endpoint, or a *TargetError. The caller holds ls.mu.
+func (ls *links) open(p linkKey) (*grpc.ClientConn, error) {
+	if p.target == "" {
+		return nil, &TargetError{ls.service, p.name, p.target, errNoTarget}
+	}
+	if u, err := url.Parse(p.target); err == nil && (u.Scheme == "http" || u.Scheme == "https") {
+		return nil, &TargetError{ls.service, p.name, u.Redacted(), errHTTP}
+	}
+	cc, err := ls.dial(p)
+	if err != nil {
+		return nil, &TargetError{ls.service, p.name, p.target, err}
+	}
+	if err := checkTarget(cc); err != nil {
+		_ = cc.Close()
+		shown := p.target
+		if u, bad := url.Parse(shown); bad == nil && u.User != nil {
+			shown = u.Redacted()
+		}
+		return nil, &TargetError{ls.service, p.name, shown, err}
+	}
+	return cc, nil
+}
+
+// checkEndpoint implements startup.Check.
+func (ls *links) checkEndpoint(e startup.Endpoint) error {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	if ls.closed {
+		return nil
+	}
+	cc, err := ls.open(linkKey{e.Name, e.URL, e.Host})
+	if err != nil {
+		return err
+	}
+	return cc.Close()
+}
 
 // checkTarget returns an error if gRPC will look up the connection's target in DNS, and that cannot
 // succeed. gRPC itself reports this only to calls. It takes a target with an unknown scheme for a

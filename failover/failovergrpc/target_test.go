@@ -45,3 +45,28 @@ func TestUnusableTargetIsReportedAtStartup(t *testing.T) {
 		_ = g.Close()
 	}
 }
+
+func TestReconfigureRejectsUnusableTarget(t *testing.T) {
+	config := func(name, url string) failover.Config {
+		return failover.Config{Endpoints: []failover.Endpoint{{Name: name, URL: url}}}
+	}
+	g, err := failover.New("svc", config("old", "passthrough:///a"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = g.Close() })
+	conn, err := failovergrpc.NewClient(g, plaintext)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	if err := g.Reconfigure(config("new", "https://b.invalid")); !errors.As(err, new(*failovergrpc.TargetError)) {
+		t.Errorf("got %v, want a TargetError", err)
+	}
+	if _, kept := conn.States()["old"]; !kept {
+		t.Error("the old endpoint was dropped")
+	}
+	if err := g.Reconfigure(config("new", "dns+127.0.0.1:8080")); err != nil {
+		t.Error(err)
+	}
+}

@@ -13,11 +13,17 @@ import (
 func (t *Transport) Validate() error {
 	var faults []error
 	for _, e := range startup.Endpoints(t.group) {
-		if b := parseBase(e.URL); e.URL != "" && b.problem != "" {
-			faults = append(faults, t.urlError(e.Name, b))
-		}
+		faults = append(faults, t.checkEndpoint(e))
 	}
 	return errors.Join(faults...)
+}
+
+// checkEndpoint implements startup.Check.
+func (t *Transport) checkEndpoint(e startup.Endpoint) error {
+	if b := parseBase(e.URL); e.URL != "" && b.problem != "" {
+		return t.urlError(e.Name, b)
+	}
+	return nil
 }
 
 // urlError describes why the URL of an endpoint cannot be used.

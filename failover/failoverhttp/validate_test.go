@@ -41,3 +41,22 @@ func TestUnusableURLIsReportedAtStartup(t *testing.T) {
 		}
 	}
 }
+
+func TestReconfigureRejectsUnusableURL(t *testing.T) {
+	config := func(url string) failover.Config { return failover.Config{Endpoints: []failover.Endpoint{{URL: url}}} }
+	g, err := failover.New("svc", config("http://a.invalid"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = g.Close() })
+	transport := failoverhttp.NewTransport(g, new(internet))
+	if err := g.Reconfigure(config("http://b.invalid/?key=1")); err == nil || !strings.Contains(err.Error(), "has a query") {
+		t.Errorf("got %v, want an error about the query", err)
+	}
+	if got := statusOf(t, transport, "http://svc/"); got != 200 {
+		t.Errorf("got status %d from the old endpoint", got)
+	}
+	if err := g.Reconfigure(config("dns+http://127.0.0.1:8080")); err != nil {
+		t.Error(err)
+	}
+}

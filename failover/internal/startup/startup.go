@@ -4,11 +4,18 @@
 package startup
 
 // Endpoint has the fields of a failover.Endpoint that a transport checks.
-type Endpoint struct{ Name, URL string }
+type Endpoint struct{ Name, URL, Host string }
 
 // Endpoints returns the group's current endpoints. Unlike Group.Watch, it may be called from a
 // function that watches the group.
 var Endpoints func(group any) []Endpoint
+
+// SetCheck makes Group.Reconfigure reject endpoints for which check returns an error. It replaces the
+// check of an earlier transport, because HTTP transports are never closed and would accumulate.
+var SetCheck func(group any, check Check)
+
+// Check returns an error if a transport cannot use an endpoint.
+type Check func(Endpoint) error
 
 // LogError writes a configuration error to the group's Logger, or else with package log.
 var LogError func(group any, msg string, err error)
