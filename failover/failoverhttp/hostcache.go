@@ -31,16 +31,20 @@ const (
 	idleSweeps = 4
 )
 
-// serviceName returns the name of a host as a service. A long one is shortened, and ends with its
-// hash.
-func serviceName(o origin) string {
-	name := o.String()
-	if coord.CheckName(name) == nil {
+// serviceName returns the name of a host as a service. A name that is too long, together with that of
+// any of its routes, is shortened and ends with its hash.
+func serviceName(o origin, routes map[string]failover.Route) string {
+	const hashBytes = len("~01234567")
+	name, limit := o.String(), coord.MaxName
+	for route := range routes {
+		limit = max(min(limit, coord.MaxName-len("/"+route)), hashBytes)
+	}
+	if coord.CheckName(name) == nil && len(name) <= limit {
 		return name
 	}
 	h := fnv.New32a()
 	h.Write([]byte(name))
-	return fmt.Sprintf("%s~%08x", strings.ToValidUTF8(name[:min(len(name), coord.MaxName-9)], ""), h.Sum32())
+	return fmt.Sprintf("%s~%08x", strings.ToValidUTF8(name[:min(len(name), limit-hashBytes)], ""), h.Sum32())
 }
 
 // cachedHost is the state of one host.

@@ -88,7 +88,7 @@ func NewPerHost(c PerHostConfig) (*PerHost, error) {
 			if !upstream.Present(settings.Cluster) && upstream.Present(c.Default.Cluster) {
 				settings.Cluster = c.Default.Cluster
 			}
-			g, err := failover.New(serviceName(o), withHostEndpoint(settings))
+			g, err := failover.New(serviceName(o, settings.Routes), withHostEndpoint(settings))
 			if err == nil {
 				p.owned = append(p.owned, g)
 			}
@@ -157,7 +157,7 @@ func withHostEndpoint(c failover.Config) failover.Config {
 // transportFor returns a Transport with the Default settings. Unless named is set, the host does
 // not appear in the cluster, the log or the labels of metrics.
 func (c *PerHostConfig) transportFor(o origin, named bool) (*Transport, error) {
-	settings, service := withHostEndpoint(c.Default), serviceName(o)
+	settings, service := withHostEndpoint(c.Default), serviceName(o, c.Default.Routes)
 	if !named {
 		service = otherHosts
 		settings.Shadow = settings.Shadow && settings.Cluster == nil
@@ -173,7 +173,8 @@ func (c *PerHostConfig) transportFor(o origin, named bool) (*Transport, error) {
 
 func (c *PerHostConfig) newTransport(o origin, g *failover.Group) *Transport {
 	t := NewTransport(g, c.Base)
-	if t.pools.sharedBase = true; c.Configure != nil {
+	t.perHost, t.pools.sharedBase = true, true
+	if c.Configure != nil {
 		c.Configure(o.String(), t)
 	}
 	return t

@@ -260,3 +260,20 @@ func BenchmarkHundredThousandHosts(b *testing.B) {
 		b.ReportMetric(peak, "MB-heap")
 	}
 }
+
+func TestLongHostNameWithRoutes(t *testing.T) {
+	p, _ := perHost(t, failoverhttp.PerHostConfig{Default: failover.Config{Routes: map[string]failover.Route{"reports": {}}}})
+	if got := statusOf(t, p, "https://"+strings.Repeat("a", 55)+".invalid/"); got != http.StatusOK {
+		t.Errorf("got status %d", got)
+	}
+}
+
+func TestListedHostIsRetriedAfterRedirectToHTTPS(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, n := perHost(t, failoverhttp.PerHostConfig{Hosts: map[string]failover.Config{"dead.invalid": {Retry: retry.Policy{MaxAttempts: 2}}}})
+		statusOf(t, p, "http://dead.invalid/?redirect=https://dead.invalid/")
+		if got := n.requests["https://dead.invalid/"]; got != 2 {
+			t.Errorf("got %d requests after the redirect, want 2", got)
+		}
+	})
+}

@@ -152,7 +152,7 @@ func (x *exchange) translateRef(ref string, e *failover.Endpoint, sent *url.URL,
 	bare, relative := u.Scheme == "" && u.Host == "", u.Scheme == ""
 	u = sent.ResolveReference(u)
 	if e.URL == "" { // requests to this endpoint keep their own URL
-		return ref, sameHost(u, x.req.URL.Scheme, x.req.URL.Host)
+		return ref, x.t.perHost || sameHost(u, x.req.URL.Scheme, x.req.URL.Host)
 	}
 	b := x.t.parsed(e).forRequest(x.req.URL)
 	switch {
