@@ -16,6 +16,8 @@
 //     then only to endpoints that it has not tried.
 //  3. A retry goes to the nearest endpoint that accepts retries. If it can, it skips endpoints that
 //     have requested a pause or are ejected, and among the rest those that the call has tried.
+//     Once the call has failed twice at one endpoint, it also tries each ejected one, since that may
+//     have recovered.
 //  4. A call that has failed or was throttled at a preferred endpoint may be diverted once: it
 //     spills over at once to the nearest endpoint whose concurrency limit in this process is not
 //     reached. If the endpoint at which it failed is not restricted, and a sibling is healthy, the
@@ -198,7 +200,8 @@ func (t *Table) len() int { return len(t.weights) }
 // retry returns the endpoint for a retry or a hedge by rule 3; tried is the set of endpoints that
 // the call has tried. If no endpoint accepts it, retry returns false and an endpoint whose refusal
 // gives the reason: one of the nearest, preferably not tried. That is -1 if there was no candidate.
-func (t *Table) retry(v View, tried uint64) (endpoint int, ok bool) {
+// With tryEjected, an ejected endpoint that the call has not tried counts as not ejected.
+func (t *Table) retry(v View, tried uint64, tryEjected bool) (endpoint int, ok bool) {
 	refusing, refused := -1, uint64(0)
 	for _, pass := range [...]struct{ impaired, tried bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
 		for _, tier := range t.tiers {
@@ -219,7 +222,7 @@ func (t *Table) retry(v View, tried uint64) (endpoint int, ok bool) {
 					if refusing < 0 {
 						refusing = i
 					}
-				} else if (v.RetriesPaused(i) || v.EjectedShare(i) > 0) == pass.impaired {
+				} else if (v.RetriesPaused(i) || (pass.tried || !tryEjected) && v.EjectedShare(i) > 0) == pass.impaired {
 					return i, true
 				}
 			}
@@ -230,4 +233,4 @@ func (t *Table) retry(v View, tried uint64) (endpoint int, ok bool) {
 
 // Hedge returns the endpoint for the hedge of a first attempt at the endpoint first. It is where
 // a retry would go. Hedge returns false if there is no such endpoint.
-func (t *Table) Hedge(v View, first int) (endpoint int, ok bool) { return t.retry(v, 1<<first) }
+func (t *Table) Hedge(v View, first int) (endpoint int, ok bool) { return t.retry(v, 1<<first, false) }

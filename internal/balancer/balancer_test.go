@@ -130,9 +130,23 @@ func TestRetry(t *testing.T) {
 		{"if all refuse, the nearest says why", known{off: all}, 1 << 0, 1, false},
 	} {
 		table := NewTable("", tier(3, 2))
-		if at, ok := table.retry(&tc.view, tc.tried); at != tc.want || ok != tc.ok {
+		if at, ok := table.retry(&tc.view, tc.tried, false); at != tc.want || ok != tc.ok {
 			t.Errorf("%s: %d, %v; want %d, %v", tc.name, at, ok, tc.want, tc.ok)
 		}
+	}
+}
+
+// In a rolling restart, the endpoints that have recovered may still be ejected when the last one fails.
+func TestRetriesReachEjectedEndpoints(t *testing.T) {
+	table, view := NewTable("", tier(3, 0)), known{avoid: map[int]model.Ratio{1: model.AdmitAll, 2: model.AdmitAll}}
+	p := From(Step{Do: Send})
+	var got []int
+	for range 4 {
+		p.Next(&table, &view)
+		got = append(got, p.BeginRetry(&table, &view).At)
+	}
+	if want := []int{0, 1, 2, 0}; !slices.Equal(got, want) {
+		t.Errorf("the retries went to %v, want %v", got, want)
 	}
 }
 

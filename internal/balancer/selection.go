@@ -15,6 +15,7 @@ type selection struct {
 	refusedBy   uint64 // bit set of the endpoints that have refused since the last attempt was sent
 	unreachedAt uint64 // bit of the unreached endpoint whose attempt this one takes over
 	spilledOver bool   // startSpillover has been called
+	repeated    bool   // a retry has gone to an endpoint that the call had already tried
 }
 
 // maySpillOver reports whether the call may be diverted if its current attempt fails or is refused.
@@ -163,7 +164,7 @@ func (s *selection) next(t *Table, v View, skip uint64) bool {
 // no endpoint accepts one, it returns false and an endpoint whose refusal gives the reason, or -1.
 func (s *selection) failed(t *Table, v View) (endpoint int, ok bool) {
 	s.tried |= 1 << s.at
-	return t.retry(v, s.tried)
+	return t.retry(v, s.tried, s.repeated)
 }
 
 // retry moves the call to the endpoint for its retry. Call it after the backoff delay, with the
@@ -175,9 +176,9 @@ func (s *selection) retry(t *Table, v View, endpoint int) bool {
 	if t.len() == 1 {
 		return true
 	}
-	at, ok := t.retry(v, s.tried)
+	at, ok := t.retry(v, s.tried, s.repeated)
 	if ok {
-		s.at = at
+		s.at, s.repeated = at, s.repeated || s.tried&(1<<at) != 0
 	}
 	return ok
 }
