@@ -59,7 +59,7 @@ func (l *retryLoop) waitRequest(ctx context.Context, now time.Duration, ran bool
 		return r, false
 	}
 	r = waitqueue.Request{Reason: w.reason, Class: int(l.terms.Priority.Class), Unrepeatable: !l.terms.MayRepeat() || l.terms.MaxAttempts(2) == 1}
-	r.Late, r.Resent = w.late, l.sentErr != nil
+	r.Late, r.Resent, r.Gated = w.late, l.sentErr != nil, w.gated
 	r.Swap, w.swap = w.swap, false
 	since := cmp.Or(w.since, now)
 	switch {

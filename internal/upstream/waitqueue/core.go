@@ -12,6 +12,10 @@ const (
 	DefaultProbeInterval = 250 * time.Millisecond
 )
 
+// sharedRecoveryDelay is how long a cluster may take to probe a server that is back, and to tell its
+// members. Without this allowance, a member would give up on an outage that it would survive alone.
+const sharedRecoveryDelay = 1500 * time.Millisecond
+
 // Config has the limits of a queue. All must be positive.
 type Config struct {
 	MaxCalls      int           // calls that may wait at the same time
@@ -81,8 +85,11 @@ func (q *core) laneFor(r Reason) *lane {
 // outageLimit returns the age from which the present outage is a long one. A stalled server gets half
 // as long again, because it first has to work off the requests that it has accepted meanwhile.
 func (q *core) outageLimit() time.Duration {
-	if q.timedOut {
+	switch {
+	case q.timedOut:
 		return q.MaxOutage + q.MaxOutage/2
+	case q.gated:
+		return q.MaxOutage + min(sharedRecoveryDelay, q.MaxOutage/2)
 	}
 	return q.MaxOutage
 }
@@ -147,6 +154,7 @@ func (q *core) join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 	}
 	if rejected && r.Reason == Unavailable {
 		q.markDown(now, q.MaxOutage)
+		q.gated = q.gated || r.Gated
 	}
 	q.lastTrouble = max(q.lastTrouble, now)
 	l := q.laneFor(r.Reason)

@@ -399,3 +399,16 @@ func TestInvariants(t *testing.T) {
 		})
 	})
 }
+
+func TestSharedOutageAllowsForTheRecoveryDelay(t *testing.T) {
+	for gated, limit := range map[bool]time.Duration{false: 10 * time.Second, true: 11500 * ms} {
+		r := newRig()
+		c, _ := r.add(Request{Reason: Unavailable, Gated: gated, ProbeAt: r.now + time.Minute})
+		if r.advance(limit - 50*ms); !c.waiting {
+			t.Errorf("gated %v: the wait ended before %v", gated, limit)
+		}
+		if r.advance(100 * ms); c.outcome != Evicted {
+			t.Errorf("gated %v: the outcome after %v is %v", gated, limit, c.outcome)
+		}
+	}
+}

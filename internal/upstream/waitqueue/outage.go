@@ -26,7 +26,8 @@ const (
 // request and from a server that is full but working.
 type health struct {
 	down        bool          // the service has been unavailable since the last success
-	downSince   time.Duration // when that began
+	gated       bool          // the shared circuit breaker has rejected a call in that outage
+	downSince   time.Duration // when the outage began
 	upSince     time.Duration // when the last outage ended
 	lastTrouble time.Duration // when an attempt last failed, or a call last asked to wait
 	failedCalls int           // distinct calls since the last success whose failure shows an outage
@@ -54,7 +55,7 @@ type health struct {
 // than forgetAfter starts a new outage, because the service may have been up in between.
 func (h *health) markDown(now, forgetAfter time.Duration) {
 	if !h.down || now-h.lastTrouble > forgetAfter {
-		h.down, h.downSince, h.failedCalls = true, now, 0
+		h.down, h.downSince, h.failedCalls, h.gated = true, now, 0, false
 		h.holdAfter = unlikelyRow(h.rateBefore)
 	}
 	h.lastTrouble = now

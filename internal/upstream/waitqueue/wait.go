@@ -99,6 +99,7 @@ type Request struct {
 	Exempt       bool // it keeps waiting in a long outage and in a lasting overload
 	NewestFirst  bool // The call has no timeout.
 	Resent       bool // it has been sent before, so a call that has not is preferred as a probe
+	Gated        bool // the shared circuit breaker has rejected it
 	MayHurry     bool // when it is short of time, it may be a probe before its ProbeAt
 	Unrepeatable bool // it is lost if it fails as a probe, so other calls are preferred for that
 }
