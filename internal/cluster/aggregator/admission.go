@@ -53,6 +53,8 @@ const (
 
 	// stalledProbeAfter is the time without a response after which the lower floor applies.
 	stalledProbeAfter = 2 * time.Second
+	// queueMemory is how long after the endpoint last had a queue a stall may be due to load.
+	queueMemory = time.Minute
 	// rebaselineAfter is how long only probes must have been admitted before high latency is
 	// accepted as the new baseline, because load cannot be its cause.
 	rebaselineAfter = time.Second
@@ -71,7 +73,7 @@ type controller struct {
 	unresponsiveSince time.Duration // 0 while the endpoint responds
 	lastSuccess       time.Duration // when any reporter last had a success
 	lastQueued        time.Duration // when the latency of successes last showed a queue
-	admitAllUntil     time.Duration // all calls are admitted until then; see contradicted
+	admitAllUntil     time.Duration // all calls are admitted until then; see resumesAll
 	probingSince      time.Duration // since when only probes are admitted; 0 if more are
 	shedding          shedDetector
 	inFlight          float32 // in-flight attempts in the previous tick
@@ -130,7 +132,7 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 	lastInFlight := float64(c.inFlight)
 	c.inFlight = float32(obs.inFlight)
 	reason := Healthy
-	if c.contradicted(now, obs) {
+	if c.resumesAll(now, obs) {
 		return Recovering
 	}
 	if obs.ok > 0 && c.admitRatio == 1 { // the other aggregators have not confirmed a stall
@@ -202,11 +204,17 @@ func (c *controller) measureThroughput(obs *observation) float64 {
 	return throughput
 }
 
-// contradicted handles an endpoint that was unresponsive according to its only reporter, when a
-// second reporter appears and a call succeeds. It then admits all calls for long enough that all
-// aggregators agree, and reports true during that time.
-func (c *controller) contradicted(now time.Duration, obs *observation) bool {
-	if c.soleWitness && c.unresponsiveSince > 0 && obs.present > 1 && obs.ok > 0 {
+// resumesAll ends the throttling of an unresponsive endpoint without a gradual ramp, in two cases:
+//
+//   - The stall was seen by the only reporter, and a call succeeds after a second one has appeared.
+//   - The endpoint responds again, and has shown no queue before or after the stall. Load was then
+//     not the cause, and a ramp would take seconds at a low call rate.
+//
+// It admits all calls for long enough that all aggregators agree, and reports true during that time.
+func (c *controller) resumesAll(now time.Duration, obs *observation) bool {
+	contradicted := c.soleWitness && obs.present > 1
+	unloaded := c.capacity > 0 && (c.lastQueued == 0 || now-c.lastQueued > queueMemory) && hasQuorum(obs.succeeding, obs.present)
+	if c.unresponsiveSince > 0 && obs.ok > 0 && (contradicted || unloaded) {
 		c.unresponsiveSince, c.admitAllUntil = 0, now+time.Second
 	}
 	if now >= c.admitAllUntil {

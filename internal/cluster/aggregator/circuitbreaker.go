@@ -101,6 +101,10 @@ func (agg *Aggregator) stepBreaker(t *Pool, x *observation) model.Outage {
 	}
 	switch {
 	case t.ok > 0 || b.acceptsLoneSuccess(t):
+		if (model.Outage{State: b.state}).Down() {
+			// The failures of an outage, followed by successes, would look like load shedding.
+			agg.controller.shedding = shedDetector{}
+		}
 		b.succeeded(t, x)
 	case t.now-b.lastFailure > evidenceExpiry, b.onlyBlocksRetries(t):
 		b.endStreak(t)
@@ -118,7 +122,7 @@ func (agg *Aggregator) stepBreaker(t *Pool, x *observation) model.Outage {
 	if b.state == model.NoOutage {
 		return agg.noOutage(b.slow > 0)
 	}
-	return b.outage(x.demand)
+	return b.outage(stalledProbeRate(x.demand, agg.baseline.value))
 }
 
 // noOutage returns the verdict of a closed breaker. Members infer an outage from timeouts and a low
@@ -149,7 +153,7 @@ func (agg *Aggregator) MayInherit() bool {
 // only a few probes during an outage, so a new streak would take seconds to build, and a rolling
 // restart would close the breaker in the meantime.
 func (agg *Aggregator) Inherit(now time.Duration, o model.Outage) {
-	contenders := baseProbeGain * probeRate * Tick.Seconds() / max(o.ProbeChance, 1).Float()
+	contenders := maxBaseRate * Tick.Seconds() / max(o.ProbeChance, 1).Float()
 	b := &sharedBreaker{state: o.State, since: now, streakBegan: now, lastFailure: now, contenders: contenders}
 	if o.State == model.Unresponsive {
 		b.slow = minFailedCalls
@@ -271,12 +275,17 @@ func (b *sharedBreaker) countContenders(t *Pool) {
 	b.contenders += weight * (n - b.contenders)
 }
 
-// outage returns this tick's verdict of a breaker that is not closed. demand is the fleet's calls
-// per second.
-func (b *sharedBreaker) outage(demand float64) model.Outage {
-	perTick := b.releases
-	if b.state != model.Recovering {
-		perTick = b.probes.next(b.state, demand)
+// outage returns this tick's verdict of a breaker that is not closed. stalledRate is the probe rate
+// for an unresponsive endpoint.
+func (b *sharedBreaker) outage(stalledRate float64) model.Outage {
+	var perTick float64
+	switch b.state {
+	case model.Recovering:
+		perTick = b.releases
+	case model.Unresponsive:
+		perTick = b.probes.next(stalledRate)
+	default:
+		perTick = b.probes.next(probeRate)
 	}
 	return model.Outage{State: b.state, ProbeChance: max(model.RatioOf(perTick/max(b.contenders, 0.01)), 1)}
 }

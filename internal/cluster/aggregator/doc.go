@@ -19,7 +19,7 @@
 //     timeout. Throttling does not begin while the queue shrinks by itself, as after a pause, or
 //     while rebalancing moves calls to the endpoint's siblings.
 //  3. If the endpoint is unresponsive, only a few probes are admitted. As soon as two members get
-//     responses, most of its known capacity is admitted again.
+//     responses, most of its known capacity is admitted again, or all calls if it has had no queue.
 //  4. Otherwise the ratio grows: quickly up to the known capacity, and then by a fifth in each
 //     feedback period.
 //  5. If latency stays high when hardly any calls are admitted, load is not the cause, and that

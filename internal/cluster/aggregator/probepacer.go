@@ -1,10 +1,6 @@
 package aggregator
 
-import (
-	"math"
-
-	"github.com/murmuration-go/murmuration/internal/model"
-)
+import "math"
 
 const (
 	// probeRate is the mean number of probes per second from the whole fleet.
@@ -12,10 +8,13 @@ const (
 	// minStalledRate is the lowest probe rate, per second, at an unresponsive endpoint, which may
 	// queue the probes.
 	minStalledRate = 1.0
-	// baseProbeGain is the fraction of the mean rate that applies just after a probe. It offsets the
-	// higher rates during gaps.
-	baseProbeGain = 0.625
-	// probesPerDoubling is the length of a gap, in probes at the mean rate, for which the rate
+	// stalledProbeLoad is the processing time, in seconds, that the probes of one second may add to
+	// that queue. It allows a higher rate at an endpoint whose requests are cheap.
+	stalledProbeLoad = 0.1
+	// maxBaseRate is the highest rate just after a probe. Together with the higher rates during gaps,
+	// it gives a mean of about probeRate.
+	maxBaseRate = 2.0
+	// probesPerDoubling is the length of a gap, in probes at the target rate, for which the rate
 	// doubles once. It is one tick at probeRate.
 	probesPerDoubling = 0.8
 	// maxProbeDoublings limits the burst that members send before the first probe is reported.
@@ -26,11 +25,11 @@ const (
 // recovery of every member.
 //
 // Members probe independently of each other. At a constant rate their probes would form a Poisson
-// process, and one recovery in a hundred would go unnoticed for 1.5 s. So the rate starts below the
-// mean after each probe, and doubles while no further one is reported. A member that reports false
+// process, and one recovery in a hundred would go unnoticed for 1.5 s. So the rate starts low
+// after each probe, and doubles while no further one is reported. A member that reports false
 // probes can only keep the rate at its base.
 type probePacer struct {
-	gap      float64 // probes that the mean rate would have sent since the last reported one
+	gap      float64 // probes that the target rate would have sent since the last reported one
 	inFlight float64 // attempts of all reporters in the previous tick
 }
 
@@ -48,15 +47,19 @@ func (p *probePacer) observe(t *Pool) {
 	p.inFlight = inFlight
 }
 
-// next returns the expected number of probes for the next tick of an outage. demand is the fleet's
-// calls per second.
-func (p *probePacer) next(state model.OutageState, demand float64) float64 {
-	rate := probeRate
-	if state == model.Unresponsive {
-		rate = min(max(stalledProbeFraction*demand, minStalledRate), probeRate)
+// stalledProbeRate returns the target probe rate at an unresponsive endpoint. demand is the fleet's
+// calls per second, and baseline the endpoint's latency in seconds, or 0 if unknown.
+func stalledProbeRate(demand, baseline float64) float64 {
+	rate := max(stalledProbeFraction*demand, minStalledRate)
+	if baseline > 0 {
+		rate = max(rate, stalledProbeLoad/baseline)
 	}
+	return min(rate, probeRate)
+}
+
+// next returns the expected number of probes for the next tick, given their target rate per second.
+func (p *probePacer) next(rate float64) float64 {
 	doublings := min(max(p.gap/probesPerDoubling-1, 0), maxProbeDoublings)
-	mean := rate * Tick.Seconds()
-	p.gap += mean
-	return mean * baseProbeGain * math.Exp2(doublings)
+	p.gap += rate * Tick.Seconds()
+	return min(rate, maxBaseRate) * Tick.Seconds() * math.Exp2(doublings)
 }

@@ -1,0 +1,63 @@
+package aggregator_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+// afterOutage returns a bench whose five members have seen the load before for 10 s, and then the
+// load during for 3 s.
+func afterOutage(t *testing.T, before, during load) *bench {
+	b := newBench(t, 5)
+	for range 40 {
+		b.tick(before)
+	}
+	for range 12 {
+		b.tick(during)
+	}
+	if !b.d.Outage.Down() {
+		t.Fatal("the shared breaker has not opened")
+	}
+	return b
+}
+
+// Retries raise the attempts during an outage and bring no successes, as at a server that sheds load.
+func TestRecoveryIsNotLoadShedding(t *testing.T) {
+	b := afterOutage(t, load{ok: 1, latency: healthy}, load{fast: 6})
+	if d := b.tick(load{ok: 2, fast: 1, latency: healthy}); d.Mode == coord.RetryNone || d.Back > 0 {
+		t.Errorf("the recovery has retry mode %v and shed ratio %.2f", d.Mode, d.Back.Float())
+	}
+}
+
+func TestAdmissionAfterAStall(t *testing.T) {
+	for name, test := range map[string]struct {
+		latency   time.Duration
+		witnesses int
+		admitsAll bool
+	}{
+		"no queue":    {healthy, 2, true},
+		"queue":       {300 * time.Millisecond, 2, false},
+		"one witness": {healthy, 1, false},
+	} {
+		b := afterOutage(t, load{ok: 2, latency: healthy}, load{slow: 2})
+		loads := []load{{dimmed: 2}, {dimmed: 2}, {dimmed: 2}}
+		for i := range test.witnesses {
+			loads[i] = load{ok: 1, dimmed: 1, latency: test.latency}
+		}
+		if d := b.tick(loads...); (d.Phi == model.AdmitAll) != test.admitsAll {
+			t.Errorf("%s: the admit ratio is %.2f", name, d.Phi.Float())
+		}
+	}
+}
+
+func TestCheapRequestsGetMoreProbesInAStall(t *testing.T) {
+	chance := func(latency time.Duration) float64 {
+		return afterOutage(t, load{ok: 1, latency: latency}, load{slow: 1}).d.Outage.ProbeChance.Float()
+	}
+	if cheap, costly := chance(healthy), chance(200*time.Millisecond); cheap < 1.5*costly {
+		t.Errorf("the probe chance is %.3f for cheap requests, and %.3f for costly ones", cheap, costly)
+	}
+}
