@@ -14,7 +14,7 @@ import (
 
 var programs = []string{"llm", "hourly"}
 
-var address = regexp.MustCompile(`replica at (\S+): .*\d a second`)
+var address = regexp.MustCompile(`replica at (\S+): .*\d per second`)
 
 // TestReplicas checks that a standalone replica learns the limit, and then shares it with a second
 // replica.
