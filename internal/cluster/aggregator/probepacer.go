@@ -29,22 +29,20 @@ const (
 // after each probe, and doubles while no further one is reported. A member that reports false
 // probes can only keep the rate at its base.
 type probePacer struct {
-	gap      float64 // probes that the target rate would have sent since the last reported one
-	inFlight float64 // attempts of all reporters in the previous tick
+	gap  float64 // probes that the target rate would have sent since the last reported one
+	sent uint16  // sum of reporter.sent in the previous tick
 }
 
-// observe records whether any member has sent an attempt in this tick. It counts in-flight attempts
-// too, since the probe of an unresponsive endpoint has no outcome until it times out.
+// observe records whether any member has sent an attempt in this tick. Outcomes would not show that:
+// the probe of an unresponsive endpoint has none until it times out, and none at all if it is cancelled.
 func (p *probePacer) observe(t *Pool) {
-	var inFlight, completed float64
+	var sent uint16
 	for r := range t.all {
-		inFlight += float64(r.inFlight)
-		completed += r.outcomes()
+		sent += r.sent
 	}
-	if completed+inFlight > p.inFlight {
-		p.gap = 0
+	if sent != p.sent {
+		p.gap, p.sent = 0, sent
 	}
-	p.inFlight = inFlight
 }
 
 // stalledProbeRate returns the target probe rate at an unresponsive endpoint. demand is the fleet's

@@ -34,10 +34,12 @@ func TestProbesLeaveNoLongGaps(t *testing.T) {
 						probes, gap = probes+1, 0
 						ending[[2]int{tick + test.ticksInFlight, i}] = true
 						m.row.Flow.InFlight++
+						m.row.Flow.Sent++
 					}
 					if loads[i] = (load{dimmed: 1}); ending[[2]int{tick, i}] {
 						loads[i] = test.outcome
 						m.row.Flow.InFlight--
+						m.row.Flow.Sent-- // member.see counts it again
 					}
 				}
 				b.tick(loads...)
@@ -47,5 +49,17 @@ func TestProbesLeaveNoLongGaps(t *testing.T) {
 				t.Errorf("got %.2f probes a second and a gap of %v, want 2.5 to 3.2 and at most 1.5 s", rate, longest)
 			}
 		})
+	}
+}
+
+// Cancelled probes have no outcome, and a steady stream of them keeps the in-flight count constant.
+func TestProbesWithoutOutcomeEndAGap(t *testing.T) {
+	b := afterOutage(t, load{ok: 1, latency: healthy}, load{slow: 1})
+	before := b.d.Outage.ProbeChance.Float()
+	for range 8 {
+		b.tick(load{lost: 1}, load{dimmed: 1})
+	}
+	if after := b.d.Outage.ProbeChance.Float(); !b.d.Outage.Down() || after > 1.1*before {
+		t.Errorf("the probe chance went from %.3f to %.3f, in the state %v", before, after, b.d.Outage.State)
 	}
 }

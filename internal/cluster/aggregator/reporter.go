@@ -22,6 +22,7 @@ type reporter struct {
 	zone        string
 	capacity    float64
 	target      uint16
+	sent        uint16 // low bits of the number of attempts sent; only a change matters
 	mix         model.Mix
 	spillover   bool
 	overridden  bool
@@ -87,6 +88,7 @@ func (r *reporter) record(now time.Duration, from wire.Origin, row *wire.ReportR
 	r.inFlight, r.timeout, r.mix, r.overridden = row.Flow.InFlight, row.Timeout, row.Mix, row.Overridden
 	r.usesClasses, r.throttles = row.ShedsByClass, row.AdmitRatio < model.AdmitAll && row.Tagged.Sent > 0
 	r.zone, r.capacity, r.target, r.spillover = p.Zone, p.Capacity, p.Target, p.Spillover
+	r.sent = uint16(row.Flow.Sent)
 	r.distress.Set(distress{row.Flow.Late, row.Pushback, row.Grounds})
 }
 
