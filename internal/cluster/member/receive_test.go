@@ -200,7 +200,7 @@ func TestPeerAggregatorsAreInformed(t *testing.T) {
 		for range 4 * seconds {
 			for i, from := range s.others[:2] {
 				row := reportRow("e", uint64(s.now/time.Millisecond))
-				row.Service = "svc"
+				row.Service, row.Flow.Sent = "svc", row.Totals.Demand
 				if fail {
 					row.Totals.OK, row.Totals.FailFast = uint64(time.Hour/time.Millisecond), row.Totals.Demand-uint64(time.Hour/time.Millisecond)
 				}
