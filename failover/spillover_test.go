@@ -9,7 +9,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// The replicas want 150 calls a second in all, and the standby can take 40.
+// The replicas want 150 calls a second in all, and the standby can take 40. The first 5 s may
+// slightly exceed that, because the members start with full buckets and estimated shares.
 func TestCapacityLimitsSpillover(t *testing.T) {
 	endpoints := []failover.Endpoint{{Name: "primary", Capacity: 2000}, {Name: "standby", Priority: 1, Capacity: 40}}
 	for _, n := range []int{1, 3, 12} {
@@ -22,7 +23,7 @@ func TestCapacityLimitsSpillover(t *testing.T) {
 						time.Sleep(period)
 						f.locked(func() {
 							rate := float64(f.requests["standby"]) / period.Seconds()
-							if t.Logf("the standby gets %.1f calls a second", rate); rate > 40 || i == 2 && (rate < 22 || rate > 31) {
+							if t.Logf("the standby gets %.1f calls a second", rate); rate > 46 || i > 0 && rate > 40 || i == 2 && (rate < 22 || rate > 31) {
 								t.Error("want about three quarters of its Capacity")
 							}
 						})
