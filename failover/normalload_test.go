@@ -55,10 +55,11 @@ func TestBursts(t *testing.T) {
 }
 
 // TestLongResponsesAfterAnOutage has nine of ten responses take over half of the timeout at any
-// load. The concurrency limit must still be lifted.
+// load, while the tenth comes from a cache. The concurrency limit must still be lifted. The call
+// rates vary at which point of the recovery the cache hits arrive.
 func TestLongResponsesAfterAnOutage(t *testing.T) {
 	t.Parallel()
-	day{rate: 5, timeout: 5 * time.Second, from: 100 * time.Second, to: 3 * time.Minute, serve: func(ctx context.Context, r request) error {
+	serve := func(ctx context.Context, r request) error {
 		switch {
 		case r.troubled():
 			return answerIn(ctx, never, nil)
@@ -66,7 +67,10 @@ func TestLongResponsesAfterAnOutage(t *testing.T) {
 			return answerIn(ctx, 50*time.Millisecond, nil)
 		}
 		return answerIn(ctx, 2200*time.Millisecond+time.Duration(r.luck*float64(1600*time.Millisecond)), nil)
-	}}.wants(t, .99)
+	}
+	for rate := 4.0; rate < 8; rate += .5 {
+		day{rate: rate, timeout: 5 * time.Second, from: 100 * time.Second, to: 3 * time.Minute, serve: serve}.wants(t, .99)
+	}
 }
 
 // TestBehindAProxy has a proxy return 504 after a second, while the server keeps working.

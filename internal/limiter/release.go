@@ -68,7 +68,7 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 	r.Timeout, l.timeout = l.estimator.effective(now, r.Timeout), l.estimator.effective(now, l.timeout)
 	busy := l.tracked + l.untracked()
 	overtaken := !untracked && p.sequence() < l.headSequence
-	if r.OK && !untracked {
+	if r.OK && !untracked && !l.estimator.mayHaveBypassed() {
 		l.updateBaseline(p.inFlight(), busy, r.Latency)
 	}
 

@@ -128,6 +128,13 @@ func (t *timeoutEstimator) recordResponse(now, latency, baseline time.Duration, 
 	return true
 }
 
+// mayHaveBypassed reports whether the latest response was much faster than usual, and not part of a
+// streak of such responses. It must not lower the baseline: after one cache hit, the normal latency
+// of a slow endpoint would count as queueing delay, and the limit would shrink to one request.
+func (t *timeoutEstimator) mayHaveBypassed() bool {
+	return 0 < t.fastStreak && t.fastStreak < bypassStreak
+}
+
 // latencyRisen reports whether the mean latency is clearly above the median, as it is in a queue,
 // or above the target. Without this check, an endpoint with some inherently slow responses would
 // get a limit, which would refuse bursts that the endpoint handles at its usual latency.
