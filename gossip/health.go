@@ -80,6 +80,14 @@ func opinion(ratio model.Ratio, m coord.Mode) Opinion {
 	return Opinion{Phi: ratio.Float(), Retries: m.String()}
 }
 
+// retryMode returns which retries a verdict allows. An open shared breaker allows none.
+func retryMode(v *member.Verdict) coord.Mode {
+	if v.Row.Outage.Down() {
+		return coord.RetryNone
+	}
+	return v.Row.Mode
+}
+
 func differ(o, p Opinion) bool {
 	return o.Retries != p.Retries || (o.Phi < 1) != (p.Phi < 1) || o.Phi > p.Phi*disagreementFactor || p.Phi > o.Phi*disagreementFactor
 }
@@ -110,7 +118,7 @@ func (t *verdictSummary) add(service, endpoint string, verdicts []member.Verdict
 		v := &verdicts[i]
 		t.ages = append(t.ages, v.Age)
 		if counts(v) {
-			ratios, modes = append(ratios, v.Row.Phi), append(modes, v.Row.Mode)
+			ratios, modes = append(ratios, v.Row.Phi), append(modes, retryMode(v))
 		}
 	}
 	if len(ratios) < 2 {
@@ -121,7 +129,7 @@ func (t *verdictSummary) add(service, endpoint string, verdicts []member.Verdict
 	agreed := opinion(ratios[1], modes[len(modes)-2]) // the second most restrictive of each
 	for i := range verdicts {
 		v := &verdicts[i]
-		if says := opinion(v.Row.Phi, v.Row.Mode); counts(v) && differ(says, agreed) {
+		if says := opinion(v.Row.Phi, retryMode(v)); counts(v) && differ(says, agreed) {
 			t.disagreements = append(t.disagreements, Disagreement{Service: service, Endpoint: endpoint, Steward: v.Origin.Member, Says: says, InForce: agreed})
 		}
 	}
