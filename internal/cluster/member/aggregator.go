@@ -37,6 +37,7 @@ type tickResult struct {
 	row     wire.VerdictRow
 	traffic aggregator.Traffic
 	changed bool // reporters must be sent the verdict immediately
+	opened  bool // the shared circuit breaker has opened in this tick
 }
 
 // stepEndpoint steps an endpoint's aggregator and stores the result in r.
@@ -265,7 +266,7 @@ func (n *Member) decide(now time.Duration) {
 		}
 		s.programs = slices.DeleteFunc(s.programs, func(c *programState) bool { return c.endpoints.Len() == 0 && c.callers.Len() == 0 })
 		n.advise(now, s)
-		s.respond(now, &post)
+		s.respond(now, n.roster, &post)
 	}
 	for _, member := range post.order {
 		if member != n.self {

@@ -44,6 +44,7 @@ func (n *Member) publish(now time.Duration, s *service, d *endpointState) {
 	notify, news := d.recordPushback(now, row.Pushback)
 	is := verdictSummary{row.Phi, row.Avoid, row.Mode, row.State == wire.Throttled, row.Outage.State}
 	changed := is.differs(d.sent)
+	d.opened = row.Outage.Down() && !(model.Outage{State: d.sent.outage}).Down()
 	if changed {
 		d.sent = is
 	}
@@ -82,12 +83,13 @@ func (n *Member) publish(now time.Duration, s *service, d *endpointState) {
 //
 // The rows for one member are batched, with those for its own program first, because members of
 // earlier releases follow the first row about an endpoint.
-func (s *service) respond(now time.Duration, post *outbox[wire.VerdictRow]) {
+func (s *service) respond(now time.Duration, roster *Roster, post *outbox[wire.VerdictRow]) {
 	every, unhealthy := s.refreshInterval()
 	for _, c := range s.programs {
 		for _, caller := range c.callOrder {
 			c.respond(now, caller, every, unhealthy, post)
 		}
+		c.announceOutages(roster, post)
 	}
 	for _, c := range s.programs {
 		peersDue := unhealthy && now-c.peersRefreshedAt >= every
@@ -97,11 +99,7 @@ func (s *service) respond(now time.Duration, post *outbox[wire.VerdictRow]) {
 		for _, d := range c.endpoints.All() {
 			if d.changed || peersDue && d.row.State != wire.Closed {
 				for _, aggregatorName := range s.aggregators {
-					if !slices.ContainsFunc(post.rows[aggregatorName], func(row wire.VerdictRow) bool {
-						return row.Service == s.name && row.Endpoint == d.endpoint && row.Program == d.row.Program
-					}) {
-						post.add(aggregatorName, d.row)
-					}
+					addVerdictOnce(post, aggregatorName, &d.row)
 				}
 			}
 			if d.changed {
@@ -109,6 +107,31 @@ func (s *service) respond(now time.Duration, post *outbox[wire.VerdictRow]) {
 			}
 			d.tickResult = nil
 		}
+	}
+}
+
+// announceOutages tells all replicas of the program directly that a shared breaker has opened.
+// Gossip is probabilistic and sometimes misses a member, especially in a small cluster, and an idle
+// member sends no report to which a later verdict could respond.
+func (s *programState) announceOutages(roster *Roster, post *outbox[wire.VerdictRow]) {
+	for _, d := range s.endpoints.All() {
+		if !d.opened {
+			continue
+		}
+		for _, name := range roster.Names {
+			if roster.Program(name) == s.program {
+				addVerdictOnce(post, name, &d.row)
+			}
+		}
+	}
+}
+
+// addVerdictOnce queues a verdict for a member, unless it is already queued.
+func addVerdictOnce(post *outbox[wire.VerdictRow], to string, row *wire.VerdictRow) {
+	if !slices.ContainsFunc(post.rows[to], func(r wire.VerdictRow) bool {
+		return r.Service == row.Service && r.Endpoint == row.Endpoint && r.Program == row.Program
+	}) {
+		post.add(to, *row)
 	}
 }
 

@@ -1,0 +1,27 @@
+package member
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+func TestOutageIsAnnouncedOnceToIdleReplicas(t *testing.T) {
+	roster := List{Names: []string{"idle", "other"}, Programs: map[string]string{"idle": "shop", "other": "batch"}}.Roster()
+	endpoint, program := &endpointState{endpoint: "a"}, &programState{program: "shop"}
+	program.endpoints.Set(endpoint)
+	n, s := &Member{self: "aggregator", roster: roster}, &service{name: "payments", programs: []*programState{program}}
+	for tick, step := range []struct {
+		state model.OutageState
+		want  []string
+	}{{model.NoOutage, nil}, {model.Failing, []string{"idle"}}, {model.Failing, nil}, {model.Unresponsive, nil}} {
+		endpoint.tickResult = &tickResult{row: wire.VerdictRow{Service: s.name, Endpoint: "a", Phi: model.AdmitAll, Outage: model.Outage{State: step.state}}}
+		var post outbox[wire.VerdictRow]
+		n.publish(0, s, endpoint)
+		if s.respond(0, roster, &post); !slices.Equal(post.order, step.want) {
+			t.Errorf("in tick %d the verdict goes to %v, want %v", tick, post.order, step.want)
+		}
+	}
+}
