@@ -104,6 +104,9 @@ func (agg *Aggregator) stepBreaker(t *Pool, x *observation) model.Outage {
 		if (model.Outage{State: b.state}).Down() {
 			// The failures of an outage, followed by successes, would look like load shedding.
 			agg.controller.shedding = shedDetector{}
+			// The breaker's probes end now, so admission control must let enough calls through to
+			// confirm the recovery, even if the pool has ignored this success.
+			agg.controller.lastSuccess = t.now
 		}
 		b.succeeded(t, x)
 	case t.now-b.lastFailure > evidenceExpiry, b.onlyBlocksRetries(t):

@@ -61,3 +61,16 @@ func TestCheapRequestsGetMoreProbesInAStall(t *testing.T) {
 		t.Errorf("the probe chance is %.3f for cheap requests, and %.3f for costly ones", cheap, costly)
 	}
 }
+
+// The pool ignores a single reporter's success while others time out, but the breaker closes on it.
+// Admission control must then let through enough calls to confirm the recovery.
+func TestLoneSuccessRaisesTheAdmitRatio(t *testing.T) {
+	b := afterOutage(t, load{ok: 1, latency: healthy}, load{slow: 1})
+	stalled := b.d.Phi.Float()
+	if d := b.tick(load{ok: 1, latency: healthy}, load{slow: 1}); d.Outage.Down() {
+		t.Fatal("the shared breaker has not closed")
+	}
+	if got := b.tick(load{dimmed: 1}).Phi.Float(); got < 2*stalled {
+		t.Errorf("the admit ratio is %.2f after a success, and was %.2f before", got, stalled)
+	}
+}
