@@ -272,11 +272,18 @@ func (l *retryLoop) backOff(ctx context.Context) {
 	next := l.course.Next(&l.Table, l.endpointTable)
 	to := l.retryRoute(next.At)
 	to.Elsewhere, to.Turn = next.Moves, next.Failover
+	to.AwaitToken = l.config.defersRetries()
+	if to.AwaitToken && !l.config.mayWait(l.terms) { // other calls await the recovery in the queue
+		to.AwaitRecovery = l.endpointTable
+	}
 	if next.At >= 0 && l.targets[next.At].timedOutWhileSlow(err) {
-		to.Mode, to.Off = retry.ModeNone, l.targets[next.At].NoRetry()
+		to.Mode, to.Off, to.AwaitRecovery = retry.ModeNone, l.targets[next.At].NoRetry(), nil
 	}
 	if !l.call.Next(ctx, err, to) {
 		l.callEnded, l.step = true, balancer.Step{}
+		if to.Off == nil { // a breaker may have opened while the retry waited for a token
+			to.Off = l.retryRoute(next.At).Off
+		}
 		if to.Off != nil && next.At >= 0 && (l.waiter == nil || l.waiter.reason == 0) {
 			l.noteRejection(ctx, l.targets[next.At], to.Off)
 		}

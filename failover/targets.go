@@ -156,6 +156,14 @@ func (r *endpointTable) Restricted(i int) bool       { return r.targets[i].restr
 func (r *endpointTable) Slow(i int) bool             { return r.targets[i].LimiterState().HighBaseline }
 func (r *endpointTable) AcceptsSpillover(i int) bool { return r.targets[i].AcceptsSpillover() }
 
+// AcceptsRetries reports whether any endpoint would admit a retry now.
+func (r *endpointTable) AcceptsRetries() bool {
+	return slices.ContainsFunc(r.targets, func(t *target) bool {
+		_, err := t.breaker.Retryable()
+		return err == nil && !t.disabled && t.HasCapacity(true)
+	})
+}
+
 func (r *endpointTable) Retries(i int) coord.Mode {
 	if len(r.targets) > 1 && !r.targets[i].HasCapacity(true) {
 		return coord.RetryNone

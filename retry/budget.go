@@ -214,7 +214,7 @@ func (b *Budget) route() Route {
 	if b == nil {
 		return Route{}
 	}
-	to := Route{Mode: b.mode(), Latency: b.Latency()}
+	to := Route{Mode: b.mode(), Latency: b.Latency(), AwaitToken: true, AwaitRecovery: wholeService{b}}
 	to.Pushback, to.Failing = b.shared.Pushback(clock.Now())
 	return to
 }

@@ -20,13 +20,6 @@ const (
 	// sent.
 	maxTokenWait      = 250 * time.Millisecond
 	maxHedgeTokenWait = 20 * time.Millisecond
-
-	// maxOutageWait is the age of an outage beyond which calls no longer wait for it to end.
-	maxOutageWait = 10 * time.Second
-
-	// pauseRecheckDelay is the minimum base of the backoff in an outage if the server has requested
-	// a pause.
-	pauseRecheckDelay = 250 * time.Millisecond
 )
 
 // Decision describes how the cluster or an operator has affected a call, in ways that its error
@@ -99,21 +92,35 @@ func (b *Budget) borrow(ctx context.Context, want budget.Retry, limit time.Durat
 	}
 }
 
+// fleetToken gets the token for a retry from the fleet, or from the reserve if the aggregators do not
+// respond.
+func (c *Call) fleetToken(ctx context.Context, t *attempts.Terms, plan *retryPlan) (budget.Token, bool) {
+	b := c.policy.Budget
+	if ctx.Err() != nil || b.retriesOff() {
+		return budget.Token{}, false
+	}
+	token, ok, timedOut := b.borrow(ctx, plan.request, min(maxTokenWait, timeRemaining(ctx, plan.to.Latency)/2))
+	switch {
+	case ok:
+		return token, true
+	case timedOut:
+		return b.budget.TakeReserve(clock.Now(), plan.request)
+	}
+	return c.awaitToken(ctx, t, plan)
+}
+
 // payFromFleet pays for a retry whose backoff has ended, and for which the budget had no token
 // before. If it returns false, it has set c.stop.
-func (c *Call) payFromFleet(ctx context.Context, want budget.Retry, to Route) bool {
-	b := c.policy.Budget
-	t, ok, timedOut := b.borrow(ctx, want, min(maxTokenWait, timeRemaining(ctx, to.Latency)/2))
-	if timedOut {
-		t, ok = b.budget.TakeReserve(clock.Now(), want)
-	}
+func (c *Call) payFromFleet(ctx context.Context, terms *attempts.Terms, plan *retryPlan) bool {
+	b, want, to := c.policy.Budget, plan.request, plan.to
+	t, ok := c.fleetToken(ctx, terms, plan)
 	switch {
 	case ok:
 		c.attempts.Paid(t)
 		return true
 	case ctx.Err() != nil:
 		c.stop = contextError(ctx)
-	case b.budget.InOutage():
+	case b.retriesOff():
 		c.stop = ErrRetriesOff
 		c.notifyDecision(ctx, DecisionRetriesOff, to.Endpoint, 0)
 	default:
@@ -122,49 +129,6 @@ func (c *Call) payFromFleet(ctx context.Context, want budget.Retry, to Route) bo
 		c.stopExhausted(to)
 	}
 	return false
-}
-
-// waitOutOutage backs off without sending anything while the shared circuit breakers of all
-// endpoints are open, and reports whether one has closed. Each backoff uses up one of the call's
-// attempts, so the call lasts as long as it would if the server itself had failed them.
-//
-// Without this, a program whose BaseDelay carries its calls through a short outage would lose them
-// by joining a cluster. The default backoff is too short for that, so such calls fail at once.
-func (c *Call) waitOutOutage(ctx context.Context, t *attempts.Terms, err error, paused bool) bool {
-	b, backoff := c.policy.Budget, c.policy.backoff()
-	if paused {
-		backoff.Base = max(backoff.Base, pauseRecheckDelay)
-	}
-	if b == nil || backoff.Base <= 0 || t.FailFast {
-		return false
-	}
-	limit := t.MaxAttempts(c.policy.currentMaxAttempts())
-	if c.Sent() > 0 {
-		limit-- // the retry that is due must remain
-	}
-	for waited := false; ; waited = true {
-		since, down := b.coordinator.Outage()
-		if !down {
-			return waited
-		}
-		longest := backoff.Longest(c.Try()+c.attempts.Skipped(), 0)
-		wait := longest/2 + rand.N(longest/2+1)
-		if clock.Now()-since > maxOutageWait || !c.attempts.More(limit) || wait >= timeRemaining(ctx, b.Latency()) {
-			return false
-		}
-		c.notifyDecision(ctx, DecisionOutageWait, "", wait)
-		if !c.sleep(ctx, t, err, wait) {
-			return false
-		}
-		c.attempts.Skip()
-	}
-}
-
-// Outlast is for a call whose attempt a breaker has rejected with err. If the cluster has opened
-// that breaker and the Policy sets a BaseDelay, the call backs off as if its attempts were failing.
-// Outlast reports whether the outage has ended meanwhile, so that the attempt can be made.
-func (c *Call) Outlast(ctx context.Context, err error) bool {
-	return attempts.NotSent(err) && c.Sent() == 0 && c.waitOutOutage(ctx, attempts.Of(ctx), err, false)
 }
 
 // report sends the outcome of an attempt of Do or Value to the cluster. ctx is the caller's

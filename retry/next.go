@@ -73,10 +73,13 @@ func (c *Call) planRetry(ctx context.Context, t *attempts.Terms, err error, to R
 	if to.Elsewhere {
 		retryAfter = 0
 	}
-	if to.Mode == ModeNone && b != nil && b.InOutage() && (c.policy.BaseDelay > 0 || retryAfter > 0) {
+	timedOut := c.timedOutAttempt == c.Number() || errors.Is(err, context.DeadlineExceeded) || attempts.IsGatewayTimeout(err)
+	if !timedOut || !mayDefer(t) || b == nil || !b.Pooled() {
+		to.AwaitRecovery = nil
+	}
+	if to.Mode == ModeNone && b != nil && b.InOutage() && (c.policy.BaseDelay > 0 || retryAfter > 0 || to.AwaitRecovery != nil) {
 		to.Mode = ModeAll // the breaker may have closed by the end of the backoff
 	}
-	timedOut := c.timedOutAttempt == c.Number() || errors.Is(err, context.DeadlineExceeded) || attempts.IsGatewayTimeout(err)
 	plan := retryPlan{
 		to:      to,
 		request: budget.Retry{Mode: to.Mode, Nested: t.InRetry(), Failover: to.Turn, AfterTimeout: timedOut},
@@ -113,7 +116,10 @@ func (c *Call) giveUp(ctx context.Context, t *attempts.Terms, plan *retryPlan) {
 func (c *Call) ensurePaid(ctx context.Context, t *attempts.Terms, err error, plan *retryPlan) bool {
 	if plan.decision == budget.Unpaid {
 		c.waitOutOutage(ctx, t, err, plan.limits.RetryAfter > 0 || plan.to.Pushback > 0)
-		if !c.payFromFleet(ctx, plan.request, plan.to) {
+		if plan.to.AwaitRecovery != nil {
+			c.awaitRecovery(ctx, t, plan.to)
+		}
+		if !c.payFromFleet(ctx, t, plan) {
 			return false
 		}
 	}

@@ -133,3 +133,24 @@ func TestCutOffMemberUsesItsOwnBucket(t *testing.T) {
 		t.Error("the member has not returned to the fleet's budget")
 	}
 }
+
+func TestDeferralsAreLimitedInEachShortage(t *testing.T) {
+	deferred := func(f *fleet) (n int) {
+		for range 100 {
+			if f.now += time.Second; f.accounts[0].MayDefer(f.now) {
+				n++
+			}
+		}
+		return n
+	}
+	f := newFleet(10, budget.Rules{})
+	for range 2 {
+		if got := deferred(f); got != budget.CreditBurst {
+			t.Errorf("%d retries were deferred in a lasting shortage, want %d", got, budget.CreditBurst)
+		}
+		f.now += time.Minute
+	}
+	if got := deferred(newFleet(10, budget.Rules{PerSecond: 50})); got != 0 {
+		t.Errorf("%d retries were deferred under a hard limit, want none", got)
+	}
+}

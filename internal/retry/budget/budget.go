@@ -87,6 +87,8 @@ type Budget struct {
 	coordinator  coord.Coordinator
 	fleet        atomic.Pointer[Fleet] // nil until Join
 	own, surplus atomic.Int64          // Tokens; see Pool
+	lastShortage atomic.Int64          // when MayDefer was last called
+	deferrals    atomic.Int64          // retries that have asked to be deferred in that shortage
 
 	lastFreeFailover atomic.Int64 // when a failover retry was last free; see Retry.Failover
 	timeouts         timeoutGuard

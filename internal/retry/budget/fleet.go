@@ -123,6 +123,19 @@ func (b *Budget) TakeReserve(now time.Duration, w Retry) (Token, bool) {
 	return t, !b.InOutage() && b.bucket.TakeAbove(t.price, 0) && b.withinRate(now, t)
 }
 
+// shortageGap is the time without a denied retry after which a shortage of tokens has ended.
+const shortageGap = 2 * time.Second
+
+// MayDefer reports whether a retry that the fleet has denied may wait for a token. In each shortage,
+// as many retries may wait as the reserve would have paid for without a cluster. The others fail at
+// once, so that a lasting shortage adds no latency.
+func (b *Budget) MayDefer(now time.Duration) bool {
+	if now-time.Duration(b.lastShortage.Swap(int64(now))) > shortageGap {
+		b.deferrals.Store(0)
+	}
+	return !b.Hard() && Of(float64(b.deferrals.Add(1))) <= b.Reserve()
+}
+
 // Deny records a retry that could not be paid for, so that the fleet knows of the demand.
 func (b *Budget) Deny(w Retry) {
 	if b.Pooled() {
