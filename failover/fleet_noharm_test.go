@@ -148,6 +148,7 @@ func TestRetriesAreDeferredOnlyIfCallsMayWait(t *testing.T) {
 		"FailFast": {failFast: true},
 		"Await":    {config: failover.Config{Await: -1}},
 		"MaxWait":  {config: failover.Config{Queue: failover.QueueConfig{MaxWait: -1}}},
+		"MaxDelay": {config: failover.Config{Retry: retry.Policy{MaxDelay: time.Millisecond}}},
 		"MaxCalls": {config: failover.Config{Queue: failover.QueueConfig{MaxCalls: 1}}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -49,13 +49,16 @@ func (c *Call) poll(ctx context.Context, t *attempts.Terms, limit time.Duration,
 	return false
 }
 
-// mayDefer reports whether the caller accepts a deferred retry.
-func mayDefer(t *attempts.Terms) bool { return !t.FailFast && !t.Sheddable() }
+// mayDefer reports whether the caller accepts a deferred retry. A policy that sets its own delays
+// does not.
+func (c *Call) mayDefer(t *attempts.Terms) bool {
+	return !t.FailFast && !t.Sheddable() && c.policy.BaseDelay == 0 && c.policy.MaxDelay == 0
+}
 
 // awaitToken keeps asking the fleet for a token that it has denied, until the shared breaker opens.
 func (c *Call) awaitToken(ctx context.Context, t *attempts.Terms, plan *retryPlan) (token budget.Token, ok bool) {
 	b := c.policy.Budget
-	if !plan.to.AwaitToken || !mayDefer(t) || !b.budget.MayDefer(clock.Now()) {
+	if !plan.to.AwaitToken || !c.mayDefer(t) || !b.budget.MayDefer(clock.Now()) {
 		return token, false
 	}
 	c.poll(ctx, t, maxTokenDeferral, func() bool {
