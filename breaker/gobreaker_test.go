@@ -12,6 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -69,9 +70,9 @@ type twins struct {
 	openFor time.Duration
 }
 
-// property checks a property in virtual time. Each case has a synctest bubble of its own.
-func property(t *testing.T, prop func(*rapid.T)) {
-	rapid.Check(t, func(r *rapid.T) {
+// checkProperty checks a property in virtual time. Each case has a synctest bubble of its own.
+func checkProperty(t *testing.T, prop func(*rapid.T)) {
+	property.Check(t, func(r *rapid.T) {
 		var failure any
 		synctest.Test(t, func(*testing.T) {
 			defer func() { failure = recover() }()
@@ -167,7 +168,7 @@ func (w *twins) step(d time.Duration) {
 // TestDoFollowsGobreaker checks that, without a cluster or with one that sends no advice, a Breaker
 // follows gobreaker's own state machine on every trace of Do.
 func TestDoFollowsGobreaker(t *testing.T) {
-	property(t, func(t *rapid.T) {
+	checkProperty(t, func(t *rapid.T) {
 		b := New("a", drawConfig(t))
 		openFor := b.current.Load().openFor()
 		g := gobreaker.NewCircuitBreaker[any](settings(*b.config.Load(), openFor))
@@ -212,7 +213,7 @@ func fly(do func(fn func() error) bool) func(error) {
 // TestAllowFollowsGobreaker is TestDoFollowsGobreaker for Allow, whose calls overlap
 // without goroutines.
 func TestAllowFollowsGobreaker(t *testing.T) {
-	property(t, func(t *rapid.T) {
+	checkProperty(t, func(t *rapid.T) {
 		b := New("a", drawConfig(t))
 		openFor := b.current.Load().openFor()
 		g := gobreaker.NewTwoStepCircuitBreaker[any](settings(*b.config.Load(), openFor))

@@ -16,6 +16,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -93,7 +94,7 @@ func TestRetriesTurnedOffDuringTheWait(t *testing.T) {
 // The same holds for random advice, breakers and outcomes. Also, a call does not go to an
 // endpoint twice while another one accepts retries.
 func TestRetriesGoOnlyWhereAllowed(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		names := []string{"a", "b", "c", "d"}
 		c, s := inCluster(names...)
 		c.Retry.MaxAttempts = 6

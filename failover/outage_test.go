@@ -19,6 +19,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/priority"
 )
@@ -255,7 +256,7 @@ func TestQueueConfigIsValidated(t *testing.T) {
 func TestCallsThatWaitKeepTheirContract(t *testing.T) {
 	errPermanent := retry.Permanent(syscall.ECONNRESET)
 	faults := []error{nil, errClosedPort, errClosedPort, syscall.ECONNRESET, errDown, errPermanent, retry.After(errDown, time.Second), context.DeadlineExceeded}
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		c := failover.Config{Endpoints: named("a", "b", "c")[:rapid.IntRange(1, 3).Draw(r, "endpoints")], Retry: withTimeout}
 		c.Retry.MaxAttempts = rapid.IntRange(0, 4).Draw(r, "attempts")
 		c.Budget.Ratio = rapid.SampledFrom([]float64{0, 0.1}).Draw(r, "ratio")

@@ -18,6 +18,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -243,7 +244,7 @@ func drawConfig(t *rapid.T) failover.Config {
 // Members compare these hashes, so a reconfigured replica must not seem to differ from a restarted
 // one.
 func TestReconfigureReportsThePolicyOfANewGroup(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		before, after := drawConfig(r), drawConfig(r)
 		after.Endpoints = named("a", "b", "c")[:max(len(before.Endpoints), len(after.Endpoints))]
 		running, restarted := upstream.NewService("svc"), upstream.NewService("svc")

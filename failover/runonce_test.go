@@ -15,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
@@ -55,7 +56,7 @@ func drawError(t *rapid.T, depth int) errorTree {
 
 // MaxAttempts and Permanent limit how often a function runs, whatever its error wraps.
 func TestRunsAreLimitedWhateverTheError(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		tree, permanent := drawError(r, 3), rapid.Bool().Draw(r, "permanent")
 		if retry.NotSent(tree.err) != tree.rejected {
 			r.Fatalf("NotSent is %v for: %v", !tree.rejected, tree.err)

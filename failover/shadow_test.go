@@ -20,6 +20,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -29,7 +30,7 @@ import (
 // breakers and budgets here, since local throttling and spillover are random; TestShadow in package
 // script covers those.
 func TestShadowActsStandalone(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		seed := rapid.Uint64().Draw(r, "seed")
 		steps := rapid.IntRange(1, 150).Draw(r, "steps")
 		synctest.Test(t, func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -22,7 +23,7 @@ import (
 // time, which is random between 10 s and 11 s, is longer than all short steps together and shorter
 // than one long step.
 func TestIsolatedMemberActsStandalone(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		var failure any
 		synctest.Test(t, func(t *testing.T) {
 			defer func() { failure = recover() }()

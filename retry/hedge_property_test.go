@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -21,7 +22,7 @@ import (
 //   - ErrSuperseded is never returned.
 func TestHedgedCallAccounting(t *testing.T) {
 	ends := []error{nil, errDown, retry.Permanent(errDown), refusal{}, deaf{}, deaf{errDown}}
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		steps := make([]step, 4)
 		for i := range steps {
 			steps[i] = step{

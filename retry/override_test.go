@@ -9,6 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -16,7 +17,7 @@ import (
 // allow more retries than first attempts have earned (guarantee G1).
 func TestOverridesCreateNoTokens(t *testing.T) {
 	kinds := []model.OverrideKind{0, model.Freeze, model.ForceClosed, model.ForceOpen, model.RetriesOff, model.Drain, model.Prefer}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		const ratio, most, debt = .5, 2, 1
 		cl := newCluster()
 		e := cl.Service.Endpoint("a")

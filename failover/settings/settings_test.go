@@ -18,6 +18,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -216,7 +217,7 @@ func TestFromEnv(t *testing.T) {
 
 // Any values within the ranges give the same settings from JSON and from the environment.
 func TestFormatsAgree(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var want Settings
 		var environment []string
 		for _, v := range variablesOf("", reflect.ValueOf(&want).Elem()) {

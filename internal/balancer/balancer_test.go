@@ -12,6 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // known is a View whose results are set by a test, with one bit for each endpoint.
@@ -240,7 +241,7 @@ func TestWeights(t *testing.T) {
 // TestRules checks with random Views that a call never asks an endpoint again that has refused
 // it, and never goes to one that is out of use.
 func TestRules(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		places := rapid.SliceOfN(rapid.Custom(func(r *rapid.T) Place {
 			return Place{
 				Zone: rapid.SampledFrom([]string{"", "a", "b"}).Draw(r, "zone"), Priority: rapid.IntRange(0, 1).Draw(r, "priority"),

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // TestSteps checks the steps that follow each sequence of outcomes. Endpoints 0 and 1 are
@@ -81,7 +82,7 @@ func told(s Step) string {
 // TestCallsEnd checks that a call always ends if its retries do, that it is diverted at most once,
 // and that it asks no endpoint forever.
 func TestCallsEnd(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		n := rapid.IntRange(1, 6).Draw(r, "endpoints")
 		home := rapid.IntRange(1, n).Draw(r, "home")
 		bits := func(what string) uint64 { return rapid.Uint64Range(0, 63).Draw(r, what) }

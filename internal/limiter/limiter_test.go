@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/murmuration-go/murmuration/internal/limiter"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 const ms = time.Millisecond
@@ -295,7 +296,7 @@ func TestUnusedPermit(t *testing.T) {
 // is never too high, memory is kept only for in-flight and recent requests, and there is capacity
 // again after a minute without requests.
 func TestInvariants(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		w, now, latest := limiter.New(), time.Hour, time.Hour
 		spans := rapid.Custom(func(t *rapid.T) time.Duration {
 			return time.Duration(rapid.Int64Range(0, int64(rapid.SampledFrom([]time.Duration{ms, time.Second, 10 * time.Second}).Draw(t, "about"))).Draw(t, "span"))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 func drawCounts(t *rapid.T) (n [criticality.Classes]float64) {
@@ -20,7 +21,7 @@ func drawCounts(t *rapid.T) (n [criticality.Classes]float64) {
 // TestSplit checks that, for any mix, the admitted first attempts add up to the admit ratio, and
 // that a lower class gets nothing until the higher ones are admitted in full.
 func TestSplit(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		n, phi := drawCounts(t), model.Ratio(rapid.Uint16().Draw(t, "phi"))
 		m := model.MixOf(n)
 		sum, goes, all := 0., 0., 0.
@@ -57,7 +58,7 @@ func TestSplitWithoutClasses(t *testing.T) {
 
 // TestMixOf checks that rounding preserves the total.
 func TestMixOf(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		n := drawCounts(t)
 		sum, all := 0., n[0]+n[1]+n[2]+n[3]
 		for i, share := range model.MixOf(n).Shares() {

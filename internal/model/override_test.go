@@ -10,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 var issued = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
@@ -28,7 +29,7 @@ func TestOverridePrecedence(t *testing.T) {
 	retries := on("6", "", model.RetriesOff, 0)
 	foreign := &model.Override{ID: "7", Service: "other", Kind: model.ForceOpen, Issued: issued.Add(2 * time.Hour)}
 	all := []*model.Override{service, early, late, drain, prefer, retries, foreign}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		all := rapid.Permutation(all).Draw(t, "orders")
 		if o := model.OverridesOn(all, "svc", "a"); o != (model.Overrides{Admission: late, Retries: retries, Routing: prefer}) {
 			t.Fatalf("on a: %+v", o)

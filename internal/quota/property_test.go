@@ -8,13 +8,15 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 func everybody(string) bool { return true }
 
 // TestMaxMinLevel compares the level with its definition.
 func TestMaxMinLevel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		wants := rapid.SliceOfN(rapid.Float64Range(0, 1e6), 1, 50).Draw(t, "wants")
 		sum := 0.
 		for _, w := range wants {
@@ -47,7 +49,7 @@ func drawReport(t *rapid.T) Report {
 // TestLevelIsSane checks that for any reports the level is a number, and allows at most three times
 // the limit.
 func TestLevelIsSane(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		now := time.Duration(rapid.Int64Range(-1<<60, 1<<60).Draw(t, "begin"))
 		s := NewAggregator(now)
 		for seq := range uint64(rapid.IntRange(1, 60).Draw(t, "steps")) {
@@ -134,7 +136,7 @@ func TestOneLiar(t *testing.T) {
 
 // TestOneLiarAtRandom is like TestOneLiar, with generated reports.
 func TestOneLiarAtRandom(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		lies := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Report {
 			r := drawReport(t)
 			r.Windows, r.Limit, r.Burst, r.Held, r.Opens = rapid.Bool().Draw(t, "windows"), rapid.Float64Range(0, 1e9).Draw(t, "limit"), rapid.Float64Range(0, 1e9).Draw(t, "burst"), rapid.Bool().Draw(t, "held"), rapid.Bool().Draw(t, "opens")
@@ -199,7 +201,7 @@ func TestUnreachableMembersKeepTheirShare(t *testing.T) {
 
 // TestOrder checks that the order in which reports arrive hardly matters.
 func TestOrder(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		wants := rapid.SliceOfN(rapid.Float64Range(0, 100), 2, 20).Draw(t, "wants")
 		order := rapid.Permutation(wants).Draw(t, "order")
 		level := func(wants []float64) float64 {
@@ -262,7 +264,7 @@ func TestOneCrashes(t *testing.T) {
 // TestSlots checks that an aggregator never allocates more slots than exist, and allocates all of
 // them if they are wanted.
 func TestSlots(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		limit := float64(rapid.IntRange(1, 40).Draw(t, "limit"))
 		members := rapid.IntRange(2, 12).Draw(t, "members")
 		s := NewAggregator(-time.Hour)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/sim"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // auditor records and checks the calls of the methods of all clients.
@@ -207,7 +208,7 @@ func drawServer(t *rapid.T) sim.ServerConfig {
 // attempt that is sent arrives, and nothing is left to happen some time after the last call.
 func TestConservation(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		a := &auditor{timeout: time.Duration(rapid.Int64Range(20, 2000).Draw(t, "timeout in ms")) * ms}
 		strategies := []sim.Strategy{sim.NoRetries(), retrying(2, nil), sim.Murmuration(sim.Options{}), sim.Murmuration(sim.Options{Standalone: true})}
 		service := sim.ServiceConfig{Load: rapid.Float64Range(1, 300).Draw(t, "load")}

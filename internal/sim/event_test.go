@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // step is an event in a test of delay queues.
@@ -111,7 +113,7 @@ func byList(steps []step, delays [2]time.Duration) (heard []happened) {
 // of attempts that have ended must not happen.
 func TestDelayQueues(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var delays [2]time.Duration
 		for i := range delays {
 			delays[i] = time.Duration(rapid.Int64Range(0, 20).Draw(t, "delay"))

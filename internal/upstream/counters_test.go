@@ -9,11 +9,12 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // The sum of the latencies may be near the end of its range, as after years. Its differences must stay exact when it wraps.
 func TestSumsAreExact(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		e := NewService("svc").Endpoint("a")
 		was := time.Duration(rapid.SampledFrom([]int64{0, model.LatencyWrap - 1, model.LatencyWrap / 2}).Draw(t, "us")) * time.Microsecond
 		e.sums.attempts.OKLatency = was

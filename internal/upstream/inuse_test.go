@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // TestInUse checks that a table never removes an entry in use, never exceeds its limit, and finds
 // every entry by name.
 func TestInUse(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		const most = 4
 		table, users := NewInUse[int](most), map[string]int{}
 		var uses []*Use[int]

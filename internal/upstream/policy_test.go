@@ -8,13 +8,14 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // The hash does not depend on the order in which parts are set, on their earlier values, or on
 // how many parts have the same values. It does depend on the values.
 func TestPolicyHashUsesLatestValues(t *testing.T) {
 	values := rapid.Map(rapid.StringMatching(`[a-c]{1,3}`), coord.ValuesOf)
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		last := rapid.MapOfN(rapid.StringMatching(`[a-z]{1,4}`), values, 1, 8).Draw(t, "parts")
 		parts := make([]string, 0, len(last))
 		for part := range last {

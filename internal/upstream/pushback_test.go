@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // TestPushbackTimeline checks that of several pushbacks the one that ends last is shared for
@@ -97,7 +98,7 @@ func TestQuota(t *testing.T) {
 // TestPushbackIsTheLastToEnd checks that of any number of simultaneous pushbacks the one that
 // ends last counts.
 func TestPushbackIsTheLastToEnd(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		e := NewService("svc").Endpoint("a")
 		now := time.Duration(rapid.Int64Range(0, 1<<50).Draw(t, "now"))
 		var most time.Duration

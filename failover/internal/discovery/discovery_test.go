@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/murmuration-go/murmuration/failover/internal/discovery"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // TestTimelines plays lookup results and failures over time. A step is "<seconds> <event>", where
@@ -206,7 +207,7 @@ func TestLookupSchedule(t *testing.T) {
 // SampledGrace if results may be samples, and not after a call has failed to reach it. No pod gets
 // more than 1.5 times an even share.
 func TestInvariants(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var p discovery.Pods
 		lacked := map[string]time.Duration{} // since when each pod has been missing from the results
 		var last []string

@@ -13,6 +13,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 func newTest(keys ...[]byte) (*Keychain, *roster.Roster) {
@@ -78,7 +79,7 @@ func TestReplacedKeyIsDropped(t *testing.T) {
 // TestSetKeepsRing checks, whatever keys are set one after the other, that memberlist's ring has the
 // wanted ones and the one in use, and that the roster counts by the same list.
 func TestSetKeepsRing(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		lists := rapid.SliceOfN(rapid.SliceOfN(rapid.ByteRange(0, 60), 1, 40), 1, 5).Draw(t, "lists")
 		keysOf := func(list []byte) (keys [][]byte) {
 			for _, b := range list {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 func TestNextKey(t *testing.T) {
@@ -48,7 +50,7 @@ func TestHolders(t *testing.T) {
 	for _, key := range []string{"a", "b", "c", "of others"} {
 		all = append(all, Fingerprint([]byte(key)))
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		own := slices.Clone(all[:3])
 		r := New("self")
 		r.SetKeys(own)

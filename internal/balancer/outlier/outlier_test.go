@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/balancer/outlier"
 	"github.com/murmuration-go/murmuration/internal/balancer/rebalance"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 const (
@@ -443,7 +444,7 @@ func TestStragglers(t *testing.T) {
 
 // TestBounds checks the bounds that hold whatever the endpoints report.
 func TestBounds(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(0, 12).Draw(t, "endpoints")
 		var tier outlier.Detector
 		now := time.Duration(0)

@@ -9,11 +9,12 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/murmuration-go/murmuration/internal/balancer"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // TestTiersMatchTheBalancer checks that this package and the balancer agree on how near pods are.
 func TestTiersMatchTheBalancer(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		zone := rapid.SampledFrom([]string{"", "a", "b"})
 		pods := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Pod {
 			return Pod{Zone: zone.Draw(t, "zone"), Priority: rapid.IntRange(-1, 2).Draw(t, "priority")}

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 type entry struct {
@@ -20,7 +22,7 @@ func (e *entry) Name() string { return e.name }
 // TestTableIsAMapInOrder compares a SortedTable with a map.
 func TestTableIsAMapInOrder(t *testing.T) {
 	names := rapid.SampledFrom([]string{"", "a", "ab", "b", "c", "d", "e", "f", "g", "h", "i", "j"})
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var table SortedTable[*entry]
 		all := map[string]*entry{}
 		for i := range rapid.IntRange(0, 60).Draw(t, "steps") {

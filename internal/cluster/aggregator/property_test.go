@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // tested is an aggregator with its pool and its last decision.
@@ -139,7 +140,7 @@ func history(t *rapid.T) []op {
 // TestInvariants checks, for any reports and peer verdicts, that probes are always admitted, that a
 // decision is consistent, and that it contains no NaN or infinity.
 func TestInvariants(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		now := time.Hour
 		s, again := newTested(now), newTested(now)
 		for _, o := range history(t) {
@@ -205,7 +206,7 @@ func checkTraffic(t *rapid.T, x *Traffic) {
 // TestSingleReporterCannotRestrict checks that no report of one member restricts an endpoint that
 // is healthy for two others.
 func TestSingleReporterCannotRestrict(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		now, s := time.Hour, newTested(time.Hour)
 		w := &world{rows: map[string]*wire.ReportRow{}, seqs: map[string]uint64{}}
 		honest := [2]wire.ReportRow{}
@@ -232,7 +233,7 @@ func TestSingleReporterCannotRestrict(t *testing.T) {
 // TestReportOrderIsIrrelevant checks that reports which are repeated, late or shuffled within a
 // tick change neither the decisions nor the aggregator's state.
 func TestReportOrderIsIrrelevant(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		now := time.Hour
 		s, shuffled := newTested(now), newTested(now)
 		var tick, past []op

@@ -10,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // pushbackBench is an aggregator whose reporters have no traffic except what a test adds.
@@ -107,7 +108,7 @@ type reportedPushback struct {
 // TestPushbackAgainstModel compares the aggregator with a simple model that keeps every report and,
 // in each tick, looks at the last one of each member.
 func TestPushbackAgainstModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		h := &pushbackBench{newTested(time.Hour), time.Hour, 0}
 		span := rapid.Map(rapid.IntRange(0, 40_000), func(ms int) time.Duration { return time.Duration(ms) * time.Millisecond })
 		var all []reportedPushback
@@ -144,7 +145,7 @@ func TestPushbackAgainstModel(t *testing.T) {
 // TestPushbackNeedsTwo checks that one member, whatever and however often it reports, delays
 // retries no longer than a second member confirms.
 func TestPushbackNeedsTwo(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		h := &pushbackBench{newTested(time.Hour), time.Hour, 0}
 		span := rapid.Map(rapid.IntRange(0, 40_000), func(ms int) time.Duration { return time.Duration(ms) * time.Millisecond })
 		var honest time.Duration

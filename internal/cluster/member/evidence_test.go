@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // TestEvidence checks that advice in force names its aggregator, its evidence and its time.
@@ -30,7 +31,7 @@ func TestEvidence(t *testing.T) {
 // in force (or the retry mode, if the ratio is 1) on the cited numbers. If any such aggregator has
 // seen outcomes, the named one has.
 func TestEvidenceIsTheDecision(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		s := newMember(t)
 		said := map[string]wire.VerdictRow{}
 		for _, x := range s.stewards {

@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 var anyVerdict = rapid.Custom(func(t *rapid.T) wire.VerdictRow {
@@ -43,7 +44,7 @@ type sentVerdict struct {
 // TestMergeLaws checks that verdicts may be repeated and reordered in any way and still lead to
 // the same advice.
 func TestMergeLaws(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		s, shuffled := newMember(t), newMember(t)
 		var all []sentVerdict
 		for i := range rapid.IntRange(1, 12).Draw(t, "verdicts") {
@@ -72,7 +73,7 @@ func TestMergeLaws(t *testing.T) {
 // TestStaleOnlyFades (G4) checks that without new verdicts the admit ratio never falls, and that
 // soon no restriction is left.
 func TestStaleOnlyFades(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		s := newMember(t)
 		for i := range rapid.IntRange(1, 20).Draw(t, "verdicts") {
 			age := time.Duration(rapid.IntRange(0, 20_000).Draw(t, "age")) * time.Millisecond
@@ -101,7 +102,7 @@ func TestStaleOnlyFades(t *testing.T) {
 // aggregators, whatever a third one sends and however often. With only one other aggregator, the
 // advice is no more restrictive than its verdict.
 func TestNoSingleAggregatorDecides(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		s := newMember(t)
 		liar, b, c := s.stewards[0], s.stewards[1], s.stewards[2]
 		both := rapid.Bool().Draw(t, "two others")
@@ -143,7 +144,7 @@ var honest = rapid.Custom(func(t *rapid.T) wire.VerdictRow {
 // TestIsolatedMember (G2) checks that a member which receives nothing from the other members never
 // restricts anything, whatever it counts itself.
 func TestIsolatedMember(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		n := member.New("self", 1)
 		var members []string
 		others := rapid.IntRange(0, 6).Draw(t, "others")

@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/internal/testutil/replay"
 )
 
@@ -88,7 +89,7 @@ func TestDriftIsOfTheService(t *testing.T) {
 
 // Two aggregators must confirm the majority policy and the number of members that differ.
 func TestNoSingleAggregatorClaimsDrift(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		s := newMember(t)
 		s.uses(1)
 		count := map[uint32][]uint64{}
@@ -182,7 +183,7 @@ func TestAggregatorCountsPolicies(t *testing.T) {
 
 // Aggregators that have had the same reports, in any order, get the same counts.
 func TestAggregatorsCountTheSame(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		all := names(12)
 		policies := rapid.MapOf(rapid.SampledFrom(all), rapid.Uint32Range(1, 4)).Draw(t, "policies")
 		programs := rapid.SliceOfN(rapid.SampledFrom([]string{"", "checkout", "nightly"}), 1, 12).Draw(t, "programs")

@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 func pushback(d time.Duration) wire.VerdictRow {
@@ -184,7 +185,7 @@ func TestPushbackIsPassedOnOnce(t *testing.T) {
 // TestPushbackIsSharedBetweenNodes uses six complete members. If two are pushed back all of them
 // wait; if only one is, the others do not.
 func TestPushbackIsSharedBetweenNodes(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		names := []string{"a", "b", "c", "d", "e", "f"}
 		roster := member.NewRoster(names)
 		nodes := map[string]*member.Member{}
@@ -242,7 +243,7 @@ func TestPushbackIsSharedBetweenNodes(t *testing.T) {
 // TestNoSinglePushback (G3) checks that retries wait no longer than a second aggregator confirms,
 // whatever the first one sends.
 func TestNoSinglePushback(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		m := newMember(t)
 		var until time.Duration
 		for range rapid.IntRange(1, 30).Draw(t, "rounds") {

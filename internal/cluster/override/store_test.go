@@ -17,6 +17,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 var now = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
@@ -360,7 +361,7 @@ func TestPaced(t *testing.T) {
 // and in any sequence, hold the same ones (guarantee G8).
 func TestAnySequence(t *testing.T) {
 	ids := []string{NewID(), NewID()}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var said [][]byte
 		for range rapid.IntRange(1, 6).Draw(t, "orders") {
 			o := order()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // writeEnum writes a value as in a row that has no other fields.
@@ -33,7 +34,7 @@ func enumFields(c *codec, e enum, v *uint64) {
 // TestValuesOfLaterReleases checks that a build which knows a value reads it exactly, and that
 // any other build reads the most restrictive value of the first release.
 func TestValuesOfLaterReleases(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		build := rapid.Uint64Range(2, 300)
 		from, to := enum{"mode", 2, build.Draw(t, "last of the writer")}, enum{"mode", 2, build.Draw(t, "last of the reader")}
 		v := rapid.Uint64Range(0, from.last).Draw(t, "value")

@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/quota"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // These generators produce values that need no rounding or limiting. There are only a few
@@ -222,7 +223,7 @@ func genMessage(rows int) *rapid.Generator[Message] {
 
 // TestRoundTrip checks guarantees 1 and 2 of the package, and that dst keeps what it held.
 func TestRoundTrip(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		m := genMessage(3).Draw(t, "message") // three of the largest rows fit
 		b, err := encode(m)
 		if err != nil {
@@ -257,7 +258,7 @@ func TestAppend(t *testing.T) {
 // number, that together they hold all rows in order, and that no part could have held the first row
 // of the next.
 func TestSplit(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		m := genTable(90).Draw(t, "message")
 		seq := rapid.Uint64().Draw(t, "before the first seq")
 		next := func() uint64 { seq++; return seq }

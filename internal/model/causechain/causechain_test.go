@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 func TestEncode(t *testing.T) {
@@ -52,7 +54,7 @@ func TestReadAcceptsOnlyEncodedValues(t *testing.T) {
 // TestEachHopExtendsTheChain checks that the next hop can parse any value that a server sends, and
 // that the direct dependency comes first.
 func TestEachHopExtendsTheChain(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		word := ""
 		for range rapid.IntRange(1, 8).Draw(t, "tiers") {
 			calls := []Cause{{rapid.StringN(1, 64, 64).Draw(t, "service"), word}}

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // A value that a later release adds changes nothing while it is zero. Different sequences of
@@ -32,7 +34,7 @@ func TestValues(t *testing.T) {
 		}
 		return v
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		one, other := all.Draw(t, "one"), all.Draw(t, "other")
 		if slices.Equal(one, other) != (string(written(one)) == string(written(other))) {
 			t.Fatalf("%q and %q", written(one), written(other))

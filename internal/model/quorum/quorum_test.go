@@ -7,11 +7,12 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // TestLargest compares a Largest with the last two of the sorted values.
 func TestLargest(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		least := rapid.IntRange(-3, 3).Draw(r, "least")
 		all := rapid.SliceOf(rapid.IntRange(-9, 9)).Draw(r, "values")
 		l := quorum.AtLeast(least)

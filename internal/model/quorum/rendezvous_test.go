@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // golden holds scores that must never change: members of different releases must agree on the
@@ -55,7 +57,7 @@ func TestScore(t *testing.T) {
 			t.Errorf("%q, %q: %#016x, want %#016x", g.member, g.service, got, g.score)
 		}
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		member, service := rapid.String().Draw(t, "member"), rapid.String().Draw(t, "service")
 		if got, want := Score(member, service), dumbScore(member, service); got != want {
 			t.Fatalf("%#x, want %#x", got, want)
@@ -86,7 +88,7 @@ var memberNames = rapid.SliceOfDistinct(rapid.StringMatching(`[a-z]{0,3}`), func
 
 // TestTop compares Top with dumbTop. Hashes with few different values produce ties.
 func TestTop(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		members := List(memberNames.Draw(t, "members"))
 		if rapid.Bool().Draw(t, "ties") {
 			for i := range members {
@@ -122,7 +124,7 @@ func TestTopByScore(t *testing.T) {
 // aggregator, and that one other member takes its place there. The order of the list must not
 // matter.
 func TestLeave(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		names := memberNames.Filter(func(n []string) bool { return len(n) > 0 }).Draw(t, "members")
 		gone := rapid.SampledFrom(names).Draw(t, "gone")
 		service := rapid.String().Draw(t, "service")

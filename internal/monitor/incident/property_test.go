@@ -7,13 +7,14 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // TestTrackerProperties checks, for arbitrary observations, that a record's counts are the
 // differences of the counters between its start and end, that records do not overlap, and that
 // their time series are bounded and sorted.
 func TestTrackerProperties(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		type reading struct {
 			at         time.Time
 			restricted bool
@@ -123,7 +124,7 @@ func check(t *rapid.T, r *Record, from, till time.Time, was, is *Counters) {
 // TestSplitProperties turns shadow mode on and off at arbitrary times. The resulting records must
 // not overlap, and no call may be counted in two of them.
 func TestSplitProperties(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		now := start
 		tracker := New(now, Counters{})
 		s := Observation{Advice: &model.Advice{AdmitRatio: model.AdmitAll}, Breaker: "closed"}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/quota"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 var stewards = []string{"x", "y", "z"}
@@ -16,7 +17,7 @@ var stewards = []string{"x", "y", "z"}
 // TestNoAggregatorDecidesAlone checks that the rate lies between the levels of the other two
 // aggregators.
 func TestNoAggregatorDecidesAlone(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		m := NewMember(0, Config{Limit: limits.Limit{Count: 100, Per: time.Second}})
 		m.SetMembership(0, 10, 0, stewards)
 		a, b := rapid.Float64Range(0, 100).Draw(t, "a"), rapid.Float64Range(0, 100).Draw(t, "b")
@@ -73,7 +74,7 @@ func TestSafe(t *testing.T) {
 // TestAccounting checks that a member never sends more than its rate and its bucket allow, and
 // admits calls in order.
 func TestAccounting(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		const rate, burst = 10, 20
 		m := NewMember(0, Config{Limit: limits.Limit{Count: rate, Per: time.Second, Burst: burst}})
 		now := time.Duration(0)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // TestClusterFactor checks that the base grows with the number of members that see failures, up to
@@ -99,7 +101,7 @@ func TestDelay(t *testing.T) {
 // the retries never ends a call that would otherwise have continued.
 func TestDelayProperties(t *testing.T) {
 	span := rapid.Map(rapid.IntRange(0, 60_000), func(ms int) time.Duration { return time.Duration(ms) * time.Millisecond })
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		p := Delay{
 			Backoff: Backoff{Base: span.Draw(t, "base") / 60, Max: 2 * time.Second, MaxRetryAfter: 10 * time.Second, Failing: rapid.IntRange(0, 5000).Draw(t, "failing")},
 			Retry:   rapid.IntRange(1, 10).Draw(t, "retry"), Latency: span.Draw(t, "typical") / 60,

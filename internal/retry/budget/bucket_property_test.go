@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // TestBoundHoldsInEveryPeriod checks the local form of guarantee G1. In any period of any history,
@@ -15,7 +17,7 @@ import (
 // the burst, plus a debt of one. A token that was taken before the period and refunded in it counts
 // for the period too.
 func TestBoundHoldsInEveryPeriod(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		ratio := Of(rapid.Float64Range(0, 1.5).Draw(t, "ratio"))
 		top := Of(rapid.Float64Range(0, 5).Draw(t, "cap")) + 1
 		rate := rapid.Float64Range(0, 20).Draw(t, "stipend")

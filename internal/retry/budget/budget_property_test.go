@@ -11,6 +11,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -59,7 +60,7 @@ func bound(r Rules, cluster bool, width int) (ratio, success, stipend, saved flo
 // First attempts under a verdict that stops retries earn nothing. A token that was taken
 // before the period and given back in it counts as the period's too.
 func TestBudgetBoundHoldsInEveryPeriod(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		given := func(most float64) *rapid.Generator[float64] {
 			return rapid.OneOf(rapid.SampledFrom([]float64{0, -1}), rapid.Float64Range(0, most))
 		}

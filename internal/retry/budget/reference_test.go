@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 // bucket is the budget of a process without a cluster, written as simply as possible from
@@ -55,7 +57,7 @@ func (b *bucket) take(now time.Duration, price, coin float64) bool {
 // TestStandaloneIsATokenBucket checks that, without a cluster, the budget decides like bucket on
 // every trace. Differences that may come from rounding are ignored.
 func TestStandaloneIsATokenBucket(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		of := func(name string, most float64) float64 {
 			return rapid.OneOf(rapid.SampledFrom([]float64{0, -1}), rapid.Float64Range(.01, most)).Draw(t, name)
 		}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 type event = Event[struct{}]
@@ -34,7 +36,7 @@ func (q *sorted) pop() event {
 // in the order in which they were scheduled.
 func TestQueue(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		keep(t, rapid.SliceOfN(rapid.Int64Range(-1, 20), 0, 200).Draw(t, "instants; -1 takes one out"))
 	})
 	rng := rand.New(rand.NewPCG(1, 1))

@@ -1,7 +1,6 @@
 package simbreaker
 
 import (
-	"flag"
 	"math/rand/v2"
 	"testing"
 	"testing/synctest"
@@ -13,7 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -68,17 +67,12 @@ var (
 // twins.run.
 const forever = 1e6 * time.Hour
 
-// follows checks that the stand-in behaves like a subject on random traces. Their seed is fixed,
-// unless SLOW=1 or -rapid.seed is set. One rare difference is known: in TestFollowsDo with the seed
+// follows checks that the stand-in behaves like a subject on random traces. One rare difference
+// is known: in TestFollowsDo with the seed
 // 3494035994109437184, timeouts open the stand-in while the real breaker stays closed.
 func follows(t *testing.T, s subject) {
 	t.Helper()
-	if seed := flag.Lookup("rapid.seed").Value; !testenv.Slow() && seed.String() == "0" {
-		if err := seed.Set("1"); err != nil {
-			t.Fatal(err)
-		}
-	}
-	rapid.Check(t, func(r *rapid.T) {
+	property.Check(t, func(r *rapid.T) {
 		if err := play(t, s, drawTrace(r, s), nil); err != nil {
 			r.Fatal(err)
 		}

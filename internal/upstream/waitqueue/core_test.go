@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 const (
@@ -315,7 +317,7 @@ func TestSaturatedServerGetsFewRetries(t *testing.T) {
 
 // TestInvariants checks the bounds of the package comment in random histories.
 func TestInvariants(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		r := newRig()
 		r.MaxCalls = rapid.IntRange(1, 20).Draw(t, "most")
 		var waiting, flying []*Call

@@ -11,6 +11,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/balancer/subset"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 type (
@@ -154,7 +155,7 @@ func drawFleet(t *rapid.T) (members []Member, pods []Pod, size, most int) {
 // TestChoose checks how many pods a member gets, that some are near and some far, and that only the
 // sets of members and pods matter.
 func TestChoose(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		members, pods, size, most := drawFleet(t)
 		self := rapid.SampledFrom(members).Draw(t, "self")
 		names := func(members []Member, pods []Pod) (list []string) {
@@ -194,7 +195,7 @@ func TestChoose(t *testing.T) {
 // TestStandalone checks that a process without a cluster takes as many pods of each tier as the
 // only member of a cluster does.
 func TestStandalone(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		members, pods, size, most := drawFleet(t)
 		self := members[0]
 		counts := func(chosen []int) (n []int) {
@@ -212,7 +213,7 @@ func TestStandalone(t *testing.T) {
 // TestMatch checks that all members get their quotas, that each pod's number of members differs
 // from the mean by less than two, and that no pod is left without members unnecessarily.
 func TestMatch(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		number := func(label string, most int) []uint64 {
 			return rapid.SliceOfNDistinct(rapid.Uint64(), 1, most, rapid.ID[uint64]).Draw(t, label)
 		}
@@ -245,7 +246,7 @@ func TestMatch(t *testing.T) {
 // TestMatchesByScore compares match with a simple version that examines all pairs in the order of
 // their scores.
 func TestMatchesByScore(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		members := rapid.SliceOfNDistinct(rapid.Uint64(), 1, 60, rapid.ID[uint64]).Draw(t, "members")
 		pods := rapid.SliceOfNDistinct(rapid.Uint64(), 1, 60, rapid.ID[uint64]).Draw(t, "pods")
 		quota := slices.Repeat([]int{rapid.IntRange(0, len(pods)).Draw(t, "each")}, len(members))

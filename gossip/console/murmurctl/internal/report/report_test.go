@@ -16,6 +16,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
 var (
@@ -218,7 +219,7 @@ func TestMany(t *testing.T) {
 // TestAnyNumbers checks that arbitrary counts yield a report, and that all lines stay within their
 // plot.
 func TestAnyNumbers(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		n := rapid.Uint64Range(0, 1000)
 		var all []gossip.Incident
 		for i := range rapid.IntRange(0, 6).Draw(t, "records") {
