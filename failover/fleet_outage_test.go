@@ -2,6 +2,7 @@ package failover_test
 
 import (
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -42,13 +43,16 @@ var serverFaults = map[string]func(context.Context) error{
 	"hang":      func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() },
 }
 
+// fleetOperator is the key that signs overrides for the members of inVirtualFleet.
+var fleetOperator = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+
 // inVirtualFleet runs a test with n members that know each other.
 func inVirtualFleet(t *testing.T, n int, test func(testing.TB, []*gossip.Cluster)) {
 	if testenv.RaceDetector {
 		t.Skip("the counts hold only in virtual time, which the race detector does not cope with")
 	}
 	nettest.InVirtualTime(t, func(t testing.TB) {
-		members := live.Join(t, n, gossip.Config{Cluster: "fleet"})
+		members := live.Join(t, n, gossip.Config{Cluster: "fleet", Operators: []ed25519.PublicKey{fleetOperator.Public().(ed25519.PublicKey)}})
 		for _, m := range members {
 			clustertest.Poll(t, "complete lists", func() bool { return len(m.Members()) == n })
 		}

@@ -91,12 +91,6 @@ func (c *Config) waitRules(parent *Group) waitRules {
 	return r
 }
 
-// defersRetries reports whether a retry that the cluster withholds may be deferred. That happens
-// outside the wait queue, so it is off if the program has restricted waiting.
-func (c *Config) defersRetries() bool {
-	return c.Await >= 0 && c.Queue.MaxCalls == 0 && c.maxWait() >= waitqueue.DefaultMaxOutage
-}
-
 // maxWait returns how long a call may wait, unless it waits by Config.Await.
 func (c *Config) maxWait() time.Duration { return cmp.Or(c.Queue.MaxWait, defaultMaxWait) }
 

@@ -273,8 +273,10 @@ func (l *retryLoop) backOff(ctx context.Context) {
 	to := l.retryRoute(next.At)
 	to.Elsewhere, to.Turn = next.Moves, next.Failover
 	to.AwaitToken = l.config.defersRetries()
-	if to.AwaitToken && !l.config.mayWait(l.terms) { // other calls await the recovery in the queue
-		to.AwaitRecovery = l.endpointTable
+	var watch *recoveryWatch
+	if to.AwaitToken && timedOut(err) && !l.config.mayWait(l.terms) { // other calls wait in the queue
+		watch = &recoveryWatch{group: l.group, table: l.endpointTable}
+		to.AwaitRecovery = watch
 	}
 	if next.At >= 0 && l.targets[next.At].timedOutWhileSlow(err) {
 		to.Mode, to.Off, to.AwaitRecovery = retry.ModeNone, l.targets[next.At].NoRetry(), nil
@@ -287,6 +289,10 @@ func (l *retryLoop) backOff(ctx context.Context) {
 		if to.Off != nil && next.At >= 0 && (l.waiter == nil || l.waiter.reason == 0) {
 			l.noteRejection(ctx, l.targets[next.At], to.Off)
 		}
+		return
+	}
+	if watch != nil && watch.outdated {
+		l.reroute()
 		return
 	}
 	l.refusal, l.diversion = nil, diversion{}

@@ -156,14 +156,6 @@ func (r *endpointTable) Restricted(i int) bool       { return r.targets[i].restr
 func (r *endpointTable) Slow(i int) bool             { return r.targets[i].LimiterState().HighBaseline }
 func (r *endpointTable) AcceptsSpillover(i int) bool { return r.targets[i].AcceptsSpillover() }
 
-// AcceptsRetries reports whether any endpoint would admit a retry now.
-func (r *endpointTable) AcceptsRetries() bool {
-	return slices.ContainsFunc(r.targets, func(t *target) bool {
-		_, err := t.breaker.Retryable()
-		return err == nil && !t.disabled && t.HasCapacity(true)
-	})
-}
-
 func (r *endpointTable) Retries(i int) coord.Mode {
 	if len(r.targets) > 1 && !r.targets[i].HasCapacity(true) {
 		return coord.RetryNone
@@ -192,4 +184,10 @@ func (r *endpointTable) retryRoute(i int) retry.Route {
 		return retry.Route{Endpoint: t.Name, Mode: retry.ModeNone, Off: err}
 	}
 	return retry.Route{Endpoint: t.Name, Mode: mode, Latency: b.Latency(), Pushback: b.Pushback(), Failing: b.Failing(), Silent: t.Unresponsive()}
+}
+
+// admitsRetry reports whether the breakers and the concurrency limit would admit a retry now.
+func (t *target) admitsRetry() bool {
+	_, err := t.breaker.Retryable()
+	return err == nil && !t.disabled && t.HasCapacity(true)
 }

@@ -96,7 +96,7 @@ func (b *Budget) borrow(ctx context.Context, want budget.Retry, limit time.Durat
 // respond.
 func (c *Call) fleetToken(ctx context.Context, t *attempts.Terms, plan *retryPlan) (budget.Token, bool) {
 	b := c.policy.Budget
-	if ctx.Err() != nil || b.retriesOff() {
+	if ctx.Err() != nil || t.HasEnded() || b.retriesOff() {
 		return budget.Token{}, false
 	}
 	token, ok, timedOut := b.borrow(ctx, plan.request, min(maxTokenWait, timeRemaining(ctx, plan.to.Latency)/2))
@@ -118,7 +118,7 @@ func (c *Call) payFromFleet(ctx context.Context, terms *attempts.Terms, plan *re
 	case ok:
 		c.attempts.Paid(t)
 		return true
-	case ctx.Err() != nil:
+	case ctx.Err() != nil || terms.HasEnded():
 		c.stop = contextError(ctx)
 	case b.retriesOff():
 		c.stop = ErrRetriesOff

@@ -35,10 +35,13 @@ const (
 // poll checks done at random intervals, and reports whether it became true within limit. It leaves
 // enough time for an attempt before the caller's deadline.
 func (c *Call) poll(ctx context.Context, t *attempts.Terms, limit time.Duration, done func() bool) bool {
+	if holder := attempts.MarkOf(c.last).Holder; holder != nil {
+		holder.Release() // a deferred call must not occupy a connection
+	}
 	began := clock.Now()
 	defer func() { t.Request().Waited(began, clock.Now()) }()
 	for clock.Now()-began < limit {
-		wait := deferralPollInterval/2 + rand.N(deferralPollInterval)
+		wait := min(deferralPollInterval/2+rand.N(deferralPollInterval), began+limit-clock.Now())
 		if wait >= timeRemaining(ctx, 2*c.policy.Budget.Latency()+deferralPollInterval) || !attempts.Sleep(ctx, wait) {
 			return false
 		}
@@ -74,10 +77,16 @@ func (c *Call) awaitToken(ctx context.Context, t *attempts.Terms, plan *retryPla
 // retriesOff reports whether the cluster or an operator allows no retry to any endpoint.
 func (b *Budget) retriesOff() bool { return b.budget.InOutage() || b.mode() == ModeNone }
 
+// followsCluster reports whether the cluster decides about a retry, rather than an operator or the
+// local rules.
+func (b *Budget) followsCluster(to Route) bool {
+	return b != nil && b.budget.Pooled() && !b.coordinator.Explain(to.Endpoint).Operator
+}
+
 // wholeService is the Route.AwaitRecovery of a call that does not choose its endpoint.
 type wholeService struct{ budget *Budget }
 
-func (s wholeService) AcceptsRetries() bool { return !s.budget.retriesOff() }
+func (s wholeService) KeepWaiting() bool { return s.budget.retriesOff() }
 
 // awaitRecovery defers the retry of a timed-out attempt while the shared breakers of all endpoints
 // are open. Each attempt timeout that passes uses up one attempt, so the call lasts about as long as
@@ -96,9 +105,9 @@ func (c *Call) awaitRecovery(ctx context.Context, t *attempts.Terms, to Route) {
 		if wait <= 0 {
 			return
 		}
-		recovered := c.poll(ctx, t, wait, to.AwaitRecovery.AcceptsRetries)
+		ended := c.poll(ctx, t, wait, func() bool { return !b.followsCluster(to) || !to.AwaitRecovery.KeepWaiting() })
 		waited := clock.Now() - began
-		if c.notifyDecision(ctx, DecisionOutageWait, "", waited); recovered || waited < wait {
+		if c.notifyDecision(ctx, DecisionOutageWait, "", waited); ended || waited < wait {
 			return
 		}
 	}

@@ -74,7 +74,7 @@ func (c *Call) planRetry(ctx context.Context, t *attempts.Terms, err error, to R
 		retryAfter = 0
 	}
 	timedOut := c.timedOutAttempt == c.Number() || errors.Is(err, context.DeadlineExceeded) || attempts.IsGatewayTimeout(err)
-	if !timedOut || !c.mayDefer(t) || b == nil || !b.Pooled() {
+	if !timedOut || !c.mayDefer(t) || !c.policy.Budget.followsCluster(to) {
 		to.AwaitRecovery = nil
 	}
 	if to.Mode == ModeNone && b != nil && b.InOutage() && (c.policy.BaseDelay > 0 || retryAfter > 0 || to.AwaitRecovery != nil) {

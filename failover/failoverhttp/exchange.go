@@ -347,8 +347,9 @@ func (x *exchange) take(resp *http.Response) bool {
 
 // end releases everything that the call still holds when RoundTrip returns or panics.
 func (x *exchange) end() {
-	for _, a := range x.responses {
+	for i, a := range x.responses {
 		if a.resp != nil {
+			x.responses[i] = heldResponse{} // an enclosing call may find x in the error, and call Release
 			a.discard(x.t, false)
 		}
 	}
