@@ -140,6 +140,11 @@ func (l *Limiter) queueTooLong(n, busy int, latency, target time.Duration) bool 
 // one was sent, and busy are now. Any faster response lowers the baseline. Only a request that had
 // few or no others ahead of it can raise it.
 func (l *Limiter) updateBaseline(n, busy int, latency time.Duration) {
+	// The first response replaces the guessed timeout at once. Smoothing would take minutes at a low
+	// request rate, and until then the target latency would be too high to detect an overload.
+	if l.baseline == 0 && l.timeout == coldStartTimeout {
+		l.timeout = l.estimator.assumedTimeout(latency)
+	}
 	alone, previous := busy == 1 && n == 1, l.soloLatency
 	if alone {
 		l.soloLatency = latency
