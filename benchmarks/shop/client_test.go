@@ -26,6 +26,7 @@ const (
 	plain   client = "plain"
 	pair    client = "pair"
 	alone   client = "alone"
+	handler client = "handler"
 	cluster client = "cluster"
 )
 
@@ -62,7 +63,7 @@ func (s *shop) clientOf(t *testing.T, service string, timeout time.Duration, mem
 			Interval: 10 * time.Second, Timeout: 10 * time.Second,
 			ReadyToTrip: func(c gobreaker.Counts) bool { return c.Requests >= 20 && c.TotalFailures*2 >= c.Requests },
 		})}}
-	case alone, cluster:
+	case alone, handler, cluster:
 	}
 	config := failover.Config{Cluster: member, Retry: retry.Policy{AttemptTimeout: timeout}, Logger: quiet}
 	for i := range s.size[service] {

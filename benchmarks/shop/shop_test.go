@@ -119,8 +119,11 @@ func (s *shop) start(t *testing.T, seed uint64) {
 			p := &pod{shop: s, service: service, first: i == 0, clients: map[string]*http.Client{}, connections: make(chan struct{}, 4)}
 			var member *gossip.Cluster
 			var h http.Handler = p
+			if s.client == handler || s.client == cluster {
+				h = retryhttp.Handler(p)
+			}
 			if s.client == cluster {
-				member, h = join(), retryhttp.Handler(p)
+				member = join()
 				s.members = append(s.members, member)
 			}
 			timeout := s.timeouts[1]

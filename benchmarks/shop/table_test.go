@@ -67,6 +67,7 @@ func (l timeouts) String() string {
 }
 
 // TestNoHarm checks rows of the table that each depend on a rule that no other test exercises.
+// It compares the cluster with plain calls and with the same pods without gossip.
 // Results vary with goroutine scheduling.
 func TestNoHarm(t *testing.T) {
 	for rule, row := range map[string]struct {
@@ -79,7 +80,7 @@ func TestNoHarm(t *testing.T) {
 		"calls without any timeout wait":                  {faults[3], timeouts{}, .15},
 	} {
 		t.Run(rule, func(t *testing.T) {
-			got := compare(t, row.fault, row.timeouts, 6, alone, cluster)
+			got := compare(t, row.fault, row.timeouts, 6, handler, cluster)
 			for c, s := range got {
 				if ours := got[cluster]; ours.during < s.during-row.behind || ours.after < s.after-.05 {
 					t.Errorf("%s: %.2f during the fault and %.2f after it; a cluster: %.2f and %.2f", c, s.during, s.after, ours.during, ours.after)
@@ -93,14 +94,14 @@ func TestTable(t *testing.T) {
 	if *seeds == 0 {
 		t.Skip("-seeds 8 prints it")
 	}
-	t.Log("| timeouts | fault | plain | pair | alone | cluster | saved, % | harm, % |")
-	t.Log("|---|---|---|---|---|---|---|---|")
+	t.Log("| timeouts | fault | plain | pair | alone | handler | cluster | saved, % | harm, % |")
+	t.Log("|---|---|---|---|---|---|---|---|---|")
 	for _, limits := range []timeouts{{time.Second, time.Second}, {time.Second, 400 * ms}, {400 * ms, 400 * ms}, {}} {
 		for _, f := range faults {
-			got := compare(t, f, limits, *seeds, pair, alone, cluster)
+			got := compare(t, f, limits, *seeds, pair, alone, handler, cluster)
 			var b strings.Builder
 			fmt.Fprintf(&b, "| %v | %s |", limits, f.name)
-			for _, c := range []client{plain, pair, alone, cluster} {
+			for _, c := range []client{plain, pair, alone, handler, cluster} {
 				fmt.Fprintf(&b, " %.2f / %.2f |", got[c].during, got[c].after)
 			}
 			t.Logf("%s %.1f | %.1f |", &b, 100*got[cluster].saved, 100*got[cluster].harmed)
