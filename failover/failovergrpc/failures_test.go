@@ -184,7 +184,7 @@ type relay struct {
 	made, dead atomic.Int64 // number of connections so far, and how many of the oldest are unresponsive
 }
 
-func newRelay(t *testing.T, to string) *relay {
+func newRelay(t testing.TB, to string) *relay {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -239,27 +239,29 @@ func TestDeadConnection(t *testing.T) {
 		lost    int           // maximum number of failed calls
 	}{"with an attempt timeout": {200 * time.Millisecond, 3 * time.Second, 1}, "without": {0, 400 * time.Millisecond, 3}} {
 		t.Run(name, func(t *testing.T) {
-			r := newRelay(t, newServer(t, nil).addr)
-			s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: tc.timeout}}, nil, r.Addr().String())
-			call := func() error {
-				ctx, cancel := context.WithTimeout(t.Context(), tc.call)
-				defer cancel()
-				_, err := s.client.EmptyCall(ctx, &testpb.Empty{})
-				return err
-			}
-			if err := call(); err != nil {
-				t.Fatal(err)
-			}
-			r.dead.Store(r.made.Load())
-			lost := 0
-			for call() != nil {
-				if lost++; lost > tc.lost {
-					t.Fatalf("%d calls are lost on a dead connection", lost)
+			testenv.Timed(t, func(t testing.TB) {
+				r := newRelay(t, newServer(t, nil).addr)
+				s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: tc.timeout}}, nil, r.Addr().String())
+				call := func() error {
+					ctx, cancel := context.WithTimeout(t.Context(), tc.call)
+					defer cancel()
+					_, err := s.client.EmptyCall(ctx, &testpb.Empty{})
+					return err
 				}
-			}
-			if n := r.made.Load(); n != 2 {
-				t.Errorf("%d connections were made", n)
-			}
+				if err := call(); err != nil {
+					t.Fatal(err)
+				}
+				r.dead.Store(r.made.Load())
+				lost := 0
+				for call() != nil {
+					if lost++; lost > tc.lost {
+						t.Fatalf("%d calls are lost on a dead connection", lost)
+					}
+				}
+				if n := r.made.Load(); n != 2 {
+					t.Errorf("%d connections were made", n)
+				}
+			})
 		})
 	}
 }
