@@ -19,6 +19,7 @@ const (
 	MaxLentPerTick = 100
 
 	poolSeconds    = 0.1              // seconds of lent tokens that the pool holds, if that exceeds minCapacity
+	leaseSeconds   = 0.5              // seconds for which the free tokens must cover the levels
 	limitSeconds   = 0.2              // seconds of a per-second limit that the pool holds at most
 	rateSeconds    = 1.0              // time constant of the averages
 	minLeasedWant  = 2.0              // demand per second from which a member gets a level instead of asking
@@ -152,11 +153,15 @@ func (p *RetryPool) deposit(now time.Duration, tokens float64) {
 	p.tokens, p.at = p.tokens+tokens, now
 }
 
+// capacity returns how many tokens the pool may hold. It is small while the fleet makes few retries,
+// which limits the burst at the start of an outage. It grows with a sustained retry rate, or the pool
+// would discard tokens while it is too small to cover the members' levels.
 func (p *RetryPool) capacity(now time.Duration) float64 {
 	if p.limit > 0 {
 		return max(limitSeconds*p.limit, 1)
 	}
-	return max(p.minCapacity, poolSeconds*p.lent.value(now), 1)
+	lent := p.lent.value(now)
+	return max(p.minCapacity, poolSeconds*lent, leaseSeconds*min(p.spent.value(now), lent), 1)
 }
 
 // electSettings adopts the median of the members' settings, so that no single member decides them.
@@ -236,7 +241,7 @@ func (p *RetryPool) Tick(now time.Duration, send func(member string, a Allocatio
 	p.fairShare = maxMinLevel(wants, p.lent.value(now))
 	// Levels come from tokens that the pool has, not from expected ones: when an outage begins,
 	// demand rises just as the members stop earning.
-	level := maxMinLevel(wants, max(p.free(now), 0)/(2*Tick.Seconds()))
+	level := maxMinLevel(wants, max(p.free(now), 0)/leaseSeconds)
 	every := idleRefresh
 	if p.spent.value(now)+p.denied.value(now) > negligibleRate {
 		every = refreshInterval
