@@ -11,13 +11,18 @@ import (
 // The seconds at which the fault of a large fleet begins and ends.
 const faultFrom, faultUntil = 20, 40
 
-// runLargeFleet lets 300 members make 60 calls a second in all. During the fault, the given share
-// of the requests meets the fate.
+// runLargeFleet lets 300 members make 60 calls a second in all.
 func runLargeFleet(seed uint64, fate sim.Fate, share float64) *cluster {
+	return runFleet(seed, 300, 60, fate, share)
+}
+
+// runFleet lets the members make load calls a second in all. During the fault, the given share of
+// the requests meets the fate.
+func runFleet(seed uint64, members int, load float64, fate sim.Fate, share float64) *cluster {
 	c := &cluster{}
 	c.World = sim.New(sim.Config{
-		Seed: seed, Members: 300, Strategy: sim.Murmuration(sim.Options{}),
-		Services: []sim.ServiceConfig{{Load: 60, Servers: []sim.ServerConfig{{Capacity: 1000}}}},
+		Seed: seed, Members: members, Strategy: sim.Murmuration(sim.Options{}),
+		Services: []sim.ServiceConfig{{Load: load, Servers: []sim.ServerConfig{{Capacity: 1000}}}},
 	})
 	c.Run(faultFrom * time.Second)
 	c.server().Fate = func(*sim.Member) sim.Fate {
@@ -68,5 +73,15 @@ func TestLargeFleetRetriesRandomFailures(t *testing.T) {
 	got := runLargeFleet(1, sim.Rejected, .5).count().Goodput(faultFrom, faultUntil)
 	if t.Logf("%.1f %% of the calls succeed", 100*got); got < .96 {
 		t.Error("want 96 % at least")
+	}
+}
+
+// At 60 % errors, retries need nearly all tokens that the fleet earns, so the pool must discard few.
+// Five attempts let 92 % of the calls succeed.
+func TestFleetSpendsWhatItEarns(t *testing.T) {
+	t.Parallel()
+	got := runFleet(1, 60, 240, sim.Rejected, .6).count().Goodput(faultFrom, faultUntil)
+	if t.Logf("%.1f %% of the calls succeed", 100*got); got < .88 {
+		t.Error("want 88 % at least")
 	}
 }

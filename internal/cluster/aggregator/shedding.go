@@ -41,11 +41,17 @@ type shedDetector struct {
 	product, squared float64 // means of attempts * successes, and of attempts squared
 }
 
+// rejectionRate returns the smoothed share of fast failures.
+func (d *shedDetector) rejectionRate() float64 { return d.fast / (d.ok + d.fast + .01) }
+
 func (d *shedDetector) step(obs *observation) {
+	// The regression starts only once the failures have. Compared with a healthy tick, random errors
+	// and their retries would look like more attempts that bring fewer successes.
+	onset := d.ticks <= 1 && d.ticksLeft == 0 && d.rejectionRate() < minRejectionRate
 	d.ok += (obs.ok - d.ok) * .3
 	d.fast += (obs.fast - d.fast) * .3
-	share := d.fast / (d.ok + d.fast + .01)
-	if d.ticks++; share < minRejectionRate/3 {
+	share := d.rejectionRate()
+	if d.ticks++; onset || share < minRejectionRate/3 {
 		d.ticks = 1
 	}
 	sent, weight := obs.ok+obs.fast+obs.slow, max(1/d.ticks, minTickWeight)
