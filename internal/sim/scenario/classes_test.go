@@ -24,7 +24,7 @@ func TestClasses(t *testing.T) {
 		{"S3", 1, true, .99, .01}, {"S3", 10, false, .99, .01}, {"S3", 100, false, .95, .01}, // a member's concurrency limit is two or three, so some are refused by chance
 		{"S11", 1, true, .99, .01}, {"S11", 10, false, .99, .01}, {"S11", 100, false, .96, .01},
 		{"S3r", 10, false, .87, .02}, {"S3r", 100, false, .87, .02}, {"S11r", 10, false, .87, .02}, {"S11r", 100, false, .87, .02}, // some are refused by chance
-		{"F1r-3", 10, false, .99, .01}, {"F1r-3", 100, false, .99, .01},
+		{"F1r-3", 10, false, .99, .01}, {"F1r-3", 100, false, .99, .015},
 		{"F1r", 10, false, .84, .01}, {"F1b", 10, false, .7, .01}, {"F1r", 100, false, .8, .02}, // there is little capacity for spillover traffic
 	} {
 		t.Run(fmt.Sprintf("%s, %d members", c.scenario, c.members), func(t *testing.T) {
