@@ -439,12 +439,13 @@ func TestCompressedMessages(t *testing.T) {
 		sizes = sizes[:1] // to compress the other one would take half a minute
 	}
 	for _, size := range sizes {
+		message := compressed(t, key, make([]byte, size)) // before the member starts its read timeout
 		c, err := net.Dial("tcp", m.Addr())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		if _, err := c.Write(compressed(t, key, make([]byte, size))); err != nil {
+		if _, err := c.Write(message); err != nil {
 			t.Fatal(err)
 		}
 		c.SetReadDeadline(time.Now().Add(waitTimeout))

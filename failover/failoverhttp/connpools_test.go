@@ -16,6 +16,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -119,7 +120,7 @@ func together(n int, call func()) {
 
 // muted starts an HTTP/2 server that never responds on the connection from the client address in
 // silent. The response header Conn identifies a request's connection. base trusts its certificate.
-func muted(t *testing.T) (url string, silent *atomic.Pointer[string], base *http.Transport) {
+func muted(t testing.TB) (url string, silent *atomic.Pointer[string], base *http.Transport) {
 	silent = new(atomic.Pointer[string])
 	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if conn := silent.Load(); conn != nil && *conn == r.RemoteAddr {
@@ -155,7 +156,9 @@ func TestUnresponsiveConnectionOfAnotherBase(t *testing.T) {
 // TestConfiguredHTTP2 checks that a base that golang.org/x/net/http2 has configured does not share
 // its connections with its copies. An unresponsive connection is abandoned, and each server name
 // has its own.
-func TestConfiguredHTTP2(t *testing.T) {
+func TestConfiguredHTTP2(t *testing.T) { testenv.Timed(t, configuredHTTP2) }
+
+func configuredHTTP2(t testing.TB) {
 	url, silent, known := muted(t)
 	base := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: known.TLSClientConfig.RootCAs}}
 	if err := xhttp2.ConfigureTransport(base); err != nil {
