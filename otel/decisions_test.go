@@ -181,7 +181,8 @@ func TestSharedPauseIsAnEvent(t *testing.T) {
 }
 
 func TestFleetTokensAreEvents(t *testing.T) {
-	inTracedFleet(t, retry.Policy{MaxAttempts: 10}, func(f *tracedFleet) {
+	// With a MaxDelay, a retry without a token is denied at once instead of being deferred.
+	inTracedFleet(t, retry.Policy{MaxAttempts: 10, MaxDelay: time.Second}, func(f *tracedFleet) {
 		f.run(10*time.Second, func(call int) error {
 			if call%3 == 0 { // There is no outage, but these calls want more retries than the fleet earns.
 				return nil

@@ -113,7 +113,9 @@ func (c *Call) fleetToken(ctx context.Context, t *attempts.Terms, plan *retryPla
 // before. If it returns false, it has set c.stop.
 func (c *Call) payFromFleet(ctx context.Context, terms *attempts.Terms, plan *retryPlan) bool {
 	b, want, to := c.policy.Budget, plan.request, plan.to
+	began := clock.Now()
 	t, ok := c.fleetToken(ctx, terms, plan)
+	plan.tokenWait = clock.Now() - began
 	switch {
 	case ok:
 		c.attempts.Paid(t)
@@ -122,10 +124,10 @@ func (c *Call) payFromFleet(ctx context.Context, terms *attempts.Terms, plan *re
 		c.stop = contextError(ctx)
 	case b.retriesOff():
 		c.stop = ErrRetriesOff
-		c.notifyDecision(ctx, DecisionRetriesOff, to.Endpoint, 0)
+		c.notifyDecision(ctx, DecisionRetriesOff, to.Endpoint, plan.tokenWait)
 	default:
 		b.budget.Deny(want)
-		c.notifyDecision(ctx, DecisionTokenDenied, to.Endpoint, 0)
+		c.notifyDecision(ctx, DecisionTokenDenied, to.Endpoint, plan.tokenWait)
 		c.stopExhausted(to)
 	}
 	return false

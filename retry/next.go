@@ -59,6 +59,8 @@ type retryPlan struct {
 	limits   backoff.Delay // constraints on the delay
 	delay    time.Duration
 	decision budget.Decision
+
+	tokenWait time.Duration // how long the retry has waited for a token after its backoff
 }
 
 // allowed reports whether the call should back off for the retry.
@@ -124,7 +126,7 @@ func (c *Call) ensurePaid(ctx context.Context, t *attempts.Terms, err error, pla
 		}
 	}
 	if c.attempts.Source() == budget.Borrowed {
-		c.notifyDecision(ctx, DecisionTokenGranted, plan.to.Endpoint, 0)
+		c.notifyDecision(ctx, DecisionTokenGranted, plan.to.Endpoint, plan.tokenWait)
 	}
 	return true
 }
