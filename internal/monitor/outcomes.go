@@ -107,6 +107,9 @@ func (w *Watcher) observe(now time.Duration, e *Endpoint) {
 		s.ensureProblem().responseChains[strings.Join(b.Services, model.ChainSeparator)] += b.Answers
 	}
 	a := e.Ejection(now)
+	if a.Share == 0 { // the cluster may eject a pod before this process has seen it fail
+		n.successes = 0
+	}
 	ejected := a.Share > .5 && reportable(&a) && (a.Fault == model.FaultSlow || n.successes < recoveredAfter)
 	if ejected || since.unsuccessful() > since.ok {
 		x := s.ensureProblem()

@@ -229,6 +229,21 @@ func TestOneBadPod(t *testing.T) {
 	})
 }
 
+// Successes from before an ejection must not count as the pod's recovery.
+func TestPodEjectedBeforeItFailsHere(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newEvening(t, "payments")
+		v.run(time.Minute, 5, 0, 0)
+		v.pods[0].Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(.99), Fault: model.FaultFails})
+		v.run(20*time.Second, 0, 0, 0, func(e *monitor.Endpoint) {
+			if e != v.pods[0] {
+				send(e, 5, model.Success)
+			}
+		})
+		v.wants(`look at 10\.0\.0\.1:80`)
+	})
+}
+
 // TestBadPodAfterAnOutage checks that the log names an ejected pod even if the previous episode
 // affected the whole service.
 func TestBadPodAfterAnOutage(t *testing.T) {
