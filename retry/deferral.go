@@ -118,7 +118,8 @@ func (c *Call) awaitRecovery(ctx context.Context, t *attempts.Terms, to Route) {
 // attempts, so the call lasts as long as it would if the server itself had failed them.
 //
 // Without this, a program whose BaseDelay carries its calls through a short outage would lose them
-// by joining a cluster. The default backoff is too short for that, so such calls fail at once.
+// by joining a cluster. The default backoff is too short for that, so only awaitRecovery delays
+// such calls, and only after a timeout.
 func (c *Call) waitOutOutage(ctx context.Context, t *attempts.Terms, err error, paused bool) bool {
 	b, backoff := c.policy.Budget, c.policy.backoff()
 	if paused {

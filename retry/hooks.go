@@ -30,8 +30,8 @@ type Hooks struct {
 	// refused and not sent.
 	AttemptEnd func(ctx context.Context, a Attempt, err error)
 	// Wait is called before the backoff delay that precedes a retry. a is the attempt that failed
-	// with err. If the retry waits in the queue of a failover.Group, wait is only the minimum time
-	// that it will spend there.
+	// with err. If the retry waits in the queue of a failover.Group or is deferred by a cluster,
+	// wait is only its minimum delay.
 	Wait func(ctx context.Context, a Attempt, err error, wait time.Duration)
 	// Queued is called each time that a call leaves the wait queue of a failover.Group, with
 	// the reason for that wait and its duration. CallInfo has the total.
