@@ -64,6 +64,8 @@ type endpointStats struct {
 	breaker     *breaker.Breaker
 	lostConns   health.Losses // connections that were lost after a response had begun
 	tailLatency quantile.P95  // recorded only if calls are hedged
+
+	checkFailing atomic.Bool // the endpoint fails its health check
 }
 
 // newEndpointTable sorts targets, nearest first, and returns their table.
