@@ -1,0 +1,129 @@
+// Package comparison tests that the library loses no more calls than a simple client, in randomly
+// drawn worlds and in virtual time. README.md describes the method.
+package comparison
+
+import (
+	"flag"
+	"fmt"
+	"regexp"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 1, "the seed of the first world")
+	worlds    = flag.Uint64("worlds", 150, "the number of worlds")
+	only      = flag.String("only", "", "run only the worlds whose description matches this regular expression")
+)
+
+// confirmations is how often a loss must repeat. The library's jitter is not seeded.
+const confirmations = 3
+
+func TestMain(m *testing.M) {
+	runtime.GOMAXPROCS(1) // in virtual time, more threads mostly wake each other
+	testenv.RunCPUBound(m)
+}
+
+func TestWorlds(t *testing.T) {
+	if testenv.RaceDetector {
+		t.Skip("the race detector copes badly with many timers in one bubble")
+	}
+	filter, err := regexp.Compile(*only)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows := summary{}
+	for i := range *worlds {
+		w := draw(*firstSeed + i)
+		if !filter.MatchString(w.String()) {
+			continue
+		}
+		c := compare(t, w)
+		rows.add(c)
+		if c.verdict > level || *worlds == 1 {
+			fmt.Println(c)
+		}
+		if *worlds == 1 {
+			fmt.Printf("failed calls by second since the fault began:\n\tours   %v\n\tsimple %v\n", c.ours.failedAt, c.simple.failedAt)
+		}
+	}
+	fmt.Print(rows)
+
+	all := rows[allWorlds]
+	if all.worlds == 0 {
+		t.Fatal("no world matches")
+	}
+	for v, limit := range map[verdict]int{farBehind: 0, behind: all.worlds / 300, slow: all.worlds / 100} {
+		if n := all.verdicts[v]; n > limit {
+			t.Errorf("%v in %d of %d worlds, want at most %d", v, n, all.worlds, limit)
+		}
+	}
+	// A sum of fewer than ten worlds depends too much on which were drawn.
+	if r := rows["fault: "+string(overload)]; r.worlds >= 10 && r.oursFailed > 0.8*r.simpleFailed {
+		t.Errorf("in overload we lose %.2f times as many calls as the simple client, want at most 0.8", r.oursFailed/r.simpleFailed)
+	}
+}
+
+// A verdict says how the library did in a world. Greater is worse.
+type verdict int
+
+const (
+	ahead       verdict = iota
+	level               // within the allowance for chance
+	unconfirmed         // slower or behind, but not in every run
+	knownGap            // behind for a reason in knownGaps
+	slow                // as many calls fail, but calls take over twice as long
+	behind              // more calls fail
+	farBehind           // by over a tenth of all calls
+)
+
+var verdictNames = [...]string{"ahead", "level", "unconfirmed", "known gap", "slower", "behind", "far behind"}
+
+func (v verdict) String() string { return verdictNames[v] }
+
+func judge(ours, simple result) verdict {
+	switch loses := ours.losesMoreThan(simple); {
+	case loses && ours.failed-simple.failed > ours.calls/10:
+		return farBehind
+	case loses:
+		return behind
+	case simple.losesMoreThan(ours):
+		return ahead
+	case ours.failed >= simple.failed && ours.meanLatency() > 2*simple.meanLatency()+50*time.Millisecond:
+		return slow
+	}
+	return level
+}
+
+type comparison struct {
+	world        world
+	ours, simple result // of the first run, so that repeating only the losses does not bias the sums
+	verdict      verdict
+	gap          string
+}
+
+func compare(t *testing.T, w world) comparison {
+	c := comparison{world: w, ours: run(t, w, ours), simple: runSimple(t, w)}
+	c.verdict = confirm(t, w, c.simple, judge(c.ours, c.simple))
+	for _, gap := range knownGaps {
+		if c.verdict < behind || !gap.applies(w) {
+			continue
+		}
+		gap.without(&w)
+		if confirm(t, w, c.simple, behind) < behind {
+			c.verdict, c.gap = knownGap, gap.name
+		}
+	}
+	return c
+}
+
+// confirm runs a lost world again, and returns the mildest verdict.
+func confirm(t *testing.T, w world, simple result, v verdict) verdict {
+	for i := 0; i < confirmations && v > unconfirmed; i++ {
+		v = max(unconfirmed, min(v, judge(run(t, w, ours), simple)))
+	}
+	return v
+}

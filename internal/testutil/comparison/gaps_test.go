@@ -1,0 +1,26 @@
+package comparison
+
+// knownGaps are the losses that are counted and printed, but do not fail the test. Delete a row
+// when its cause is fixed.
+var knownGaps = []struct {
+	name    string
+	applies func(world) bool
+	// without removes the cause. A loss that remains in the changed world is not excused.
+	without func(*world)
+}{
+	{
+		name:    "settings turn waiting off",
+		applies: func(w world) bool { return w.settings != defaults && w.maxWait == 0 && !w.hasHealthyEndpoint() },
+		without: func(w *world) { w.maxWait = w.deadline },
+	},
+	{
+		name:    "the backlog overloads a restarted server",
+		applies: func(w world) bool { return w.topology == single && w.fault.isOutage() && w.handlers != unlimited },
+		without: func(w *world) { w.handlers = unlimited },
+	},
+}
+
+// hasHealthyEndpoint reports whether calls have an alternative to waiting.
+func (w world) hasHealthyEndpoint() bool {
+	return w.fault == none || w.topology != single && w.fault != overload
+}

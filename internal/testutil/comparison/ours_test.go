@@ -1,0 +1,86 @@
+package comparison
+
+import (
+	"fmt"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+var quiet = slog.New(slog.DiscardHandler)
+
+// ours is the fleet that uses the library.
+func ours(t *testing.T, w world) (clients []client) {
+	members := []*gossip.Cluster{nil}
+	if w.replicas > 1 {
+		members = joinCluster(t, w)
+	}
+	all := startServers(t, w)
+	for _, member := range members {
+		clients = append(clients, protocols[w.entry].guarded(t, all, groupConfig(w, member)))
+	}
+	return clients
+}
+
+func groupConfig(w world, cluster *gossip.Cluster) failover.Config {
+	s := w.settings
+	config := failover.Config{
+		Cluster: cluster,
+		Logger:  quiet,
+		Queue:   failover.QueueConfig{MaxWait: w.maxWait},
+		Retry:   retry.Policy{AttemptTimeout: w.timeout, MaxAttempts: s.maxAttempts, BaseDelay: s.baseDelay, MaxDelay: s.maxDelay},
+		Breaker: breaker.Config{
+			ConsecutiveFailures: s.consecutiveFailures, FailureRatio: s.failureRatio,
+			MinRequests: s.minRequests, OpenTimeout: s.openTimeout,
+		},
+	}
+	for i, host := range w.hosts() {
+		e := failover.Endpoint{URL: protocols[w.entry].url(host)}
+		switch w.topology {
+		case standby:
+			e.Priority = i
+		case otherZone:
+			config.Zone, e.Zone = "zone0", fmt.Sprint("zone", i)
+		}
+		config.Endpoints = append(config.Endpoints, e)
+	}
+	return config
+}
+
+func newGroup(t *testing.T, config failover.Config) *failover.Group {
+	group, err := failover.New("service", config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { group.Close() })
+	return group
+}
+
+// joinCluster starts a member for each replica on a virtual network, and waits until all have met.
+func joinCluster(t *testing.T, w world) (members []*gossip.Cluster) {
+	ctx := network.With(t.Context(), nettest.NewVirtual(w.seed).Open)
+	for i := range w.replicas {
+		m, err := gossip.Join(ctx, gossip.Config{
+			Cluster: "comparison", Bind: fmt.Sprint("127.0.0.1:", 40000+i), Seeds: []string{"127.0.0.1:40000"},
+			AllowPlaintext: true, JoinTimeout: -1, Logger: quiet,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { m.Close() })
+		members = append(members, m)
+	}
+	for _, m := range members {
+		for len(m.Members()) < w.replicas {
+			time.Sleep(time.Second)
+		}
+	}
+	return members
+}

@@ -1,0 +1,224 @@
+package comparison
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/failovergrpc"
+	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+type operation int
+
+const (
+	read  operation = iota
+	write           // must not be repeated once it was sent
+)
+
+// A client makes a call, with all its attempts.
+type client func(context.Context, operation) error
+
+// A sender makes one attempt. Its error matches errRefused if nothing was sent.
+type sender func(ctx context.Context, host string, op operation) error
+
+// A protocol connects both kinds of client to the servers.
+type protocol interface {
+	serve(*testing.T, *server)
+	// plain returns the transport of the simple client.
+	plain(*testing.T, servers) sender
+	// guarded returns a client that uses the library.
+	guarded(*testing.T, servers, failover.Config) client
+	url(host string) string
+}
+
+var protocols = map[entry]protocol{viaHTTP: httpProtocol{}, viaGRPC: grpcProtocol{}, viaDo: funcProtocol{}}
+
+type httpProtocol struct{}
+
+func (httpProtocol) url(host string) string { return "http://" + host }
+
+func (httpProtocol) serve(t *testing.T, s *server) {
+	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		io.Copy(io.Discard, r.Body)
+		if s.handle(r.Context()) != nil {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	})}
+	go server.Serve(s.listener)
+	t.Cleanup(func() { server.Close() })
+}
+
+func (p httpProtocol) plain(t *testing.T, all servers) sender {
+	transport := p.transport(t, all)
+	return func(ctx context.Context, host string, op operation) error {
+		return p.send(ctx, transport, p.url(host), op)
+	}
+}
+
+func (p httpProtocol) guarded(t *testing.T, all servers, config failover.Config) client {
+	transport := failoverhttp.NewTransport(newGroup(t, config), p.transport(t, all))
+	t.Cleanup(transport.CloseIdleConnections)
+	return func(ctx context.Context, op operation) error {
+		return p.send(ctx, transport, config.Endpoints[0].URL, op)
+	}
+}
+
+func (httpProtocol) transport(t *testing.T, all servers) *http.Transport {
+	transport := &http.Transport{
+		DialContext:         func(ctx context.Context, _, address string) (net.Conn, error) { return all.dial(ctx, address) },
+		MaxIdleConnsPerHost: unlimited,
+	}
+	t.Cleanup(transport.CloseIdleConnections)
+	return transport
+}
+
+func (httpProtocol) send(ctx context.Context, transport http.RoundTripper, url string, op operation) error {
+	method, body := http.MethodGet, io.Reader(nil)
+	if op == write {
+		method, body = http.MethodPost, strings.NewReader("{}")
+	}
+	request, err := http.NewRequestWithContext(ctx, method, url, body)
+	if err != nil {
+		return err
+	}
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return errors.New(response.Status)
+	}
+	return nil
+}
+
+type grpcProtocol struct{}
+
+const grpcMethod = "/comparison.Service/Call"
+
+func (grpcProtocol) url(host string) string { return "passthrough:///" + host + ":80" }
+
+func (grpcProtocol) serve(t *testing.T, s *server) {
+	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
+		if err := stream.RecvMsg(&emptypb.Empty{}); err != nil {
+			return err
+		}
+		if err := s.handle(stream.Context()); err != nil {
+			return grpcStatus(err)
+		}
+		return stream.SendMsg(&emptypb.Empty{})
+	}))
+	go server.Serve(s.listener)
+	t.Cleanup(server.Stop)
+}
+
+func grpcStatus(err error) error {
+	if errors.Is(err, errUnavailable) {
+		return status.Error(codes.Unavailable, err.Error())
+	}
+	return status.FromContextError(err).Err()
+}
+
+func (p grpcProtocol) plain(t *testing.T, all servers) sender {
+	// With gRPC's default backoff the simple client would find a restarted server late.
+	reconnect := grpc.WithConnectParams(grpc.ConnectParams{
+		Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, MaxDelay: time.Second},
+		MinConnectTimeout: 20 * time.Second,
+	})
+	conns := map[string]*grpc.ClientConn{}
+	for host := range all {
+		conn, err := grpc.NewClient(p.url(host), append(p.options(all), reconnect)...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { conn.Close() })
+		conns[host] = conn
+	}
+	return func(ctx context.Context, host string, _ operation) error {
+		var reached peer.Peer
+		err := conns[host].Invoke(ctx, grpcMethod, &emptypb.Empty{}, &emptypb.Empty{}, grpc.Peer(&reached))
+		if err != nil && reached.Addr == nil {
+			return fmt.Errorf("%w: %w", errRefused, err)
+		}
+		return err
+	}
+}
+
+func (p grpcProtocol) guarded(t *testing.T, all servers, config failover.Config) client {
+	conn, err := failovergrpc.NewClient(newGroup(t, config), p.options(all)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return func(ctx context.Context, op operation) error {
+		mark := failovergrpc.WithResend
+		if op == write {
+			mark = failovergrpc.WithoutResend
+		}
+		return conn.Invoke(mark(ctx), grpcMethod, &emptypb.Empty{}, &emptypb.Empty{})
+	}
+}
+
+func (grpcProtocol) options(all servers) []grpc.DialOption {
+	return []grpc.DialOption{grpc.WithContextDialer(all.dial), grpc.WithTransportCredentials(insecure.NewCredentials())}
+}
+
+// funcProtocol calls the server directly, and returns errors as a database driver would.
+type funcProtocol struct{}
+
+func (funcProtocol) url(host string) string { return host }
+
+func (funcProtocol) serve(*testing.T, *server) {}
+
+func (funcProtocol) plain(_ *testing.T, all servers) sender {
+	return func(ctx context.Context, host string, _ operation) error {
+		s := all[host]
+		if s.faultAt(time.Now()).refuses() {
+			time.Sleep(roundTrip)
+			return errRefused
+		}
+		if s.willCrash() {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithDeadlineCause(ctx, s.begins, errReset)
+			defer cancel()
+		}
+		err := s.handle(ctx)
+		if err != nil && errors.Is(context.Cause(ctx), errReset) {
+			return errReset
+		}
+		return err
+	}
+}
+
+func (p funcProtocol) guarded(t *testing.T, all servers, config failover.Config) client {
+	send := p.plain(t, all)
+	group := newGroup(t, config)
+	return func(ctx context.Context, op operation) error {
+		return group.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
+			err := send(ctx, e.URL, op)
+			if err != nil && !mayRepeat(op, err) {
+				return retry.Permanent(err)
+			}
+			return err
+		})
+	}
+}
+
+func mayRepeat(op operation, err error) bool { return op == read || errors.Is(err, errRefused) }

@@ -1,0 +1,99 @@
+package comparison
+
+import (
+	"context"
+	"math"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// A fleet starts the servers of a world, and returns a client for each replica.
+type fleet func(*testing.T, world) []client
+
+// A result describes the calls of one fleet in one run.
+type result struct {
+	calls, failed int
+	took          time.Duration // by all calls together
+	lastError     error
+	failedAt      map[int]int // failed calls by the second in which they began; the fault begins at 0
+}
+
+// losesMoreThan allows for two calls, two standard deviations, and one call in a hundred.
+func (r result) losesMoreThan(other result) bool {
+	return float64(r.failed-other.failed) > 2+2*math.Sqrt(float64(r.failed+other.failed))+0.01*float64(r.calls)
+}
+
+func (r result) meanLatency() time.Duration {
+	return (r.took / time.Duration(r.calls)).Round(time.Millisecond)
+}
+
+// run runs a world in virtual time.
+func run(t *testing.T, w world, start fleet) (r result) {
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(5 * time.Minute) }) // memberlist's goroutines end when they time out
+		r = drive(w, start(t, w))
+	})
+	return r
+}
+
+// runSimple returns the result of the simple client with its best tuning.
+func runSimple(t *testing.T, w world) (best result) {
+	for i, tune := range tunings(w) {
+		if r := run(t, w, tune.fleet); i == 0 || r.failed < best.failed {
+			best = r
+		}
+		if best.failed == 0 {
+			break
+		}
+	}
+	return best
+}
+
+// drive makes the calls of a world, which are the same for every fleet.
+func drive(w world, clients []client) result {
+	var (
+		mu       sync.Mutex
+		inFlight sync.WaitGroup
+	)
+	r := result{calls: int(w.rate * (w.before + w.lasts + w.after).Seconds()), failedAt: map[int]int{}}
+	random, faultBegins := stream(w.seed, "calls"), time.Now().Add(w.before)
+	pool := make(chan struct{}, int(math.Ceil(w.rate*w.median.Seconds())))
+	ownWork := seconds(float64(cap(pool))/w.rate) - w.median // what a worker does between two calls
+	time.Sleep(seconds(random.Float64()))
+	for n := range r.calls {
+		switch {
+		case w.traffic == steady:
+			time.Sleep(seconds(random.ExpFloat64() / w.rate))
+		case w.traffic == workers:
+			pool <- struct{}{}
+		case n > 0 && n%int(w.rate*batchInterval.Seconds()) == 0:
+			time.Sleep(batchInterval)
+		}
+		call, op := oneOf(random, clients...), read
+		if random.Float64() < w.writes {
+			op = write
+		}
+		inFlight.Go(func() {
+			ctx, cancel := context.WithTimeout(context.Background(), w.deadline)
+			defer cancel()
+			began := time.Now()
+			err := call(ctx, op)
+			mu.Lock()
+			r.took += time.Since(began)
+			if err != nil {
+				r.failed++
+				r.failedAt[int(math.Floor(began.Sub(faultBegins).Seconds()))]++
+				r.lastError = err
+			}
+			mu.Unlock()
+			if w.traffic == workers {
+				time.Sleep(ownWork)
+				<-pool
+			}
+		})
+	}
+	inFlight.Wait()
+	return r
+}

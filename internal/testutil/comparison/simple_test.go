@@ -1,0 +1,134 @@
+package comparison
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/sony/gobreaker/v2"
+)
+
+// A tuning has the choices of the simple client that a world's settings leave open.
+type tuning struct {
+	breakers bool
+	retries  bool
+}
+
+// tunings returns the reasonable tunings for a world. The one that loses the fewest calls counts.
+func tunings(w world) []tuning {
+	// A breaker at an only endpoint usually just prolongs an outage, so it is left out unless the
+	// program asks for one.
+	usual := tuning{breakers: w.topology != single || w.settings.configuresBreaker(), retries: true}
+	if w.fault != overload && w.fault != coldStart {
+		return []tuning{usual}
+	}
+	// Where load matters, it may be better to send less.
+	return []tuning{usual, {breakers: true, retries: !usual.breakers}, {}}
+}
+
+func (s settings) configuresBreaker() bool { return s.consecutiveFailures > 0 || s.failureRatio > 0 }
+
+// fleet starts a simple client for each replica.
+func (tune tuning) fleet(t *testing.T, w world) (clients []client) {
+	all := startServers(t, w)
+	for range w.replicas {
+		c := &simple{world: w, tuning: tune, hosts: w.hosts(), send: protocols[w.entry].plain(t, all)}
+		for range c.hosts {
+			c.breakers = append(c.breakers, c.newBreaker())
+		}
+		clients = append(clients, c.call)
+	}
+	return clients
+}
+
+// simple is the client that a team would write itself. It tries each endpoint in turn behind a
+// gobreaker, backs off, and starts again.
+type simple struct {
+	world    world
+	tuning   tuning
+	hosts    []string
+	send     sender
+	breakers []*gobreaker.TwoStepCircuitBreaker[any]
+	turn     atomic.Int64
+}
+
+func (c *simple) call(ctx context.Context, op operation) (err error) {
+	first, attempts := 0, 0
+	if c.world.topology == pods {
+		first = int(c.turn.Add(1))
+	}
+	for _, delay := range c.schedule() {
+		if sleep(ctx, delay) != nil {
+			break
+		}
+		for i := range c.hosts {
+			at := (first + i) % len(c.hosts)
+			done, rejection := c.breakers[at].Allow()
+			if rejection != nil {
+				err = rejection
+				continue
+			}
+			err = c.attempt(ctx, c.hosts[at], op)
+			done(err)
+			if err == nil || ctx.Err() != nil || !mayRepeat(op, err) || !c.tuning.retries {
+				return err
+			}
+			if c.world.maxWait > 0 && errors.Is(err, errRefused) {
+				continue // with MaxWait, MaxAttempts counts only the attempts that reach a server
+			}
+			if attempts++; attempts == c.world.settings.maxAttempts {
+				return err
+			}
+		}
+	}
+	return err
+}
+
+func (c *simple) attempt(ctx context.Context, host string, op operation) error {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.world.timeout, c.world.deadline))
+	defer cancel()
+	return c.send(ctx, host, op)
+}
+
+// schedule returns the delay before each round of attempts. It has no jitter, so it lasts as long
+// as the settings allow.
+func (c *simple) schedule() []time.Duration {
+	s, maxWait := c.world.settings, c.world.maxWait
+	delay := 500 * time.Millisecond
+	switch {
+	case s.baseDelay > 0:
+		delay = s.baseDelay
+	case s.maxAttempts > 0 && maxWait == 0:
+		// MaxAttempts alone asks for a quick failure, after the library's default backoff.
+		delay = max(10*time.Millisecond, c.world.median)
+	}
+	delays := []time.Duration{0}
+	for total := delay; len(delays) < cmp.Or(s.maxAttempts, 5) || total <= maxWait; total += delay {
+		delays = append(delays, delay)
+		delay = min(2*delay, cmp.Or(s.maxDelay, 4*time.Second))
+	}
+	return delays
+}
+
+func (c *simple) newBreaker() *gobreaker.TwoStepCircuitBreaker[any] {
+	s := c.world.settings
+	config := gobreaker.Settings{
+		Timeout: cmp.Or(s.openTimeout, 10*time.Second),
+		ReadyToTrip: func(n gobreaker.Counts) bool {
+			inARow := int(n.ConsecutiveFailures) >= cmp.Or(s.consecutiveFailures, 6)
+			ended := int(n.TotalFailures + n.TotalSuccesses)
+			byRatio := s.failureRatio > 0 && ended >= s.minRequests && float64(n.TotalFailures) >= s.failureRatio*float64(ended)
+			return c.tuning.breakers && (inARow || byRatio)
+		},
+	}
+	if c.world.topology == single {
+		config.Timeout = cmp.Or(s.openTimeout, time.Second) // no other endpoint serves meanwhile
+	}
+	if s.failureRatio > 0 {
+		config.Interval, config.BucketPeriod = 10*time.Second, time.Second
+	}
+	return gobreaker.NewTwoStepCircuitBreaker[any](config)
+}
