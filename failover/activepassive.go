@@ -35,6 +35,8 @@ type ActivePassive struct {
 	// entry that is a DNS name is healthy if one of three of its servers is.
 	//
 	// Without it, the fleet fails over to the next entry untested, and never fails back by itself.
+	//
+	// The fields that are set in Config.HealthCheck replace this one and the next two.
 	HealthCheck func(ctx context.Context, e Endpoint) error
 
 	// CheckInterval is the time between two health checks of an entry, and CheckTimeout limits each.
@@ -129,7 +131,7 @@ func (c *Config) checkActivePassive() error {
 			bad(d.field, "is %v; it must be 0 for the default, or at least 1ms", d.value)
 		}
 	}
-	if p.FailbackAfter > 0 && p.HealthCheck == nil {
+	if p.FailbackAfter > 0 && c.healthCheck().Check == nil {
 		bad(".FailbackAfter", "needs a HealthCheck, because a passive endpoint gets no calls that could show its recovery")
 	}
 	switch {

@@ -29,6 +29,8 @@ type Explanation struct {
 
 	Active *Active // nil unless the group is active/passive
 
+	FailingChecks []FailingCheck // the endpoints that fail their health check
+
 	Endpoints []EndpointState
 	Decisions []Decision // the last 256 about this service in this process, oldest first
 	Lookups   []Lookup   // the DNS names and resolvers that discover endpoints
@@ -96,6 +98,9 @@ func (g *Group) Explain() Explanation {
 		}
 		x.Endpoints = append(x.Endpoints, state)
 	}
+	for _, f := range cmp.Or(g.parent, g).checker.Load().Failing() {
+		x.FailingChecks = append(x.FailingChecks, FailingCheck(f))
+	}
 	x.Lookups = r.lookups(g.service)
 	for _, q := range g.allQuotas() {
 		x.Quotas = append(x.Quotas, q.Explain())
@@ -135,6 +140,9 @@ func (x Explanation) String() string {
 	}
 	if a := x.Active; a != nil {
 		fmt.Fprintf(&b, "\nsince %s %v", a.Since.Format(time.DateTime), a)
+	}
+	for _, f := range x.FailingChecks {
+		fmt.Fprintf(&b, "\n%v", f)
 	}
 	for i := range x.Endpoints {
 		e := &x.Endpoints[i]

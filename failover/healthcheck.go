@@ -1,85 +1,167 @@
 package failover
 
 import (
+	"cmp"
 	"context"
-	"maps"
-	"math/rand/v2"
-	"slices"
-	"sync/atomic"
+	"errors"
+	"fmt"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/failover/internal/checker"
+	"github.com/murmuration-go/murmuration/failover/internal/startup"
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/syncutil"
+	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck/checklink"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// This file runs ActivePassive.HealthCheck.
+// HealthCheck configures active health checks. failoverhttp.HealthCheck and
+// failovergrpc.HealthCheck return ready-made ones. The zero value means none.
+//
+// An endpoint that fails two checks in a row gets no calls, not even probes, until it passes two in
+// a row. If no other endpoint is healthy, it gets calls as it would without a check. A passing check
+// never closes a breaker. An active/passive group uses the results as ActivePassive describes.
+//
+// In a Cluster, three replicas check each endpoint, and the others follow two of them. A group with
+// a check runs a goroutine until Close.
+type HealthCheck struct {
+	// Check returns nil if e can take calls. It must be safe for concurrent use, and return when ctx
+	// ends: an endpoint has only one check at a time, and fails while that is overdue. A panic counts
+	// as a failure.
+	//
+	// A request with ctx through the group's HTTP or gRPC transport goes to e. It is sent once,
+	// whatever the breakers and the quotas allow, and does not count as a call.
+	Check func(ctx context.Context, e Endpoint) error
 
-// checkedServers is how many servers behind a DNS name are tried before the entry counts as
-// unhealthy.
-const checkedServers = 3
+	// Interval is the time from the start of one check of an endpoint to the start of the next. Zero
+	// means 500 ms, and a negative value turns the checks off.
+	Interval time.Duration
 
-// healthCheck is the latest check of one entry.
-type healthCheck struct {
-	began   time.Duration
-	next    time.Duration
-	running atomic.Bool
+	// Timeout limits each check. Zero means 700 ms.
+	Timeout time.Duration
 }
 
-// check starts a health check for each of the entries that has had none for the interval. An entry
-// never has two at a time, so a function that ignores its context cannot pile up goroutines.
-func (s *switcher) check(now time.Duration, entries []string) {
-	maps.DeleteFunc(s.checks, func(name string, c *healthCheck) bool {
-		return !slices.Contains(entries, name) && !c.running.Load() && now >= c.next
-	})
-	for _, name := range entries {
-		c := s.checks[name]
-		if c == nil {
-			c = new(healthCheck)
-			s.checks[name] = c
+// FailingCheck describes an endpoint that fails its health check.
+type FailingCheck struct {
+	Endpoint string // its name; in an active/passive group, that of the entry
+	Problem  string // the last error, in at most 256 characters; empty if other replicas run the check
+}
+
+func (f FailingCheck) String() string { return checker.Failure(f).String() }
+
+// An endpoint that hangs is left after at most one interval and two timeouts, which is under 2 s.
+const (
+	defaultHealthInterval = 500 * time.Millisecond
+	defaultHealthTimeout  = 700 * time.Millisecond
+)
+
+// healthCheck returns the check in force, with its defaults. Check is nil if there is none.
+func (c *Config) healthCheck() HealthCheck {
+	h, defaults := c.HealthCheck, HealthCheck{Interval: defaultHealthInterval, Timeout: defaultHealthTimeout}
+	if c.ActivePassive != nil {
+		p := c.ActivePassive.withDefaults()
+		defaults = HealthCheck{p.HealthCheck, p.CheckInterval, p.CheckTimeout}
+	}
+	if h.Interval < 0 {
+		return HealthCheck{}
+	}
+	if h.Check == nil {
+		h.Check = defaults.Check
+	}
+	h.Interval = min(cmp.Or(h.Interval, defaults.Interval), maxDuration)
+	h.Timeout = min(cmp.Or(h.Timeout, defaults.Timeout), maxDuration/checkedServers)
+	return h
+}
+
+func (h HealthCheck) validate() error {
+	check := func(field string, d time.Duration) error {
+		if d == 0 || d >= time.Millisecond {
+			return nil
 		}
-		switch {
-		case now < c.next:
-		case !c.running.Load():
-			c.began, c.next = now, now+s.config.CheckInterval
-			c.running.Store(true)
-			go func() {
-				defer c.running.Store(false)
-				s.checked(name, slices.ContainsFunc(s.serversOf(name), s.passes))
-			}()
-		case now-c.began > checkedServers*s.config.CheckTimeout:
-			c.next = now + s.config.CheckInterval
-			s.checked(name, false)
-		}
+		return &ConfigError{"HealthCheck." + field, fmt.Sprintf("is %v; it must be 0 for the default, or at least 1ms", d)}
+	}
+	return errors.Join(check("Interval", max(h.Interval, 0)), check("Timeout", h.Timeout))
+}
+
+// updateChecker starts or stops the checks as the configuration says. The caller holds g.mu.
+func (g *Group) updateChecker() {
+	switch wanted := g.current().healthCheck().Check != nil; {
+	case !wanted:
+		g.checker.Swap(nil).Stop()
+		g.applyChecks()
+	case g.checker.Load() == nil && !g.closed.Load():
+		g.checker.Store(checker.Start(g.checkerConfig()))
 	}
 }
 
-func (s *switcher) passes(e Endpoint) bool {
-	ctx, cancel := context.WithTimeout(s.life, s.config.CheckTimeout)
+func (g *Group) checkerConfig() checker.Config {
+	c := checker.Config{
+		Service: g.service, Log: g.current().listeners().Log, Plan: g.checkPlan,
+		CannotRun: func(err error) { startup.LogError(g, "failover: "+g.service+" has no health checks", err) },
+		Apply: func() {
+			g.mu.Lock()
+			defer g.mu.Unlock()
+			g.applyChecks()
+		},
+	}
+	if s := g.switcher; s != nil { // its polls carry the results
+		c.Log, c.Checked = s.log, s.checked
+	} else if cluster, ok := g.current().Cluster.(checklink.Cluster); ok && upstream.Present(g.current().Cluster) {
+		if c.Link = cluster.CoordHealthChecks(g.service); c.Link != nil {
+			c.Log = c.Link.Logger()
+		}
+	}
+	return c
+}
+
+func (g *Group) checkPlan() checker.Plan {
+	h := g.current().healthCheck()
+	switch {
+	case h.Check == nil: // Reconfigure is about to stop the checker
+		return checker.Plan{}
+	case g.switcher != nil:
+		return g.switcher.checkPlan(h)
+	}
+	p := checker.Plan{Interval: h.Interval, Timeout: h.Timeout, Standalone: g.shared.InShadow() != 0}
+	for _, t := range g.table.Load().targets {
+		if !t.unresolved() {
+			check := func(ctx context.Context) error { return g.runCheck(ctx, h, t.Endpoint) }
+			p.Targets = append(p.Targets, checker.Target{Name: t.Name, Address: t.URL + " " + t.Host, Check: check})
+		}
+	}
+	return p
+}
+
+// runCheck checks one server.
+func (g *Group) runCheck(ctx context.Context, h HealthCheck, e Endpoint) error {
+	ctx, cancel := context.WithTimeout(ctx, h.Timeout)
 	defer cancel()
-	return s.config.HealthCheck(ctx, e) == nil && ctx.Err() == nil
+	ctx = syncutil.LoadOrInit(&g.watchers).transports.Context(ctx, &attempts.Pin{Group: g, Endpoint: &e})
+	return cmp.Or(h.Check(ctx, e), ctx.Err())
 }
 
-func (s *switcher) checked(entry string, passed bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.machine.Checked(clock.Now(), entry, passed)
-}
-
-// serversOf returns up to checkedServers endpoints of an entry, chosen at random.
-func (s *switcher) serversOf(name string) (servers []Endpoint) {
-	g := s.group
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, e := range g.entries {
-		switch {
-		case e.Name != name:
-		case e.source == nil || len(e.source.known) == 0:
-			servers = append(servers, e.Endpoint)
-		default:
-			for _, p := range e.source.pods.InUse(clock.Now()) {
-				servers = append(servers, e.source.known[p.Name].Endpoint)
-			}
-		}
+// pinned returns the endpoint under test if a call is part of a health check of g, and else nil.
+func (g *Group) pinned(terms *attempts.Terms) *Endpoint {
+	if p := terms.Pin; p != nil && p.Group == cmp.Or(g.parent, g) {
+		return p.Endpoint.(*Endpoint)
 	}
-	rand.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
-	return servers[:min(len(servers), checkedServers)]
+	return nil
+}
+
+// applyChecks marks the failing endpoints of the group and its routes. The caller holds g.mu.
+func (g *Group) applyChecks() {
+	g.applyChecksTo(g)
+	for _, route := range g.children.all() {
+		g.applyChecksTo(route)
+	}
+}
+
+func (g *Group) applyChecksTo(route *Group) {
+	if g.switcher != nil || g.current().watchOnly() {
+		return
+	}
+	failing := g.checker.Load().Failing()
+	for _, t := range route.table.Load().targets {
+		t.setCheckFailing(checker.Fails(failing, t.Name))
+	}
 }

@@ -19,6 +19,9 @@ func (g *Group) Hedges() bool { return g.current().Retry.Hedge != nil }
 // not run twice at the same time. fn runs only on the caller's goroutine, so the variables that
 // it refers to need not be on the heap.
 func Unhedged[T any](ctx context.Context, g *Group, fn func(context.Context, Endpoint) (T, error)) (T, error) {
+	if e := g.pinned(attempts.Of(ctx)); e != nil {
+		return fn(ctx, *e)
+	}
 	return doCall(ctx, g, func(ctx context.Context, e *Endpoint) (T, error) { return fn(ctx, *e) }, nil)
 }
 

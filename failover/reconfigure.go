@@ -38,6 +38,7 @@ func (g *Group) current() *snapshot { return g.live.Load() }
 //
 //   - Endpoints. A list that differs from the present one takes effect as by Update.
 //   - Queue, Await, Routes and DrainOver.
+//   - HealthCheck, including its function. Endpoints keep their status until new results change it.
 //   - The numbers and durations of Retry, Budget and Breaker, except for Breaker.Window.
 //
 // All other fields must be as they were for New, and hedging cannot be turned on or off. Go cannot
@@ -95,6 +96,7 @@ func (g *Group) reconfigure(c Config, newEndpoints bool) error {
 	} else {
 		g.reportPolicy(c.Endpoints)
 	}
+	g.updateChecker()
 	return nil
 }
 
@@ -102,6 +104,7 @@ func (g *Group) reconfigure(c Config, newEndpoints bool) error {
 // Endpoints. A field that is not listed here is fixed: checkFixed reports any change to it.
 func (c Config) withChangeable(from *Config) Config {
 	c.Queue, c.Await, c.DrainOver, c.Routes = from.Queue, from.Await, from.DrainOver, maps.Clone(from.Routes)
+	c.HealthCheck = from.HealthCheck
 
 	p := &from.Retry
 	c.Retry.MaxAttempts, c.Retry.AttemptTimeout = p.MaxAttempts, p.AttemptTimeout

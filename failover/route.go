@@ -112,6 +112,7 @@ func (g *Group) newRoute(name string) *Group {
 	p := &Group{service: g.routeName(name), parent: g, switcher: g.switcher}
 	p.live.Store(&snapshot{Config: g.current().ofRoute(name)})
 	p.start()
+	g.applyChecksTo(p)
 	all = maps.Clone(all)
 	if all == nil {
 		all = map[string]*Group{}

@@ -37,7 +37,6 @@ type switcher struct {
 	// Only the goroutine of run uses these.
 	peers    *switchover.Peers
 	siblings bool
-	checks   map[string]*healthCheck
 
 	mu      sync.Mutex // if both are held, Group.mu is locked first
 	machine *switchover.Machine
@@ -52,7 +51,7 @@ func newSwitcher(g *Group) (*switcher, error) {
 	c := &g.current().Config
 	s := &switcher{
 		group: g, config: c.ActivePassive.withDefaults(), log: c.listeners().Log, epoch: time.Now().Add(-clock.Now()),
-		pending: make(chan Active, maxPendingSwitches), checks: map[string]*healthCheck{},
+		pending: make(chan Active, maxPendingSwitches),
 	}
 	if cluster, ok := c.Cluster.(peerlink.Cluster); ok && upstream.Present(c.Cluster) {
 		var err error
@@ -141,7 +140,7 @@ func (s *switcher) run(joined chan<- struct{}) {
 	}
 }
 
-// step advances the machine by one tick, and starts the health checks that are due.
+// step advances the machine by one tick.
 func (s *switcher) step() {
 	now, view, unresponsive := clock.Now(), s.view(), s.group.unresponsiveWithoutTimeout()
 	for _, route := range s.group.children.all() {
@@ -157,12 +156,11 @@ func (s *switcher) step() {
 			s.machine.SetPeers(peers, siblings)
 		}
 	}
-	s.machine.Step(now, view)
-	due := s.machine.ToCheck(now, s.config.CheckInterval)
-	s.mu.Unlock()
-	if s.config.HealthCheck != nil {
-		s.check(now, due)
+	if s.group.checker.Load() == nil {
+		s.machine.ForgetChecks()
 	}
+	s.machine.Step(now, view)
+	s.mu.Unlock()
 }
 
 // unresponsiveWithoutTimeout reports whether attempts without a timeout are in flight and all

@@ -7,6 +7,7 @@ import (
 	"log"
 	"log/slog"
 
+	"github.com/murmuration-go/murmuration/failover/internal/checker"
 	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
 	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
@@ -41,6 +42,10 @@ func init() {
 	startup.SetCheck = func(group any, check startup.Check) {
 		g := group.(*Group)
 		syncutil.LoadOrInit(&cmp.Or(g.parent, g).watchers).check.Store(&check)
+	}
+	checker.Register = func(group any, t checker.Transport) {
+		g := group.(*Group)
+		syncutil.LoadOrInit(&cmp.Or(g.parent, g).watchers).transports.Add(t)
 	}
 	startup.LogError = func(group any, msg string, err error) {
 		g := group.(*Group)

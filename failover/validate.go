@@ -41,6 +41,7 @@ func (c Config) Validate() error {
 		c.checkRoutes(""),
 		c.checkQueue(),
 		c.checkActivePassive(),
+		c.HealthCheck.validate(),
 		c.Retry.Validate(),
 		c.budget("service").Validate(),
 		c.breaker("service").Validate(),

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/murmuration-go/murmuration/failover/internal/checker"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 )
@@ -14,7 +15,8 @@ type watchers struct {
 	mu   sync.Mutex // held while a watcher runs, so that they run one at a time
 	list []*watcher // given to Group.Watch; guarded by mu
 
-	check atomic.Pointer[startup.Check] // nil unless the group has a transport
+	check      atomic.Pointer[startup.Check] // nil unless the group has a transport
+	transports checker.Transports            // for ready-made health checks
 }
 
 type watcher struct{ fn func([]Endpoint) }

@@ -27,7 +27,7 @@ type PerHostConfig struct {
 
 	// Default has the settings of every host that is in neither Hosts nor Groups. Its Cluster,
 	// Retry, Hooks and so on apply to each of them separately. It cannot have Endpoints, Discover,
-	// ActivePassive or a Retry.Budget.
+	// ActivePassive, a HealthCheck or a Retry.Budget.
 	Default failover.Config
 
 	// Hosts has the settings of single hosts, which replace Default apart from its Cluster. A key
@@ -114,6 +114,8 @@ func (c *PerHostConfig) check() error {
 	switch d := &c.Default; {
 	case len(d.Endpoints) > 0 || d.Discover != nil || d.ActivePassive != nil:
 		return errors.New("failoverhttp: Default has Endpoints, Discover or ActivePassive, which would send the requests for all hosts to one service; set them in Hosts")
+	case d.HealthCheck.Check != nil:
+		return errors.New("failoverhttp: Default has a HealthCheck, which would poll every host that is ever called; set it in Hosts")
 	case d.Retry.Budget != nil:
 		return errors.New("failoverhttp: Default.Retry.Budget is set, so one dead host could use up the retries of all; set Default.Budget, which applies to each host")
 	case c.MaxHosts < 0:

@@ -122,6 +122,9 @@ func (m *Machine) Checked(now time.Duration, endpoint string, passed bool) {
 	}
 }
 
+// ForgetChecks drops the results of the health checks, which no longer run.
+func (m *Machine) ForgetChecks() { clear(m.checks) }
+
 // works reports whether this member has recent evidence that the active endpoint works, and none to
 // the contrary.
 func (m *Machine) works(now time.Duration) bool {

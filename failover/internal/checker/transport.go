@@ -1,0 +1,82 @@
+package checker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"sync/atomic"
+
+	"github.com/murmuration-go/murmuration/failover/internal/startup"
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck"
+)
+
+// A ready-made check is part of a Config, so it exists before the group and its transport do. It
+// finds the transport through its context. That gives it the TLS settings and the credentials of
+// the calls, and lets package settings name a gRPC check without linking gRPC.
+
+// ErrNoTransport is the result of a Request that no transport can send.
+var ErrNoTransport = fmt.Errorf("%w: it needs a transport for its protocol; pass the group to failoverhttp.NewTransport or failovergrpc.NewClient", healthcheck.ErrCannotRun)
+
+// Request is a ready-made check of one endpoint.
+type Request struct {
+	Endpoint startup.Endpoint
+	GRPC     bool
+	Resource string // the HTTP path, or the name of the gRPC service
+}
+
+// ParsePath parses the path of an HTTP check, which may have a query.
+func ParsePath(path string) (*url.URL, error) {
+	u, err := url.Parse(path)
+	if err != nil || u.Scheme != "" || u.Host != "" {
+		return nil, errors.New(`it must be a path without a scheme and a host, such as "/healthz"`)
+	}
+	return u, nil
+}
+
+// Transport sends a Request. It returns ErrNoTransport if it is closed or has another protocol.
+type Transport func(context.Context, Request) error
+
+// Register offers a transport to the checks of a *failover.Group. Package failover sets it.
+var Register func(group any, t Transport)
+
+// maxTransports limits Transports, because HTTP transports are never closed and would accumulate.
+const maxTransports = 4
+
+// Transports are the latest transports of a group, newest first. The zero value has none.
+type Transports struct{ list atomic.Pointer[[]Transport] }
+
+// Add adds a transport.
+func (ts *Transports) Add(t Transport) {
+	for {
+		old, list := ts.list.Load(), []Transport{t}
+		if old != nil {
+			list = append(list, (*old)[:min(len(*old), maxTransports-1)]...)
+		}
+		if ts.list.CompareAndSwap(old, &list) {
+			return
+		}
+	}
+}
+
+type transportsKey struct{}
+
+// Context returns the context of a check. It carries the transports, and pin as
+// attempts.CallOptions.Pin.
+func (ts *Transports) Context(ctx context.Context, pin *attempts.Pin) context.Context {
+	ctx = context.WithValue(ctx, transportsKey{}, ts.list.Load())
+	return attempts.With(ctx, func(t *attempts.Terms) { t.Pin, t.Unhedged, t.FailFast = pin, true, true })
+}
+
+// Send sends the request with the newest suitable transport in the context of a check.
+func (r Request) Send(ctx context.Context) error {
+	if list, _ := ctx.Value(transportsKey{}).(*[]Transport); list != nil {
+		for _, send := range *list {
+			if err := send(ctx, r); !errors.Is(err, ErrNoTransport) {
+				return err
+			}
+		}
+	}
+	return ErrNoTransport
+}
