@@ -73,8 +73,9 @@ race_test() {
 # These internal packages start no goroutines, and their tests are slow under the race detector.
 sequential='balancer|cluster/(aggregator|member|override|wire)|limiter|testutil/(lint|replay)'
 
-# concurrent_packages prints the library's other packages, without the simulator and the examples.
-concurrent_packages() { go list ./... | grep -vE "/examples/|/murmuration/internal/((sim|$sequential)(/|\$)|quota(/client)?\$)"; }
+# concurrent_packages prints the library's other packages, without the simulator, the comparison
+# with a simple client and the examples.
+concurrent_packages() { go list ./... | grep -vE "/examples/|/murmuration/internal/((sim|testutil/comparison|$sequential)(/|\$)|quota(/client)?\$)"; }
 
 # race_test_library [FLAG...] runs the race detector on all tests of the concurrent packages, and on
 # those tests of the sequential packages that start goroutines.

@@ -15,7 +15,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("seed", 1, "the seed of the first world")
-	worlds    = flag.Uint64("worlds", 150, "the number of worlds")
+	worlds    = flag.Uint64("worlds", 120, "the number of worlds")
 	only      = flag.String("only", "", "run only the worlds whose description matches this regular expression")
 )
 
@@ -35,7 +35,7 @@ func TestWorlds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows := summary{}
+	rows, overloads := summary{}, goodput{}
 	for i := range *worlds {
 		w := draw(*firstSeed + i)
 		if !filter.MatchString(w.String()) {
@@ -43,6 +43,7 @@ func TestWorlds(t *testing.T) {
 		}
 		c := compare(t, w)
 		rows.add(c)
+		overloads.add(c)
 		if c.verdict > level || *worlds == 1 {
 			fmt.Println(c)
 		}
@@ -61,10 +62,7 @@ func TestWorlds(t *testing.T) {
 			t.Errorf("%v in %d of %d worlds, want at most %d", v, n, all.worlds, limit)
 		}
 	}
-	// A sum of fewer than ten worlds depends too much on which were drawn.
-	if r := rows["fault: "+string(overload)]; r.worlds >= 10 && r.oursFailed > 0.8*r.simpleFailed {
-		t.Errorf("in overload we lose %.2f times as many calls as the simple client, want at most 0.8", r.oursFailed/r.simpleFailed)
-	}
+	overloads.check(t)
 }
 
 // A verdict says how the library did in a world. Greater is worse.

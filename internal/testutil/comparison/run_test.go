@@ -15,6 +15,7 @@ type fleet func(*testing.T, world) []client
 // A result describes the calls of one fleet in one run.
 type result struct {
 	calls, failed int
+	servedInFault int           // calls that succeeded while the fault lasted
 	took          time.Duration // by all calls together
 	lastError     error
 	failedAt      map[int]int // failed calls by the second in which they began; the fault begins at 0
@@ -86,6 +87,8 @@ func drive(w world, clients []client) result {
 				r.failed++
 				r.failedAt[int(math.Floor(began.Sub(faultBegins).Seconds()))]++
 				r.lastError = err
+			} else if since := time.Since(faultBegins); 0 <= since && since < w.lasts {
+				r.servedInFault++
 			}
 			mu.Unlock()
 			if w.traffic == workers {
