@@ -105,6 +105,7 @@ type cluster struct {
 	restrictions atomic.Pointer[restrictionSnapshot]
 
 	switchovers switchovers
+	checkLinks  checkLinks
 
 	metaChanged  syncutil.Signal // the metadata has changed; see publishMetadata
 	urgentReport syncutil.Signal // a call is waiting for a quota allocation

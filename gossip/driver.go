@@ -123,6 +123,7 @@ func (k *driverState) endpoints(yield func(*usedEndpoint) bool) {
 func (d *driver) run(stop <-chan struct{}) {
 	defer d.revertToLocal()
 	defer func() { d.c.switchovers.setMembers(clock.Now(), nil) }() // active/passive groups continue standalone
+	defer d.c.checkLinks.setMembers(nil)
 	d.c.roster.SetContactCheck(d.c.transport.Paths.Has)
 	due := clock.Now() + rand.N(tick)
 	timer := time.NewTimer(due - clock.Now())
@@ -190,6 +191,10 @@ func (d *driver) deliver(m *inbound) {
 		d.c.switchovers.deliver(s, nil)
 		return
 	}
+	if r, ok := wire.DecodeHealthChecks(m.data); ok {
+		d.c.checkLinks.deliver(r)
+		return
+	}
 	if age, ok := wire.Age(m.data); ok {
 		wire.SetAge(m.data, age+now-m.at)
 	}
@@ -224,6 +229,7 @@ func (d *driver) updateMembers(now time.Duration) {
 		}
 	}
 	d.c.switchovers.setMembers(now, live)
+	d.c.checkLinks.setMembers(live)
 	d.unrelated.update(live, d.c.cfg.Program)
 	d.membership = d.c.rosterOf(live, d.c.roster.Missing(now))
 	d.node.SetMembers(d.membership)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/balancer/subset"
+	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck/checklink"
 	"github.com/murmuration-go/murmuration/internal/cluster/switchover/peerlink"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
@@ -334,6 +335,16 @@ func (c *Cluster) CoordSwitchover(service string) (peerlink.Link, error) {
 		return m.CoordSwitchover(service)
 	}
 	return nil, nil
+}
+
+// CoordHealthChecks connects the health checks of a failover.Group to its peers.
+//
+// Deprecated: CoordHealthChecks is for the library's own use.
+func (c *Cluster) CoordHealthChecks(service string) checklink.Link {
+	if m, ok := c.self().(checklink.Cluster); ok {
+		return m.CoordHealthChecks(service)
+	}
+	return nil
 }
 
 // CoordQuotas returns this process's shares of the quotas that it uses, sorted by name.

@@ -33,6 +33,8 @@ type Meta struct {
 
 	CanSwitch   bool   // its release has active/passive groups
 	Switchovers string // marks of the services for which it has such a group
+
+	Checks ServiceFilter // the services whose health checks it shares
 }
 
 // InProgram reports whether a character is allowed in a program name. Such names end up in logs and
@@ -56,6 +58,7 @@ const (
 	metaBelow     = 8
 	metaPools     = 9
 	metaSwitches  = 10
+	metaChecks    = 11
 
 	maxMeta = 512 // bytes, as memberlist allows
 
@@ -78,6 +81,7 @@ func (m Meta) Encode() []byte {
 	section(metaProgram, m.Program != "", m.Program)
 	section(metaShares, m.Shares, "")
 	section(metaUses, m.Uses != "", m.Uses)
+	section(metaChecks, m.Checks != ServiceFilter{}, string(m.Checks[:]))
 	const headers = 6 // bytes for the last three sections, of which only Below may be omitted
 	section(metaBelow, m.Below != "" && len(m.Below) <= min(maxBelow, maxMeta-len(b)-len(m.Switchovers)-headers), m.Below)
 	section(metaPools, m.Pools, "")
@@ -110,6 +114,8 @@ func decodeMeta(b []byte) (m Meta) {
 			if m.CanSwitch = true; n <= MaxSwitchovers*markSize && n%markSize == 0 {
 				m.Switchovers = string(b[2 : 2+n])
 			}
+		case metaChecks:
+			copy(m.Checks[:], b[2:2+n])
 		case metaVersionOf:
 			if v := string(b[2 : 2+n]); n <= maxVersion && utf8.ValidString(v) {
 				m.Version = v

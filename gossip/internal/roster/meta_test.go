@@ -11,6 +11,7 @@ func FuzzMeta(f *testing.F) {
 	f.Add([]byte{})
 	f.Add(Meta{}.Encode())
 	f.Add(Meta{Version: "v1.2.3"}.Encode())
+	f.Add(Meta{Checks: ServiceFilter{15: 1}}.Encode())
 	f.Add(Meta{Program: "checkout"}.Encode())
 	f.Add(Meta{Below: "payments ledger"}.Encode())
 	f.Add(Meta{Uses: UsesOf([]string{"payments", "ledger"})}.Encode())
@@ -51,7 +52,19 @@ func TestMetaSkipsWhatItDoesNotKnow(t *testing.T) {
 			t.Errorf("%v: %q, want %q", test.meta, got, test.want)
 		}
 	}
-	if n := len(Meta{strings.Repeat("z", MaxZone), true, strings.Repeat("k", MaxKeys*fingerprintSize), strings.Repeat("v", maxVersion), strings.Repeat("p", MaxProgram), true, true, strings.Repeat("b", maxBelow), strings.Repeat("u", maxMarks*markSize), true, strings.Repeat("s", MaxSwitchovers*markSize)}.Encode()); n > memberlist.MetaMaxSize {
+	if n := len(Meta{strings.Repeat("z", MaxZone), true, strings.Repeat("k", MaxKeys*fingerprintSize), strings.Repeat("v", maxVersion), strings.Repeat("p", MaxProgram), true, true, strings.Repeat("b", maxBelow), strings.Repeat("u", maxMarks*markSize), true, strings.Repeat("s", MaxSwitchovers*markSize), ServiceFilter{1}}.Encode()); n > memberlist.MetaMaxSize {
 		t.Errorf("%d bytes of metadata", n)
+	}
+}
+
+// A member of an earlier release would count a report of health checks as malformed.
+func TestOnlyAnnouncedChecksAreShared(t *testing.T) {
+	var m Meta
+	if old := decodeMeta(m.Encode()); old.Checks.MayHave("payments") {
+		t.Error("metadata without the section ask for reports")
+	}
+	m.Checks.Add("payments")
+	if m = decodeMeta(m.Encode()); !m.Checks.MayHave("payments") || m.Checks.MayHave("ledger") {
+		t.Errorf("got %x", m.Checks)
 	}
 }

@@ -11,6 +11,7 @@
 //	loan     = kind (1 byte) | version (1 byte) | section*
 //	override = kind (1 byte) | version (1 byte) | what an operator has signed
 //	switch   = kind (1 byte) | version (1 byte) | fields, see switchover.go
+//	checks   = kind (1 byte) | version (1 byte) | fields, see healthcheck.go
 //	section  = tag (uvarint) | length (uvarint) | payload
 //
 // The age is in milliseconds, big endian. It has a fixed place so that a relay can add to it
@@ -23,7 +24,7 @@
 //	5 quotas   row row*; in reports and verdicts only, see row.go
 //	row        length (uvarint) | fields
 //
-// Every message except an override and a switch has one origin. Reports and verdicts have any
+// Every message except overrides, switches and checks has one origin. Reports and verdicts have any
 // number of service sections; asks and loans have one loan section, and may have an echo. A service
 // section names the service once for all of its rows, and two adjacent sections never name the same
 // service. Rows keep their order, so rows of one service should be adjacent; otherwise the name is

@@ -46,7 +46,8 @@ const (
 	KindLoan     Kind = 4 // the response to a KindAsk
 	KindOverride Kind = 5 // from an operator to all members; see Override
 
-	KindSwitchover Kind = 6 // between members with an active/passive group for a service
+	KindSwitchover   Kind = 6 // between members with an active/passive group for a service
+	KindHealthChecks Kind = 7 // between members with a health check for a service
 )
 
 // Origin names the member that wrote a message, and orders the messages of that member. A
