@@ -44,6 +44,7 @@ func (s *Settings) decode(tree any) error {
 	var d decoder
 	var next Settings
 	d.value("", tree, reflect.ValueOf(&next).Elem(), "")
+	d.healthCheck("health_check.path", next.HealthCheck)
 	if len(d.faults) == 0 {
 		*s = next
 	}

@@ -48,6 +48,7 @@ func fromEnv(prefix string, environment []string) (Settings, error) {
 			d.variable(key, text, known[i])
 		}
 	}
+	d.healthCheck(prefix+"HEALTH_CHECK_PATH", s.HealthCheck)
 	if len(d.faults) > 0 {
 		return Settings{}, errors.Join(d.faults...)
 	}

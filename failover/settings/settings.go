@@ -37,6 +37,8 @@ type Settings struct {
 	Routes    map[string]Route `json:"routes,omitempty" yaml:"routes,omitempty"`
 	Await     Duration         `json:"await,omitempty" yaml:"await,omitempty" range:"1ms,24h,off"`
 	DrainOver Duration         `json:"drain_over,omitempty" yaml:"drain_over,omitempty" range:"1ms,24h,off"`
+
+	HealthCheck HealthCheck `json:"health_check,omitzero" yaml:"health_check,omitempty"`
 }
 
 // Off turns a feature off, in the fields that allow it.
@@ -139,6 +141,8 @@ func (s Settings) Config(base failover.Config) failover.Config {
 
 	set(&c.Queue.MaxWait, time.Duration(s.Queue.MaxWait))
 	set(&c.Queue.MaxCalls, s.Queue.MaxCalls)
+
+	s.HealthCheck.applyTo(&c.HealthCheck)
 
 	if len(s.Routes) > 0 {
 		c.Routes = map[string]failover.Route{}
