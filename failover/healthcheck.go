@@ -20,7 +20,8 @@ import (
 //
 // An endpoint that fails two checks in a row gets no calls, not even probes, until it passes two in
 // a row. If no other endpoint is healthy, it gets calls as it would without a check. A passing check
-// never closes a breaker. An active/passive group uses the results as ActivePassive describes.
+// never closes a breaker. An active/passive group uses the results as ActivePassive describes,
+// and takes the default times from there.
 //
 // In a Cluster, three replicas check each endpoint, and the others follow two of them. A group with
 // a check runs a goroutine until Close.

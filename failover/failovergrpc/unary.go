@@ -142,7 +142,7 @@ func (u *unaryCall) excludeConnectWait(cc *grpc.ClientConn) {
 }
 
 func (u *unaryCall) run() error {
-	if u.group.Hedges() && u.MayRepeat() {
+	if u.group.Hedges() && u.MayRepeat() && attempts.Of(u.ctx).Pin == nil {
 		u.newReply = replyFactory(u.reply)
 	}
 	a, err := u.do()

@@ -66,7 +66,7 @@ type transportsKey struct{}
 // attempts.CallOptions.Pin.
 func (ts *Transports) Context(ctx context.Context, pin *attempts.Pin) context.Context {
 	ctx = context.WithValue(ctx, transportsKey{}, ts.list.Load())
-	return attempts.With(ctx, func(t *attempts.Terms) { t.Pin, t.Unhedged, t.FailFast = pin, true, true })
+	return attempts.With(ctx, func(t *attempts.Terms) { t.Pin = pin })
 }
 
 // Send sends the request with the newest suitable transport in the context of a check.
