@@ -25,6 +25,10 @@ var options = []struct {
 	{"failover.QueueConfig", map[string][]string{
 		"MaxWait": {"internal/upstream/waitqueue DefaultMaxOutage", "failover defaultMaxWait"},
 	}},
+	{"failover.HealthCheck", map[string][]string{
+		"Interval": {"failover defaultHealthInterval"},
+		"Timeout":  {"failover defaultHealthTimeout"},
+	}},
 	{"failover.Endpoint", map[string][]string{"Weight": {"failover defaultWeight"}}},
 	{"retry.Policy", map[string][]string{
 		"MaxAttempts":   {"internal/retry/budget DefaultMaxAttempts", "internal/retry/budget CreditMaxAttempts"},
