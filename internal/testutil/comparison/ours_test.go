@@ -24,7 +24,11 @@ func ours(t *testing.T, w world) (clients []client) {
 	}
 	all := startServers(t, w)
 	for _, member := range members {
-		clients = append(clients, protocols[w.entry].guarded(t, all, groupConfig(w, member)))
+		p, config := protocols[w.entry], groupConfig(w, member)
+		if w.check != noCheck {
+			config.HealthCheck = p.healthCheck(t, all)
+		}
+		clients = append(clients, p.guarded(t, all, config))
 	}
 	return clients
 }

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
@@ -30,6 +31,7 @@ type operation int
 const (
 	read  operation = iota
 	write           // must not be repeated once it was sent
+	checkHealth
 )
 
 // A client makes a call, with all its attempts.
@@ -46,18 +48,25 @@ type protocol interface {
 	// guarded returns a client that uses the library.
 	guarded(*testing.T, servers, failover.Config) client
 	url(host string) string
+	healthCheck(*testing.T, servers) failover.HealthCheck
 }
 
 var protocols = map[entry]protocol{viaHTTP: httpProtocol{}, viaGRPC: grpcProtocol{}, viaDo: funcProtocol{}}
 
 type httpProtocol struct{}
 
+const healthPath = "/healthz"
+
 func (httpProtocol) url(host string) string { return "http://" + host }
+
+func (httpProtocol) healthCheck(*testing.T, servers) failover.HealthCheck {
+	return failoverhttp.HealthCheck(healthPath)
+}
 
 func (httpProtocol) serve(t *testing.T, s *server) {
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
-		if s.handle(r.Context()) != nil {
+		if s.handle(r.Context(), r.URL.Path == healthPath) != nil {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	})}
@@ -91,8 +100,11 @@ func (httpProtocol) transport(t *testing.T, all servers) *http.Transport {
 
 func (httpProtocol) send(ctx context.Context, transport http.RoundTripper, url string, op operation) error {
 	method, body := http.MethodGet, io.Reader(nil)
-	if op == write {
+	switch op {
+	case write:
 		method, body = http.MethodPost, strings.NewReader("{}")
+	case checkHealth:
+		url += healthPath
 	}
 	request, err := http.NewRequestWithContext(ctx, method, url, body)
 	if err != nil {
@@ -115,13 +127,22 @@ const grpcMethod = "/comparison.Service/Call"
 
 func (grpcProtocol) url(host string) string { return "passthrough:///" + host + ":80" }
 
+func (grpcProtocol) healthCheck(*testing.T, servers) failover.HealthCheck {
+	return failovergrpc.HealthCheck("")
+}
+
 func (grpcProtocol) serve(t *testing.T, s *server) {
 	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 		if err := stream.RecvMsg(&emptypb.Empty{}); err != nil {
 			return err
 		}
-		if err := s.handle(stream.Context()); err != nil {
+		method, _ := grpc.MethodFromServerStream(stream)
+		isCheck := method == healthpb.Health_Check_FullMethodName
+		if err := s.handle(stream.Context(), isCheck); err != nil {
 			return grpcStatus(err)
+		}
+		if isCheck {
+			return stream.SendMsg(&healthpb.HealthCheckResponse{Status: healthpb.HealthCheckResponse_SERVING})
 		}
 		return stream.SendMsg(&emptypb.Empty{})
 	}))
@@ -151,9 +172,13 @@ func (p grpcProtocol) plain(t *testing.T, all servers) sender {
 		t.Cleanup(func() { conn.Close() })
 		conns[host] = conn
 	}
-	return func(ctx context.Context, host string, _ operation) error {
+	return func(ctx context.Context, host string, op operation) error {
+		method := grpcMethod
+		if op == checkHealth {
+			method = healthpb.Health_Check_FullMethodName
+		}
 		var reached peer.Peer
-		err := conns[host].Invoke(ctx, grpcMethod, &emptypb.Empty{}, &emptypb.Empty{}, grpc.Peer(&reached))
+		err := conns[host].Invoke(ctx, method, &emptypb.Empty{}, &emptypb.Empty{}, grpc.Peer(&reached))
 		if err != nil && reached.Addr == nil {
 			return fmt.Errorf("%w: %w", errRefused, err)
 		}
@@ -185,10 +210,15 @@ type funcProtocol struct{}
 
 func (funcProtocol) url(host string) string { return host }
 
+func (p funcProtocol) healthCheck(t *testing.T, all servers) failover.HealthCheck {
+	send := p.plain(t, all)
+	return failover.HealthCheck{Check: func(ctx context.Context, e failover.Endpoint) error { return send(ctx, e.URL, checkHealth) }}
+}
+
 func (funcProtocol) serve(*testing.T, *server) {}
 
 func (funcProtocol) plain(_ *testing.T, all servers) sender {
-	return func(ctx context.Context, host string, _ operation) error {
+	return func(ctx context.Context, host string, op operation) error {
 		s := all[host]
 		if s.faultAt(time.Now()).refuses() {
 			time.Sleep(roundTrip)
@@ -199,7 +229,7 @@ func (funcProtocol) plain(_ *testing.T, all servers) sender {
 			ctx, cancel = context.WithDeadlineCause(ctx, s.begins, errReset)
 			defer cancel()
 		}
-		err := s.handle(ctx)
+		err := s.handle(ctx, op == checkHealth)
 		if err != nil && errors.Is(context.Cause(ctx), errReset) {
 			return errReset
 		}

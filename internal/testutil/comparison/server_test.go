@@ -68,9 +68,14 @@ func (s *server) faultAt(now time.Time) fault {
 func (s *server) willCrash() bool { return s.fault.refuses() && time.Now().Before(s.begins) }
 
 // handle serves a request. It returns nil, errUnavailable or the error of ctx.
-func (s *server) handle(ctx context.Context) error {
-	if err := s.injectFault(ctx); err != nil {
-		return err
+func (s *server) handle(ctx context.Context, isCheck bool) error {
+	if !isCheck || s.world.check == deepCheck {
+		if err := s.injectFault(ctx); err != nil {
+			return err
+		}
+	}
+	if isCheck {
+		return sleep(ctx, s.distance+roundTrip)
 	}
 	if err := sleep(ctx, s.distance+s.joinBacklog()); err != nil {
 		return err

@@ -36,8 +36,12 @@ func (tune tuning) fleet(t *testing.T, w world) (clients []client) {
 	all := startServers(t, w)
 	for range w.replicas {
 		c := &simple{world: w, tuning: tune, hosts: w.hosts(), send: protocols[w.entry].plain(t, all)}
-		for range c.hosts {
+		c.down = make([]atomic.Bool, len(c.hosts))
+		for at := range c.hosts {
 			c.breakers = append(c.breakers, c.newBreaker())
+			if w.check != noCheck && w.topology != single {
+				go c.watch(t.Context(), at)
+			}
 		}
 		clients = append(clients, c.call)
 	}
@@ -52,6 +56,7 @@ type simple struct {
 	hosts    []string
 	send     sender
 	breakers []*gobreaker.TwoStepCircuitBreaker[any]
+	down     []atomic.Bool // by the health check
 	turn     atomic.Int64
 }
 
@@ -66,6 +71,10 @@ func (c *simple) call(ctx context.Context, op operation) (err error) {
 		}
 		for i := range c.hosts {
 			at := (first + i) % len(c.hosts)
+			if c.down[at].Load() {
+				err = errUnavailable
+				continue
+			}
 			done, rejection := c.breakers[at].Allow()
 			if rejection != nil {
 				err = rejection
@@ -91,6 +100,21 @@ func (c *simple) attempt(ctx context.Context, host string, op operation) error {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.world.timeout, c.world.deadline))
 	defer cancel()
 	return c.send(ctx, host, op)
+}
+
+// watch checks the health of an endpoint with the library's default interval, timeout and
+// thresholds.
+func (c *simple) watch(ctx context.Context, at int) {
+	failedBefore := false
+	for tick := time.Tick(500 * time.Millisecond); ctx.Err() == nil; <-tick {
+		ctx, cancel := context.WithTimeout(ctx, 700*time.Millisecond)
+		failed := c.send(ctx, c.hosts[at], checkHealth) != nil
+		cancel()
+		if failed == failedBefore {
+			c.down[at].Store(failed)
+		}
+		failedBefore = failed
+	}
 }
 
 // schedule returns the delay before each round of attempts. It has no jitter, so it lasts as long

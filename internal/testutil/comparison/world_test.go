@@ -35,6 +35,14 @@ const (
 	workers traffic = "workers" // a fixed pool that works through a list
 )
 
+type healthCheck string
+
+const (
+	noCheck      healthCheck = "no"
+	deepCheck    healthCheck = "deep"    // fails or hangs as calls do, but does not queue behind them
+	shallowCheck healthCheck = "shallow" // passes whenever the server accepts connections
+)
+
 // A fault affects only the first endpoint, except for overload.
 type fault string
 
@@ -101,6 +109,7 @@ type world struct {
 	writes   float64 // the share of calls that must not be repeated
 
 	settings settings
+	check    healthCheck
 	maxWait  time.Duration // Queue.MaxWait, or zero
 	timeout  time.Duration // of an attempt, or zero
 	deadline time.Duration // of a call
@@ -126,6 +135,7 @@ func draw(seed uint64) world {
 		rate:     math.Round(logUniform(r("rate"), 1, 100)),
 		writes:   oneOf(r("writes"), 0, 0, 0.3, 1),
 		settings: oneOf(r("configured"), defaults, oneOf(r("settings"), usualSettings...)),
+		check:    oneOf(r("health check"), noCheck, noCheck, noCheck, noCheck, deepCheck, deepCheck, shallowCheck),
 		maxWait:  oneOf(r("max wait"), 0, 0, 0, 10*time.Second, 30*time.Second),
 		fault:    oneOf(r("fault"), none, refused, unavailable, hang, flaky, slower, lateStart, coldStart, overload),
 		before:   20 * time.Second,
@@ -207,6 +217,7 @@ func (w world) kinds() []string {
 		"topology: " + string(w.topology),
 		"fault: " + string(w.fault),
 		"traffic: " + string(w.traffic),
+		"health check: " + string(w.check),
 		"settings: " + w.settings.name,
 		fmt.Sprint("replicas: ", w.replicas),
 		fmt.Sprint("writes: ", w.writes),
@@ -226,7 +237,7 @@ func (w world) String() string {
 	if w.fault == overload {
 		fmt.Fprintf(&b, ", capacity %g/s", float32(w.capacity*w.rate))
 	}
-	fmt.Fprintf(&b, "; %s, deadline %v", w.settings.name, w.deadline)
+	fmt.Fprintf(&b, "; %s, %s check, deadline %v", w.settings.name, w.check, w.deadline)
 	if w.timeout > 0 {
 		fmt.Fprintf(&b, ", timeout %v", w.timeout)
 	}
