@@ -4,9 +4,8 @@ import (
 	"cmp"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
@@ -26,10 +25,7 @@ func (t *target) checkSpillover() error {
 		limit = model.SpilloverShare * t.Capacity / float64(cmp.Or(r.targets[r.Nearest()].Advice().FleetSize, 1))
 	}
 	now := time.Now()
-	if t.spillover.Limit() != rate.Limit(limit) {
-		t.spillover.SetLimitAt(now, rate.Limit(limit))
-		t.spillover.SetBurstAt(now, int(min(max(limit*spilloverBurst.Seconds(), 2), 1<<30)))
-	}
+	t.spillover.SetRate(now, limit, int(min(max(limit*spilloverBurst.Seconds(), 2), 1<<30)))
 	if t.spillover.TokensAt(now) >= 1 {
 		return nil
 	}
@@ -40,9 +36,9 @@ func (t *target) checkSpillover() error {
 // bucket, which later ones make up for.
 func (t *target) chargeSpillover() {
 	if t.spillover != nil {
-		t.spillover.Reserve()
+		t.spillover.Take(time.Now())
 	}
 }
 
 // newSpilloverLimiter returns a limiter with a full bucket, whose rate checkSpillover sets.
-func newSpilloverLimiter() *rate.Limiter { return rate.NewLimiter(0, 1<<30) }
+func newSpilloverLimiter() *tokenbucket.Bucket { return tokenbucket.New(0, 1<<30) }

@@ -6,13 +6,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/balancer/outlier"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/quantile"
+	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -53,7 +52,7 @@ type target struct {
 	disabled       bool        // out of use, by Group.Drain or an operator
 	frozenEjection model.Ratio // see endpointTable.freezeEjections
 
-	spillover *rate.Limiter // nil unless it has a Capacity and is not a preferred endpoint
+	spillover *tokenbucket.Bucket // nil unless it has a Capacity and is not a preferred endpoint
 }
 
 // endpointStats holds the breaker and the statistics of an endpoint. It is carried over from table

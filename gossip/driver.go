@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
-	"golang.org/x/time/rate"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/container"
 	"github.com/murmuration-go/murmuration/internal/base/procpause"
+	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/override"
@@ -38,7 +38,7 @@ type driver struct {
 	membership            *member.Roster // the membership last passed to the node and the quotas
 	dependencyAnnouncedAt time.Duration  // when the failing dependency was last announced
 	ticks                 int
-	echoes                *rate.Limiter // limits responses to Echo requests
+	echoes                *tokenbucket.Bucket // limits responses to Echo requests
 }
 
 // driverState is the driver's state. The watcher reads it, and writes only to the fields that are
@@ -95,7 +95,7 @@ func newDriver(c *cluster, incarnation uint64) *driver {
 	n.FitInto(c.maxBroadcast)
 	return &driver{
 		c: c, driverState: driverState{node: n, addrs: map[string]string{}},
-		membership: new(member.Roster), watcher: newWatcher(c), echoes: rate.NewLimiter(maxEchoesPerSecond, maxEchoesPerSecond),
+		membership: new(member.Roster), watcher: newWatcher(c), echoes: tokenbucket.New(maxEchoesPerSecond, maxEchoesPerSecond),
 	}
 }
 

@@ -5,11 +5,10 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"github.com/murmuration-go/murmuration/gossip/internal/reachability"
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/monitor"
@@ -45,7 +44,7 @@ type watcher struct {
 
 	// extraScans limits the scans of all endpoints between two ticks. When thousands of endpoints
 	// fail at once, the scans would otherwise cost more than the coordination itself.
-	extraScans *rate.Limiter
+	extraScans *tokenbucket.Bucket
 
 	recorded time.Duration // when the last point of the history was added
 }
@@ -61,7 +60,7 @@ type endpointNotes struct {
 }
 
 func newWatcher(c *cluster) *watcher {
-	w := &watcher{c: c, since: time.Now(), recorded: clock.Now(), faultsAt: clock.Now(), extraScans: rate.NewLimiter(20, 20)}
+	w := &watcher{c: c, since: time.Now(), recorded: clock.Now(), faultsAt: clock.Now(), extraScans: tokenbucket.New(20, 20)}
 	w.endpoint = monitor.New(monitor.Watcher{Member: &monitor.Member{Name: c.name}, Zone: c.cfg.Zone, Log: c.cfg.Logger, Level: c.cfg.recordLevel, Record: w.recordIncident, Cluster: clusterlog.Cluster(func(endpoint string) (called, below string) {
 		m, called := c.roster.At(endpoint)
 		return called, m.Below

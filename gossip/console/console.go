@@ -17,9 +17,8 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 )
 
 // Options configure a Handler. The zero value gives a read-only console.
@@ -86,8 +85,8 @@ type handler struct {
 	signer    ed25519.PrivateKey
 	origins   *http.CrossOriginProtection
 
-	busy       chan struct{} // holds an element for each expensive request in progress
-	logLimiter *rate.Limiter // limits the log lines about refused requests of unknown authors
+	busy       chan struct{}       // holds an element for each expensive request in progress
+	logLimiter *tokenbucket.Bucket // limits the log lines about refused requests of unknown authors
 
 	mu        sync.Mutex
 	viewers   int
@@ -105,7 +104,7 @@ func Handler(c *gossip.Cluster, o Options) http.Handler {
 	h := &handler{
 		c: c, log: o.Logger, snapshots: snapshotCache{c: c, writable: o.Authorize != nil, signs: o.Signer != nil}, shutdowns: map[*http.Server]chan struct{}{}, senders: map[string]string{},
 		authorize: o.Authorize, signer: o.Signer, origins: http.NewCrossOriginProtection(),
-		busy: make(chan struct{}, maxExpensiveRequests), logLimiter: rate.NewLimiter(1, 10),
+		busy: make(chan struct{}, maxExpensiveRequests), logLimiter: tokenbucket.New(1, 10),
 	}
 	h.log = cmp.Or(h.log, slog.Default())
 	c.History("", time.Now())

@@ -9,9 +9,8 @@ import (
 	"log/slog"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
+	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -53,7 +52,7 @@ type Watcher struct {
 	// These rate-limit the log lines that begin a restriction, an ejection or a dependency failure.
 	// If such a line is dropped, so is the line that ends it. The limits are separate, so that
 	// ejections of single pods cannot crowd out restrictions.
-	restrictionLimit, ejectionLimit, dependencyLimit *rate.Limiter
+	restrictionLimit, ejectionLimit, dependencyLimit *tokenbucket.Bucket
 
 	dependencies map[dependencyKey]*logPeriod // logged dependency failures; see logDependency
 	services     []*Service                   // services observed in this tick or the previous one
@@ -64,7 +63,7 @@ type Watcher struct {
 
 // New returns a Watcher with the settings in w.
 func New(w Watcher) *Watcher {
-	limit := func() *rate.Limiter { return rate.NewLimiter(rate.Every(3*time.Second), 20) }
+	limit := func() *tokenbucket.Bucket { return tokenbucket.New(1.0/3, 20) }
 	w.restrictionLimit, w.ejectionLimit, w.dependencyLimit, w.at = limit(), limit(), limit(), time.Now()
 	return &w
 }

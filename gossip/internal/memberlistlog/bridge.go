@@ -14,9 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
+	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 )
 
 // Bridge turns memberlist's lines, "[WARN] memberlist: text", into records of a slog.Logger, and
@@ -30,7 +29,7 @@ import (
 // A Bridge is safe for concurrent use.
 type Bridge struct {
 	to         *slog.Logger
-	limit      *rate.Limiter
+	limit      *tokenbucket.Bucket
 	suppressed atomic.Uint64 // lines suppressed since the last forwarded one
 	muted      atomic.Bool
 
@@ -58,7 +57,7 @@ func (b *Bridge) Count(t Problem) uint64 { return b.counts[t].Load() }
 
 // New returns a Bridge that forwards lines to a logger.
 func New(to *slog.Logger) *Bridge {
-	return &Bridge{to: to, limit: rate.NewLimiter(Rate, Burst), forwarded: map[string]time.Time{}}
+	return &Bridge{to: to, limit: tokenbucket.New(Rate, Burst), forwarded: map[string]time.Time{}}
 }
 
 // Mute stops forwarding lines. Call it before shutting down memberlist, which then complains that

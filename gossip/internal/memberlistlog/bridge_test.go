@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"golang.org/x/time/rate"
+	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 )
 
 func TestLevels(t *testing.T) {
@@ -64,7 +64,7 @@ func TestLimit(t *testing.T) {
 		t.Errorf("%d lines passed, the burst is %d", n, Burst)
 	}
 	out.Reset()
-	b.limit = rate.NewLimiter(rate.Every(time.Nanosecond), 1)
+	b.limit = tokenbucket.New(1e9, 1)
 	l.Print("[WARN] memberlist: later")
 	if !strings.Contains(out.String(), "suppressed=9") {
 		t.Errorf("the next line does not tell of those held back: %s", &out)

@@ -10,8 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/time/rate"
-
+	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
@@ -73,7 +72,7 @@ type Store struct {
 	cluster       string
 	keys          map[keyID]ed25519.PublicKey
 	held          map[string]entry // by ID
-	verifications *rate.Limiter
+	verifications *tokenbucket.Bucket
 	refused       [NumRefusals]uint64
 }
 
@@ -93,7 +92,7 @@ func (e *entry) ended(now time.Time) bool {
 func NewStore(cluster string, operators []ed25519.PublicKey) *Store {
 	b := &Store{
 		cluster: cluster, held: map[string]entry{},
-		verifications: rate.NewLimiter(verificationsPerSecond, 2*MaxHeld),
+		verifications: tokenbucket.New(verificationsPerSecond, 2*MaxHeld),
 	}
 	b.SetOperators(operators)
 	return b

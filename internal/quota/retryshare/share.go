@@ -4,7 +4,7 @@
 // Every token is earned by some member's budget.Budget. In a fleet, an account may spend only a
 // few of its tokens by itself, and lends those that overflow its bucket to a pool that three
 // aggregators keep (quota.RetryPool). A Share reports to them, and enforces what two of them have
-// granted with a rate.Limiter. A retry that finds no token asks the aggregators after its backoff.
+// granted with a token bucket. A retry that finds no token asks the aggregators after its backoff.
 // If they do not respond, the account falls back to its own bucket.
 //
 // The package reads no clock and starts no goroutine, so the simulator runs it too.
@@ -16,8 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/time/rate"
-
+	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 	"github.com/murmuration-go/murmuration/internal/quota"
@@ -46,7 +45,7 @@ type Share struct {
 	established   bool // two aggregators have responded at some time; until then local rules apply
 	aggregators   []string
 	allocations   []received
-	limiter       *rate.Limiter // nil without a grant
+	limiter       *tokenbucket.Bucket // nil without a grant
 	leasedAt      time.Duration
 	fallbackUntil time.Duration
 	refusedAt     time.Duration
@@ -201,7 +200,7 @@ func (s *Share) lease(now time.Duration, level, tokens float64) {
 	burst := max(math.Ceil(level*quota.Tick.Seconds()), tokens)
 	tokens = min(max(tokens, s.tokens(now)), burst)
 	if s.limiter = nil; burst >= 1 {
-		s.limiter, s.leasedAt = rate.NewLimiter(rate.Limit(level*centi), int(burst*centi)), now
+		s.limiter, s.leasedAt = tokenbucket.New(level*centi, int(burst*centi)), now
 		s.limiter.AllowN(instant(now), int(burst*centi)-int(tokens*centi)) // a new limiter is full
 	}
 }
@@ -213,7 +212,7 @@ func (s *Share) tokens(now time.Duration) float64 {
 	return s.limiter.TokensAt(instant(now)) / centi
 }
 
-// instant converts a clock reading for package rate.
+// instant converts a clock reading for package tokenbucket.
 func instant(now time.Duration) time.Time { return time.Unix(0, int64(now)) }
 
 // finish ends the request in flight, and sends the next one.

@@ -26,8 +26,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/time/rate"
-
+	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
@@ -145,7 +144,7 @@ type resolvedRules struct {
 	hard       bool // see Rules.Hard
 
 	perSecond float64
-	limiter   *rate.Limiter // nil without Rules.PerSecond
+	limiter   *tokenbucket.Bucket // nil without Rules.PerSecond
 }
 
 // Nearly all budgets have the default rules, so they share one copy.

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"golang.org/x/time/rate"
+	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 )
 
 // burstSeconds is how many seconds' worth of Rules.PerSecond may be spent at once.
@@ -22,10 +22,7 @@ func (b *Budget) withinRate(now time.Duration, t Token) bool {
 	}
 	at := time.Unix(0, int64(now))
 	share := r.perSecond / float64(max(r.maxMembers, b.shared.ClusterSize().Peak(now), 1))
-	if r.limiter.Limit() != rate.Limit(share) {
-		r.limiter.SetLimitAt(at, rate.Limit(share))
-		r.limiter.SetBurstAt(at, burstAt(share))
-	}
+	r.limiter.SetRate(at, share, burstAt(share))
 	if r.limiter.AllowN(at, 1) {
 		return true
 	}
@@ -33,11 +30,11 @@ func (b *Budget) withinRate(now time.Duration, t Token) bool {
 	return false
 }
 
-func newLimiter(perSecond float64) *rate.Limiter {
+func newLimiter(perSecond float64) *tokenbucket.Bucket {
 	if perSecond <= 0 {
 		return nil
 	}
-	return rate.NewLimiter(rate.Limit(perSecond), burstAt(perSecond))
+	return tokenbucket.New(perSecond, burstAt(perSecond))
 }
 
 func burstAt(perSecond float64) int { return int(math.Ceil(burstSeconds * perSecond)) }

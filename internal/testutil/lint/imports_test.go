@@ -109,6 +109,12 @@ var arrows = []struct {
 	},
 	{
 		from:   []string{"."},
+		never:  []string{"golang.org/x/time/rate"},
+		except: []string{"internal/base/tokenbucket", "internal/sim/quotasim", "examples", "benchmarks"},
+		reason: "rate.Limiter exceeds its limit if timestamps arrive out of order; use package tokenbucket",
+	},
+	{
+		from:   []string{"."},
 		never:  []string{"google.golang.org/grpc", "google.golang.org/protobuf", "google.golang.org/genproto"},
 		except: []string{"failover/failovergrpc", "retry/retrygrpc", "internal/testutil/testbed", "examples", "benchmarks"},
 		reason: "only the gRPC adapters import gRPC, so that other programs do not build it",
