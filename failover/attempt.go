@@ -95,7 +95,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *re
 		t.group.stall.reset()
 	}
 	if g := t.group; at.Outcome == model.Slow || err != nil || t.pod != nil || g.detectsOutliers() || g.queue.Load() != nil || g.switcher != nil {
-		g.recordAttempt(t, &at, err, opts.released)
+		g.recordAttempt(t, terms, &at, err, opts.released)
 	}
 	return v, true, at.Outcome, err
 }

@@ -389,3 +389,19 @@ func TestRoutesShareMaxCalls(t *testing.T) {
 		all.Wait()
 	})
 }
+
+// TestErrorsClassifiedAsSuccessesReleaseNoCalls has a program that keeps its breaker closed with
+// Classify. Each failure would otherwise release two waiting calls, which fail in turn.
+func TestErrorsClassifiedAsSuccessesReleaseNoCalls(t *testing.T) {
+	for _, fault := range []string{"refused", "503"} {
+		inBubble(t, func(t *testing.T) {
+			g := group(t, failover.Config{Breaker: breaker.Config{Classify: func(error) breaker.Outcome { return breaker.OutcomeSuccess }}})
+			s := downFor(time.Minute, func(ctx context.Context) error { return answerIn(ctx, time.Millisecond, serverFaults[fault](ctx)) })
+			var all sync.WaitGroup
+			steadily(&all, 8*time.Second, func() { _ = doWithin(t.Context(), g, 2*time.Second, s.serve) })
+			if all.Wait(); s.attempts.Load() > 150 {
+				t.Errorf("%s: 60 calls made %d attempts", fault, s.attempts.Load())
+			}
+		})
+	}
+}

@@ -27,7 +27,7 @@ func (g *Group) newEndpointStats(name string) *endpointStats {
 
 // recordAttempt passes the outcome of an attempt at t to the active/passive switcher, outlier
 // detection, the wait queue and discovery. It also runs outlier detection when that is due.
-func (g *Group) recordAttempt(t *target, at *health.Attempt, err error, released *waiter) {
+func (g *Group) recordAttempt(t *target, terms *attempts.Terms, at *health.Attempt, err error, released *waiter) {
 	if g.switcher != nil {
 		g.switcher.observe(t, at.Outcome, err, at.Ended)
 	}
@@ -40,7 +40,8 @@ func (g *Group) recordAttempt(t *target, at *health.Attempt, err error, released
 			g.detectOutliers(at.Ended)
 		}
 	}
-	if at.Outcome == model.Success || at.Outcome == model.Neutral && isServerResponse(err) {
+	// An error that makes its own call wait must not release others, whatever Classify says of it.
+	if (at.Outcome == model.Success || at.Outcome == model.Neutral && isServerResponse(err)) && (err == nil || t.failureReason(terms, err) == 0) {
 		g.reportSuccess(t, at, released)
 	}
 	if t.pod != nil {
