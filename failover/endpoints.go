@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -66,6 +67,7 @@ func (g *Group) buildTable(targets []*target) *endpointTable {
 		}
 		t.OnlyEndpoint.Store(len(r.targets) == 1 && g.current().Breaker.OpenTimeout == 0)
 		p := model.Place{Zone: g.current().Zone, Spillover: !r.IsPreferred(i), Capacity: t.Capacity, Yields: g.current().GiveWay}
+		p.Standby = p.Spillover && (t.Zone == "" || t.Zone == cmp.Or(p.Zone, r.targets[r.Nearest()].Zone))
 		if g.standalone == nil { // serverHash reads a file, and only other members need it
 			p.Target = t.serverHash()
 		}

@@ -32,6 +32,8 @@ type Request struct {
 	PeersSucceed      bool          // other processes currently get responses from the endpoint
 	ClusterManaged    bool          // low-traffic process: the cluster decides on admission
 	ClusterThrottles  bool          // the cluster's admit ratio is below 1
+	Yields            bool          // it is spillover traffic at an endpoint that has callers of its own
+	UsualConcurrency  float64       // with Yields: the sum over the endpoints of the service
 	Overloaded        bool          // the cluster sees slow responses, so spillover traffic backs off
 	UsualRate         float64       // usual requests per second of similar processes; 0 if unknown
 	Moved             bool          // traffic has only moved here from other endpoints
@@ -86,7 +88,12 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 	// The old state may be hours out of date.
 	if l.lastOnTarget == never || now-l.lastRequest > idleReset {
 		l.missStreak, l.lastOnTarget, l.rate = 0, now, requestRate{}
-		l.resetLimit()
+		l.limit, l.spillover = math.Inf(1), nil
+	}
+	if !req.Yields {
+		l.spillover = nil
+	} else if l.spillover == nil {
+		l.spillover = newSpilloverLimit(l.fleetSize, req.UsualConcurrency)
 	}
 	l.lastRequest, l.pauseEnd, l.onlyEndpoint = now, req.PauseEnd, req.OnlyEndpoint
 	if !req.Retry && !req.Queued && !l.rate.admit(now, now-l.lastSlow, &req, uint32(l.untrackedCounts.Load()>>32)) && !req.Lenient {
@@ -96,10 +103,10 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 	l.checkOverdue(now, req.PeersSucceed)
 	// Leave admission to the cluster, unless this process has found the endpoint unresponsive
 	// before the cluster has.
-	if (req.ClusterManaged && (!l.unresponsive || req.ClusterThrottles || req.PeersSucceed) || req.Probe) && !l.spillover {
+	if req.ClusterManaged && (!l.unresponsive || req.ClusterThrottles || req.PeersSucceed) || req.Probe {
 		l.limit = max(l.limit, clusterManagedMinLimit)
 	}
-	if l.spillover && req.Overloaded {
+	if req.Yields && req.Overloaded {
 		l.backOffSpillover(now, l.timeout)
 	}
 	if !l.hasCapacity(now, req) {
@@ -155,11 +162,12 @@ func (l *Limiter) hasCapacity(now time.Duration, req Request) bool {
 	if l.unresponsive && limit >= 1 && now-l.lastSent >= maxProbeInterval {
 		return true
 	}
+	if l.spillover != nil && !l.admitsSpillover(now, &req) {
+		return false
+	}
 	switch {
 	case req.Retry:
 		limit *= retryFraction
-	case req.Share > 0 && l.spillover: // lower classes back off sooner, and return later
-		limit *= req.Share * req.Share
 	case req.Share > 1: // a fraction of a small limit would add no slot
 		limit = max(limit*req.Share, limit+2)
 	case req.Share > 0 && limit > 1:

@@ -75,12 +75,17 @@ func TestNoLimitWithoutQueueing(t *testing.T) {
 func TestNoSpilloverLimitWithoutQueueing(t *testing.T) {
 	for name, takes := range map[string]func(r *rand.Rand) time.Duration{
 		"quick":           kinds["quick"],
+		"150 to 450 ms":   func(r *rand.Rand) time.Duration { return 150*ms + time.Duration(r.Int64N(int64(300*ms))) },
+		"cache hits":      func(r *rand.Rand) time.Duration { return either(r, .6, 15, 300) },
+		"rare cache hits": func(r *rand.Rand) time.Duration { return either(r, .9, 15, 300) },
+		"distant":         func(*rand.Rand) time.Duration { return 400 * ms },
+		"lognormal":       func(r *rand.Rand) time.Duration { return time.Duration(.1e9 * min(math.Exp(.6*r.NormFloat64()), 5)) },
 		"one in 4 .15":    func(r *rand.Rand) time.Duration { return either(r, .25, 5, 150) },
 		"one in 10 .3":    func(r *rand.Rand) time.Duration { return either(r, .1, 5, 300) },
 		"exponential .05": func(r *rand.Rand) time.Duration { return time.Duration(r.ExpFloat64() * .05e9) },
 	} {
 		for _, rate := range []float64{.3, 2, 10, 100, 1000} {
-			if atFirst, later := refusedShare(takes, true, rate, 1); atFirst > .1 || later > .1 {
+			if atFirst, later := refusedShare(takes, true, rate, 1); atFirst > 0.01 || later > 0.01 {
 				t.Errorf("%s, %v calls a second: %.1f %% of the first 5000 calls are refused, and %.1f %% later", name, rate, 100*atFirst, 100*later)
 			}
 		}
@@ -91,8 +96,10 @@ func TestNoSpilloverLimitWithoutQueueing(t *testing.T) {
 // 15000.
 func refusedShare(takes func(*rand.Rand) time.Duration, guest bool, rate float64, burst int) (atFirst, later float64) {
 	r := rand.New(rand.NewPCG(1, 2))
-	w := limiter.New()
-	w.SetSpillover(guest)
+	w, usual := limiter.New(), 0.0
+	for i := 0; guest && i < 100; i++ { // the preferred endpoint had the same latency
+		usual += rate * takes(r).Seconds() / 100
+	}
 	var open endings
 	now := time.Duration(1)
 	for n := 0; n < 20000; {
@@ -104,7 +111,7 @@ func refusedShare(takes func(*rand.Rand) time.Duration, guest bool, rate float64
 		now = next
 		for range burst {
 			n++
-			s, no := w.Acquire(now, limiter.Request{Timeout: time.Second, Random: r.Float64()})
+			s, no := w.Acquire(now, limiter.Request{Timeout: time.Second, Random: r.Float64(), Yields: guest, UsualConcurrency: usual})
 			switch took := takes(r); {
 			case no == limiter.None:
 				open.add(ending{now + min(took, time.Second), min(took, time.Second), took < time.Second, s})

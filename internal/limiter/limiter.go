@@ -27,8 +27,8 @@
 //
 // All requests share one limit, but some yield sooner. Retries may use half of it, and
 // low-criticality requests a fraction. Spillover traffic, which a process sends because its
-// preferred endpoint fails, has a lower target: a tenth of the way from the baseline to the
-// timeout. Its limit halves when it misses that target, so the endpoint's own callers lose little.
+// preferred endpoint fails, has a second limit if the endpoint has callers of its own. That limit
+// halves on evidence of a short queue, so those callers lose little.
 //
 // While latency is high, a traffic spike is throttled to about the usual request rate, so that one
 // process cannot displace all others.
@@ -102,10 +102,9 @@ type Limiter struct {
 	timeoutStreak  int8  // timeouts in a row, up to unresponsiveAfter
 	unresponsive   bool  // the endpoint is unresponsive
 
-	// Spillover traffic; see spillover.go.
-	spillover  bool  // this process's requests are spillover traffic
-	slowStart  bool  // the limit has not been cut since it was reset
-	slowStreak int32 // slow responses in a row, weighted by their latency
+	spillover          *spilloverLimit // nil unless the requests yield to the endpoint's own callers
+	usualConcurrency   atomic.Uint32   // a float32; see UsualConcurrency
+	concurrencySamples int8            // responses in it, up to averagedResponses
 
 	// Times of the latest events.
 	lastOnTarget      time.Duration // a response within the target
@@ -137,19 +136,10 @@ func New() *Limiter {
 	}
 }
 
-// resetLimit removes the limit. Spillover traffic gets a small limit instead, which grows by one
-// with each response within the target.
-func (l *Limiter) resetLimit() {
-	l.limit, l.slowStart = math.Inf(1), true
-	if l.spillover {
-		l.limit = min(spilloverInitialLimit, spilloverFleetLimit/float64(l.fleetSize))
-	}
-}
-
 // limitExpired reports whether the limit is suspended, because no response has been slow for
 // limitExpiry. The next slow response reinstates it.
 func (l *Limiter) limitExpired(now time.Duration) bool {
-	return !l.spillover && now-l.lastSlow > limitExpiry
+	return now-l.lastSlow > limitExpiry
 }
 
 // unconstrained reports whether the limit is absent, expired, or far above the demand.
@@ -159,7 +149,7 @@ func (l *Limiter) unconstrained(now time.Duration) bool {
 
 // updateFastPath publishes the state that the fast path reads.
 func (l *Limiter) updateFastPath(now time.Duration) {
-	if is := l.limitExpired(now) && l.missStreak == 0; is != l.healthy.Load() {
+	if is := l.limitExpired(now) && l.missStreak == 0 && l.spillover == nil; is != l.healthy.Load() {
 		l.healthy.Store(is)
 		l.healthChanged = now
 	}
@@ -173,11 +163,7 @@ func (l *Limiter) target() time.Duration { return l.targetFor(l.timeout) }
 
 // targetFor returns the target latency for a caller with the given timeout.
 func (l *Limiter) targetFor(timeout time.Duration) time.Duration {
-	fraction := targetFraction
-	if l.spillover {
-		fraction = spilloverTargetFraction
-	}
-	return l.baseline + time.Duration(fraction*float64(max(timeout-l.baseline, 0)))
+	return l.baseline + time.Duration(targetFraction*float64(max(timeout-l.baseline, 0)))
 }
 
 // ensureLimit sets a limit just above the recent peak, if there is none yet.
@@ -190,10 +176,7 @@ func (l *Limiter) ensureLimit() {
 // setLimit sets the limit, but not below the minimum that applies.
 func (l *Limiter) setLimit(limit float64) {
 	floor := 1.
-	switch {
-	case l.spillover:
-		floor = spilloverMinLimit
-	case l.baseline == 0:
+	if l.baseline == 0 {
 		floor = coldStartMinLimit
 	}
 	l.limit = max(limit, floor)
@@ -233,6 +216,9 @@ func (l *Limiter) State(now time.Duration) State {
 	}
 	if !l.unconstrained(now) {
 		s.Limit = max(l.limit, 1)
+	}
+	if y := l.spillover; y != nil && now-max(l.lastSlow, l.lastRefusal) <= limitExpiry && y.limit < l.limit {
+		s.Limit = max(y.limit, 1)
 	}
 	if now-l.lastRefusal <= refusalMemory {
 		s.AdmitRatio = l.admitRatio

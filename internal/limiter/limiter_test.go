@@ -39,6 +39,7 @@ type process struct {
 	now    time.Duration
 	open   endings
 	chance float64
+	yields bool
 }
 
 func newProcess() *process { return &process{Limiter: limiter.New(), now: time.Hour} }
@@ -48,7 +49,7 @@ type tally struct{ sent, refused, ok int }
 
 // run sends requests at the given rate for the given time.
 func (p *process) run(lasts time.Duration, rate float64, c limiter.Request) (n tally) {
-	c.Timeout = time.Second
+	c.Timeout, c.Yields = time.Second, p.yields
 	for until := p.now + lasts; p.now < until; {
 		p.now += time.Duration(float64(time.Second) / rate)
 		n.ok += p.ends()
@@ -115,7 +116,7 @@ func TestTimelines(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			p := newProcess()
-			p.SetSpillover(tc.guest)
+			p.yields = tc.guest
 			p.takes = 5 * ms
 			for i, x := range tc.steps {
 				p.bears = x.bears
@@ -174,7 +175,7 @@ func TestShareOfLimit(t *testing.T) {
 // caller loses almost nothing.
 func TestSpilloverYields(t *testing.T) {
 	home, guest := newProcess(), newProcess()
-	guest.SetSpillover(true)
+	guest.yields = true
 	guest.queue = home.queue
 	home.bears, home.takes = 60, 5*ms
 	var atHome, away tally
@@ -287,7 +288,7 @@ func TestUnusedPermit(t *testing.T) {
 		t.Errorf("%d calls are under way, want 1", n)
 	}
 	var none *limiter.Limiter
-	if none.SetSpillover(true); !none.HasCapacity(0, limiter.Request{}) || none.State(0).AdmitRatio != 1 {
+	if !none.HasCapacity(0, limiter.Request{}) || none.State(0).AdmitRatio != 1 {
 		t.Error("without a window there is no room")
 	}
 }
@@ -302,13 +303,13 @@ func TestInvariants(t *testing.T) {
 			return time.Duration(rapid.Int64Range(0, int64(rapid.SampledFrom([]time.Duration{ms, time.Second, 10 * time.Second}).Draw(t, "about"))).Draw(t, "span"))
 		})
 		var open []limiter.Permit
-		calls := 0
+		calls, yields := 0, false
 		t.Repeat(map[string]func(*rapid.T){
 			"enter": func(t *rapid.T) {
 				c := limiter.Request{
 					Timeout: spans.Draw(t, "patience"), Retry: rapid.Bool().Draw(t, "retry"), Share: rapid.SampledFrom([]float64{0, .5, 1.25}).Draw(t, "part"),
 					PeersSucceed: rapid.Bool().Draw(t, "answered"), ClusterManaged: rapid.Bool().Draw(t, "follows"), Overloaded: rapid.Bool().Draw(t, "strained"),
-					Random: rapid.Float64Range(0, .999).Draw(t, "chance"),
+					Random: rapid.Float64Range(0, .999).Draw(t, "chance"), Yields: yields,
 				}
 				for range rapid.SampledFrom([]int{1, 1, 5, 100}).Draw(t, "calls") {
 					if s, no := w.Acquire(now, c); no == limiter.None {
@@ -331,7 +332,7 @@ func TestInvariants(t *testing.T) {
 					open = open[1:]
 				}
 			},
-			"guest": func(t *rapid.T) { w.SetSpillover(rapid.Bool().Draw(t, "is")) },
+			"yield": func(*rapid.T) { yields = !yields },
 			"wait":  func(t *rapid.T) { now += spans.Draw(t, "for") },
 			"jump": func(t *rapid.T) {
 				now += time.Duration(rapid.Int64Range(-int64(time.Minute), int64(time.Hour)).Draw(t, "by"))

@@ -35,9 +35,8 @@ func TestSteepQueue(t *testing.T) {
 func TestSpilloverInLargeCluster(t *testing.T) {
 	for fleet, want := range map[int]int{0: 4, 8: 4, 16: 2, 256: 1} {
 		w, sent := limiter.New(), 0
-		w.SetSpillover(true)
 		for range 10 {
-			if _, no := w.Acquire(time.Hour, limiter.Request{Timeout: time.Second, FleetSize: fleet}); no == limiter.None {
+			if _, no := w.Acquire(time.Hour, limiter.Request{Timeout: time.Second, FleetSize: fleet, Yields: true}); no == limiter.None {
 				sent++
 			}
 		}
@@ -52,15 +51,15 @@ func TestSpilloverInLargeCluster(t *testing.T) {
 func TestVerySlowResponses(t *testing.T) {
 	for took, want := range map[time.Duration]int{150 * ms: 6, 250 * ms: 3, 900 * ms: 2} {
 		p := newProcess()
-		p.SetSpillover(true)
+		p.yields = true
 		p.bears = 1000
 		p.run(10*time.Second, 10, limiter.Request{})
 		p.now += time.Second
 		p.ends()
 		answers := 0
 		for ; answers < 10 && p.State(p.now).Limit != 1; answers++ {
-			s, _ := p.Acquire(p.now, limiter.Request{Timeout: time.Second})
-			other, _ := p.Acquire(p.now, limiter.Request{Timeout: time.Second}) // A single request's latency would count as the baseline.
+			s, _ := p.Acquire(p.now, limiter.Request{Timeout: time.Second, Yields: true})
+			other, _ := p.Acquire(p.now, limiter.Request{Timeout: time.Second, Yields: true}) // A single request's latency would count as the baseline.
 			p.now += took
 			p.Release(p.now, s, limiter.Result{OK: true, Latency: took})
 			p.Cancel(other)

@@ -58,6 +58,9 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 	// Update the estimates of the caller timeout and the baseline.
 	if r.OK {
 		healthy := l.missStreak == 0 && now-l.lastSlow > limitExpiry && now-l.lastRefusal > refusalMemory
+		if healthy {
+			l.recordConcurrency(max(p.inFlight(), l.tracked+l.untracked()))
+		}
 		if !l.estimator.recordResponse(now, r.Latency, l.baseline, healthy) && p.sequence() > l.headSequence {
 			l.untrack(p) // it has bypassed the queue, and says nothing about the requests before it
 			return
@@ -81,8 +84,11 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 		l.countMiss(l.entry(p))
 	}
 	l.untrack(p)
+	if l.spillover != nil && (r.OK || r.TimedOut) {
+		l.recordSpillover(now, p.inFlight(), r.Latency, overtaken)
+	}
 
-	// Adjust the limit. The last three cases are successes above the target.
+	// Adjust the limit. The last two cases are successes above the target.
 	switch target := l.targetFor(r.Timeout); {
 	case !r.OK && r.Latency > target:
 		l.lastSlowFailure = now
@@ -93,16 +99,13 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 			l.lastOnTarget, l.missStreak, l.unresponsive = now, 0, false
 		}
 	case r.Latency <= target:
-		l.lastOnTarget, l.missStreak, l.slowStreak, l.unresponsive = now, 0, 0, false
+		l.lastOnTarget, l.missStreak, l.unresponsive = now, 0, false
 		if !untracked && !overtaken && l.queueTooLong(p.inFlight(), busy, r.Latency, target) {
 			l.lastSlow = now
 			l.ensureLimit()
 		}
 		l.dropOvertaken(p)
 		l.adjustLimit(p.inFlight(), r.Latency, target)
-	case l.spillover:
-		l.missStreak = 0
-		l.recordSlowSpillover(now, r.Latency, target)
 	case l.rate.negligible():
 		l.missStreak, l.limit = 0, math.Inf(1)
 	case !overtaken: // an overtaken request has not waited in a queue
@@ -133,7 +136,7 @@ func (l *Limiter) Cancel(p Permit) {
 func (l *Limiter) queueTooLong(n, busy int, latency, target time.Duration) bool {
 	waited, allowed := float64(latency-l.baseline), float64(target-l.baseline)
 	return l.estimator.latencyRisen(target) && waited > queueingFraction*allowed &&
-		float64(busy)*waited > float64(n)*allowed && !l.spillover && !l.rate.negligible()
+		float64(busy)*waited > float64(n)*allowed && !l.rate.negligible()
 }
 
 // updateBaseline estimates the endpoint's latency without load. n requests were in flight when this
@@ -168,24 +171,24 @@ func (l *Limiter) updateBaseline(n, busy int, latency time.Duration) {
 // adjustLimit moves the limit towards the in-flight count that would meet the target, given the
 // latency that was observed with n requests in flight.
 func (l *Limiter) adjustLimit(n int, latency, target time.Duration) {
-	if l.rate.negligible() && !l.spillover {
+	if l.rate.negligible() {
 		l.limit = math.Inf(1)
 	}
-	if math.IsInf(l.limit, 1) {
-		return
+	l.setLimit(stepLimit(l.limit, n, latency-l.baseline, target-l.baseline, limitStep))
+}
+
+// stepLimit returns a limit that is about step requests nearer to the in-flight count at which the
+// queueing delay would be the allowed one. delay was observed with n requests in flight.
+func stepLimit(limit float64, n int, delay, allowed time.Duration, step float64) float64 {
+	if math.IsInf(limit, 1) {
+		return limit
 	}
-	fits := 2 * l.limit
-	if latency > l.baseline {
-		fits = min(fits, float64(n)*float64(target-l.baseline)/float64(latency-l.baseline))
+	fits := 2 * limit
+	if delay > 0 {
+		fits = min(fits, float64(n)*float64(allowed)/float64(delay))
 	}
-	if latency <= target && n <= minInformativeInFlight {
-		fits = max(fits, l.limit)
+	if delay <= allowed && n <= minInformativeInFlight {
+		fits = max(fits, limit)
 	}
-	step := limitStep
-	if l.spillover && !l.slowStart {
-		step = spilloverLimitStep
-	} else if l.spillover {
-		step = 1
-	}
-	l.setLimit(l.limit + (fits-l.limit)*min(1, step/l.limit))
+	return limit + (fits-limit)*min(1, step/limit)
 }

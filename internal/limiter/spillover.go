@@ -1,16 +1,37 @@
 package limiter
 
 import (
+	"math"
 	"time"
 )
 
 const (
-	// spilloverTargetFraction replaces targetFraction for spillover traffic. It is lower, so that
-	// spillover traffic backs off before the endpoint's own callers do.
+	// spilloverTargetFraction places the target latency of spillover traffic between the baseline
+	// (0) and the caller timeout (1). It is below targetFraction, so that spillover traffic backs
+	// off before the endpoint's own callers do.
 	spilloverTargetFraction = 0.1
 
-	// spilloverLimitStep replaces limitStep. It is smaller, because many processes may spill over
-	// at once.
+	// variationFactor is the multiple of spilloverLimit.variation by which latency may exceed the
+	// baseline, if that is more than spilloverTargetFraction allows.
+	variationFactor = 4
+
+	// inOrderWeight is the weight in the variation of a request that was not overtaken. It is low
+	// because at a low concurrency few requests have the chance to overtake.
+	inOrderWeight = 0.125
+
+	// averagedResponses is the number of responses over which the variation and the usual
+	// concurrency are averaged.
+	averagedResponses = 32
+
+	// The initial limit is spilloverInitialLimit requests, but at most an equal share of
+	// spilloverFleetLimit: 200 processes with four requests each would overload the endpoint. To
+	// that it adds usualConcurrencyFactor times what the process has needed so far.
+	spilloverInitialLimit  = 4
+	spilloverFleetLimit    = 32
+	usualConcurrencyFactor = 3
+
+	// spilloverLimitStep is the most that one response raises the limit after its first cut. It is
+	// small, because many processes may spill over at once.
 	spilloverLimitStep = 0.3
 
 	// spilloverSlowStreak is the number of slow responses in a row that are evidence of a queue.
@@ -21,49 +42,102 @@ const (
 	// each multiple of the allowed queueing delay that it took.
 	maxSlowWeight = 3
 
-	// spilloverInitialLimit is the initial limit, in requests. It is low because the endpoint has
-	// its own callers.
-	spilloverInitialLimit = 4
-
-	// spilloverFleetLimit bounds the sum of the initial limits of all processes. 200 processes with
-	// four requests each would overload the endpoint.
-	spilloverFleetLimit = 32
-
 	// spilloverMinLimit is the lowest limit. With 100 processes, one request each would be too
 	// many.
 	spilloverMinLimit = 0.05
 )
 
-// SetSpillover sets whether this process's requests are spillover traffic, because it prefers
-// another endpoint.
-func (l *Limiter) SetSpillover(is bool) {
-	if l == nil {
-		return
+// spilloverLimit is a second, stricter concurrency limit, by which spillover traffic yields to the
+// endpoint's own callers. It doubles with each round trip until there is evidence of a queue.
+//
+// A queue keeps requests in order. Latency that merely varies, for example between cache hits and
+// misses, lets them overtake each other. So the evidence is a streak of responses that were not
+// overtaken, and whose delay exceeds the variation that overtaking has shown. The plain variance of
+// the latency was rejected as a measure, because the queue that other processes cause inflates it.
+type spilloverLimit struct {
+	limit      float64       // in requests; below 1, requests are spaced out
+	lastCut    time.Duration // when the limit was last halved
+	slowStreak int32         // slow responses in a row, weighted by their latency
+
+	samples   float32       // weight of the responses in variation, up to averagedResponses
+	inOrder   time.Duration // latency of the last response that was not overtaken
+	variation time.Duration // mean by which concurrent requests have exceeded inOrder
+}
+
+func newSpilloverLimit(fleetSize int32, usualConcurrency float64) *spilloverLimit {
+	share := min(spilloverInitialLimit, spilloverFleetLimit/float64(fleetSize))
+	return &spilloverLimit{limit: share + usualConcurrencyFactor*usualConcurrency, lastCut: never}
+}
+
+// UsualConcurrency returns how many other requests are in flight beside a typical one while the
+// endpoint is healthy. It takes no lock.
+func (l *Limiter) UsualConcurrency() float64 {
+	return float64(math.Float32frombits(l.usualConcurrency.Load()))
+}
+
+// recordConcurrency adds a healthy response to UsualConcurrency. The caller must hold l.mu.
+func (l *Limiter) recordConcurrency(inFlight int) {
+	l.concurrencySamples = min(l.concurrencySamples+1, averagedResponses)
+	mean := l.UsualConcurrency()
+	l.usualConcurrency.Store(math.Float32bits(float32(mean + (float64(inFlight-1)-mean)/float64(l.concurrencySamples))))
+}
+
+// allowedDelay returns the queueing delay that spillover traffic may cause.
+func (l *Limiter) allowedDelay() time.Duration {
+	return max(time.Duration(spilloverTargetFraction*float64(l.timeout-l.baseline)), variationFactor*l.spillover.variation, 1)
+}
+
+// admitsSpillover checks a request against the spillover limit.
+func (l *Limiter) admitsSpillover(now time.Duration, req *Request) bool {
+	limit, inFlight := l.spillover.limit, l.tracked+l.untracked()
+	if req.Retry {
+		limit *= retryFraction
+	} else if req.Share > 0 { // lower classes back off sooner, and return later
+		limit *= req.Share * req.Share
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.spillover != is {
-		l.spillover = is
-		l.resetLimit()
-		l.healthy.Store(false)
+	if limit < 1 {
+		return !req.Retry && inFlight == 0 && float64(now-l.lastSent) >= float64(l.baseline+l.allowedDelay())/limit
+	}
+	return float64(inFlight+req.Ahead) < math.Floor(limit)
+}
+
+// recordSpillover adjusts the spillover limit after a response or a timeout. n requests were in flight when its
+// request was sent.
+func (l *Limiter) recordSpillover(now time.Duration, n int, latency time.Duration, overtaken bool) {
+	s := l.spillover
+	if overtaken { // the cap keeps a rare outlier from hiding a queue
+		s.addVariation(min(max(latency-s.inOrder, 0), 2*l.allowedDelay()), 1)
+	} else if s.inOrder = latency; n > 1 {
+		s.addVariation(0, inOrderWeight)
+	}
+	delay, allowed := latency-l.baseline, l.allowedDelay()
+	switch {
+	case delay <= allowed:
+		s.slowStreak = 0
+		step := spilloverLimitStep
+		if s.lastCut == never {
+			step = 1
+		}
+		s.limit = max(stepLimit(s.limit, n, delay, allowed, step), spilloverMinLimit)
+	case !overtaken:
+		if s.slowStreak += int32(min(delay/allowed, maxSlowWeight)); s.slowStreak >= spilloverSlowStreak {
+			l.backOffSpillover(now, latency)
+		}
 	}
 }
 
-// recordSlowSpillover records a response above the target, and backs off after a streak of them.
-func (l *Limiter) recordSlowSpillover(now, latency, target time.Duration) {
-	l.slowStreak += int32(min((latency-l.baseline)/max(target-l.baseline, 1), maxSlowWeight))
-	if l.slowStreak >= spilloverSlowStreak {
-		l.backOffSpillover(now, latency)
-	}
+func (s *spilloverLimit) addVariation(sample time.Duration, weight float32) {
+	s.samples = min(s.samples+weight, averagedResponses)
+	s.variation += time.Duration(float32(sample-s.variation) * weight / s.samples)
 }
 
-// backOffSpillover halves the limit of spillover traffic, at most once per half of the given
-// latency. Responses that arrive sooner belong to requests that were sent before the last cut.
+// backOffSpillover halves the spillover limit, at most once per half of the given latency.
+// Responses that arrive sooner belong to requests that were sent before the last cut.
 func (l *Limiter) backOffSpillover(now, latency time.Duration) {
-	l.lastSlow, l.slowStart = now, false
-	l.limit = min(l.limit, float64(max(l.tracked, 1)))
-	if now-l.lastCut >= latency/2 {
-		l.lastCut = now
-		l.setLimit(l.limit / 2)
+	s := l.spillover
+	l.lastSlow = now
+	s.limit = min(s.limit, float64(max(l.tracked, 1)))
+	if now-s.lastCut >= latency/2 {
+		s.lastCut, s.limit = now, max(s.limit/2, spilloverMinLimit)
 	}
 }

@@ -47,6 +47,10 @@ type Advice struct {
 	// aggregators change, members must not act on their own before the new ones have sent verdicts.
 	RecentlyCoordinated bool
 
+	// OwnCallers means that some members prefer the endpoint and call it, while for others it is a
+	// standby. The spillover traffic of those yields.
+	OwnCallers bool
+
 	// Spillover is how many attempts per second this member may send to the endpoint in place of a
 	// nearer one, given the endpoint's capacity. It is 0 if the cluster has set no limit.
 	Spillover float32

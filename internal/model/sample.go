@@ -85,5 +85,6 @@ type Place struct {
 	Capacity  float64 // configured requests per second; 0 if unknown
 	Target    uint16  // identifies the server that is called; 0 if unknown
 	Spillover bool    // the member prefers other endpoints, so its traffic here is spillover
+	Standby   bool    // it does so by priority, and the endpoint is in no other zone; not sent to the cluster
 	Yields    bool    // its sheddable calls yield to critical-plus calls from other zones
 }

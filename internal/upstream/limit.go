@@ -50,6 +50,11 @@ func (e *Endpoint) Acquire(now time.Duration, a *model.Advice, as Request) (limi
 	}
 	c := e.limiterRequest(now, a, as)
 	c.Moved = e.trafficShifted()
+	if c.Yields {
+		for _, other := range e.service.Endpoints() {
+			c.UsualConcurrency += other.limiter.UsualConcurrency()
+		}
+	}
 	return e.limiter.Acquire(now, c)
 }
 
@@ -95,7 +100,8 @@ func (e *Endpoint) limiterRequest(now time.Duration, a *model.Advice, as Request
 	if as.Queued && as.TimeoutUnset {
 		part *= queuedShare
 	}
-	return limiter.Request{Overloaded: a.AdmitRatio < model.AdmitAll && a.Coordinated() && a.Evidence.Strained(),
+	return limiter.Request{
+		Yields: e.yields(a), Overloaded: a.AdmitRatio < model.AdmitAll && a.Coordinated() && a.Evidence.Strained(),
 		Timeout: as.Timeout, TimeoutFromClient: as.TimeoutFromClient, TimeoutUnset: as.TimeoutUnset, Retry: as.Retry, Queued: as.Queued, Ahead: as.Ahead, Share: part, PeersSucceed: a.PeersSucceed, ClusterManaged: a.Coordinated() && !a.Advisory, ClusterThrottles: a.AdmitRatio < model.AdmitAll,
 		UsualRate: a.UsualRate, FleetSize: a.FleetSize, OnlyEndpoint: as.OnlyEndpoint, Lenient: as.Lenient, Probe: as.Probe, Random: float64(as.Spread*0x9e3779b9>>8) / (1 << 24), PauseEnd: procpause.LastEnd(now),
 	}

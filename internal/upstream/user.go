@@ -68,9 +68,6 @@ func (u *User) Leave() {
 	default:
 		all = slices.DeleteFunc(slices.Clone(all), func(other *User) bool { return other == u })
 		e.users.Store(&all)
-		if p := lastReported(e, func(u *User) *model.Place { return u.place.Load() }); p != nil {
-			e.limiter.SetSpillover(p.Spillover)
-		}
 	}
 }
 
@@ -86,11 +83,13 @@ func (e *Endpoint) InUse() bool {
 
 // Locate records this member's zone, whether it prefers another endpoint, and the capacity of this
 // one.
-func (u *User) Locate(p model.Place) {
-	u.place.Store(&p)
-	if u.endpoint != nil {
-		u.endpoint.limiter.SetSpillover(p.Spillover)
-	}
+func (u *User) Locate(p model.Place) { u.place.Store(&p) }
+
+// yields reports whether this process's requests are spillover traffic at an endpoint that has
+// callers of its own. Another zone is assumed to have some, because they need not be in this cluster.
+func (e *Endpoint) yields(a *model.Advice) bool {
+	p := lastReported(e, func(u *User) *model.Place { return u.place.Load() })
+	return p != nil && p.Spillover && (!p.Standby || a.OwnCallers)
 }
 
 // Tolerate records whether the program has configured its breaker to stay closed through more failures

@@ -40,3 +40,12 @@ func (agg *Aggregator) Spillover(t *Pool) float64 {
 	// Round down to eight steps per doubling, so that the limit rarely changes.
 	return max(math.Exp2(math.Floor(8*math.Log2(each))/8), minSpillover)
 }
+
+// OwnCallers returns the number of members that prefer the endpoint and call it, up to 255. It
+// returns 0 if no member could spill over to the endpoint, which keeps most verdicts short.
+func (t *Pool) OwnCallers() uint8 {
+	if t.count(func(r *contribution) bool { return r.spillover }) == 0 {
+		return 0
+	}
+	return uint8(min(t.count(func(r *contribution) bool { return r.present(t.now) && !r.spillover }), math.MaxUint8))
+}

@@ -114,6 +114,7 @@ func (s *service) nextAdvice(now time.Duration, v *view, members int) model.Advi
 	a.UsualRate = meanRateOf(&second(func(a, b *CompactVerdict) int { return cmp.Compare(a.Demand, b.Demand) }).row)
 	a.FleetSize = fleetOf(&second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Reporters, a.Reporters) }).row)
 	a.Spillover = second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Spillover, a.Spillover) }).row.Spillover
+	a.OwnCallers = second(func(a, b *CompactVerdict) int { return cmp.Compare(b.OwnCallers, a.OwnCallers) }).row.OwnCallers > 0
 	a.Rebalance = v.rebalancing(now, f)
 	a.PushbackUntil = v.until(now, f)
 	if a.InForce() {

@@ -53,6 +53,7 @@ func (n *Member) stepEndpoint(now time.Duration, service, program string, d *end
 		Reporters: uint64(is.Reporters), Failures: is.Failures, Outcomes: is.Outcomes, Silent: is.Silent,
 		Failing: uint64(is.Failing), Pushback: micro(is.Pushback), Grant: is.Grant, Target: is.Target,
 		CallerTimeout: micro(is.CallerTimeout), Mix: is.Mix, Back: is.Back, Outage: is.Outage, Spillover: d.agg.Spillover(&n.pool),
+		OwnCallers: n.pool.OwnCallers(),
 	}
 	// Swap, so that the next step reuses the old slices.
 	r.traffic, n.pool.Traffic = n.pool.Traffic, r.traffic

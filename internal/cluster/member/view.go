@@ -52,10 +52,11 @@ type compactAdvice struct {
 	fresh                             uint8
 	rebalanced                        model.Share
 	informational, responding, recent bool
+	ownCallers                        bool
 }
 
 func compactOf(a *model.Advice) compactAdvice {
-	return compactAdvice{a.HealthyUntil, a.HealthyFrom, a.SlowFrom, a.Speed, a.UsualRate, int32(a.FleetSize), int32(a.FailingMembers), a.Spillover, uint8(a.FreshVerdicts), a.Rebalance, a.Advisory, a.PeersSucceed, a.RecentlyCoordinated}
+	return compactAdvice{a.HealthyUntil, a.HealthyFrom, a.SlowFrom, a.Speed, a.UsualRate, int32(a.FleetSize), int32(a.FailingMembers), a.Spillover, uint8(a.FreshVerdicts), a.Rebalance, a.Advisory, a.PeersSucceed, a.RecentlyCoordinated, a.OwnCallers}
 }
 
 // advice expands p into a model.Advice.
@@ -63,6 +64,7 @@ func (p *compactAdvice) advice() model.Advice {
 	return model.Advice{
 		AdmitRatio: model.AdmitAll, HealthyUntil: p.healthyAt, HealthyFrom: p.healthySince, SlowFrom: p.slowFrom, Speed: p.speed, UsualRate: p.meanRate, FleetSize: int(p.fleet),
 		FailingMembers: int(p.failing), FreshVerdicts: int(p.fresh), Rebalance: p.rebalanced, Spillover: p.spillover, Advisory: p.informational, PeersSucceed: p.responding, RecentlyCoordinated: p.recent,
+		OwnCallers: p.ownCallers,
 	}
 }
 

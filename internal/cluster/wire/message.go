@@ -152,6 +152,10 @@ type VerdictRow struct {
 	// preferred endpoint. 0 means no limit.
 	Spillover float64
 
+	// OwnCallers is the number of members that prefer the endpoint and call it, up to 255. It is 0
+	// unless there are also members that prefer another one.
+	OwnCallers uint8
+
 	// Good is the load that the endpoint has served comfortably, and Zones holds the spillover
 	// shares, sorted by zone name. Only members of earlier releases read them.
 	Good  float64

@@ -112,6 +112,7 @@ func (row *VerdictRow) fields(c *codec) {
 	upTo(c, "outage", &row.Outage.State, math.MaxUint8)
 	upTo(c, "probe chance", &row.Outage.ProbeChance, uint64(model.AdmitAll))
 	c.rate("spillover", &row.Spillover)
+	upTo(c, "own callers", &row.OwnCallers, math.MaxUint8)
 	c.trimZeros()
 	if c.reads {
 		row.Mode, row.State = coord.Mode(mode), State(state)
