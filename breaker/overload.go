@@ -24,13 +24,13 @@ func (b *Breaker) delegatesOverload(a *model.Advice) bool {
 const staleConnectionPeriod = 5 * time.Second
 
 // localOutcome returns the outcome that the local state machine counts for an attempt. It is
-// neutral for failures that stale connections or overload explain. The limiter has already recorded
-// the attempt.
+// neutral for failures that stale connections or overload explain, unless calls can go elsewhere.
+// The limiter has already recorded the attempt.
 func (b *Breaker) localOutcome(o model.Outcome, err error, now time.Duration) model.Outcome {
 	elsewhere := b.record.Service != nil && !b.record.OnlyEndpoint.Load()
 	switch {
 	case o == model.Failure && !b.config.Load().customRule && !elsewhere && attempts.Broke(err) && b.record.Responses.SucceededWithin(staleConnectionPeriod, now),
-		o == model.Failure && !b.config.Load().customRule && b.fullButWorking(err, now),
+		o == model.Failure && !b.config.Load().customRule && b.fullButWorking(err, now) && !b.hasAlternative(),
 		o == model.Slow && b.shared != nil && b.delegatesOverload(b.shared.Advice()) && (b.record.OnlyEndpoint.Load() || !b.sequential(now) && !b.unresponsive(now)):
 		return model.Neutral
 	}
@@ -65,15 +65,22 @@ func (r *rejections) add(now time.Duration) time.Duration {
 	return now - time.Duration(r.first.Load())
 }
 
-// unresponsive reports whether the concurrency limit of a standalone breaker has found the endpoint
-// unresponsive, and has been lowered for that. Timeouts then open the breaker, so that its state
-// and hooks report them.
+// hasAlternative reports whether another endpoint of the breaker's group can take its calls.
+func (b *Breaker) hasAlternative() bool {
+	return b.record.Group != nil && b.record.Group.HasAlternative()
+}
+
+// unresponsive reports whether the concurrency limit has found the endpoint unresponsive, and
+// timeouts should open the breaker. They should if calls go elsewhere, and at a standalone
+// breaker whose limit has been lowered, so that its state and hooks report them.
 func (b *Breaker) unresponsive(now time.Duration) bool {
-	if !b.record.Standalone {
-		return false
-	}
 	w := b.shared.LimiterState(now)
-	return w.NoRetry && w.Limit > 0
+	return w.NoRetry && (b.record.Standalone && w.Limit > 0 || b.bypassed(now))
+}
+
+// bypassed reports whether the group has lately sent calls to a healthier endpoint instead.
+func (b *Breaker) bypassed(now time.Duration) bool {
+	return now-b.record.BypassedAt() < idleExpiryInGroup
 }
 
 // sequential reports whether this process makes one call at a time. The concurrency limit always

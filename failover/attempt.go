@@ -6,6 +6,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/balancer/probing"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
@@ -41,6 +42,12 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *re
 		at.Queued, at.Resent, number = true, number > breaker.First, min(number, breaker.First)
 		at.Probe = w.outcome == waitqueue.Probe && t.Unreached()
 	}
+	failing := t.mayBeFailing()
+	if failing {
+		if opts.timeout, err = t.bypass(ctx, terms, opts.timeout); err != nil {
+			return v, false, model.Neutral, at.Bypass(ctx, terms, &t.Record, number, err)
+		}
+	}
 	if err := at.Begin(ctx, terms, &t.Record, number); err != nil {
 		return v, false, model.Neutral, err
 	}
@@ -48,6 +55,9 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *re
 
 	// Count the attempt as sent. A first attempt also earns tokens for the retry budget.
 	t.chargeSpillover()
+	if failing {
+		t.withSchedule(func(s *probing.Schedule) { s.Sent(at.Start) })
+	}
 	opts.released.settle(t.group)
 	at.Calls = t.inFlight.Begin()
 	c.Taken()
@@ -91,6 +101,9 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *re
 		}
 	}
 	at.End(ctx, err)
+	if t.hasOthers && (at.Outcome != model.Success || t.probes.Load() != nil) {
+		t.recordForProbing(terms, &at, err != nil && c.MayDivert(ctx, err))
+	}
 	if err == nil || t.group.endsStall(err) {
 		t.group.stall.reset()
 	}

@@ -18,7 +18,7 @@ import (
 // others.
 func TestSpilloverPrefersHigherCriticality(t *testing.T) {
 	s := upstream.NewService("svc")
-	g := group(t, failover.Config{Cluster: clustertest.Of(s), Endpoints: []failover.Endpoint{{Name: "near"}, {Name: "far", Priority: 1}}})
+	g := group(t, failover.Config{Cluster: clustertest.Of(s), Endpoints: []failover.Endpoint{{Name: "near"}, {Name: "far", Zone: "far", Priority: 1}}})
 	call := func(c priority.Class) error {
 		return g.Do(priority.With(t.Context(), c), func(_ context.Context, e failover.Endpoint) error {
 			if e.Name == "near" {
@@ -27,6 +27,7 @@ func TestSpilloverPrefersHigherCriticality(t *testing.T) {
 			return nil
 		})
 	}
+	wants(t, g, true, []string{"near"}) // the limit starts from the usual concurrency
 	far, now := s.Endpoint("far"), clock.Now()
 	for range 3 {
 		if _, no := far.Acquire(now, far.Advice(), upstream.Request{Timeout: time.Second}); no != limiter.None {

@@ -18,6 +18,7 @@ import (
 // newEndpointStats creates the breaker and the statistics of a new endpoint.
 func (g *Group) newEndpointStats(name string) *endpointStats {
 	k := &endpointStats{Record: health.Record{Service: g.shared}, group: g}
+	k.Group = k
 	k.SingleAttempt.Store(g.current().singleAttempt())
 	c := g.current().breaker(g.service)
 	c.Cluster = &k.Record

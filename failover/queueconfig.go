@@ -84,8 +84,7 @@ func (c *Config) waitRules(parent *Group) waitRules {
 	} else {
 		r.explicitBudget = p.Budget != nil || b.Ratio != 0 || b.MaxRatio != 0 || b.Burst != 0 || b.Stipend != 0 || b.MaxMembers != 0
 	}
-	explicit := r.explicitBudget || r.ownBreaker || p.MaxAttempts != 0 || p.BaseDelay != 0 || p.MaxDelay != 0 ||
-		k.MinRequests != 0 || k.FailureRatio != 0 || k.ConsecutiveFailures != 0
+	explicit := r.explicitBudget || r.ownBreaker || p.MaxAttempts != 0 || p.BaseDelay != 0 || p.MaxDelay != 0 || c.ownBreakerRule()
 	r.ownBudget = r.explicitBudget || b.PerSecond > 0 || parent != nil && parent.current().waits.ownBudget
 	r.enabled = c.Queue.MaxWait > 0 || c.Queue.MaxWait == 0 && c.Await == 0 && (!explicit && !c.watchOnly() || c.ActivePassive != nil)
 	return r
@@ -105,4 +104,9 @@ func (c *Config) queueLimits() waitqueue.Config {
 		limits.ProbeInterval = min(limits.ProbeInterval, max(c.Retry.MaxDelay, minAwaitDelay))
 	}
 	return limits
+}
+
+// ownBreakerRule reports whether the program has set when the breaker opens.
+func (c *Config) ownBreakerRule() bool {
+	return c.Breaker.MinRequests != 0 || c.Breaker.FailureRatio != 0 || c.Breaker.ConsecutiveFailures != 0
 }

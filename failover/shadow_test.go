@@ -83,7 +83,7 @@ func TestShadowActsStandalone(t *testing.T) {
 
 // TestShadowPredictsFailures compares the additional failures of a group that follows the cluster
 // with its prediction in shadow mode. In shadow mode its own breaker sends nearly all calls
-// elsewhere, whereas the cluster lets a fifth of them try the unhealthy endpoint.
+// elsewhere. Following the cluster costs calls only if that restricts the other endpoint too.
 func TestShadowPredictsFailures(t *testing.T) {
 	for name, spare := range map[string]coord.Mode{"another endpoint takes calls": coord.RetryAll, "no other endpoint takes calls": coord.RetryNone} {
 		t.Run(name, func(t *testing.T) {
@@ -112,7 +112,7 @@ func TestShadowPredictsFailures(t *testing.T) {
 				watched, told := lost(true)
 				followed, _ := lost(false)
 				foretold := int(told.WouldMiss.Sent + told.WouldMiss.Lost) // near fails every call
-				if more := followed - watched; watched > 50 || more < 100 || foretold < more-80 || foretold > more+80 {
+				if more := followed - watched; watched > 50 || (more < 100) != (spare == coord.RetryAll) || foretold < more-80 || foretold > more+80 {
 					t.Errorf("%d calls failed in shadow mode and %d without it; foretold were %d more", watched, followed, foretold)
 				}
 			})

@@ -47,6 +47,7 @@ type target struct {
 	inFlight *upstream.InFlight // nil if it has no sibling to be compared with
 	outcomes *outlier.Stats     // for outlier detection; nil if the group never had another endpoint
 
+	hasOthers      bool        // the table has other endpoints
 	drained        bool        // by Group.Drain
 	override       model.Route // the operator's routing override
 	disabled       bool        // out of use, by Group.Drain or an operator
@@ -64,7 +65,8 @@ type endpointStats struct {
 	lostConns   health.Losses // connections that were lost after a response had begun
 	tailLatency quantile.P95  // recorded only if calls are hedged
 
-	checkFailing atomic.Bool // the endpoint fails its health check
+	probes       atomic.Pointer[probeSchedule] // nil while no attempt fails
+	checkFailing atomic.Bool                   // the endpoint fails its health check
 }
 
 // newEndpointTable sorts targets, nearest first, and returns their table.
@@ -158,7 +160,7 @@ func (r *endpointTable) Slow(i int) bool             { return r.targets[i].Limit
 func (r *endpointTable) AcceptsSpillover(i int) bool { return r.targets[i].AcceptsSpillover() }
 
 func (r *endpointTable) Retries(i int) coord.Mode {
-	if len(r.targets) > 1 && !r.targets[i].HasCapacity(true) {
+	if len(r.targets) > 1 && (!r.targets[i].HasCapacity(true) || r.targets[i].excludedByCheck()) {
 		return coord.RetryNone
 	}
 	mode, _ := r.targets[i].breaker.Retryable()

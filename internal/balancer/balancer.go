@@ -189,6 +189,9 @@ func (t *Table) Nearest() int { return t.preferred[0] }
 // IsPreferred reports whether an endpoint is in the nearest tier, and so gets first attempts.
 func (t *Table) IsPreferred(endpoint int) bool { return t.preferredSet&(1<<endpoint) != 0 }
 
+// InUse reports whether an endpoint may get attempts.
+func (t *Table) InUse(endpoint int) bool { return t.off&(1<<endpoint) == 0 }
+
 // HasSibling reports whether another endpoint is as near as this one, so that View.InFlight may be
 // called for it.
 func (t *Table) HasSibling(endpoint int) bool {

@@ -33,7 +33,7 @@ type Request struct {
 	ClusterManaged    bool          // low-traffic process: the cluster decides on admission
 	ClusterThrottles  bool          // the cluster's admit ratio is below 1
 	Yields            bool          // it is spillover traffic at an endpoint that has callers of its own
-	UsualConcurrency  float64       // with Yields: the sum over the endpoints of the service
+	UsualConcurrency  float64       // with Yields: other requests that are usually in flight; may be infinite
 	Overloaded        bool          // the cluster sees slow responses, so spillover traffic backs off
 	UsualRate         float64       // usual requests per second of similar processes; 0 if unknown
 	Moved             bool          // traffic has only moved here from other endpoints

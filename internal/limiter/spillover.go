@@ -69,8 +69,8 @@ func newSpilloverLimit(fleetSize int32, usualConcurrency float64) *spilloverLimi
 	return &spilloverLimit{limit: share + usualConcurrencyFactor*usualConcurrency, lastCut: never}
 }
 
-// UsualConcurrency returns how many other requests are in flight beside a typical one while the
-// endpoint is healthy. It takes no lock.
+// UsualConcurrency returns how many requests are in flight during a typical one while the
+// endpoint is healthy, or 0 if that is unknown. It takes no lock.
 func (l *Limiter) UsualConcurrency() float64 {
 	return float64(math.Float32frombits(l.usualConcurrency.Load()))
 }
@@ -79,7 +79,7 @@ func (l *Limiter) UsualConcurrency() float64 {
 func (l *Limiter) recordConcurrency(inFlight int) {
 	l.concurrencySamples = min(l.concurrencySamples+1, averagedResponses)
 	mean := l.UsualConcurrency()
-	l.usualConcurrency.Store(math.Float32bits(float32(mean + (float64(inFlight-1)-mean)/float64(l.concurrencySamples))))
+	l.usualConcurrency.Store(math.Float32bits(float32(mean + (float64(inFlight)-mean)/float64(l.concurrencySamples))))
 }
 
 // allowedDelay returns the queueing delay that spillover traffic may cause.

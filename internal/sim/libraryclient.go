@@ -6,6 +6,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/balancer/outlier"
+	"github.com/murmuration-go/murmuration/internal/balancer/probing"
 	"github.com/murmuration-go/murmuration/internal/base/quantile"
 	"github.com/murmuration-go/murmuration/internal/limiter"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -75,6 +76,7 @@ func Murmuration(o Options) Strategy {
 		}
 		c.streaks = make([]model.Streak, e.Endpoints)
 		c.outcomes = make([]outlier.Stats, e.Endpoints)
+		c.probes = make([]probing.Schedule, e.Endpoints)
 		c.lost = make([]bool, e.Endpoints)
 		c.latency = make([]quantile.Median, e.Endpoints)
 		c.givenUp = make([]health.ResponseTracker, e.Endpoints)
@@ -101,6 +103,7 @@ type libraryClient struct {
 	streaks  []model.Streak
 	outcomes []outlier.Stats // how attempts ended, by endpoint
 	outliers outlier.Local
+	probes   []probing.Schedule
 	lost     []bool // the last attempt did not reach the endpoint
 }
 
@@ -185,6 +188,12 @@ func (c *libraryClient) try(now time.Duration, a *Attempt) (sent bool, by balanc
 	ep := c.eps[at]
 	adv, spread := ep.Advice(), c.rand.Uint32()
 	t.timeout = c.attemptTimeout(a)
+	if len(c.eps) > 1 && c.bypasses(now, at) {
+		if first && !diverted {
+			ep.Bypassed(a.Class, spread)
+		}
+		return false, by
+	}
 	gate := ep.Gate(now, adv, upstream.Request{Retry: !first && !diverted, Diverted: diverted, Spread: spread})
 	switch {
 	case gate == upstream.AsProbe:
@@ -226,7 +235,7 @@ func (c *libraryClient) try(now time.Duration, a *Attempt) (sent bool, by balanc
 		if asker.Retry {
 			allow = c.breakers[at].AllowRetry
 		}
-		if t.local, ok = allow(now, adv); !ok && (gate != upstream.AsProbe || c.options.Breaker.OpenTimeout != 0 || len(c.eps) > 1 && adv.Outage.State != model.Failing) {
+		if t.local, ok = allow(now, adv); !ok && (gate != upstream.AsProbe || c.options.Breaker.OpenTimeout != 0) {
 			if first && !diverted {
 				ep.RefusedByBreaker(a.Class, spread)
 			}
@@ -241,6 +250,7 @@ func (c *libraryClient) try(now time.Duration, a *Attempt) (sent bool, by balanc
 		n = 2
 	}
 	t.permit = remaining
+	c.probes[at].Sent(now)
 	t.counted = ep.SendClassed(adv, a.Class, t.timeout, n, spread)
 	t.calls = c.inFlight[at].Begin()
 	t.tries.Taken()
@@ -294,6 +304,11 @@ func (c *libraryClient) End(now time.Duration, a *Attempt, o Outcome, took time.
 		c.account.Succeeded(&t.tries)
 	}
 	c.breakers[a.Endpoint].Done(now, t.local, outcome, c.eps[a.Endpoint].Advice())
+	if outcome == model.Success {
+		c.probes[a.Endpoint].Succeeded(now-took, probing.Repeatable)
+	} else if outcome != model.Neutral {
+		c.probes[a.Endpoint].Failed(now, probing.Failure{TimedOut: outcome == model.Slow, Opened: c.breakers[a.Endpoint].State(now, c.eps[a.Endpoint].Advice()) != simbreaker.Closed})
+	}
 }
 
 func (c *libraryClient) Retry(now time.Duration, a *Attempt, o Outcome) (time.Duration, bool) {

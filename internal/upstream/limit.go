@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"math"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/procpause"
@@ -51,11 +52,24 @@ func (e *Endpoint) Acquire(now time.Duration, a *model.Advice, as Request) (limi
 	c := e.limiterRequest(now, a, as)
 	c.Moved = e.trafficShifted()
 	if c.Yields {
-		for _, other := range e.service.Endpoints() {
-			c.UsualConcurrency += other.limiter.UsualConcurrency()
-		}
+		c.UsualConcurrency = e.service.usualConcurrency()
 	}
 	return e.limiter.Acquire(now, c)
+}
+
+// usualConcurrency returns how many other requests this process usually has in flight beside one. It
+// is infinite before the first response, since any limit would then be a guess.
+func (s *Service) usualConcurrency() float64 {
+	others, known := 0.0, false
+	for _, e := range s.Endpoints() {
+		if n := e.limiter.UsualConcurrency(); n > 0 {
+			others, known = others+n-1, true
+		}
+	}
+	if !known {
+		return math.Inf(1)
+	}
+	return others
 }
 
 // trafficShifted reports whether a traffic spike at this endpoint is only a shift within the

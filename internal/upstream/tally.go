@@ -81,6 +81,17 @@ func (e *Endpoint) RefusedByBreaker(c criticality.Class, spread uint32) {
 	}
 }
 
+// Bypassed is RefusedByBreaker for a first attempt that has left a failing endpoint for a healthy
+// one. It would do so under the cluster's advice too, unless that restricts the other endpoints.
+func (e *Endpoint) Bypassed(c criticality.Class, spread uint32) {
+	if e.Advice().Shadow == nil || !e.service.wouldSpillOver(e) {
+		e.RefusedByBreaker(c, spread)
+		return
+	}
+	e.CountClass(c, spread)
+	e.tally().byBreaker.Add(1)
+}
+
 // RetryRefused counts a retry that was not sent because retries are not allowed.
 func (e *Endpoint) RetryRefused() {
 	if e != nil {

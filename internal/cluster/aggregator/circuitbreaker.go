@@ -96,7 +96,7 @@ func (agg *Aggregator) stepBreaker(t *Pool, x *observation) model.Outage {
 	for r := range t.all {
 		b.calls += r.demand
 	}
-	if t.fast+t.slow > 0 || stalled {
+	if t.fast+t.slow > 0 || stalled || b.bypassed(t) {
 		b.lastFailure = t.now
 	}
 	switch {
@@ -128,6 +128,12 @@ func (agg *Aggregator) stepBreaker(t *Pool, x *observation) model.Outage {
 	return b.outage(stalledProbeRate(x.demand, agg.baseline.value))
 }
 
+// bypassed reports whether the breaker is open, and members have calls but offer none as a probe.
+// They do that for up to minutes while another endpoint serves, and the outage must not expire.
+func (b *sharedBreaker) bypassed(t *Pool) bool {
+	return (model.Outage{State: b.state}).Down() && t.demand > 0 && b.probes.gap > 0 && t.count(func(r *contribution) bool { return r.probeDemand > 0 }) == 0
+}
+
 // noOutage returns the verdict of a closed breaker. Members infer an outage from timeouts and a low
 // admit ratio, as they must for aggregators of earlier releases, unless the probe chance is nonzero.
 // That would withhold the calls which admission control needs to confirm a recovery.
@@ -143,7 +149,8 @@ func (agg *Aggregator) noOutage(timeouts bool) model.Outage {
 // Otherwise it would never close for a server that fails the first request after an idle period but
 // would serve the retry.
 func (b *sharedBreaker) onlyBlocksRetries(t *Pool) bool {
-	return (model.Outage{State: b.state}).Down() && t.now-b.since > retestAfter && t.fast > 0 && t.slow == 0 && b.calls <= probeRate*(t.now-b.since).Seconds()
+	return (model.Outage{State: b.state}).Down() && t.now-b.since > retestAfter && t.fast > 0 && t.slow == 0 &&
+		b.calls <= min(probeRate*(t.now-b.since).Seconds(), 2*b.fast)
 }
 
 // MayInherit reports whether the aggregator has no evidence of its own against an outage that began

@@ -38,7 +38,7 @@ var mutants = []struct {
 	{"G6", "a hundred times as many probes", "cluster/aggregator/admission.go", "c.admitRatio, reason = floor,", "c.admitRatio, reason = 100*floor,", 0},
 	{"G6", "phi rises by leaps", "cluster/aggregator/admission.go", "fastGrowth = 3.", "fastGrowth = 30.", 0},
 	{"G6", "phi rises though nobody is answered", "cluster/aggregator/admission.go", "if c.admitRatio < 1 {\n", "if c.admitRatio < 1 {\n\t\t\tc.admitRatio *= 3\n", 0},
-	{"end", "no window grows", "limiter/release.go", "fits := 2 * l.limit", "fits := l.limit", 0},
+	{"end", "no window grows", "limiter/release.go", "fits := 2 * limit", "fits := limit", 0},
 	{"end", "phi stays below what an endpoint has borne", "cluster/aggregator/admission.go", "slowGrowth = 1.2", "slowGrowth = 1.0", 1570},
 	{"why", "a steward is named that has said something else", "cluster/member/verdict.go", "same = h.row.Mode == a.Mode", "", 80},
 	{"G8", "the last verdict heard counts, not the newest", "cluster/member/view.go", "if !o.Newer(h.origin) {", "if o == h.origin {", 0},

@@ -83,7 +83,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 		}
 	}
 	var probe bool
-	if at.pass, probe, refusal = at.record.Enter(at.advice, at.terms, n > 1, at.Start); refusal != nil && !(at.shared && r.probesEarly(t)) {
+	if at.pass, probe, refusal = at.record.Enter(at.advice, at.terms, n > 1, at.Start); refusal != nil && (!at.shared || r.OwnOpenTimeout.Load()) {
 		return at.refused(ctx, at.rejectedByBreaker(refusal))
 	}
 	procpause.RecordCall(at.Start)
@@ -227,6 +227,17 @@ func (at *Attempt) acquireSlot() error {
 func (r *Record) Reject(ctx context.Context, t *attempts.Terms, err error) {
 	at := Attempt{record: r, terms: t, n: 1, Start: clock.Now()}
 	_ = at.refused(ctx, at.rejectedByBreaker(err))
+}
+
+// Bypass takes the place of Begin for an attempt that its group rejects with err, because another
+// endpoint is healthier. It counts like a rejection by the breaker, and returns err.
+func (at *Attempt) Bypass(ctx context.Context, t *attempts.Terms, r *Record, n int, err error) error {
+	at.record, at.terms, at.n, at.Start = r, t, uint8(min(uint(n), 2)), clock.Now()
+	r.bypassedAt.Store(int64(at.Start))
+	if n == 1 && !at.Queued {
+		r.Shared.Bypassed(at.class(), Spread(at.Start))
+	}
+	return at.refused(ctx, err)
 }
 
 // rejectedByBreaker returns the slot of an attempt that the state machine has refused with err,
@@ -393,12 +404,8 @@ func (at *Attempt) count(err error) {
 	r, o, took := at.record, at.Outcome, at.Took
 	at.counted = true
 	r.Streak.Add(o)
-	if o != model.Neutral {
-		pause, _ := attempts.Pushback(err)
-		r.costlyFailure.Store(o == model.Slow || pause < 0)
-		if attempts.MarkOf(err).Stalled {
-			r.stalled.Store(true)
-		}
+	if o != model.Neutral && attempts.MarkOf(err).Stalled {
+		r.stalled.Store(true)
 	}
 	at.counts.End(o, took)
 	if !r.Shared.ReleaseFast(at.slot, took) {

@@ -25,6 +25,7 @@ import (
 // shares the group's reference to the service, and takes no further slot in the cluster.
 type Record struct {
 	Service *upstream.Service // of the group; nil outside of one
+	Group   Group             // nil outside of one
 
 	// These fields are copied from the breaker's configuration.
 	Timeout    atomic.Int64 // the attempt timeout, as a time.Duration
@@ -48,14 +49,20 @@ type Record struct {
 	OwnOpenTimeout atomic.Bool // the program has set how long the breaker stays open
 	SingleAttempt  atomic.Bool // the program allows calls only one attempt
 
-	costlyFailure atomic.Bool // the last failure was a timeout, or an error that ends its call
-	stalled       atomic.Bool // an attempt has timed out on a new connection, as only the HTTP transport can tell
+	stalled atomic.Bool // an attempt has timed out on a new connection, as only the HTTP transport can tell
 
 	untimed atomic.Pointer[untimedFailures] // nil until an attempt without any timeout has failed
 
 	unreachedAt atomic.Int64 // when the last attempt failed to reach the endpoint; 0 if it did not fail
+	bypassedAt  atomic.Int64 // when a call last went to another endpoint without asking the breaker
 	cancelledAt atomic.Int64 // when a cancelled attempt last counted
 	renewedAt   atomic.Int64 // when an attempt was last asked to use a new connection
+}
+
+// Group gives a Record access to the other endpoints of its group.
+type Group interface {
+	// HasAlternative reports whether another endpoint is healthy and has capacity for a call.
+	HasAlternative() bool
 }
 
 // Breaker is the interface to the state machine of a circuit breaker.
@@ -142,12 +149,8 @@ func (r *Record) AcceptsSpillover() bool { return r.HasCapacity(false) && r.Acce
 // NoRetry returns the error for a retry that the concurrency limit refuses.
 func (r *Record) NoRetry() error { return r.LimitError(clock.Now(), false, true) }
 
-// probesEarly reports whether a probe of the shared circuit breaker may pass this process's open
-// breaker. It may not if that risks a call that another endpoint would have served.
-func (r *Record) probesEarly(t *attempts.Terms) bool {
-	harmless := r.Unreached() || !r.costlyFailure.Load() && !r.SingleAttempt.Load() && t.Attempts != 1
-	return !r.OwnOpenTimeout.Load() && (r.Service == nil || r.OnlyEndpoint.Load() || harmless)
-}
+// BypassedAt returns when Attempt.Bypass was last called, or 0.
+func (r *Record) BypassedAt() time.Duration { return time.Duration(r.bypassedAt.Load()) }
 
 // Reached records whether an attempt reached the endpoint. It did not if the name does not resolve
 // or the connection was refused.

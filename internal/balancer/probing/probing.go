@@ -1,0 +1,174 @@
+// Package probing decides which calls may probe a failing endpoint while another one is healthy.
+//
+// The local breaker, the shared breaker, the concurrency limit and outlier ejection each let some
+// calls through to detect a recovery. They choose the pace that the server can bear, which is right
+// for an only endpoint. If another endpoint would have served the call, the cost to the caller
+// matters too. A Schedule comes before them all, and can only withhold calls:
+//
+//  1. A call that a failure would neither end nor delay is never withheld.
+//  2. A call that a timeout would delay is a probe every 2 s at first, and every 10 s in the end.
+//  3. A call that a failure would end is a probe only if there are no other calls: every 10 s at
+//     first, and every minute in the end.
+//
+// While the shared breaker is open, these are the mean intervals of the whole fleet.
+package probing
+
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+const (
+	// An endpoint is failing once its score reaches failingScore: after ten errors or five timeouts
+	// in a row, or if over a quarter of its attempts keep failing.
+	failingScore = 30
+	errorScore   = 3
+	timeoutScore = 6
+	successScore = -1
+
+	recoveredAfter = 10 // successes in a row
+
+	// The time between two probes that cost their calls is half the age of the failure, within
+	// these bounds.
+	minInterval = 10 * time.Second
+	maxInterval = time.Minute
+
+	// delayedProbeFactor is how many times as often calls may probe that are only delayed.
+	delayedProbeFactor = 6
+
+	// activePeriod is how long after a call a replica counts towards the fleet size, and so earns
+	// its share of the probes.
+	activePeriod = 5 * time.Second
+)
+
+// Kind distinguishes the calls for which a failure may have different consequences.
+type Kind uint8
+
+// The kinds of calls.
+const (
+	Repeatable Kind = iota
+	Unrepeatable
+)
+
+// Schedule is the state of one endpoint. The zero Schedule is that of a healthy endpoint. It is not
+// safe for concurrent use.
+type Schedule struct {
+	score     int
+	successes int // in a row
+	failing   bool
+	shared    bool          // the shared breaker has been open since the endpoint began to fail
+	since     time.Duration // when it began to fail
+	timedOut  bool          // the last attempt has timed out
+	passed    bool          // a call of rule 3 has succeeded, and no attempt has failed since
+
+	// unusual is set for a kind of call if its last failure contradicted the kind: a GET that got a
+	// status which is not retried, or a POST whose connection was refused.
+	unusual [2]bool
+
+	credit    float64       // a probe is due at 1
+	lastCall  time.Duration // when a call last earned credit, was sent or failed
+	safeUntil time.Duration // until when calls of rules 1 and 2 can be expected
+}
+
+// Failure describes a failed attempt.
+type Failure struct {
+	Kind     Kind
+	TimedOut bool
+	EndsCall bool // the call cannot go on at another endpoint
+	Opened   bool // the local breaker is not closed
+	OwnRule  bool // the program has set when the breaker opens, so only Opened counts
+}
+
+// Failed records a failed attempt.
+func (s *Schedule) Failed(now time.Duration, f Failure) {
+	s.successes, s.passed, s.timedOut = 0, false, f.TimedOut
+	s.unusual[f.Kind] = f.EndsCall == (f.Kind == Repeatable)
+	weight := errorScore
+	if f.TimedOut {
+		weight = timeoutScore
+	}
+	s.score = min(s.score+weight, failingScore)
+	if s.lastCall = now; s.score == failingScore && !f.OwnRule || f.Opened {
+		s.beginFailing(now)
+	}
+}
+
+func (s *Schedule) beginFailing(now time.Duration) {
+	if s.score = failingScore; !s.failing {
+		s.failing, s.since, s.lastCall, s.credit = true, now, now, 0
+	}
+}
+
+// Succeeded records a successful attempt that began at the given time. One that was in flight when
+// the endpoint began to fail does not show a recovery.
+func (s *Schedule) Succeeded(began time.Duration, k Kind) {
+	if s.failing && began < s.since {
+		return
+	}
+	s.score, s.timedOut, s.passed = max(s.score+successScore, 0), false, s.passed || s.endsCall(k)
+	if s.successes++; s.successes >= recoveredAfter {
+		s.failing, s.shared = false, false
+	}
+}
+
+// Follow applies the cluster's advice. open says whether the shared breaker is open for this
+// replica. The successes of other replicas end a shared outage, but not a failure of this replica
+// alone. random is uniform in [0, 1), and keeps the replicas out of step.
+func (s *Schedule) Follow(now time.Duration, a *model.Advice, open bool, random func() float64) {
+	switch {
+	case open && !s.shared:
+		s.beginFailing(now)
+		s.shared, s.passed, s.successes, s.timedOut, s.credit = true, false, 0, a.Outage.State == model.Unresponsive, random()
+	case !open && s.shared && (a.Outage.State == model.Recovering || a.HealthyUntil > s.since):
+		*s = Schedule{}
+	}
+}
+
+// Admits reports whether a call may go to the endpoint although another one is healthy. fleetSize is
+// the number of replicas that call it, or 0 if unknown. A probe stays due until Sent is called.
+func (s *Schedule) Admits(now time.Duration, k Kind, fleetSize int) bool {
+	interval := min(max((now-s.since)/2, minInterval), maxInterval)
+	switch {
+	case !s.failing || s.passed:
+		return true
+	case !s.endsCall(k):
+		if s.safeUntil = now + interval; !s.timedOut {
+			return true
+		}
+		interval /= delayedProbeFactor
+	case now < s.safeUntil:
+		return false
+	}
+	elapsed := max(now-s.lastCall, 0)
+	if s.shared && fleetSize > 1 {
+		elapsed = min(elapsed, activePeriod) / time.Duration(fleetSize)
+	}
+	s.lastCall = now
+	s.credit += float64(elapsed) / float64(interval)
+	return s.credit >= 1
+}
+
+// Sent records that an attempt is being sent to the endpoint.
+func (s *Schedule) Sent(now time.Duration) {
+	if s.lastCall = now; s.credit >= 1 {
+		s.credit = 0
+	}
+}
+
+// Expedite makes a probe due, because something other than a call suggests a recovery.
+func (s *Schedule) Expedite() { s.credit = 1 }
+
+func (s *Schedule) endsCall(k Kind) bool { return s.unusual[k] == (k == Repeatable) }
+
+// Healthy reports whether the endpoint does clearly better than a failing one. Old evidence does
+// not count, since a standby gets no calls that could show its recovery.
+func (s *Schedule) Healthy(now time.Duration) bool {
+	return !s.failing && s.score < failingScore/2 || now-s.lastCall > maxInterval
+}
+
+// Unresponsive reports whether the endpoint is failing, and its last attempt has timed out.
+func (s *Schedule) Unresponsive() bool { return s.failing && s.timedOut }
+
+// Idle reports whether the Schedule has no evidence left, so that it needs no reports of successes.
+func (s *Schedule) Idle() bool { return !s.failing && s.score == 0 }
