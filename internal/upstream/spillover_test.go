@@ -14,6 +14,8 @@ func TestSpilloverUserLeaves(t *testing.T) {
 	e := NewService("svc").Endpoint("a")
 	preferred, guest := e.Join(nil), e.Join(nil)
 	preferred.Locate(model.Place{})
+	permit, _ := e.Acquire(time.Hour, e.Advice(), Request{Timeout: time.Second})
+	e.Release(time.Hour, permit, model.Success, time.Millisecond, time.Second) // the usual concurrency is 1
 	guest.Locate(model.Place{Spillover: true})
 	enter := func() (refused bool) {
 		for range 10 { // more than the initial spillover limit
