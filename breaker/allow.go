@@ -27,7 +27,11 @@ func (b *Breaker) Allow() (done func(error), err error) {
 	}{Attempt: begun}
 	return func(err error) {
 		if !at.done.Swap(true) {
-			at.End(ctx, err)
+			var result attempts.Result
+			if err != nil {
+				result = attempts.Classify(ctx, err, false, nil)
+			}
+			at.End(ctx, &result)
 		}
 	}, nil
 }

@@ -180,7 +180,8 @@ type OpenError struct {
 	Waited    waitqueue.Wait
 	QueueFull bool
 
-	causeHint string // suffix of the message; see upstream.Endpoint.CauseHint
+	configured bool   // the program has set when the local breaker opens, or for how long
+	causeHint  string // suffix of the message; see upstream.Endpoint.CauseHint
 }
 
 func (e *OpenError) Error() string {

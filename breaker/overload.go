@@ -26,11 +26,11 @@ const staleConnectionPeriod = 5 * time.Second
 // localOutcome returns the outcome that the local state machine counts for an attempt. It is
 // neutral for failures that stale connections or overload explain, unless calls can go elsewhere.
 // The limiter has already recorded the attempt.
-func (b *Breaker) localOutcome(o model.Outcome, err error, now time.Duration) model.Outcome {
+func (b *Breaker) localOutcome(o model.Outcome, result *attempts.Result, now time.Duration) model.Outcome {
 	elsewhere := b.record.Service != nil && !b.record.OnlyEndpoint.Load()
 	switch {
-	case o == model.Failure && !b.config.Load().customRule && !elsewhere && attempts.Broke(err) && b.record.Responses.SucceededWithin(staleConnectionPeriod, now),
-		o == model.Failure && !b.config.Load().customRule && b.fullButWorking(err, now) && !b.hasAlternative(),
+	case o == model.Failure && !b.config.Load().customRule && !elsewhere && result.Broke && b.record.Responses.SucceededWithin(staleConnectionPeriod, now),
+		o == model.Failure && !b.config.Load().customRule && b.fullButWorking(result, now) && !b.hasAlternative(),
 		o == model.Slow && b.shared != nil && b.delegatesOverload(b.shared.Advice()) && (b.record.OnlyEndpoint.Load() || !b.sequential(now) && !b.unresponsive(now)):
 		return model.Neutral
 	}
@@ -44,8 +44,8 @@ const responseGaps = 4
 // fullButWorking reports whether an attempt was rejected by a server that goes on serving others: one
 // is in flight, or one has succeeded since the rejections began. Such a server may reject dozens of
 // requests in a row while all its slots are taken, and opening the breaker would leave them idle.
-func (b *Breaker) fullButWorking(err error, now time.Duration) bool {
-	if !attempts.MarkOf(err).Unavailable || attempts.Unreached(err) || State(b.current.Load().state.Load()) != Closed {
+func (b *Breaker) fullButWorking(result *attempts.Result, now time.Duration) bool {
+	if !result.Mark.Unavailable || result.Unreached || State(b.current.Load().state.Load()) != Closed {
 		return false
 	}
 	r := b.record

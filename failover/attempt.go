@@ -100,7 +100,11 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *re
 			c.Hung()
 		}
 	}
-	at.End(ctx, err)
+	var result attempts.Result
+	if err != nil {
+		result = attempts.Classify(ctx, err, false, nil)
+	}
+	at.End(ctx, &result)
 	if t.hasOthers && (at.Outcome != model.Success || t.probes.Load() != nil) {
 		t.recordForProbing(terms, &at, err != nil && c.MayDivert(ctx, err))
 	}

@@ -138,7 +138,7 @@ func Permanent(err error) error {
 	if err == nil {
 		return nil
 	}
-	return &markedError{err: err, after: -1}
+	return attempts.Permanent(err)
 }
 
 // After marks an error as the server's request to wait for d before a retry (Retry-After, or gRPC's
@@ -155,35 +155,7 @@ func After(err error, d time.Duration) error {
 	if err == nil {
 		return nil
 	}
-	return &markedError{err: err, after: d, pushback: d < 0}
-}
-
-type markedError struct {
-	err      error
-	after    time.Duration // negative: no retry
-	pushback bool          // the server asked for no retry
-}
-
-func (e *markedError) Error() string { return e.err.Error() }
-func (e *markedError) Unwrap() error { return e.err }
-
-// Marked returns the error without the mark; see attempts.Unmarked.
-func (e *markedError) Marked() error { return e.err }
-
-// Pushback returns how long the server wants retries to wait, or 0 or less if it did not request a
-// delay. A Permanent mark does not hide such a request in the error that it wraps.
-func (e *markedError) Pushback() time.Duration {
-	if wait, ok := attempts.Pushback(e.err); ok && e.after < 0 {
-		return wait
-	}
-	return e.after
-}
-
-// refusesRetries reports whether a server has asked for no retry (see After). That may also be the
-// server of a nested call: if a retry is useless there, it is useless here.
-func refusesRetries(err error) bool {
-	m, ok := errors.AsType[*markedError](err)
-	return ok && (m.pushback || refusesRetries(m.err))
+	return attempts.After(err, d)
 }
 
 // ConfigError describes one problem of a Policy or BudgetConfig.
@@ -204,10 +176,8 @@ func (p *Policy) classify(err error) (retryAfter time.Duration, ok bool) {
 
 // classifyByMarks is like classify, but considers only the marks of Permanent and After.
 func (p *Policy) classifyByMarks(err error) (retryAfter time.Duration, ok bool) {
-	if m, ok := attempts.FindError[*markedError](err); ok {
-		retryAfter = m.after
-	}
-	return retryAfter, retryAfter >= 0 && !refusesRetries(err)
+	r := attempts.Classify(context.Background(), err, false, nil)
+	return r.Pause, r.Repeat
 }
 
 // contextError returns the error for a caller's context that has ended. It matches ctx.Err(), by

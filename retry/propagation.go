@@ -74,7 +74,7 @@ func (c *Call) retriesUseless(before int) bool {
 	}
 	switch c.stop {
 	case nil:
-		return refusesRetries(c.last)
+		return attempts.RefusesRetries(c.last)
 	case ErrBudgetExhausted, errRepeatedTimeouts, ErrRetriesOff:
 		return true
 	}

@@ -309,7 +309,8 @@ func (at *Attempt) release() {
 }
 
 // End counts how the attempt has ended. ctx is the context of its caller.
-func (at *Attempt) End(ctx context.Context, err error) {
+func (at *Attempt) End(ctx context.Context, result *attempts.Result) {
+	err := result.Err
 	took := at.terms.Stopwatch.Took(at.Start, clock.Now())
 	at.Took, at.Ended = took, at.Start+took
 	r := at.record
@@ -317,7 +318,7 @@ func (at *Attempt) End(ctx context.Context, err error) {
 		at.endNesting(err)
 	}
 	if err != nil || took >= attempts.MinDownstreamWait || r.Classifies || r.Unreached() || at.terms.Request() != nil {
-		at.judge(ctx, err)
+		at.judge(ctx, result)
 		took = at.Took
 	}
 	if at.Own != nil || at.Calls != nil {
@@ -328,7 +329,7 @@ func (at *Attempt) End(ctx context.Context, err error) {
 		at.release()
 	}
 	if at.Outcome != model.Success {
-		at.count(err)
+		at.count(result)
 		return
 	}
 	// This is count, inlined for a success. Calling it would add 4% to a healthy call.
@@ -349,7 +350,8 @@ func (at *Attempt) End(ctx context.Context, err error) {
 
 // judge classifies an attempt that is not a plain, fast success, and reports the result to the
 // inbound request.
-func (at *Attempt) judge(ctx context.Context, err error) {
+func (at *Attempt) judge(ctx context.Context, result *attempts.Result) {
+	err := result.Err
 	r, request, now, paused := at.record, at.terms.Request(), at.Ended, false
 	at.Own.End() // before Classify, which may take long
 	if at.Took >= attempts.MinDownstreamWait {
@@ -366,7 +368,7 @@ func (at *Attempt) judge(ctx context.Context, err error) {
 		return
 	}
 	took := at.Took
-	e := Ending{Err: err, Took: took, Paused: paused, Limit: at.limit, SlowFrom: at.advice.SlowFrom, Request: request}
+	e := Ending{Result: *result, Took: took, Paused: paused, Limit: at.limit, SlowFrom: at.advice.SlowFrom, Request: request}
 	if err != nil {
 		e.inspectCaller(ctx, at.terms)
 	}
@@ -376,7 +378,7 @@ func (at *Attempt) judge(ctx context.Context, err error) {
 	}
 	// A gateway timeout close to the caller's deadline comes from that deadline, not from a proxy's
 	// own.
-	if most := at.limit.CallerTimeout; o == model.Failure && (most == 0 || took < most-most/4) && attempts.IsGatewayTimeout(err) {
+	if most := at.limit.CallerTimeout; o == model.Failure && (most == 0 || took < most-most/4) && result.AtProxy {
 		r.Shared.RecordProxyTimeout(now, took)
 	}
 }
@@ -395,16 +397,16 @@ func (at *Attempt) abandon() {
 	now := clock.Now()
 	at.record.Reached(true)
 	at.Outcome, at.Took, at.Ended = model.Failure, now-at.Start, now
-	at.count(nil)
+	at.count(new(attempts.Result))
 }
 
 // count reports any outcome other than success to the shared counters, the limiter and the state
 // machine.
-func (at *Attempt) count(err error) {
+func (at *Attempt) count(result *attempts.Result) {
 	r, o, took := at.record, at.Outcome, at.Took
 	at.counted = true
 	r.Streak.Add(o)
-	if o != model.Neutral && attempts.MarkOf(err).Stalled {
+	if o != model.Neutral && result.Mark.Stalled {
 		r.stalled.Store(true)
 	}
 	at.counts.End(o, took)
@@ -412,7 +414,7 @@ func (at *Attempt) count(err error) {
 		r.Shared.Release(at.Ended, at.slot, o, took, at.limit.Known())
 	}
 	if at.pass != nil {
-		at.pass.End(o, err, at.Ended)
+		at.pass.End(o, *result, at.Ended)
 	}
 }
 

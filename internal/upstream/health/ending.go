@@ -10,7 +10,7 @@ import (
 
 // Ending describes how an attempt ended. The breaker classifies it.
 type Ending struct {
-	Err      error
+	attempts.Result
 	Took     time.Duration
 	Paused   bool              // this process was paused for most of the attempt
 	Limit    TimeLimit         // how long the attempt was allowed to take

@@ -114,7 +114,7 @@ type Pass interface {
 	// Succeeded and End report the outcome of the attempt, after the limiter has recorded it.
 	// spread is any number that varies between calls.
 	Succeeded(spread uint32)
-	End(o model.Outcome, err error, now time.Duration)
+	End(o model.Outcome, r attempts.Result, now time.Duration)
 }
 
 // CoordService implements upstream.Cluster.

@@ -1,0 +1,135 @@
+package attempts
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// Kind is what the error of an attempt says about its endpoint.
+type Kind uint8
+
+// The kinds of attempts that have run, and from Invalid on, of those that have not.
+const (
+	Unknown     Kind = iota // any other error, which may be the application's own
+	Responded               // a response that concerns only this request, such as "not found"
+	Hopeless                // waiting cannot cure it: a certificate, an impossible address, retry.Permanent
+	Excused                 // the endpoint is not at fault, or a call within the attempt was rejected
+	Unreachable             // no connection was made
+	Unavailable             // 502, 503, UNAVAILABLE, or a connection that broke
+	TimedOut                // no response came in time, here or at a proxy
+	Throttled               // 429 or RESOURCE_EXHAUSTED
+	Dependency              // the server reports a short outage of a service that it calls
+
+	Invalid    // the request is invalid, or a quota has rejected it
+	Overridden // an operator has rejected it
+	Open       // the local circuit breaker is open
+	SharedOpen // the shared circuit breaker is open
+	Limited    // a concurrency limit, the endpoint's Capacity or the cluster throttles calls
+	Spike      // this process throttles its own traffic spike
+)
+
+// Result is the classification of a failed or rejected attempt. It is made once, and all later
+// decisions read it instead of the error. The zero Result is a success.
+type Result struct {
+	Err   error
+	Mark  Mark
+	Pause time.Duration // the delay that the server has requested
+	Refusal
+	Kind Kind
+
+	Repeat    bool // neither a mark nor the program's Retryable forbids another attempt
+	Permanent bool // a mark forbids it, and requests no pause
+	Neutral   bool // by default a breaker does not count it as a failure
+	Rejected  bool // the attempt, or a call within it, was rejected
+	Unreached bool // it cannot have reached its endpoint
+	Broke     bool // an established connection broke
+	TimedOut  bool // whatever the Kind: a dial can time out too
+	AtProxy   bool // the timeout is a 504, which a breaker counts as an ordinary failure
+}
+
+// Refusal has the details of a breaker's rejection.
+type Refusal struct {
+	Partial    bool // the endpoint still gets some first attempts
+	AtLimit    bool // the local concurrency limit is reached
+	ForLatency bool // responses are late or missing
+	Stalled    bool // the cluster throttles calls because the endpoint is unresponsive
+	Configured bool // the program has set when the breaker opens, or for how long
+}
+
+// DescribeRejection returns the Kind and the details of a rejection. Package breaker, whose error
+// type this package cannot import, replaces it.
+var DescribeRejection = func(error) (Kind, Refusal) { return Invalid, Refusal{} }
+
+// Ran reports whether the attempt's function has run, and so may have sent something.
+func (r *Result) Ran() bool { return r.Kind < Invalid }
+
+// Classify returns the Result of an attempt that has ended with err, which is not nil. ctx is the
+// context of its caller, and expired says whether its AttemptTimeout has passed. retryable is the
+// program's function, or nil.
+func Classify(ctx context.Context, err error, expired bool, retryable func(error) bool) Result {
+	r := Result{Err: err, Repeat: !RefusesRetries(err), Rejected: Rejected(err)}
+	if m, ok := FindError[*retryMark](err); ok && m.after < 0 {
+		r.Repeat = false
+	}
+	if NotSent(err) && !isCause(ctx, err) {
+		r.Kind, r.Refusal = DescribeRejection(err)
+		r.Neutral = true
+		return r
+	}
+
+	pause, _ := Pushback(err)
+	r.Pause, r.Permanent = max(pause, 0), pause < 0
+	r.Mark, r.Neutral, r.Unreached, r.Broke, r.AtProxy = MarkOf(err), IsNeutral(err), Unreached(err), Broke(err), IsGatewayTimeout(err)
+	r.TimedOut = r.AtProxy || IsTimeout(err) || expired && !r.Neutral
+	r.Kind = r.kind()
+	if r.Repeat && retryable != nil && ctx.Err() == nil {
+		r.Repeat = retryable(err)
+	}
+	return r
+}
+
+func (r *Result) kind() Kind {
+	switch m := &r.Mark; {
+	case m.Postponed:
+		return Dependency
+	case m.Throttled:
+		return Throttled
+	case m.NoFault, r.Rejected:
+		return Excused
+	case r.Neutral:
+		return Responded
+	case m.Hopeless, r.Permanent && *m == Mark{}:
+		return Hopeless
+	case r.Unreached:
+		return Unreachable
+	case r.TimedOut:
+		return TimedOut
+	case m.Unavailable, r.Broke:
+		return Unavailable
+	}
+	return Unknown
+}
+
+// FromServer reports whether the error may be the response of a server that works, as opposed to an
+// outage, a request for a pause, or something that happened in this process.
+func (r *Result) FromServer() bool {
+	return r.Kind <= Hopeless && !r.Mark.Unavailable && r.Mark.LostConnAt == 0 && r.Pause == 0 &&
+		!r.TimedOut && !r.Unreached && !r.Broke && !errors.Is(r.Err, context.Canceled)
+}
+
+// IsTimeout reports whether err is the timeout of a context or of a socket.
+func IsTimeout(err error) bool {
+	e, ok := errors.AsType[interface {
+		error
+		Timeout() bool
+	}](err)
+	return ok && e.Timeout() || errors.Is(err, context.DeadlineExceeded)
+}
+
+// isCause reports whether err is the rejection of another call, which became the cause of this
+// caller's cancellation, as in an errgroup. This attempt may then have been sent.
+func isCause(ctx context.Context, err error) bool {
+	cause := context.Cause(ctx)
+	return NotSent(cause) && errors.Is(err, cause)
+}
