@@ -55,6 +55,7 @@ type Refusal struct {
 	ForLatency bool // responses are late or missing
 	Stalled    bool // the cluster throttles calls because the endpoint is unresponsive
 	Configured bool // the program has set when the breaker opens, or for how long
+	Hopeless   bool // waiting cannot cure the endpoint's last failure, by its Mark or its type
 }
 
 // DescribeRejection returns the Kind and the details of a rejection. Package breaker, whose error
