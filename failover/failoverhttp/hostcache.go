@@ -3,6 +3,7 @@ package failoverhttp
 import (
 	"fmt"
 	"hash/fnv"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -67,8 +68,12 @@ func (h *cachedHost) retain() bool {
 	}
 }
 
-func (h *cachedHost) release() {
+// release ends one use of a host. The last one closes its group, so eviction ends no call.
+func (c *hostCache) release(h *cachedHost) {
 	if h.users.Add(-1) == 0 {
+		c.mu.Lock()
+		delete(c.inUse, h)
+		c.mu.Unlock()
 		_ = h.transport.group.Close()
 		h.transport.pools.closeCopies()
 	}
@@ -84,13 +89,14 @@ type hostCache struct {
 	mu      sync.Mutex
 	ring    []*cachedHost
 	hand    int
+	inUse   map[*cachedHost]bool // the hosts of the ring, and evicted ones that still have requests
 	named   map[origin]bool
 	sweeper *time.Timer // nil while the cache is empty
 	closed  bool
 }
 
 func newHostCache(capacity int, idleTimeout time.Duration, newTransport func(origin, bool) (*Transport, error)) *hostCache {
-	return &hostCache{capacity: capacity, idleTimeout: idleTimeout, newTransport: newTransport, named: map[origin]bool{}}
+	return &hostCache{capacity: capacity, idleTimeout: idleTimeout, newTransport: newTransport, named: map[origin]bool{}, inUse: map[*cachedHost]bool{}}
 }
 
 func (c *hostCache) find(o origin) *cachedHost {
@@ -99,7 +105,7 @@ func (c *hostCache) find(o origin) *cachedHost {
 	return h
 }
 
-// acquire returns the host for a request. Call its method release when the request has returned.
+// acquire returns the host for a request. Call release when the request has returned.
 func (c *hostCache) acquire(o origin) (*cachedHost, error) {
 	h := c.find(o)
 	if h != nil && h.untilBusy.Load() > 0 && h.untilBusy.Add(-1) == 0 {
@@ -127,7 +133,7 @@ func (c *hostCache) promote(h *cachedHost) {
 	}
 	c.mu.Unlock()
 	if promoted {
-		h.release()
+		c.release(h)
 	}
 }
 
@@ -152,7 +158,7 @@ func (c *hostCache) add(o origin) (*cachedHost, error) {
 	}
 	kept, dropped := c.insert(h)
 	if dropped != nil {
-		dropped.release()
+		c.release(dropped)
 	}
 	if kept == nil {
 		return nil, failover.ErrClosed
@@ -179,6 +185,7 @@ func (c *hostCache) insert(h *cachedHost) (kept, dropped *cachedHost) {
 		h.slot, c.ring[dropped.slot] = dropped.slot, h
 	}
 	h.retain()
+	c.inUse[h] = true
 	if c.hosts.Store(h.origin, h); c.sweeper == nil {
 		c.sweeper = time.AfterFunc(c.idleTimeout/idleSweeps, c.sweep)
 	}
@@ -208,10 +215,15 @@ func (c *hostCache) sweep() {
 	c.evict(func(h *cachedHost) bool { return h.users.Load() == 1 && h.sweeps.Add(1) > idleSweeps })
 }
 
+// close closes all groups at once, which ends the waits of their calls.
 func (c *hostCache) close() {
 	c.mu.Lock()
 	c.closed = true
+	hosts := maps.Clone(c.inUse)
 	c.mu.Unlock()
+	for h := range hosts {
+		_ = h.transport.group.Close()
+	}
 	c.evict(func(*cachedHost) bool { return true })
 }
 
@@ -232,7 +244,7 @@ func (c *hostCache) evict(due func(*cachedHost) bool) {
 	}
 	c.mu.Unlock()
 	for _, h := range gone {
-		h.release()
+		c.release(h)
 	}
 }
 

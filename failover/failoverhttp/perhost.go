@@ -198,7 +198,7 @@ func (p *PerHost) RoundTrip(req *http.Request) (*http.Response, error) {
 		}
 		return nil, err
 	}
-	defer h.release()
+	defer p.cache.release(h)
 	return h.transport.RoundTrip(req)
 }
 
@@ -228,8 +228,9 @@ func (p *PerHost) CloseIdleConnections() {
 	}
 }
 
-// Close closes the groups that the PerHost has made. Later requests for their hosts fail with
-// failover.ErrClosed. Only a PerHost with a Cluster or with Hosts needs it. It always returns nil.
+// Close closes the groups that the PerHost has made. Requests for their hosts stop waiting, and
+// later ones fail with failover.ErrClosed; attempts in flight finish. Only a PerHost with a Cluster or
+// with Hosts has to be closed. Close always returns nil.
 func (p *PerHost) Close() error {
 	for _, g := range p.owned {
 		_ = g.Close()
