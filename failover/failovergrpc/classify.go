@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"io"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -100,7 +102,7 @@ func (c *call) classify(loop context.Context, a *attempt, at stage, err error) e
 			return retry.Permanent(m.On(out))
 		}
 	case code == codes.Unavailable, code == codes.DeadlineExceeded:
-		m.Unreached = true
+		m.Unreached, m.Hopeless = true, cannotEverConnect(e.status)
 	}
 	m.Cause, m.Unavailable = a.causeChain(code), code == codes.Unavailable
 	m.Throttled = code == codes.ResourceExhausted && !a.failedLocally(code)
@@ -154,6 +156,20 @@ func (c *call) shouldRetry(a *attempt, at stage, s *status.Status, hasPushback b
 		return true
 	}
 	return c.MayRepeat()
+}
+
+// refusedTunnel matches gRPC's message for a CONNECT that a forward proxy has refused.
+var refusedTunnel = regexp.MustCompile(`failed to do connect handshake, (?:status code:|response: \S+) (\d{3})`)
+
+// cannotEverConnect reports whether waiting cannot cure the failure of an attempt that got no
+// connection. gRPC keeps only the text of the cause.
+func cannotEverConnect(s *status.Status) bool {
+	text := s.Message()
+	if m := refusedTunnel.FindStringSubmatch(text); m != nil {
+		code, _ := strconv.Atoi(m[1])
+		return attempts.TunnelDenied(code)
+	}
+	return attempts.DescribesHopeless(text) || strings.Contains(text, "missing selected ALPN property")
 }
 
 // byProxy reports whether gRPC derived the status from a response that is not gRPC, such as the 503

@@ -2,8 +2,6 @@ package failoverhttp
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
@@ -190,19 +188,23 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 	case errors.Is(err, context.Canceled):
 		// net/http may close a connection for one request after handing it to the next.
 		err, m.NoFault, kind = fmt.Errorf("%w (%s)", errConnClosedByOther, err.Error()), true, errorRewritten
-	case isTLSFault(err) && !dialtimeout.HasSeveralEndpoints(a.group): // another endpoint may have a valid certificate
-		return retry.Permanent(err)
+	case attempts.IsHopeless(err):
+		m.Hopeless = true
+	default:
+		if status := a.tunnelStatus(err); status != 0 {
+			m.Unreached, m.Hopeless = true, attempts.TunnelDenied(status)
+		}
 	}
 	unsent := a.trace.nothingSent(err, m)
 	if a.loop.Err() == nil && !a.trace.read().refused {
-		m.LostConnAt, m.Unreached = a.trace.connTime(), a.trace.hitClosedSpare(err)
+		m.LostConnAt, m.Unreached = a.trace.connTime(), m.Unreached || a.trace.hitClosedSpare(err)
 	}
 	m.Unreached = m.Unreached || !m.NoFault && attempts.NoConnection(err)
 	if a.group.Hedges() { // the other attempt may have got a response
 		m.Holder = a.exchange
 	}
 	err = m.On(err)
-	if !a.idempotent && !unsent || !a.rewindable(false) {
+	if !a.idempotent && !unsent || !a.rewindable(false) || m.Hopeless && !dialtimeout.HasSeveralEndpoints(a.group) {
 		return retry.Permanent(err)
 	}
 	a.resend = a.trace.read().resendable
@@ -259,9 +261,4 @@ func (s *connTrace) nothingSent(err error, m attempts.Mark) bool {
 func (s *connTrace) neverAsked(untraced bool) bool {
 	told, asked, _ := s.seen()
 	return !asked && (told || !untraced)
-}
-
-func isTLSFault(err error) bool {
-	return errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, new(tls.RecordHeaderError)) ||
-		errors.As(err, new(x509.UnknownAuthorityError)) || errors.As(err, new(x509.HostnameError)) || errors.As(err, new(x509.CertificateInvalidError))
 }

@@ -90,6 +90,7 @@ func newConnPools(g *failover.Group, base http.RoundTripper) *connPools {
 // clone returns a copy of a transport with its own connection pool.
 func clone(t *http.Transport) *http.Transport {
 	c := t.Clone()
+	reportTunnelStatus(c)
 	if _, ok := t.TLSNextProto[http2]; ok {
 		// If golang.org/x/net/http2 has configured t, Clone copies a function that puts all
 		// connections into one pool, keyed by address alone. The copy would keep using the

@@ -83,6 +83,7 @@ func Classify(ctx context.Context, err error, expired bool, retryable func(error
 	r.Pause, r.Permanent = max(pause, 0), pause < 0
 	r.Mark, r.Neutral, r.Unreached, r.Broke, r.AtProxy = MarkOf(err), IsNeutral(err), Unreached(err), Broke(err), IsGatewayTimeout(err)
 	r.TimedOut = r.AtProxy || IsTimeout(err) || expired && !r.Neutral
+	r.Mark.Hopeless = r.Mark.Hopeless || r.Pause == 0 && IsHopeless(err)
 	r.Kind = r.kind()
 	if r.Repeat && retryable != nil && ctx.Err() == nil {
 		r.Repeat = retryable(err)
@@ -115,7 +116,7 @@ func (r *Result) kind() Kind {
 // FromServer reports whether the error may be the response of a server that works, as opposed to an
 // outage, a request for a pause, or something that happened in this process.
 func (r *Result) FromServer() bool {
-	return r.Kind <= Hopeless && !r.Mark.Unavailable && r.Mark.LostConnAt == 0 && r.Pause == 0 &&
+	return r.Kind <= Hopeless && !r.Mark.Hopeless && !r.Mark.Unavailable && r.Mark.LostConnAt == 0 && r.Pause == 0 &&
 		!r.TimedOut && !r.Unreached && !r.Broke && !errors.Is(r.Err, context.Canceled)
 }
 
