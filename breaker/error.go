@@ -9,6 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/internal/upstream/health"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
@@ -112,6 +113,9 @@ type Override = model.Override
 
 // OpenError is the error of a call that was refused: nothing was sent. It matches ErrOpen.
 //
+// Its text ends with a summary of the last error that the breaker saw at the endpoint. That error
+// belongs to another call, so errors.Is and errors.As do not match it.
+//
 // Many calls may return the same OpenError, so do not change it.
 type OpenError struct {
 	Service, Endpoint string
@@ -182,6 +186,7 @@ type OpenError struct {
 
 	configured bool   // the program has set when the local breaker opens, or for how long
 	causeHint  string // suffix of the message; see upstream.Endpoint.CauseHint
+	last       health.LastError
 }
 
 func (e *OpenError) Error() string {
@@ -191,6 +196,9 @@ func (e *OpenError) Error() string {
 	}
 	if e.QueueFull {
 		text += "; the wait queue is full"
+	}
+	if e.last.Text != "" {
+		text += "; last error (" + clock.Format(e.last.Age) + " ago): " + e.last.Text
 	}
 	return text
 }
@@ -290,19 +298,3 @@ func (e *OpenError) Timeout() bool { return false }
 
 // Temporary returns true: a later call may be let through.
 func (e *OpenError) Temporary() bool { return true }
-
-// throttleError returns the error for first attempts of class c that the advice a refuses.
-func throttleError(service, endpoint string, a *model.Advice, c Class) error {
-	e := &OpenError{
-		Service: service, Endpoint: endpoint, Source: a.Source,
-		Age: max(clock.Now()-a.AsOf, 0), Phi: a.AdmitRatio.Float(), Evidence: a.Evidence, Override: a.Override, causeHint: a.CauseHint,
-	}
-	e.Began, e.For = a.OnsetEvidence(clock.Now())
-	if a.Outage.Down() || a.Outage.State == model.Recovering && !a.ReplacesBreaker() {
-		e.Source, e.Outage, e.Phi = SourceCluster, true, a.OutageAdmitRatio().Float()
-	}
-	if a.ByClass != (model.ClassRatios{}) {
-		e.Class, e.Classes = c, a.ByClass.Shares()
-	}
-	return e
-}

@@ -9,7 +9,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
-	"github.com/murmuration-go/murmuration/internal/model/criticality"
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
 )
 
@@ -31,26 +30,6 @@ func (m *machine) Reconfigure(c Config) {
 	m.shared.SetPolicy(next.policy())
 	(*Breaker)(m).updateRecord()
 	m.current.Load().refusal.Store(nil) // it has the time of the next probe
-}
-
-func (m *machine) ThrottleError(a *model.Advice, c criticality.Class, retry bool) error {
-	if !retry {
-		if err := a.RefusalOf(c); err != nil {
-			return err
-		}
-		// The advice was published before RefuseWith was called, so it has no cached error.
-		return throttleError(m.config.Load().Service, m.endpoint, a, c)
-	}
-	by := a
-	if !a.InForce() && a.RecentlyThrottled != nil {
-		by = a.RecentlyThrottled
-	}
-	e := throttleError(m.config.Load().Service, m.endpoint, by, criticality.Critical).(*OpenError)
-	e.Retry = true
-	if _, e.Source = a.RetryRule(false, false); a.RetriesOff != nil {
-		e.Age, e.Evidence, e.Override = max(clock.Now()-a.RetriesOffAt, 0), Evidence{}, a.RetriesOff
-	}
-	return e
 }
 
 func (m *machine) Refused(ctx context.Context, refusal error, r *attempts.Request, timeout time.Duration) {
@@ -128,14 +107,10 @@ func (m *machine) Enter(a *model.Advice, t *attempts.Terms, retry bool, now time
 	if p := l.pass.Load(); p != nil && now < p.until && l.era == a.Generation && !a.Frozen { // it is closed
 		return p, false, nil
 	}
-	second := retry && l.secondProbe.Load()
-	if e := l.cachedRefusal(a, now); e != nil && !second {
-		return nil, false, e
-	}
 	if l = b.machine(a, now); a.Frozen {
 		return nil, false, b.frozen(l, a)
 	}
-	if second && l.open(now) && l.secondProbe.CompareAndSwap(true, false) {
+	if retry && l.open(now) && l.secondProbe.CompareAndSwap(true, false) {
 		return secondProbe{l}, true, nil
 	}
 	p := l.enter(now)
@@ -156,10 +131,10 @@ func (b *Breaker) frozen(l *local, a *model.Advice) error {
 	if State(l.state.Load()) == Closed {
 		return nil
 	}
-	return &OpenError{
-		Service: b.config.Load().Service, Endpoint: b.endpoint, Source: SourceOperator, Override: a.Override,
-		Age: max(clock.Now()-a.AsOf, 0), Evidence: l.evidence(),
-	}
+	now := clock.Now()
+	return b.reject(&l.refusal, a, now, func() OpenError {
+		return OpenError{Source: SourceOperator, Override: a.Override, Age: max(now-a.AsOf, 0), Evidence: l.evidence()}
+	})
 }
 
 // machine returns the local state machine. It replaces the machine if the cluster's advice

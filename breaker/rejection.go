@@ -1,6 +1,88 @@
 package breaker
 
-import "github.com/murmuration-go/murmuration/internal/attempts"
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/syncutil"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
+)
+
+// refusalTTL is how long a cached OpenError is reused.
+const refusalTTL = 250 * time.Millisecond
+
+// refusal is a cached OpenError that many calls share.
+type refusal struct {
+	err    OpenError
+	made   time.Duration
+	advice *model.Advice
+}
+
+// refusals caches one error for each reason, apart from the local state machine's.
+type refusals struct {
+	limit, limitRetry, spike, retriesOff atomic.Pointer[refusal]
+	throttled                            [criticality.Classes]atomic.Pointer[refusal]
+}
+
+// reject returns the cached error, so that a rejection does not allocate. It calls describe for a new
+// one after refusalTTL, or if the advice has changed.
+func (b *Breaker) reject(cache *atomic.Pointer[refusal], a *model.Advice, now time.Duration, describe func() OpenError) *OpenError {
+	r := cache.Load()
+	if r == nil || r.advice != a || (now-r.made).Abs() >= refusalTTL {
+		r = &refusal{describe(), now, a}
+		r.err.Service, r.err.Endpoint, r.err.last = b.config.Load().Service, b.endpoint, b.record.LastError(now)
+		cache.Store(r)
+	}
+	return &r.err
+}
+
+func (m *machine) AddLastError(rejection error) {
+	if e, ok := rejection.(*OpenError); ok {
+		e.last = m.record.LastError(clock.Now())
+	}
+}
+
+func (m *machine) ThrottleError(a *model.Advice, c criticality.Class, retry bool) error {
+	b, caches, now := (*Breaker)(m), syncutil.LoadOrInit(&m.refusals), clock.Now()
+	if !retry {
+		return b.reject(&caches.throttled[criticality.Of(c)], a, now, func() OpenError { return b.throttleError(a, c, now) })
+	}
+	return b.reject(&caches.retriesOff, a, now, func() OpenError {
+		e := b.throttleError(lastInForce(a), criticality.Critical, now)
+		e.Retry = true
+		if _, e.Source = a.RetryRule(false, false); a.RetriesOff != nil {
+			e.Age, e.Evidence, e.Override = max(now-a.RetriesOffAt, 0), Evidence{}, a.RetriesOff
+		}
+		return e
+	})
+}
+
+// lastInForce returns the advice whose evidence explains the restrictions of a.
+func lastInForce(a *model.Advice) *model.Advice {
+	if !a.InForce() && a.RecentlyThrottled != nil {
+		return a.RecentlyThrottled
+	}
+	return a
+}
+
+// throttleError describes why the advice a refuses first attempts of class c.
+func (b *Breaker) throttleError(a *model.Advice, c Class, now time.Duration) OpenError {
+	e := OpenError{
+		Source: a.Source, Age: max(now-a.AsOf, 0), Phi: a.AdmitRatio.Float(), Evidence: a.Evidence, Override: a.Override,
+		causeHint: b.shared.CauseHint(now),
+	}
+	e.Began, e.For = a.OnsetEvidence(now)
+	if a.Outage.Down() || a.Outage.State == model.Recovering && !a.ReplacesBreaker() {
+		e.Source, e.Outage, e.Phi = SourceCluster, true, a.OutageAdmitRatio().Float()
+	}
+	if a.ByClass != (model.ClassRatios{}) {
+		e.Class, e.Classes = c, a.ByClass.Shares()
+	}
+	return e
+}
 
 func init() { attempts.DescribeRejection = describeRejection }
 
@@ -12,7 +94,7 @@ func describeRejection(err error) (attempts.Kind, attempts.Refusal) {
 	}
 	byCluster := e.Source == SourceCluster
 	r := attempts.Refusal{
-		Partial: e.Phi > 0, AtLimit: e.Window > 0, Configured: e.configured,
+		Partial: e.Phi > 0, AtLimit: e.Window > 0, Configured: e.configured, Hopeless: e.last.Hopeless,
 		ForLatency: e.Window > 0 || byCluster && e.Evidence.Late(), Stalled: byCluster && e.Evidence.Stalled(),
 	}
 	switch {

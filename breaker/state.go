@@ -89,10 +89,7 @@ func (b *Breaker) Status() Status {
 	}
 	switch {
 	case a.ReplacesBreaker() || r.DecidedBy == SourceCluster:
-		by := a
-		if !a.InForce() && a.RecentlyThrottled != nil {
-			by = a.RecentlyThrottled
-		}
+		by := lastInForce(a)
 		st.Classes, st.Evidence, st.Age = a.ByClass.Shares(), by.Evidence, max(now-by.AsOf, 0)
 		st.Began, st.For = by.OnsetEvidence(now)
 	case own != Closed:

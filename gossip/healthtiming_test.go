@@ -1,7 +1,6 @@
 package gossip
 
 import (
-	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -11,9 +10,15 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
-	"github.com/murmuration-go/murmuration/internal/model/criticality"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
+
+// onPublish is a closed breaker that is called while advice is being published.
+type onPublish func()
+
+func (f onPublish) Observe()    { f() }
+func (onPublish) OwnPath() bool { return false }
+func (onPublish) State() string { return model.StateClosed }
 
 // TestHealthUpdatesBeforeAdvice checks that Health shows disagreeing verdicts and the loss of
 // aggregators before any call can be refused because of them.
@@ -23,10 +28,11 @@ func TestHealthUpdatesBeforeAdvice(t *testing.T) {
 	svc := upstream.Resolve(membership.Of(d.c), "payments")
 	ep := svc.Endpoint("eu")
 	var told []Health
-	svc.RefuseWith(func(string, string, *model.Advice, criticality.Class) error { // called each time before advice that throttles is published
-		told = append(told, d.c.Health())
-		return errors.New("refused")
-	})
+	ep.Join(onPublish(func() {
+		if ep.Advice().AdmitRatio < model.AdmitAll {
+			told = append(told, d.c.Health())
+		}
+	}))
 	start := clock.Now()
 	tickAt := func(at time.Duration) {
 		if at%(2*tick) == 0 { // low traffic, so that this member follows the cluster's verdicts

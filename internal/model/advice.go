@@ -120,13 +120,6 @@ type Advice struct {
 	RetriesOff   *Override
 	RetriesOffAt time.Duration // local time at which RetriesOff took effect
 
-	// Refusal is the error for a throttled first attempt. It is prepared when the advice is
-	// published, so that refusing a call allocates nothing. If ByClass is set, Refusals holds one
-	// error per class instead, highest class first.
-	Refusal   error
-	Refusals  *[criticality.Classes]error
-	CauseHint string // suffix of these errors that names a failing dependency, if known
-
 	// Shadow is what the cluster and operators advise while this process is in shadow mode and does
 	// not follow them. All other fields then hold the process's own decisions. It is nil outside
 	// shadow mode.
@@ -194,15 +187,6 @@ func (a *Advice) AdmitRatioOf(c criticality.Class) Ratio {
 		return a.AdmitRatio
 	}
 	return a.ByClass[criticality.Of(c)]
-}
-
-// RefusalOf returns the error for a throttled first attempt of class c, or nil if none has been
-// prepared.
-func (a *Advice) RefusalOf(c criticality.Class) error {
-	if a.Refusals != nil {
-		return a.Refusals[criticality.Of(c)]
-	}
-	return a.Refusal
 }
 
 // HealthyAt reports whether the given local time lies inside a period in which most attempts of

@@ -3,10 +3,8 @@ package upstream
 import (
 	"cmp"
 
-	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
-	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
 var noAdvice = &model.Advice{AdmitRatio: model.AdmitAll}
@@ -95,7 +93,6 @@ func (e *Endpoint) apply(old, given *model.Advice) {
 	if a.Outage.Down() && !old.Outage.Down() {
 		e.tally().gate.reset()
 	}
-	e.prepareRefusals(a)
 	burn := func(a *model.Advice) bool {
 		return a.Outage.Down() || !a.Advisory && (a.AdmitRatio < model.AdmitAll || a.RetryMode() == coord.RetryNone)
 	}
@@ -112,25 +109,5 @@ func (e *Endpoint) apply(old, given *model.Advice) {
 	e.advice.Store(a)
 	if burn(a) && !burn(old) {
 		e.service.burns.Add(1)
-	}
-}
-
-// prepareRefusals creates the errors for the first attempts that the advice refuses, so that
-// refusing a call does not allocate.
-func (e *Endpoint) prepareRefusals(a *model.Advice) {
-	f := e.service.refusal.Load()
-	if f == nil || (a.Advisory || a.AdmitRatio == model.AdmitAll) && !a.Outage.Down() {
-		return
-	}
-	a.CauseHint = e.CauseHint(clock.Now())
-	if a.ByClass == (model.ClassRatios{}) {
-		a.Refusal, a.Refusals = (*f)(e.service.name, e.name, a, criticality.Critical), nil
-		return
-	}
-	a.Refusal, a.Refusals = nil, new([criticality.Classes]error)
-	for i, q := range a.ByClass {
-		if q < model.AdmitAll {
-			a.Refusals[i] = (*f)(e.service.name, e.name, a, criticality.CriticalPlus+criticality.Class(i))
-		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
-	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
 // Service is a member's shared state for one upstream service: its endpoints and the advice
@@ -30,7 +29,6 @@ type Service struct {
 
 	initial atomic.Pointer[func(e *Endpoint) model.Advice]
 	full    atomic.Pointer[func(endpoint string)]
-	refusal atomic.Pointer[func(service, endpoint string, a *model.Advice, c criticality.Class) error]
 	budget  atomic.Pointer[func() coord.BudgetStats]
 
 	endpoints atomic.Pointer[[]*Endpoint] // in order of creation; copied on write
@@ -109,13 +107,6 @@ func (s *Service) Mode() coord.Mode {
 		}
 	}
 	return least
-}
-
-// RefuseWith sets the function that creates the error for a throttled first attempt of a given
-// class. Only the first call has an effect, because all users of a service in one process share its
-// advice.
-func (s *Service) RefuseWith(f func(service, endpoint string, a *model.Advice, c criticality.Class) error) {
-	s.refusal.CompareAndSwap(nil, &f)
 }
 
 // SetLoad sets the number of first attempts in the last second, and the number of live members,

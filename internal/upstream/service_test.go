@@ -1,7 +1,6 @@
 package upstream
 
 import (
-	"errors"
 	"fmt"
 	"sync"
 	"testing"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
-	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
 func TestEndpointsAreCapped(t *testing.T) {
@@ -114,12 +112,6 @@ func TestNilPointerIsNoCluster(t *testing.T) {
 func TestPublish(t *testing.T) {
 	s := NewService("svc")
 	e := s.Endpoint("a")
-	down := errors.New("down")
-	s.RefuseWith(func(service, endpoint string, a *model.Advice, _ criticality.Class) error {
-		return fmt.Errorf("%s/%s %w", service, endpoint, down)
-	})
-	s.RefuseWith(func(string, string, *model.Advice, criticality.Class) error { return nil }) // the second call is ignored
-
 	for i, step := range []struct {
 		advice  model.Advice
 		inForce bool
@@ -137,9 +129,6 @@ func TestPublish(t *testing.T) {
 		a := e.Advice()
 		if a.InForce() != step.inForce || s.Burns() != step.burns || a.Coordinated() != (step.advice.FreshVerdicts >= 2) {
 			t.Errorf("step %d: in force %v, burns %d, coordinated %v", i, a.InForce(), s.Burns(), a.Coordinated())
-		}
-		if dims := a.AdmitRatio < model.AdmitAll; errors.Is(a.Refusal, down) != dims {
-			t.Errorf("step %d: the refusal is %v", i, a.Refusal)
 		}
 	}
 }

@@ -223,16 +223,19 @@ func (at *Attempt) acquireSlot() error {
 }
 
 // Reject counts a first attempt that a wait queue refuses with err, as if the breaker had rejected
-// it. t must be the Terms of ctx.
+// it. It adds the last error to err, which must be new. t must be the Terms of ctx.
 func (r *Record) Reject(ctx context.Context, t *attempts.Terms, err error) {
 	at := Attempt{record: r, terms: t, n: 1, Start: clock.Now()}
+	r.AddLastError(err)
 	_ = at.refused(ctx, at.rejectedByBreaker(err))
 }
 
 // Bypass takes the place of Begin for an attempt that its group rejects with err, because another
-// endpoint is healthier. It counts like a rejection by the breaker, and returns err.
+// endpoint is healthier. It counts like a rejection by the breaker, and returns err, which must be
+// new, with the last error added.
 func (at *Attempt) Bypass(ctx context.Context, t *attempts.Terms, r *Record, n int, err error) error {
 	at.record, at.terms, at.n, at.Start = r, t, uint8(min(uint(n), 2)), clock.Now()
+	r.AddLastError(err)
 	r.bypassedAt.Store(int64(at.Start))
 	if n == 1 && !at.Queued {
 		r.Shared.Bypassed(at.class(), Spread(at.Start))

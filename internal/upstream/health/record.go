@@ -51,7 +51,8 @@ type Record struct {
 
 	stalled atomic.Bool // an attempt has timed out on a new connection, as only the HTTP transport can tell
 
-	untimed atomic.Pointer[untimedFailures] // nil until an attempt without any timeout has failed
+	lastFailure atomic.Pointer[failure]         // nil until an attempt has failed
+	untimed     atomic.Pointer[untimedFailures] // nil until an attempt without any timeout has failed
 
 	unreachedAt atomic.Int64 // when the last attempt failed to reach the endpoint; 0 if it did not fail
 	bypassedAt  atomic.Int64 // when a call last went to another endpoint without asking the breaker
@@ -87,6 +88,9 @@ type Breaker interface {
 	// Refused reports a refusal to the hook and to the inbound request, if there is one. timeout is
 	// how long the attempt could have taken.
 	Refused(ctx context.Context, refusal error, r *attempts.Request, timeout time.Duration)
+
+	// AddLastError makes a new rejection, which no call has seen yet, name the endpoint's last error.
+	AddLastError(rejection error)
 
 	// Made reports whether this breaker created the rejection.
 	Made(rejection error) bool

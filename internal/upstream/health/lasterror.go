@@ -1,0 +1,37 @@
+package health
+
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/redact"
+)
+
+// LastError describes an endpoint's last failure to the calls that are rejected. It keeps only
+// text, because the error belongs to another call and may refer to its request or response.
+type LastError struct {
+	Text     string // empty if no attempt has failed
+	Age      time.Duration
+	Hopeless bool // waiting cannot cure it, and no attempt has succeeded since
+}
+
+type failure struct {
+	text     string
+	at       time.Duration
+	hopeless bool
+}
+
+// LastError returns the last failure that was passed to Failed.
+func (r *Record) LastError(now time.Duration) LastError {
+	f := r.lastFailure.Load()
+	if f == nil {
+		return LastError{}
+	}
+	return LastError{f.text, max(now-f.at, 0), f.hopeless && !r.Responses.SucceededWithin(now-f.at, now)}
+}
+
+// Failed records the error of an attempt, which must not be nil.
+func (r *Record) Failed(result *attempts.Result) {
+	r.lastFailure.Store(&failure{redact.Error(result.Err), clock.Now(), result.Mark.Hopeless})
+}
