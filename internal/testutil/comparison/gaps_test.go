@@ -14,9 +14,9 @@ var knownGaps = []struct {
 		without: func(w *world) { w.maxWait = w.deadline },
 	},
 	{
-		name:    "the backlog overloads a restarted server",
-		applies: func(w world) bool { return w.topology == single && w.fault.isOutage() && w.handlers != unlimited },
-		without: func(w *world) { w.handlers = unlimited },
+		name:    "slow release of the backlog to a cold server",
+		applies: func(w world) bool { return w.topology == single && w.fault == coldStart && w.traffic == batches },
+		without: func(w *world) { w.fault = refused },
 	},
 }
 
