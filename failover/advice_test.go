@@ -43,7 +43,7 @@ func TestThrottledCallIsRefusedAtOnce(t *testing.T) {
 		if len(went) > 0 || !errors.As(err, &e) {
 			t.Fatalf("went to %q: %v", went, err)
 		}
-		if e.Source != breaker.SourceCluster || e.Endpoint != "a" || e.Age != time.Second || e.Evidence.Steward != "m1" {
+		if e.Source != breaker.SourceCluster || e.Endpoint != "a" || (e.Age-e.Waited.Duration).Round(time.Second) != time.Second || e.Evidence.Steward != "m1" {
 			t.Errorf("the refusal is %+v", e)
 		}
 		advise(s, "a", allWell)

@@ -36,7 +36,7 @@ func TestDivertedErrorSaysWhy(t *testing.T) {
 	}{
 		"fails at home":           {allWell, breaker.SourceLocal, "", 0, 1, ownTry},
 		"retries are off at home": {cluster(retriesOff), breaker.SourceCluster, "aggregator m", time.Second, 1, why},
-		"dimmed at home":          {cluster(dimmedOut), breaker.SourceCluster, "aggregator m", 0, 0, why}, // the age was taken when the refusal was made
+		"dimmed at home":          {cluster(dimmedOut), breaker.SourceCluster, "aggregator m", time.Second, 0, why},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
