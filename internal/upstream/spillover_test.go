@@ -19,7 +19,7 @@ func TestSpilloverUserLeaves(t *testing.T) {
 	guest.Locate(model.Place{Spillover: true})
 	enter := func() (refused bool) {
 		for range 10 { // more than the initial spillover limit
-			_, no := e.Acquire(time.Hour, e.Advice(), Request{Timeout: time.Second})
+			_, no := e.Acquire(time.Hour+time.Second, e.Advice(), Request{Timeout: time.Second})
 			refused = refused || no != limiter.None
 		}
 		return refused
