@@ -2,18 +2,15 @@ package breaker
 
 import (
 	"context"
-	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
-const (
-	maxSlotWait   = 30 * time.Second // how long a call waits for a slot of the concurrency limit
-	latencyMargin = 2                // multiple of the latency that a wait leaves before the deadline
-)
+// slotSettings are those of the calls that wait for a slot.
+var slotSettings = call.Settings{HasQueue: true, MaxWait: call.DefaultMaxWait}
 
 // waitForSlot handles an attempt that was rejected with the given error. If the concurrency limit is
 // the reason and the endpoint is responding, the call waits for a free slot, and at then begins.
@@ -21,45 +18,42 @@ const (
 //
 // waitForSlot returns the call's place in the queue, or the rejection with which the call ends.
 func (b *Breaker) waitForSlot(ctx context.Context, t *attempts.Terms, at *health.Attempt, n int, rejection error) (*waitqueue.Call, error) {
-	if !b.config.Load().waitsForSlots() || t.FailFast || t.Sheddable() || n != First || !b.onlyBusy(rejection) {
+	if !b.config.Load().waitsForSlots() || !slotSettings.FullWait(t) || n != First || !b.onlyBusy(rejection) {
 		return nil, rejection
 	}
-	b.queue.CompareAndSwap(nil, waitqueue.New(waitqueue.Config{
-		MaxCalls: waitqueue.DefaultMaxCalls, MaxOutage: waitqueue.DefaultMaxOutage, ProbeInterval: waitqueue.DefaultProbeInterval,
-	}, nil))
-	q, c, began := b.queue.Load(), new(waitqueue.Call), clock.Now()
-	defer q.Settle(c)
-	request := waitqueue.Request{Reason: waitqueue.Limited, Class: int(t.Priority.Class), Late: true, Until: began + maxSlotWait}
-	if deadline, limited := ctx.Deadline(); limited {
-		request.Until = began + min(maxSlotWait, time.Until(deadline)-latencyMargin*b.Latency())
-		request.Deadline = began + min(2*maxSlotWait, time.Until(deadline))
-	}
-	var outcome waitqueue.Outcome
-	var waited waitqueue.Wait
-	for b.onlyBusy(rejection) {
-		outcome = q.Wait(ctx, t.End(), c, request, true, func() { waited.Reason = waitqueue.Limited })
-		if !outcome.Proceeds() {
-			break
+	var l call.Loop
+	l.Start(&call.Policy{Settings: slotSettings, Queue: b.slotQueue}, t)
+	defer l.Settle()
+	for rejection != nil {
+		if !b.onlyBusy(rejection) { // that applies to the other waiting calls too
+			b.slotQueue().Flush()
+			return nil, afterWait(&l, rejection)
+		}
+		l.Failed(new(attempts.Classify(ctx, rejection, false, nil)), call.Condition{Latency: b.Latency()})
+		if l.Next(ctx, func() call.View { return call.View{Endpoints: 1} }, nil) == call.Fail {
+			return nil, afterWait(&l, rejection)
 		}
 		*at = health.Attempt{Queued: true}
-		if rejection = at.Begin(ctx, t, b.record, n); rejection == nil {
-			return c, nil
-		}
+		rejection = at.Begin(ctx, t, b.record, n)
 	}
-	if outcome.Proceeds() { // the endpoint is no longer just busy, so wake the other waiters
-		q.Flush()
+	return l.Place, nil
+}
+
+// slotQueue returns the queue of the calls that wait for a slot, and creates it if necessary.
+func (b *Breaker) slotQueue() *waitqueue.Queue {
+	if b.queue.Load() == nil {
+		b.queue.CompareAndSwap(nil, waitqueue.New(waitqueue.Config{
+			MaxCalls: waitqueue.DefaultMaxCalls, MaxOutage: waitqueue.DefaultMaxOutage, ProbeInterval: waitqueue.DefaultProbeInterval,
+		}, nil))
 	}
-	e, ok := rejection.(*OpenError)
-	if !ok || waited.Reason == 0 && outcome != waitqueue.Full {
-		return nil, rejection
-	}
-	own := *e // many calls share the original
-	waited.Duration = clock.Now() - began
-	own.Waited, own.QueueFull = waited, outcome == waitqueue.Full
-	if err := ctx.Err(); err != nil {
-		return nil, attempts.Abandoned(err, &own)
-	}
-	return nil, &own
+	return b.queue.Load()
+}
+
+// afterWait adds to a rejection how its call has waited.
+func afterWait(l *call.Loop, rejection error) error {
+	own := *rejection.(*OpenError) // many calls share the original
+	own.Waited, own.QueueFull = l.Waited, l.Queued == waitqueue.Full
+	return l.Unsent(&own)
 }
 
 // onlyBusy reports whether a rejection comes from the concurrency limit of a responsive endpoint.

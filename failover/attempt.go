@@ -7,10 +7,10 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/balancer/probing"
+	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
-	"github.com/murmuration-go/murmuration/retry"
 )
 
 // attemptOptions are the parameters of one attempt.
@@ -18,38 +18,47 @@ type attemptOptions struct {
 	timeout   time.Duration // its AttemptTimeout
 	diversion *diversion    // nil unless the attempt is a spillover
 
-	released *waiter // nil unless the wait queue has released the call for this attempt
-	ahead    int     // waiting calls that have precedence at the concurrency limit
+	released *waitqueue.Call // nil unless the wait queue has released the call for this attempt
+	probe    bool            // it has done so as its probe
+	ahead    int             // waiting calls that have precedence at the concurrency limit
 }
 
-// attempt runs fn with the endpoint t and records the outcome. If the spillover limit, the breaker
-// or the concurrency limit refuses the attempt, ran is false and err is the refusal. terms are
+// attemptResult is how one attempt has ended.
+type attemptResult struct {
+	attempts.Result
+	admitted bool          // the group has run the function, which may still have sent nothing
+	outcome  model.Outcome // how the breaker has classified it
+}
+
+// attempt runs fn with the endpoint t and records the outcome, unless the spillover limit, the
+// breaker or the concurrency limit refuses the attempt. It sets r, which must be zero. terms are
 // those of ctx.
 //
 // Every call runs this function, so it is kept in one piece and checks cheaply before each
-// optional step. outcome is how the breaker has classified the attempt.
-func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *retry.Call, opts attemptOptions, fn attemptFunc[T]) (v T, ran bool, outcome model.Outcome, err error) {
+// optional step.
+func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *call.Count, opts attemptOptions, fn attemptFunc[T], r *attemptResult) (v T) {
 	// Ask for admission.
-	if err := t.checkSpillover(); err != nil {
-		return v, false, model.Neutral, err
-	}
 	number := c.Try()
 	if opts.diversion != nil {
 		number = breaker.Diverted
 	}
 	at := health.Attempt{Ahead: int32(opts.ahead)}
-	if w := opts.released; w != nil { // the queue has paced it, so it is admitted as a first attempt
+	if opts.released != nil { // the queue has paced it, so it is admitted as a first attempt
 		at.Queued, at.Resent, number = true, number > breaker.First, min(number, breaker.First)
-		at.Probe = w.outcome == waitqueue.Probe && t.Unreached()
+		at.Probe = opts.probe && t.Unreached()
 	}
-	failing := t.mayBeFailing()
-	if failing {
+	failing, err := t.mayBeFailing(), t.checkSpillover()
+	if failing && err == nil {
 		if opts.timeout, err = t.bypass(ctx, terms, opts.timeout); err != nil {
-			return v, false, model.Neutral, at.Bypass(ctx, terms, &t.Record, number, err)
+			err = at.Bypass(ctx, terms, &t.Record, number, err)
 		}
 	}
-	if err := at.Begin(ctx, terms, &t.Record, number); err != nil {
-		return v, false, model.Neutral, err
+	if err == nil {
+		err = at.Begin(ctx, terms, &t.Record, number)
+	}
+	if err != nil {
+		r.Result = attempts.Classify(ctx, err, false, nil)
+		return v
 	}
 	defer at.Abandon() // in case fn panics
 
@@ -58,15 +67,13 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *re
 	if failing {
 		t.withSchedule(func(s *probing.Schedule) { s.Sent(at.Start) })
 	}
-	opts.released.settle(t.group)
+	if opts.released != nil {
+		t.group.queue.Load().Settle(opts.released)
+	}
 	at.Calls = t.inFlight.Begin()
-	c.Taken()
+	c.Sending()
 	if number == breaker.First {
-		if terms.InRetry() {
-			c.FirstTryFor(ctx, at.RetryMode())
-		} else {
-			c.FirstTry(at.RetryMode()) // the same, without looking up the Terms again
-		}
+		t.group.current().calls.Budget.Earn(c, at.RetryMode(), terms.InRetry())
 	}
 
 	// Derive the context of the attempt.
@@ -92,27 +99,19 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *re
 
 	// Record the outcome.
 	if err != nil {
-		err = attempts.Ran(err)
+		r.Result = t.group.current().calls.Classify(ctx, at.Own, err)
+		r.Late = at.Own.EndsWithin(opts.timeout / 4)
 	}
-	if err != nil && err != errUnresolved && at.Own != nil {
-		// A failure in the last quarter of the timeout counts as a timeout, whatever its error.
-		if left, _, ok := at.Own.Bounded(); ok && left < opts.timeout/4 {
-			c.Hung()
-		}
-	}
-	var result attempts.Result
-	if err != nil {
-		result = attempts.Classify(ctx, err, false, nil)
-	}
-	at.End(ctx, &result)
+	at.End(ctx, &r.Result)
+	r.admitted, r.outcome = true, at.Outcome
 	if t.hasOthers && (at.Outcome != model.Success || t.probes.Load() != nil) {
-		t.recordForProbing(terms, &at, err != nil && c.MayDivert(ctx, err))
+		t.recordForProbing(terms, &at, ctx.Err() == nil && c.MayMove(&r.Result, t.group.singleAttempt(terms)))
 	}
-	if err == nil || t.group.endsStall(err) {
+	if err == nil || t.group.endsStall(&r.Result) {
 		t.group.stall.reset()
 	}
 	if g := t.group; at.Outcome == model.Slow || err != nil || t.pod != nil || g.detectsOutliers() || g.queue.Load() != nil || g.switcher != nil {
-		g.recordAttempt(t, terms, &at, err, opts.released)
+		g.recordAttempt(t, &at, &r.Result, opts.released)
 	}
-	return v, true, at.Outcome, err
+	return v
 }

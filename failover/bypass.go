@@ -71,7 +71,7 @@ func (s *endpointStats) anyOther(f func(*target) bool) bool {
 
 // HasAlternative implements health.Group.
 func (s *endpointStats) HasAlternative() bool {
-	return s.anyOther(func(t *target) bool { return t.healthy() && t.HasCapacity(false) && t.checkSpillover() == nil })
+	return s.anyOther(func(t *target) bool { return t.healthy() && t.hasSpareCapacity() })
 }
 
 // excludedByCheck reports whether the endpoint gets no calls because it fails its health check.
@@ -120,7 +120,7 @@ func (t *target) probeTimeout(ctx context.Context, timeout time.Duration) time.D
 }
 
 func (t *target) kindOf(terms *attempts.Terms) probing.Kind {
-	if !terms.MayRepeat() || t.SingleAttempt.Load() || terms.MaxAttempts(2) == 1 {
+	if !terms.MayRepeat() || t.group.singleAttempt(terms) {
 		return probing.Unrepeatable
 	}
 	return probing.Repeatable

@@ -21,8 +21,6 @@ func TestRetriesAreDeferredOnlyIfCallsMayWait(t *testing.T) {
 		"FailFast": {failFast: true},
 		"Await":    {config: failover.Config{Await: -1}},
 		"MaxWait":  {config: failover.Config{Queue: failover.QueueConfig{MaxWait: -1}}},
-		"MaxDelay": {config: failover.Config{Retry: retry.Policy{MaxDelay: time.Millisecond}}},
-		"MaxCalls": {config: failover.Config{Queue: failover.QueueConfig{MaxCalls: 1}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var deferred atomic.Bool
@@ -32,6 +30,7 @@ func TestRetriesAreDeferredOnlyIfCallsMayWait(t *testing.T) {
 					deferred.Store(true)
 				}
 			}
+			test.config.Retry.Hooks.Queued = func(context.Context, string, retry.QueueWait) { deferred.Store(true) }
 			newClient := func(t testing.TB, service string, member *gossip.Cluster) replicaClient {
 				client := groupClient(test.config)(t, service, member)
 				return func(ctx context.Context, send func(context.Context) error) error {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -19,63 +19,54 @@ func (g *Group) Hedges() bool { return g.current().Retry.Hedge != nil }
 // not run twice at the same time. fn runs only on the caller's goroutine, so the variables that
 // it refers to need not be on the heap.
 func Unhedged[T any](ctx context.Context, g *Group, fn func(context.Context, Endpoint) (T, error)) (T, error) {
-	if e := g.pinned(attempts.Of(ctx)); e != nil {
-		return fn(ctx, *e)
-	}
 	return doCall(ctx, g, func(ctx context.Context, e *Endpoint) (T, error) { return fn(ctx, *e) }, nil)
 }
 
 // hedgeResult is the result of a first attempt and its hedge, if there was one.
 type hedgeResult[T any] struct {
-	call    retry.Call // the state of the call after both attempts
-	hedged  bool       // whether there was a hedge
-	hedgeAt int        // the endpoint that the hedge went to
-	at      int        // the endpoint of the attempt whose result counts
+	attemptResult
 	v       T
-	ran     bool
-	outcome model.Outcome
-	err     error
+	count   call.Count // of the call after both attempts
+	hedgeAt int        // the endpoint that the hedge went to; -1 if there was none
+	at      int        // the endpoint of the attempt whose result counts
 }
 
 // attemptWithHedge makes a first attempt at endpoint at, and sends a hedge if the attempt is slow.
 // The hedge goes where a retry would go.
-func attemptWithHedge[T any](ctx context.Context, terms *attempts.Terms, g *Group, r *endpointTable, at int, c retry.Call, fn attemptFunc[T]) hedgeResult[T] {
-	p := hedgeResult[T]{at: at}
-	other, ran, timeout := -1, false, g.current().Retry.AttemptTimeout
-	outcomes := [2]model.Outcome{model.Neutral, model.Neutral} // of the first attempt and of the hedge
-	to := func() (route retry.Route) {
+func attemptWithHedge[T any](ctx context.Context, terms *attempts.Terms, g *Group, r *endpointTable, at int, count call.Count, fn attemptFunc[T]) hedgeResult[T] {
+	config, other := g.current(), -1
+	var results [2]attemptResult // of the first attempt and of the hedge
+	h := call.Hedge{Delay: config.Retry.Hedge.Delay, Tail: &r.targets[at].tailLatency, Budget: config.calls.Budget, To: func() (route call.Route) {
 		other, route = r.hedgeRoute(at)
 		return route
-	}
-	//nolint:staticcheck // it is deprecated for programs, since a group does this for them
-	v, hedge, err := retry.Hedged(ctx, &c, &r.targets[at].tailLatency, to, func(ctx context.Context, c *retry.Call) (v T, err error) {
-		t, terms, ticket := r.targets[at], terms, limits.Ticket(nil)
-		if c.Number() > 1 { // this is the hedge, which has its own Terms
+	}}
+	v, hedge, _ := call.Hedged(ctx, h, &count, func(ctx context.Context, c *call.Count) (v T, _ attempts.Result) {
+		t, terms, ticket, result := r.targets[at], terms, limits.Ticket(nil), &results[c.Sent]
+		if c.Sent > 0 { // this is the hedge, which has its own Terms
+			var err error
 			t, terms = r.targets[other], attempts.Of(ctx)
 			if ctx, ticket, err = g.acquireQuotasNow(ctx, t); err != nil {
-				return v, err
+				return v, attempts.Result{Err: err, Kind: attempts.Invalid}
 			}
 			defer endTicket(ticket) // in case fn panics
 		}
-		v, sent, outcome, err := attempt(ctx, terms, t, c, attemptOptions{timeout: timeout}, fn)
-		outcomes[min(c.Number(), 2)-1] = outcome
-		if settleTicket(ticket, sent, err); c.Number() == 1 {
-			ran = sent
-		}
-		return v, err
+		v = attempt(ctx, terms, t, c, attemptOptions{timeout: config.Retry.AttemptTimeout}, fn, result)
+		settleTicket(ticket, &result.Result)
+		return v, result.Result
 	})
-	p.call, p.v, p.ran, p.outcome, p.err = c, v, ran, outcomes[0], err
-	p.hedged, p.hedgeAt = c.Number() > 1, other
 	if hedge {
-		p.at, p.ran, p.outcome = other, true, outcomes[1]
+		return hedgeResult[T]{results[1], v, count, other, other}
 	}
-	return p
+	if count.Sent == 0 {
+		other = -1
+	}
+	return hedgeResult[T]{results[0], v, count, other, at}
 }
 
 // hedgeRoute returns the endpoint for the hedge of a first attempt at endpoint at. The route has
 // ModeNone, which forbids the hedge, unless both endpoints are fully healthy. An attempt at a
 // throttled or half-open endpoint is a probe, and its result would be lost if a hedge cancelled it.
-func (r *endpointTable) hedgeRoute(at int) (int, retry.Route) {
+func (r *endpointTable) hedgeRoute(at int) (int, call.Route) {
 	other, ok := r.Hedge(r, at)
 	to := r.retryRoute(other)
 	if !ok || !r.targets[at].fullyHealthy() || !r.targets[other].fullyHealthy() {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -15,7 +16,7 @@ func (c *Config) hasAttemptHooks() bool {
 
 // runWithHooks calls the attempt hooks and runs fn. If t is an unresolved DNS name, it returns
 // errUnresolved without running fn. diverted is nil unless the attempt is a spillover.
-func runWithHooks[T any](ctx context.Context, t *target, c *retry.Call, diverted *diversion, fn attemptFunc[T]) (v T, err error) {
+func runWithHooks[T any](ctx context.Context, t *target, c *call.Count, diverted *diversion, fn attemptFunc[T]) (v T, err error) {
 	g := t.group
 	if h := g.current().Hooks.Diverted; h != nil && diverted != nil {
 		h(ctx, g.service, diverted.from.Name, diverted.to.Name)
@@ -29,8 +30,7 @@ func runWithHooks[T any](ctx context.Context, t *target, c *retry.Call, diverted
 	if t.unresolved() {
 		return v, errUnresolved
 	}
-	a := c.Attempt(g.service, t.Name)
-	a.Internal = t.Internal
+	a := retry.Attempt{Service: g.service, Endpoint: t.Name, Internal: t.Internal, Number: c.Number(), HedgedAfter: c.HedgedAfter, Token: retry.TokenSource(c.Token.Source())}
 	err = g.current().Retry.Hooks.Attempt(ctx, a, func(ctx context.Context) (err error) {
 		v, err = fn(ctx, &t.Endpoint)
 		return err

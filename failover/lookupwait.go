@@ -7,8 +7,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/murmuration-go/murmuration/internal/attempts"
 )
 
 // errUnresolved is the error of an attempt at a DNS name whose servers have not been found yet.
@@ -37,7 +35,7 @@ func (l *retryLoop) needsLookup(t *target) bool {
 		return false
 	case t.placeholder && t.pod.source.isDNS():
 		return true
-	case t.firstLookup != nil && l.lastErr != nil && attempts.Unreached(l.lastErr) && !t.pod.source.reached.Load():
+	case t.firstLookup != nil && l.Latest().Unreached && !t.pod.source.reached.Load():
 		return true
 	}
 	return !t.placeholder && t.RecentlyUnreached() && l.allUnreachable()
@@ -66,7 +64,7 @@ func (l *retryLoop) awaitLookup(ctx context.Context) {
 		}
 		lookupDone := t.firstLookup
 		if lookupDone == nil {
-			lookupDone = g.freshLookup(t.pod.source, l.lastErr != nil)
+			lookupDone = g.freshLookup(t.pod.source, l.hasFailed())
 		}
 		if lookupDone == nil {
 			return
@@ -80,7 +78,9 @@ func (l *retryLoop) awaitLookup(ctx context.Context) {
 			return
 		case <-ctx.Done():
 			return
-		case <-l.terms.End():
+		case <-g.done:
+			return
+		case <-l.Terms.End():
 			return
 		}
 	}
@@ -104,7 +104,7 @@ func (g *Group) lockSources() *sync.Mutex {
 // maxLookupWait returns how long a call may wait for a lookup before it goes to t. That is one
 // second if there is something else to try.
 func (l *retryLoop) maxLookupWait(t *target) time.Duration {
-	again := l.lastErr != nil && t.pod.source.isDNS() && l.allUnreachable()
+	again := l.hasFailed() && t.pod.source.isDNS() && l.allUnreachable()
 	if !again && slices.ContainsFunc(l.targets, func(t *target) bool { return t.firstLookup == nil || !t.unresolved() }) {
 		return time.Second
 	}

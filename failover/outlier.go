@@ -1,7 +1,6 @@
 package failover
 
 import (
-	"context"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -13,13 +12,13 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
 // newEndpointStats creates the breaker and the statistics of a new endpoint.
 func (g *Group) newEndpointStats(name string) *endpointStats {
 	k := &endpointStats{Record: health.Record{Service: g.shared}, group: g}
 	k.Group = k
-	k.SingleAttempt.Store(g.current().singleAttempt())
 	c := g.current().breaker(g.service)
 	c.Cluster = &k.Record
 	k.breaker = breaker.New(name, c)
@@ -28,9 +27,9 @@ func (g *Group) newEndpointStats(name string) *endpointStats {
 
 // recordAttempt passes the outcome of an attempt at t to the active/passive switcher, outlier
 // detection, the wait queue and discovery. It also runs outlier detection when that is due.
-func (g *Group) recordAttempt(t *target, terms *attempts.Terms, at *health.Attempt, err error, released *waiter) {
+func (g *Group) recordAttempt(t *target, at *health.Attempt, r *attempts.Result, released *waitqueue.Call) {
 	if g.switcher != nil {
-		g.switcher.observe(t, at.Outcome, err, at.Ended)
+		g.switcher.observe(t, at.Outcome, r, at.Ended)
 	}
 	if at.Outcome == model.Slow {
 		g.table.Load().find(t.Name).noteTimeout()
@@ -42,15 +41,13 @@ func (g *Group) recordAttempt(t *target, terms *attempts.Terms, at *health.Attem
 		}
 	}
 	// An error that makes its own call wait must not release others, whatever Classify says of it.
-	if (at.Outcome == model.Success || at.Outcome == model.Neutral && isServerResponse(err)) && (err == nil || t.failureReason(terms, err) == 0) {
+	if (at.Outcome == model.Success || at.Outcome == model.Neutral) && r.FromServer() && (g.switcher == nil || r.Kind != attempts.Unknown || !r.Repeat) {
 		g.reportSuccess(t, at, released)
 	}
 	if t.pod != nil {
-		t.pod.recordAttempt(err)
+		t.pod.recordAttempt(r)
 	}
-	if err != nil {
-		g.recordDownstreamFailure(t, err)
-	}
+	g.recordDownstreamFailure(t, r)
 }
 
 // balancingState is the state that only groups with several endpoints need.
@@ -68,12 +65,12 @@ func (g *Group) detectsOutliers() bool {
 	return r != nil && (r.severalPreferred.Load() || r.outliers.AnyEjected())
 }
 
-// recordDownstreamFailure handles an attempt that failed with err, if the endpoint blames a
+// recordDownstreamFailure handles an attempt that failed, if the endpoint blames a
 // downstream dependency. That alone is no reason to restrict the endpoint, so its breaker has not
 // counted the attempt. But if its siblings do much better, only this endpoint cannot reach the
 // dependency, and the failure counts against it.
-func (g *Group) recordDownstreamFailure(t *target, err error) {
-	if !attempts.MarkOf(err).Downstream || !g.detectsOutliers() || !g.balancing.Load().downstream.record(t.Name, clock.Now()) {
+func (g *Group) recordDownstreamFailure(t *target, r *attempts.Result) {
+	if !r.Mark.Downstream || !g.detectsOutliers() || !g.balancing.Load().downstream.record(t.Name, clock.Now()) {
 		return
 	}
 	t.outcomes.Add(model.Failure, 0)
@@ -110,13 +107,13 @@ func (b *downstreamFailures) record(name string, now time.Duration) bool {
 	return now-b.since >= soleFailureAfter
 }
 
-// recordLateFailure handles a response that failed with err after it had begun, and so was already
+// recordLateFailure handles a response that failed after it had begun, and so was already
 // counted as a success. The breaker sees one success and one failure, which never opens it. Outlier
 // detection counts the failure, so that calls move to siblings whose responses complete. A stalled
 // response needs no handling: it stays in flight, which already moves calls away.
-func (g *Group) recordLateFailure(t *target, err error) {
-	m := attempts.MarkOf(err)
-	if m.NoFault || errors.Is(err, context.DeadlineExceeded) || breaker.DefaultClassify(err) != breaker.OutcomeFailure || !g.detectsOutliers() {
+func (g *Group) recordLateFailure(t *target, r *attempts.Result) {
+	m := r.Mark
+	if m.NoFault || r.TimedOut || r.Neutral || r.Err == nil || !g.detectsOutliers() {
 		return
 	}
 	if m.LostConnAt == 0 || t.lostConns.IsNew(m.LostConnAt) {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
@@ -40,14 +42,8 @@ type QueueConfig struct {
 	MaxCalls int
 }
 
-const (
-	// defaultMaxWait is how long a call waits at most by default. Most failovers of a database and
-	// most bursts take less.
-	defaultMaxWait = 30 * time.Second
-
-	// minAwaitDelay is the lower bound of BaseDelay and MaxDelay for attempts that cost no token.
-	minAwaitDelay = 50 * time.Millisecond
-)
+// maxDuration keeps the sum of a clock reading and a configured duration from overflowing.
+const maxDuration = call.Forever
 
 func (c *Config) checkQueue() error {
 	var problems []error
@@ -66,32 +62,22 @@ func (c *Config) checkQueue() error {
 	return errors.Join(problems...)
 }
 
-// waitRules are the rules for waiting that follow from the configuration.
-type waitRules struct {
-	enabled        bool // calls may wait for any reason; otherwise only as Config.Await describes
-	ownBudget      bool // the program configured the retry budget, so released calls pay too
-	explicitBudget bool // it used a budget setting that turns default waiting off (not PerSecond)
-	ownBreaker     bool // the program set the breaker's OpenTimeout, so probes wait for it
+// callPolicy returns what package call needs to know of a configuration that has its budget.
+func (g *Group) callPolicy(c *Config) call.Policy {
+	p, b := call.PolicyOf(&c.Retry), &c.Budget
+	p.Service, p.Queue, p.Closed = g.service, g.waitQueue, g.done
+	p.HasQueue, p.MaxWait, p.MaxCalls, p.Await = true, c.Queue.MaxWait, c.Queue.MaxCalls, c.Await
+	p.OwnBudget = !cmp.Or(g.parent, g).madeBudget || b.Ratio != 0 || b.MaxRatio != 0 || b.Burst != 0 || b.Stipend != 0 || b.MaxMembers != 0
+	p.PerSecond, p.OwnBreaker = b.PerSecond > 0, c.Breaker.OpenTimeout != 0 || c.ownBreakerRule()
+	p.WatchOnly, p.ActivePassive = c.watchOnly(), c.ActivePassive != nil
+	return p
 }
 
-// waitRules returns the rules of a group. It must be called before the group has created its
-// budget. parent is the group to which a Route belongs, or nil.
-func (c *Config) waitRules(parent *Group) waitRules {
-	p, b, k := &c.Retry, &c.Budget, &c.Breaker
-	r := waitRules{ownBreaker: k.OpenTimeout != 0}
-	if parent != nil {
-		r.explicitBudget = parent.current().waits.explicitBudget
-	} else {
-		r.explicitBudget = p.Budget != nil || b.Ratio != 0 || b.MaxRatio != 0 || b.Burst != 0 || b.Stipend != 0 || b.MaxMembers != 0
-	}
-	explicit := r.explicitBudget || r.ownBreaker || p.MaxAttempts != 0 || p.BaseDelay != 0 || p.MaxDelay != 0 || c.ownBreakerRule()
-	r.ownBudget = r.explicitBudget || b.PerSecond > 0 || parent != nil && parent.current().waits.ownBudget
-	r.enabled = c.Queue.MaxWait > 0 || c.Queue.MaxWait == 0 && c.Await == 0 && (!explicit && !c.watchOnly() || c.ActivePassive != nil)
-	return r
-}
+// mayWait reports whether calls with the given terms have the full wait.
+func (g *Group) mayWait(terms *attempts.Terms) bool { return g.current().calls.FullWait(terms) }
 
 // maxWait returns how long a call may wait, unless it waits by Config.Await.
-func (c *Config) maxWait() time.Duration { return cmp.Or(c.Queue.MaxWait, defaultMaxWait) }
+func (c *Config) maxWait() time.Duration { return cmp.Or(c.Queue.MaxWait, call.DefaultMaxWait) }
 
 // queueLimits returns the limits of the group's queue.
 func (c *Config) queueLimits() waitqueue.Config {
@@ -101,7 +87,7 @@ func (c *Config) queueLimits() waitqueue.Config {
 		ProbeInterval: waitqueue.DefaultProbeInterval,
 	}
 	if c.Retry.MaxDelay > 0 {
-		limits.ProbeInterval = min(limits.ProbeInterval, max(c.Retry.MaxDelay, minAwaitDelay))
+		limits.ProbeInterval = min(limits.ProbeInterval, max(c.Retry.MaxDelay, call.MinProbeDelay))
 	}
 	return limits
 }

@@ -154,7 +154,7 @@ func TestWaitingWithExplicitSettings(t *testing.T) {
 		"a deadline": {it: func(ctx context.Context) (context.Context, context.CancelFunc) {
 			return context.WithTimeout(ctx, time.Hour)
 		}},
-		"an AttemptTimeout": {it: marked(func(ctx context.Context) context.Context { return retry.WithAttemptTimeout(ctx, time.Second) })},
+		"an AttemptTimeout": {waits: 5 * time.Second, it: marked(func(ctx context.Context) context.Context { return retry.WithAttemptTimeout(ctx, time.Second) })},
 		"sheddable":         {it: marked(func(ctx context.Context) context.Context { return priority.With(ctx, priority.SheddablePlus) })},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
-	"github.com/murmuration-go/murmuration/retry"
 )
 
 // An attempt acquires its quotas before it reaches the breaker. The wait for a quota therefore
@@ -140,8 +139,8 @@ func (l *retryLoop) acquireAtAnyEndpoint(ctx context.Context) (attemptCtx contex
 
 // settleTicket ends the ticket from acquireQuotas. An attempt that was refused or did not reach its
 // endpoint is refunded.
-func settleTicket(c limits.Ticket, ran bool, err error) {
-	if c != nil && (!ran || err != nil && (attempts.NotSent(err) || attempts.Unreached(err))) {
+func settleTicket(c limits.Ticket, r *attempts.Result) {
+	if c != nil && (!r.Ran() || r.Unreached) {
 		c.Cancel()
 	}
 	endTicket(c)
@@ -151,25 +150,4 @@ func endTicket(c limits.Ticket) {
 	if c != nil {
 		c.End()
 	}
-}
-
-// failForQuota ends a call whose next attempt a quota has refused with err. No other endpoint would
-// help, since the provider counts calls to all of them.
-func (l *retryLoop) failForQuota(ctx context.Context, err error) error {
-	l.refusal = err
-	attemptErr := l.call.Untaken()
-	if l.step.For == balancer.Diverted && attemptErr == nil && !attempts.NotSent(l.lastErr) {
-		// A retry has already recorded the previous attempt's error, but a spillover has not.
-		attemptErr = l.lastErr
-	}
-	if attemptErr == nil {
-		return l.finalError(ctx, false)
-	}
-	l.call.Failed(ctx, attemptErr)
-	l.callEnded = true
-	out := l.finalError(ctx, false)
-	if e, ok := out.(*retry.Error); ok {
-		addStopReason(e, err)
-	}
-	return out
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
@@ -22,7 +23,7 @@ import (
 // calls all hold pointers into the first one.
 type snapshot struct {
 	Config
-	waits waitRules
+	calls call.Policy
 }
 
 // current returns the configuration that is in force.
@@ -76,7 +77,7 @@ func (g *Group) reconfigure(c Config, newEndpoints bool) error {
 	if g.closed.Load() {
 		return ErrClosed
 	}
-	next := &snapshot{Config: g.current().withChangeable(&c), waits: c.waitRules(nil)}
+	next := &snapshot{Config: g.current().withChangeable(&c)}
 	if err := g.checkFixed(c, next.Config); err != nil {
 		return err
 	}
@@ -86,7 +87,6 @@ func (g *Group) reconfigure(c Config, newEndpoints bool) error {
 	}
 	for name, p := range g.children.all() {
 		route := &snapshot{Config: next.ofRoute(name)}
-		route.waits = route.waitRules(g)
 		p.mu.Lock()
 		p.install(route)
 		p.mu.Unlock()
@@ -215,11 +215,11 @@ func identical(a, b reflect.Value) bool {
 // install puts a configuration in force for a group or a route, and passes it on to the breakers
 // and the wait queue. The caller holds g.mu.
 func (g *Group) install(c *snapshot) {
+	c.calls = g.callPolicy(&c.Config)
 	g.live.Store(c)
 	targets := g.table.Load().targets
 	for _, t := range targets {
 		t.Record.Breaker.(interface{ Reconfigure(breaker.Config) }).Reconfigure(c.breaker(g.service))
-		t.SingleAttempt.Store(c.singleAttempt())
 		t.OnlyEndpoint.Store(len(targets) == 1 && c.Breaker.OpenTimeout == 0)
 	}
 	g.updateQueue()

@@ -33,7 +33,7 @@ func entryPoints(t *testing.T, p retry.Policy) map[string]guard {
 	budgeted.Budget = retry.NewBudget(retry.BudgetConfig{})
 	return map[string]guard{
 		"group":                 viaGroup(failover.Config{Endpoints: named("a"), Retry: p}),
-		"group without waiting": viaGroup(failover.Config{Endpoints: named("a"), Retry: p, Await: -1}),
+		"group without waiting": viaGroup(failover.Config{Endpoints: named("a"), Retry: p, Queue: failover.QueueConfig{MaxWait: -1}}),
 		"retry.Do and a breaker": func(ctx context.Context, fn func(context.Context) error) error {
 			return retry.Do(ctx, budgeted, func(ctx context.Context) error { return b.Do(ctx, fn) })
 		},

@@ -72,11 +72,11 @@ type pod struct {
 }
 
 // recordAttempt records the outcome of an attempt at the pod.
-func (p *pod) recordAttempt(err error) {
+func (p *pod) recordAttempt(r *attempts.Result) {
 	switch {
-	case err == nil && !p.source.reached.Load():
+	case r.Err == nil && !p.source.reached.Load():
 		p.source.reached.Store(true)
-	case err != nil && attempts.Unreached(err):
+	case r.Unreached:
 		p.markUnreachable()
 	}
 }

@@ -41,8 +41,8 @@ func (d *stallDetector) sent(now time.Duration) {
 // endsStall reports whether a failed attempt shows that the service is not stalled. A timeout does
 // not. Neither does one of several endpoints that cannot be reached: if that was the leader, the
 // others hold their requests until they have elected a new one.
-func (g *Group) endsStall(err error) bool {
-	return !timedOut(err) && (len(g.table.Load().targets) == 1 || !attempts.Unreached(err))
+func (g *Group) endsStall(r *attempts.Result) bool {
+	return !r.TimedOut && (len(g.table.Load().targets) == 1 || !r.Unreached)
 }
 
 // reset records that the service is not stalled.

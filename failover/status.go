@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/retry"
 )
 
 // Status says what the callers of a service experience in this process, and why. The log, incident
@@ -88,22 +86,16 @@ const (
 // check, but is too slow to call for every request. Explain adds the evidence and the history.
 func (g *Group) Status() Status { return g.shared.Status(clock.Now()) }
 
-// countFailure counts a call that ends with err for Status, and returns err. last is the outcome of its
-// last attempt that was sent. It leaves out calls that the caller has cancelled, long polls that have
-// reached their deadline, and errors that are a valid response, such as "not found".
-func (g *Group) countFailure(ctx context.Context, last model.Outcome, err error) error {
-	if errors.Is(ctx.Err(), context.Canceled) || ctx.Err() != nil && attempts.Of(ctx).LongPoll {
-		return err
+// countFailure counts a failed call for Status. It leaves out calls that the caller has cancelled,
+// long polls that have reached their deadline, and errors that are a valid response, such as "not
+// found".
+func (l *retryLoop) countFailure(ctx context.Context) {
+	if errors.Is(ctx.Err(), context.Canceled) || ctx.Err() != nil && l.Terms.LongPoll {
+		return
 	}
-	e, sent := err.(*retry.Error)
-	if !sent || last == model.Failure || last == model.Slow || last == model.Neutral && failsCaller(ctx, e.Err) {
-		g.shared.CallFailed(sent)
+	r, last := &l.Last, l.lastOutcome
+	failsCaller := ctx.Err() != nil || r.Mark.Downstream || r.Mark.Throttled || r.Mark.LostConnAt != 0 || r.Rejected
+	if l.Sent == 0 || last != model.Success && (last != model.Neutral || failsCaller) {
+		l.group.shared.CallFailed(l.Sent > 0)
 	}
-	return err
-}
-
-// failsCaller reports whether an error for which the endpoint is not to blame is still a failed call.
-func failsCaller(ctx context.Context, err error) bool {
-	m := attempts.MarkOf(err)
-	return ctx.Err() != nil || m.Downstream || m.Throttled || m.LostConnAt != 0 || attempts.Rejected(err)
 }

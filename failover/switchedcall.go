@@ -13,8 +13,8 @@ import (
 // and follow a switch.
 
 // observe records how an attempt at t has ended, unless t has become passive meanwhile.
-func (s *switcher) observe(t *target, outcome model.Outcome, err error, now time.Duration) {
-	succeeded := outcome == model.Success || outcome == model.Neutral && isServerResponse(err)
+func (s *switcher) observe(t *target, outcome model.Outcome, r *attempts.Result, now time.Duration) {
+	succeeded := outcome == model.Success || outcome == model.Neutral && r.FromServer()
 	if !succeeded && outcome == model.Neutral || t.group.hasLeft(t) {
 		return
 	}
@@ -38,29 +38,10 @@ func (g *Group) hasLeft(t *target) bool {
 	return now == nil || now.endpointStats != t.endpointStats
 }
 
-// followSwitch moves a call to the active entry after its attempt at a passive one has failed with
-// err, or was rejected. That failure says nothing about the new endpoint, so the call needs no
-// backoff. It returns false if the call must end or be retried as usual.
-func (l *retryLoop) followSwitch(ctx context.Context, t *target, ran bool, err error) bool {
-	if ran {
-		switch limit, unreached := l.maxAttempts(), attempts.Unreached(err); {
-		case unreached && l.call.MayDivert(ctx, err):
-			l.call.Unreached(err)
-		case limit != 0 && l.reachedServer+1 >= limit, l.config.Retry.Budget.Hard(), !l.call.Divert(ctx, err, 0):
-			return false
-		default:
-			l.reachedServer++
-		}
-		l.checkpoint, l.sentErr, l.undivertedErr, l.lastErr, l.failedAt = l.call, err, err, err, t
-	}
-	l.reroute()
-	return true
-}
-
 // movesAtFailover reports whether an attempt with the given timeout is cancelled and repeated when
 // the group fails over.
 func (t *target) movesAtFailover(terms *attempts.Terms, timeout time.Duration) bool {
-	return terms.AttemptTimeout(timeout) <= 0 && terms.MayRepeat() && terms.Stopwatch == nil && !t.SingleAttempt.Load() && terms.Attempts != 1
+	return terms.AttemptTimeout(timeout) <= 0 && terms.MayRepeat() && terms.Stopwatch == nil && !t.group.singleAttempt(terms)
 }
 
 // tenure is a context that is cancelled when the group fails over from the entry in use.

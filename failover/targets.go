@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/quantile"
 	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
+	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -109,11 +110,8 @@ func (t *target) forcedClosed() bool {
 	return order != nil && order.Kind == model.ForceClosed
 }
 
-// retryRefusal returns the error with which the endpoint's breaker would refuse a retry, or nil.
-func (t *target) retryRefusal() error {
-	_, refusal := t.breaker.Retryable()
-	return refusal
-}
+// hasSpareCapacity reports whether the concurrency limit and the Capacity would admit another call.
+func (t *target) hasSpareCapacity() bool { return t.HasCapacity(false) && t.checkSpillover() == nil }
 
 // restricted reports whether the cluster, an operator or the local concurrency limit restricts
 // calls to the endpoint.
@@ -174,23 +172,17 @@ func (r *endpointTable) OpenFor(i int) time.Duration {
 	return 0
 }
 
-// retryRoute describes endpoint i to package retry as the destination of a retry. An i of -1 means
+// retryRoute describes endpoint i to package call as the destination of a retry. An i of -1 means
 // that no endpoint can take the retry.
-func (r *endpointTable) retryRoute(i int) retry.Route {
+func (r *endpointTable) retryRoute(i int) call.Route {
 	if i < 0 {
-		return retry.Route{Mode: retry.ModeNone}
+		return call.Route{Mode: retry.ModeNone}
 	}
 	t := r.targets[i]
 	b := t.breaker
 	mode, err := b.Retryable()
 	if err != nil {
-		return retry.Route{Endpoint: t.Name, Mode: retry.ModeNone, Off: err}
+		return call.Route{Endpoint: t.Name, Mode: retry.ModeNone, Off: err}
 	}
-	return retry.Route{Endpoint: t.Name, Mode: mode, Latency: b.Latency(), Pushback: b.Pushback(), Failing: b.Failing(), Silent: t.Unresponsive()}
-}
-
-// admitsRetry reports whether the breakers and the concurrency limit would admit a retry now.
-func (t *target) admitsRetry() bool {
-	_, err := t.breaker.Retryable()
-	return err == nil && !t.disabled && t.HasCapacity(true)
+	return call.Route{Endpoint: t.Name, Mode: mode, Latency: b.Latency(), Pushback: b.Pushback(), Failing: b.Failing(), Silent: t.Unresponsive()}
 }

@@ -28,8 +28,7 @@ func init() {
 	dialtimeout.MayWait = func(ctx context.Context, group any) bool { return group.(*Group).mayWait(attempts.Of(ctx)) }
 	dialtimeout.Queues = func(group any) bool { return group.(*Group).queue.Load().Watching() }
 	dialtimeout.SingleAttempt = func(ctx context.Context, group any) bool {
-		most := attempts.Of(ctx).MaxAttempts(group.(*Group).current().Retry.MaxAttempts)
-		return most == 1 || most < 0
+		return group.(*Group).singleAttempt(attempts.Of(ctx))
 	}
 	dialtimeout.HasSeveralEndpoints = func(group any) bool { return len(group.(*Group).table.Load().targets) > 1 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/quantile"
+	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
@@ -137,13 +138,11 @@ func (c BudgetConfig) Validate() error {
 // do not respond within 250 ms, the process falls back to its own bucket. No retry is paid for
 // while the shared circuit breakers of all endpoints are open.
 type Budget struct {
-	service     string
-	shared      coord.Service
-	budget      *budget.Budget
-	coordinator coord.Coordinator
-	reports     bool // it has a cluster, to which Do and Value report their attempts
-	latency     quantile.Median
-	tail        Tail // latency of first attempts that may be hedged
+	service string
+	budget  call.Budget
+	reports bool // it has a cluster, to which Do and Value report their attempts
+	latency quantile.Median
+	tail    quantile.P95 // latency of first attempts that may be hedged
 }
 
 type budgetKey struct{}
@@ -160,7 +159,7 @@ func NewBudget(c BudgetConfig) *Budget {
 		made = true
 		return newBudget(c, shared)
 	}).(*Budget)
-	b.shared.Attach(budget.Key{}, func() any { return b.budget }) // for the cluster's driver
+	b.budget.Shared.Attach(budget.Key{}, func() any { return b.budget.Budget }) // for the cluster's driver
 	if f := c.Hooks.Made; f != nil && made {
 		f(c.Service, b)
 	}
@@ -169,12 +168,13 @@ func NewBudget(c BudgetConfig) *Budget {
 
 func newBudget(c BudgetConfig, shared coord.Service) *Budget {
 	rules := budget.Rules{Ratio: c.Ratio, MaxRatio: c.MaxRatio, Burst: c.Burst, BaseRate: c.Stipend, MaxMembers: c.MaxMembers, PerSecond: max(c.PerSecond, 0)}
-	b := &Budget{service: c.Service, shared: cmp.Or[coord.Service](shared, coord.NoCluster), budget: budget.New(clock.Now(), rules, shared)}
-	b.coordinator, b.reports = coord.CoordinatorOf(b.shared), shared != nil
+	b := &Budget{service: c.Service, reports: shared != nil}
+	b.budget.Budget, b.budget.Shared = budget.New(clock.Now(), rules, shared), cmp.Or[coord.Service](shared, coord.NoCluster)
+	b.budget.Coordinator = coord.CoordinatorOf(b.budget.Shared)
 	if h := c.Hooks; h.Burned != nil || h.Lent != nil || h.Borrowed != nil {
 		b.budget.Hooks = &budget.Hooks{Burned: b.tokenHook(h.Burned), Lent: b.tokenHook(h.Lent), Borrowed: b.tokenHook(h.Borrowed)}
 	}
-	b.shared.RegisterBudget(rules.Values(coord.ValuesOf("budget")), b.Stats)
+	b.budget.Shared.RegisterBudget(rules.Values(coord.ValuesOf("budget")), b.Stats)
 	return b
 }
 
@@ -188,43 +188,21 @@ func (b *Budget) tokenHook(f func(service string, tokens float64)) func(budget.T
 }
 
 // core returns the internal budget that makes the decisions, or nil if b is nil.
-func (b *Budget) core() *budget.Budget {
+func (b *Budget) core() *call.Budget {
 	if b == nil {
 		return nil
 	}
-	return b.budget
-}
-
-// reportDenied reports to the cluster that the budget could not pay for a retry.
-func (b *Budget) reportDenied(to Route) {
-	if b != nil && to.Mode != ModeNone {
-		b.shared.Denied(to.Endpoint)
-	}
-}
-
-// reportRetriesOff reports to the cluster a retry that was skipped because retries are off.
-func (b *Budget) reportRetriesOff(to Route) {
-	if b != nil && to.Endpoint != "" {
-		b.shared.Held(to.Endpoint)
-	}
+	return &b.budget
 }
 
 // route returns the Route of a retry for which the caller chooses no endpoint.
-func (b *Budget) route() Route {
+func (b *Budget) route() call.Route {
 	if b == nil {
-		return Route{}
+		return call.Route{}
 	}
-	to := Route{Mode: b.mode(), Latency: b.Latency(), AwaitToken: true, AwaitRecovery: wholeService{b}}
-	to.Pushback, to.Failing = b.shared.Pushback(clock.Now())
+	to := call.Route{Mode: b.budget.Shared.Mode(), Latency: b.Latency()}
+	to.Pushback, to.Failing = b.budget.Shared.Pushback(clock.Now())
 	return to
-}
-
-// mode returns which retries the cluster allows for the service as a whole.
-func (b *Budget) mode() Mode {
-	if b == nil {
-		return ModeAll
-	}
-	return b.shared.Mode()
 }
 
 // Tokens returns the number of tokens in the budget: at most its burst, and at least -1,
@@ -256,12 +234,6 @@ func (b *Budget) Latency() time.Duration {
 		return 0
 	}
 	return b.latency.Value()
-}
-
-func (b *Budget) observe(latency time.Duration) {
-	if b != nil {
-		b.latency.Add(latency)
-	}
 }
 
 // tailLatency returns the estimate of the 95th percentile latency of first attempts by Do and

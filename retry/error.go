@@ -1,34 +1,28 @@
 package retry
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model/causechain"
 )
 
 // ErrBudgetExhausted is among the causes of an Error if the call wanted to retry but the budget had
 // no token for it. A default budget also denies most retries after a timeout while recent ones have
 // timed out too.
-var ErrBudgetExhausted = errors.New("retry: budget exhausted: retries are limited to a share of all calls")
+var ErrBudgetExhausted = call.ErrBudgetExhausted
 
 // ErrRetriesOff is among the causes of an Error if retries are turned off: by the cluster, because
 // the endpoint is failing and retries would not help, or by an operator.
-var ErrRetriesOff = errors.New("retry: the cluster or an operator has turned retries off")
+var ErrRetriesOff = call.ErrRetriesOff
 
 // ErrSuperseded is the cause with which the context of an attempt ends when the other
 // attempt of a hedged call has decided the call (see Hedge). It counts as a cancellation.
 // Calls never return it.
-var ErrSuperseded = fmt.Errorf("retry: attempt superseded by a parallel attempt that has ended the call: %w", context.Canceled)
-
-var (
-	errNoTime           = fmt.Errorf("retry: the deadline leaves no time for another attempt and the wait before it: %w", context.DeadlineExceeded)
-	errRepeatedTimeouts = fmt.Errorf("%w; retries after timeouts are suppressed because recent ones also timed out", ErrBudgetExhausted)
-	errSharedPause      = fmt.Errorf("retry: the endpoint asked for a pause in retries, which leaves no time for another attempt before the deadline: %w", context.DeadlineExceeded)
-)
+var ErrSuperseded = call.ErrSuperseded
 
 // Error is what Do returns if it has made at least one attempt and none succeeded.
 // errors.Is and errors.As look into Err, Stop and Earlier, in this order.
@@ -57,7 +51,7 @@ type Error struct {
 // that the endpoint called, then the service that this one called, and so on. If the response
 // reported two chains, it returns the first, and if none, nil; see retryhttp.Internal. The text of
 // the error includes the chain.
-func (e *Error) Because() []string { return causechain.Services(attempts.MarkOf(e.Err).Cause) }
+func (e *Error) Because() []string { return causechain.Services(attempts.CauseOf(e.Err)) }
 
 func (e *Error) Error() string {
 	times := fmt.Sprintf("%d attempts", e.Attempts)
@@ -166,30 +160,12 @@ type ConfigError struct {
 
 func (e *ConfigError) Error() string { return "retry: " + e.Field + " " + e.Problem }
 
-// classify returns the delay that the server has requested, and whether err is retryable.
-func (p *Policy) classify(err error) (retryAfter time.Duration, ok bool) {
-	if retryAfter, ok = p.classifyByMarks(err); !ok || p.Retryable != nil && !p.Retryable(err) {
-		return 0, false
+// errorOf returns the error of a call that has failed.
+func errorOf(l *call.Loop) error {
+	if l.Sent == 0 {
+		return l.Unsent(l.Rejection.Err)
 	}
-	return retryAfter, true
-}
-
-// classifyByMarks is like classify, but considers only the marks of Permanent and After.
-func (p *Policy) classifyByMarks(err error) (retryAfter time.Duration, ok bool) {
-	r := attempts.Classify(context.Background(), err, false, nil)
-	return r.Pause, r.Repeat
-}
-
-// contextError returns the error for a caller's context that has ended. It matches ctx.Err(), by
-// which callers tell a cancellation from a timeout, and also the cause if that is a different
-// error.
-func contextError(ctx context.Context) error {
-	err, cause := ctx.Err(), context.Cause(ctx)
-	if err == nil { // ctx itself has not ended, but attempts.End has
-		return context.Canceled
-	}
-	if errors.Is(cause, err) {
-		return cause
-	}
-	return fmt.Errorf("%w: %w", err, cause)
+	e := &Error{Attempts: int(l.Sent), Err: l.Last.Err}
+	e.Stop, e.Earlier = l.Causes()
+	return e
 }

@@ -1,4 +1,6 @@
 package retry
 
+import "github.com/murmuration-go/murmuration/internal/call"
+
 // Exported for the tests of package retry_test.
-const ShortestDelay = shortestDelay
+const ShortestDelay = call.ShortestHedgeDelay

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/base/quantile"
 )
 
 // Hedge makes a call send a second attempt while its first one is still running. The call takes the
@@ -29,29 +28,8 @@ type Hedge struct {
 	Delay time.Duration
 }
 
-const shortestDelay = time.Millisecond // timers are too coarse for less
-
-// delay returns how long the first attempt runs before the hedge, or 0 if there is to be none.
-func (h *Hedge) delay(tail *quantile.P95) time.Duration {
-	switch {
-	case h.Delay != 0:
-		return max(h.Delay, 0)
-	case tail == nil || !tail.Warm():
-		return 0
-	}
-	return max(tail.Value(), shortestDelay)
-}
-
 // WithoutHedge returns a context whose calls are never hedged, whatever their Policy says.
 // Use it for calls that must not run twice at the same time.
 func WithoutHedge(ctx context.Context) context.Context {
 	return attempts.With(ctx, func(t *attempts.Terms) { t.Unhedged = true })
-}
-
-// MayHedge reports whether the current attempt may be hedged, in which case Hedged must run it.
-func (c *Call) MayHedge(ctx context.Context) bool { return c.policy.Hedge != nil && c.mayHedge(ctx) }
-
-func (c *Call) mayHedge(ctx context.Context) bool {
-	t := attempts.Of(ctx)
-	return c.Number() == 1 && t.MaxAttempts(c.policy.maxAttempts()) > 1 && !t.Unhedged
 }

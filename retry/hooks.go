@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
 
@@ -30,7 +31,7 @@ type Hooks struct {
 	// refused and not sent.
 	AttemptEnd func(ctx context.Context, a Attempt, err error)
 	// Wait is called before the backoff delay that precedes a retry. a is the attempt that failed
-	// with err. If the retry waits in the queue of a failover.Group or is deferred by a cluster,
+	// with err. If the retry waits in the queue of a failover.Group or for a cluster,
 	// wait is only its minimum delay.
 	Wait func(ctx context.Context, a Attempt, err error, wait time.Duration)
 	// Queued is called each time that a call leaves the wait queue of a failover.Group, with
@@ -81,9 +82,9 @@ func (s TokenSource) String() string {
 	return "unknown"
 }
 
-// Attempt describes the current attempt for the hooks.
-func (c *Call) Attempt(service, endpoint string) Attempt {
-	return Attempt{Service: service, Endpoint: endpoint, Number: c.Number(), HedgedAfter: c.hedgedAfter, Token: TokenSource(c.attempts.Source())}
+// attemptOf describes the current attempt of a call for the hooks.
+func attemptOf(c *call.Count, service, endpoint string) Attempt {
+	return Attempt{Service: service, Endpoint: endpoint, Number: c.Number(), HedgedAfter: c.HedgedAfter, Token: TokenSource(c.Token.Source())}
 }
 
 // CallInfo describes how a call ended.

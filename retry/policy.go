@@ -1,10 +1,12 @@
 package retry
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/backoff"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
@@ -134,8 +136,21 @@ func (p Policy) Values(v coord.Values) coord.Values {
 // maxAttempts returns the maximum without regard to the budget.
 func (p *Policy) maxAttempts() int { return budget.MaxAttempts(p.MaxAttempts, nil) }
 
-// currentMaxAttempts returns the maximum, whose default depends on the budget.
-func (p *Policy) currentMaxAttempts() int { return budget.MaxAttempts(p.MaxAttempts, p.Budget.core()) }
+func init() { call.PolicyOf = func(p any) call.Policy { return p.(*Policy).core() } }
+
+// core returns the policy in the form that package call uses.
+func (p *Policy) core() call.Policy {
+	c := call.Policy{
+		Settings: call.Settings{MaxAttempts: p.MaxAttempts, Backoff: p.backoff(), Timeout: p.AttemptTimeout, KeepTrying: p.KeepTrying},
+		Service:  p.Budget.Service(), Budget: p.Budget.core(), Retryable: p.Retryable, OnQueued: p.Hooks.Queued, OnDecided: p.Hooks.Decided,
+	}
+	if h := p.Hooks.Wait; h != nil {
+		c.OnWait = func(ctx context.Context, service string, attempt int, err error, wait time.Duration) {
+			h(ctx, Attempt{Service: service, Number: attempt}, err, wait)
+		}
+	}
+	return c
+}
 
 func (p *Policy) backoff() backoff.Backoff {
 	return backoff.Backoff{Base: p.BaseDelay, Max: p.MaxDelay, MaxRetryAfter: p.MaxRetryAfter}

@@ -2,7 +2,6 @@ package retry
 
 import (
 	"context"
-	"errors"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 )
@@ -54,30 +53,3 @@ func Discourage(ctx context.Context) { attempts.Of(ctx).Request().Forbid() }
 // As a result, the hop next to the failure makes the retries. The price is that the budgets of its
 // callers stay unused when more calls fail than that hop can retry.
 func Discouraged(ctx context.Context) bool { return attempts.Of(ctx).Request().Discouraged() }
-
-// discourageCaller tells the client of the current request not to retry, if the call has ended for
-// a reason that also applies to the client's retries.
-func (c *Call) discourageCaller(t *attempts.Terms) {
-	if r := t.Request(); r != nil && c.retriesUseless(t.Previous()) {
-		r.Discourage()
-	}
-}
-
-// retriesUseless reports whether the call has ended because there are too many retries or because
-// they cannot help, and not for a reason that concerns only this call. before is how many attempts
-// the earlier hops had made.
-func (c *Call) retriesUseless(before int) bool {
-	// After a timeout, another replica of this service would wait just as long.
-	timedOut := c.timedOutAttempt > 0 || errors.Is(c.last, context.DeadlineExceeded)
-	if timedOut && (c.Sent()+before > 1 || c.unresponsive) && (c.stop == nil || errors.Is(c.stop, context.DeadlineExceeded)) {
-		return true
-	}
-	switch c.stop {
-	case nil:
-		return attempts.RefusesRetries(c.last)
-	case ErrBudgetExhausted, errRepeatedTimeouts, ErrRetriesOff:
-		return true
-	}
-	var e interface{ ByVerdict() bool }
-	return errors.As(c.stop, &e) && (timedOut || e.ByVerdict())
-}

@@ -103,7 +103,7 @@ func (s *stream) loop() {
 	}()
 	o, err = failover.Unhedged(s.ctx, s.group, s.attempt) // no hedges: the application sends each message once
 	for !o.hasResponse() && s.awaitRestart(o.last(), err) {
-		o, err = failover.Unhedged(s.ctx, s.group, s.attempt)
+		o, err = failover.Unhedged(s.groupContext(s.ctx), s.group, s.attempt)
 	}
 	switch {
 	case err == nil:

@@ -15,18 +15,19 @@ import (
 
 // call is what unary calls and streams have in common.
 type call struct {
-	ctx       context.Context //nolint:containedctx // It is the caller's context, kept as long as the call lasts.
-	group     *failover.Group
-	method    string
-	resend    func(method string) bool // Conn.Resend; may be nil
-	retryCode func(codes.Code) bool    // Conn.RetryCode; may be nil
-	opts      []grpc.CallOption        // the caller's options, without outputs
-	outputs   []grpc.CallOption        // the caller's Header, Trailer, Peer and OnFinish
-	wait      waitMode                 // from the call options, or else from the service config
-	clock     *attempts.Stopwatch      // stopped while gRPC waits for the only target; nil if it never does
-	owner     *Conn                    // nil if an interceptor makes the call
-	config    *serviceConfig           // nil if there is no connection to get one from
-	pending   *pendingConfig           // set if the call started before the service config was known
+	ctx           context.Context //nolint:containedctx // It is the caller's context, kept as long as the call lasts.
+	group         *failover.Group
+	method        string
+	resend        func(method string) bool // Conn.Resend; may be nil
+	retryCode     func(codes.Code) bool    // Conn.RetryCode; may be nil
+	opts          []grpc.CallOption        // the caller's options, without outputs
+	outputs       []grpc.CallOption        // the caller's Header, Trailer, Peer and OnFinish
+	wait          waitMode                 // from the call options, or else from the service config
+	awaitsBreaker bool                     // see groupContext
+	clock         *attempts.Stopwatch      // stopped while gRPC waits for the only target; nil if it never does
+	owner         *Conn                    // nil if an interceptor makes the call
+	config        *serviceConfig           // nil if there is no connection to get one from
+	pending       *pendingConfig           // set if the call started before the service config was known
 
 	// One of these is the rest of the client's interceptor chain if Conn.DialOptions has redirected
 	// the call. Otherwise both are nil.
@@ -142,7 +143,7 @@ func (u *unaryCall) excludeConnectWait(cc *grpc.ClientConn) {
 }
 
 func (u *unaryCall) run() error {
-	if u.group.Hedges() && u.MayRepeat() && attempts.Of(u.ctx).Pin == nil {
+	if u.group.Hedges() && u.MayRepeat() {
 		u.newReply = replyFactory(u.reply)
 	}
 	a, err := u.do()
@@ -165,9 +166,9 @@ func (u *unaryCall) run() error {
 // through a variable would move the method value u.attempt to the heap.
 func (u *unaryCall) do() (*attempt, error) {
 	if u.newReply != nil {
-		return failover.Value(u.withoutReservedMetadata(), u.group, u.attempt)
+		return failover.Value(u.groupContext(u.withoutReservedMetadata()), u.group, u.attempt)
 	}
-	return failover.Unhedged(u.withoutReservedMetadata(), u.group, u.attempt)
+	return failover.Unhedged(u.groupContext(u.withoutReservedMetadata()), u.group, u.attempt)
 }
 
 // attempt sends the request once. The group runs it for each attempt. Attempts write to the

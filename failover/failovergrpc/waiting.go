@@ -35,8 +35,9 @@ func (c *call) deferWaiting(excludeConnectWait func()) {
 // and waits until it may. a is its last attempt, if there was one.
 func (c *call) awaitRestart(a *attempt, err error) bool {
 	// Only if nothing is admitted, because repeated requests would defeat throttling.
-	if open, ok := err.(*breaker.OpenError); ok && c.waits() && open.Source == breaker.SourceLocal && open.Phi == 0 {
-		return c.awaitProbe(open.RetryIn)
+	if open, ok := err.(*breaker.OpenError); ok && c.waits() && open.Source == breaker.SourceLocal && open.Phi == 0 && !c.awaitsBreaker {
+		c.awaitsBreaker = true
+		return true
 	}
 	if err != nil && a != nil && a.waitCutShort && !hasEnded(c.ctx) {
 		c.startWaiting()
@@ -59,18 +60,13 @@ func (c *call) awaitRestart(a *attempt, err error) bool {
 	return true
 }
 
-// awaitProbe waits until a local breaker that has rejected the call may admit a probe, or may have
-// been closed by other calls. It returns false if the call has ended.
-func (c *call) awaitProbe(within time.Duration) bool {
-	const maxPollInterval = 250 * time.Millisecond
-	select {
-	case <-c.ctx.Done():
-		return false
-	case <-attempts.Of(c.ctx).End():
-		return false
-	case <-time.After(min(max(within, readyPollInterval), maxPollInterval)):
-		return true
+// groupContext returns the context with which the call goes through the group. It tells the group
+// of WaitForReady only once a breaker has rejected the call, so that other calls allocate nothing.
+func (c *call) groupContext(ctx context.Context) context.Context {
+	if !c.awaitsBreaker {
+		return ctx
 	}
+	return attempts.With(ctx, func(t *attempts.Terms) { t.WaitForReady = true })
 }
 
 // allUnreachable reports whether the call waits for an endpoint, and none is ready or still

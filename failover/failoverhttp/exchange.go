@@ -90,7 +90,7 @@ type attempt struct {
 
 // send sends the request through the group.
 func (x *exchange) send() (*http.Response, error) {
-	if x.group.Hedges() && x.mayHedge() && attempts.Of(x.ctx).Pin == nil {
+	if x.group.Hedges() && x.mayHedge() {
 		return failover.Value(x.ctx, x.group, x.attempt)
 	}
 	return failover.Unhedged(x.ctx, x.group, x.attempt)

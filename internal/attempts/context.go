@@ -168,3 +168,9 @@ func (c *Context) Value(key any) any {
 	}
 	return c.Context.Value(key)
 }
+
+// EndsWithin reports whether at most d is left of the attempt's timeout. It is false if c is nil or
+// has no timeout.
+func (c *Context) EndsWithin(d time.Duration) bool {
+	return c != nil && c.deadline != 0 && c.deadline-clock.Now() <= d
+}

@@ -121,3 +121,6 @@ func (r *Request) ReadInterrupted(ctx context.Context, service string) {
 		r.Failed(Failure{Service: service, Uncertain: true})
 	}
 }
+
+// CauseOf returns the cause chain that the endpoint has sent with the error of an attempt.
+func CauseOf(err error) string { return MarkOf(err).Cause }

@@ -45,6 +45,7 @@ type Result struct {
 	Unreached bool // it cannot have reached its endpoint
 	Broke     bool // an established connection broke
 	TimedOut  bool // whatever the Kind: a dial can time out too
+	Late      bool // it failed just before its timeout, as at a server that knows the timeout; a group sets this
 	AtProxy   bool // the timeout is a 504, which a breaker counts as an ordinary failure
 }
 
@@ -65,10 +66,13 @@ var DescribeRejection = func(error) (Kind, Refusal) { return Invalid, Refusal{} 
 // Ran reports whether the attempt's function has run, and so may have sent something.
 func (r *Result) Ran() bool { return r.Kind < Invalid }
 
-// Classify returns the Result of an attempt that has ended with err, which is not nil. ctx is the
+// Classify returns the Result of an attempt that has ended with err, which may be nil. ctx is the
 // context of its caller, and expired says whether its AttemptTimeout has passed. retryable is the
 // program's function, or nil.
 func Classify(ctx context.Context, err error, expired bool, retryable func(error) bool) Result {
+	if err == nil {
+		return Result{}
+	}
 	r := Result{Err: err, Repeat: !RefusesRetries(err), Rejected: Rejected(err)}
 	if m, ok := FindError[*retryMark](err); ok && m.after < 0 {
 		r.Repeat = false

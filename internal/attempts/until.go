@@ -2,7 +2,6 @@ package attempts
 
 import (
 	"context"
-	"time"
 )
 
 // Until is the context of a call whose transport can forbid further attempts, for example because
@@ -64,21 +63,4 @@ func (t *Terms) End() <-chan struct{} {
 		return nil
 	}
 	return t.until.end.Done()
-}
-
-// Sleep waits for d before an attempt. It returns false if the context or the call ends first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	t := Of(ctx)
-	if d <= 0 {
-		return ctx.Err() == nil && !t.HasEnded()
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return ctx.Err() == nil
-	case <-ctx.Done():
-	case <-t.End():
-	}
-	return false
 }

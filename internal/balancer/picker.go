@@ -208,7 +208,7 @@ func (p *Picker) beginSpillover(t *Table, v View) bool {
 	if !p.maySpillOver(t) {
 		return false
 	}
-	siblings := p.outcome == throttled || v.Restricted(p.at)
+	siblings := p.outcome == throttled || p.impaired(v)
 	p.spillover, p.diverted = p.startSpillover(t, v, siblings, p.outcome == failed || !p.localLimit), true
 	return true
 }

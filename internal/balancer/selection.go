@@ -26,7 +26,7 @@ func (s *selection) maySpillOver(t *Table) bool { return t.len() > 1 && !s.spill
 // instead of being diverted: the endpoint at which it failed is not restricted, and a sibling is
 // healthy. Otherwise every call that fails by chance would leave the zone.
 func (s *selection) hasHealthySibling(t *Table, v View) bool {
-	if v.Restricted(s.at) {
+	if s.impaired(v) {
 		return false
 	}
 	for left := t.preferredSet &^ (t.off | s.tried | 1<<s.at); left != 0; left &= left - 1 {
@@ -35,6 +35,12 @@ func (s *selection) hasHealthySibling(t *Table, v View) bool {
 		}
 	}
 	return false
+}
+
+// impaired reports whether the current endpoint is restricted or its breaker is open, so that a
+// failure there is no chance.
+func (s *selection) impaired(v View) bool {
+	return v.Restricted(s.at) || v.Retries(s.at) == coord.RetryNone
 }
 
 // startSpillover returns an iterator over the endpoints that may accept a diverted call; see rule

@@ -42,6 +42,11 @@ func (e *Endpoint) update(next func(was *model.Advice) model.Advice) {
 			q.Recovered()
 		}
 	}
+	if is.RetriesOff != was.RetriesOff && is.Outage.Down() { // the shared breaker sends the others back
+		for _, q := range e.service.queues() {
+			q.Flush()
+		}
+	}
 	e.observe()
 }
 

@@ -21,11 +21,13 @@ import (
 
 const (
 	// An endpoint is failing once its score reaches failingScore: after ten errors or five timeouts
-	// in a row, or if over a quarter of its attempts keep failing.
-	failingScore = 30
-	errorScore   = 3
-	timeoutScore = 6
-	successScore = -1
+	// in a row, or if over a quarter of its attempts keep failing. A seventh is enough if failures
+	// end their calls.
+	failingScore      = 60
+	errorScore        = 6
+	timeoutScore      = 12
+	successScore      = -2
+	riskySuccessScore = -1
 
 	recoveredAfter = 10 // successes in a row
 
@@ -106,7 +108,11 @@ func (s *Schedule) Succeeded(began time.Duration, k Kind) {
 	if s.failing && began < s.since {
 		return
 	}
-	s.score, s.timedOut, s.passed = max(s.score+successScore, 0), false, s.passed || s.endsCall(k)
+	weight := successScore
+	if s.endsCall(k) {
+		weight, s.passed = riskySuccessScore, true
+	}
+	s.score, s.timedOut = max(s.score+weight, 0), false
 	if s.successes++; s.successes >= recoveredAfter {
 		s.failing, s.shared = false, false
 	}

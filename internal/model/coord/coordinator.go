@@ -52,3 +52,13 @@ type Decision struct {
 
 // DecisionKind identifies the subject of a Decision. Its value is the name that spans use.
 type DecisionKind string
+
+// The kinds of decision, which package retry documents.
+const (
+	DecisionRetriesOff   DecisionKind = "retries_off"
+	DecisionSharedPause  DecisionKind = "shared_pause"
+	DecisionOutageWait   DecisionKind = "outage_wait"
+	DecisionTokenGranted DecisionKind = "token_granted"
+	DecisionTokenDenied  DecisionKind = "token_denied"
+	DecisionEjected      DecisionKind = "ejected"
+)

@@ -25,6 +25,9 @@ type Delay struct {
 	// Remaining is the time until the deadline, less the expected latency, or NoDeadline. The delay
 	// must be shorter than that.
 	Remaining time.Duration
+
+	// Reserve is the part of Remaining that jitter on RetryAfter leaves for the attempt.
+	Reserve time.Duration
 }
 
 // NoDeadline is the Remaining time of a call that has no deadline.
@@ -51,7 +54,7 @@ func (d Delay) Draw(u, v float64) (wait time.Duration, ok bool) {
 		if d.SharedPause == 0 && longest > retryAfter {
 			u = min(u*float64(longest)/float64(max(retryAfter, 1)), 1)
 		}
-		wait = retryAfter + draw(max(min(retryAfter/4, (remaining-retryAfter)/2, NoDeadline-retryAfter), 0), u)
+		wait = retryAfter + draw(max(min(retryAfter/4, (max(remaining-d.Reserve, 0)-retryAfter)/2, NoDeadline-retryAfter), 0), u)
 	}
 	return wait, ok && wait < d.Remaining
 }

@@ -235,8 +235,21 @@ func (b *Budget) NestedFirstAttempt(now time.Duration, mode coord.Mode) {
 // limits. There are thus few retries if almost everything fails, and every failure can be retried
 // if half of the attempts succeed. Package limiter bounds how many retries are in flight. Like
 // FirstAttempt, a success earns nothing while retries are off.
-func (b *Budget) Succeeded(t *Attempts) {
-	b.timeouts.recordSuccess(t.afterTimeout)
+func (b *Budget) Succeeded(t *Attempts) { b.Success(t.afterTimeout) }
+
+// RepeatedTimeout records that the retry of a timed-out attempt has timed out too.
+func (b *Budget) RepeatedTimeout(now time.Duration) { b.timeouts.recordRepeatedTimeout(now) }
+
+// SuppressesTimeouts reports whether the retry of a timed-out attempt is skipped, because recent ones
+// have timed out too. random is uniform in [0, 1).
+func (b *Budget) SuppressesTimeouts(now time.Duration, random float64) bool {
+	return b.CreditsSuccesses() && b.timeouts.suppress(now, random)
+}
+
+// Success records a successful call, which may earn tokens. afterTimeout says that its last attempt
+// was the retry of a timeout.
+func (b *Budget) Success(afterTimeout bool) {
+	b.timeouts.recordSuccess(afterTimeout)
 	if limit := creditBurst + Tokens(b.surplus.Load()); b.CreditsSuccesses() && !b.bucket.holds(limit) && b.shared.Mode() != coord.RetryNone {
 		b.bucket.Earn(b.rules.Load().success, limit)
 	}

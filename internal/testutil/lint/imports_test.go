@@ -177,7 +177,7 @@ func TestArrows(t *testing.T) {
 
 // layers lists the folders of internal/ from the top down. Apart from tests, a folder imports only
 // folders that come later in the list.
-var layers = []string{"sim", "testutil", "cluster", "quota", "monitor", "upstream", "attempts", "balancer", "retry", "limiter", "model", "base"}
+var layers = []string{"sim", "testutil", "cluster", "quota", "monitor", "call", "upstream", "attempts", "balancer", "retry", "limiter", "model", "base"}
 
 // layerOf returns the index in layers of a folder, or -1 if the folder is in none of them.
 func layerOf(folder string) int {

@@ -173,6 +173,9 @@ func (w *TimeLimit) reported() time.Duration {
 // It counts the attempts that it refuses.
 func (at *Attempt) admit() error {
 	r, a, n, class := at.record, at.advice, at.n, at.class()
+	if at.Resent && a.RetriesOff != nil { // the override has come while the call waited
+		n = 2
+	}
 	random := rand.Uint32()
 	gate := upstream.Unaffected
 	if a.Outage.State != model.NoOutage {

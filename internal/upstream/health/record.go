@@ -47,7 +47,6 @@ type Record struct {
 	nesting      nesting
 
 	OwnOpenTimeout atomic.Bool // the program has set how long the breaker stays open
-	SingleAttempt  atomic.Bool // the program allows calls only one attempt
 
 	stalled atomic.Bool // an attempt has timed out on a new connection, as only the HTTP transport can tell
 

@@ -163,7 +163,7 @@ func (q *core) join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 		return Declined
 	case r.Until <= max(now, r.NotBefore):
 		return Expired
-	case q.len()+q.elsewhere >= q.MaxCalls:
+	case q.len()+q.elsewhere >= q.MaxCalls && !r.Unbounded:
 		return Full
 	}
 	if q.len() == 0 && now-l.periodStart > 2*growthPeriod {

@@ -97,6 +97,7 @@ type Request struct {
 	LastChance   bool // at Until the call may be released once more, if the rules allow it
 	Late         bool // responses are late or missing, so the concurrency limit has rejected the call
 	Exempt       bool // it keeps waiting in a long outage and in a lasting overload
+	Unbounded    bool // Config.MaxCalls does not apply to it
 	NewestFirst  bool // The call has no timeout.
 	Resent       bool // it has been sent before, so a call that has not is preferred as a probe
 	Gated        bool // the shared circuit breaker has rejected it

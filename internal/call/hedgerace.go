@@ -1,4 +1,4 @@
-package retry
+package call
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
-	"github.com/murmuration-go/murmuration/internal/base/quantile"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
 
@@ -25,9 +25,10 @@ import (
 //  3. An attempt that decides the call cancels the other one. A success decides the call, and so
 //     does an error that is not retryable.
 type race struct {
-	call  Call          // the hedge's own Call
-	took  time.Duration // duration of the first attempt
-	ended sync.WaitGroup
+	count  Count // the hedge's own
+	budget *Budget
+	took   time.Duration // duration of the first attempt
+	ended  sync.WaitGroup
 
 	mu        sync.Mutex
 	firstDone bool                    // the first attempt has ended
@@ -36,7 +37,7 @@ type race struct {
 
 	// Only the hedge writes the fields below. Read them after it has ended.
 	sent           bool
-	err            error
+	result         attempts.Result
 	cancelledFirst bool // the hedge has cancelled the first attempt
 	later          bool // the hedge ended after the first attempt
 	panicked       error
@@ -44,20 +45,15 @@ type race struct {
 }
 
 // runner runs an attempt.
-type runner = func(context.Context, *Call) error
+type runner = func(context.Context, *Count) attempts.Result
 
-// hedged calls run for the first attempt of a call and, if that takes long, calls it again
-// for a hedge. The hedge has a Call of its own, whose Number is 2, and a goroutine of its
-// own, which has ended when hedged returns. Just before it sends the hedge, that goroutine
-// calls to for the hedge's route; a Mode other than ModeAll prevents the hedge. tail is the
-// latency estimate for the endpoint of the first attempt, or nil if that is unknown.
-//
-// hedged returns the error of one of the two attempts, and whether that was the hedge. To
-// c, the two together are the current attempt. A panic of the hedge continues on the
-// caller's goroutine.
-func (c *Call) hedged(ctx context.Context, tail *quantile.P95, to func() Route, run runner) (hedge bool, err error) {
-	r := &race{call: Call{policy: c.policy, hedgedAfter: c.policy.Hedge.delay(tail)}}
-	err = r.run(ctx, c, to, run)
+// race calls run for the first attempt of a call and, if that takes long, again for a hedge. The
+// hedge has a Count of its own, whose Number is 2, and a goroutine of its own, which has ended when
+// race returns. The attempt whose result race does not return is counted in c. A panic of the hedge
+// continues on the caller's goroutine.
+func (h *Hedge) race(ctx context.Context, c *Count, run runner) (hedge bool, res attempts.Result) {
+	r, tail := &race{count: Count{Sent: 1, HedgedAfter: h.delay()}, budget: h.Budget}, h.Tail
+	res = r.run(ctx, c, h.To, run)
 	if r.panicked != nil {
 		panic(r.panicked)
 	}
@@ -65,30 +61,30 @@ func (c *Call) hedged(ctx context.Context, tail *quantile.P95, to func() Route, 
 		runtime.Goexit()
 	}
 	// A cancelled attempt would have taken even longer.
-	if tail != nil && (err == nil || r.cancelledFirst && r.err == nil) {
+	if tail != nil && (res.Err == nil || r.cancelledFirst && r.result.Err == nil) {
 		tail.Add(r.took)
 	}
-	if r.sent {
-		c.attempts.Hedged(attempts.NotSent(err))
+	if r.sent && res.Ran() {
+		c.Sent++
 	}
-	if r.hedgeWins(err) {
-		return true, r.err
+	if r.hedgeWins(&res) {
+		return true, r.result
 	}
-	return false, err
+	return false, res
 }
 
 // run runs the first attempt, and the hedge if that becomes due.
-func (r *race) run(ctx context.Context, c *Call, to func() Route, run runner) (err error) {
+func (r *race) run(ctx context.Context, c *Count, to func() Route, run runner) (res attempts.Result) {
 	start := clock.Now()
-	if r.call.hedgedAfter == 0 {
-		err = run(ctx, c)
+	if r.count.HedgedAfter == 0 {
+		res = run(ctx, c)
 		r.took = clock.Now() - start
-		return err
+		return res
 	}
 	first, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	r.ended.Add(1)
-	timer := time.AfterFunc(r.call.hedgedAfter, func() {
+	timer := time.AfterFunc(r.count.HedgedAfter, func() {
 		defer r.ended.Done()
 		r.hedge(ctx, cancel, to, run)
 	})
@@ -99,10 +95,10 @@ func (r *race) run(ctx context.Context, c *Call, to func() Route, run runner) (e
 			r.ended.Wait()
 		}
 	}()
-	err = run(first, c)
+	res = run(first, c)
 	r.took = clock.Now() - start
-	decides = c.policy.decides(err)
-	return err
+	decides = !res.Repeat
+	return res
 }
 
 // hedge sends the hedge, if that is allowed. The timer calls it.
@@ -122,12 +118,12 @@ func (r *race) hedge(ctx context.Context, cancelFirst context.CancelCauseFunc, t
 	if token, ok := r.pay(ctx, to()); ok {
 		own, cancel := context.WithCancelCause(attempts.WithHedge(ctx))
 		defer cancel(nil)
-		r.call.attempts = budget.HedgeFor(token)
+		r.count.Token = token
 		if r.begin(cancel) {
-			r.hedgeEnded(run(own, &r.call), cancelFirst)
+			r.hedgeEnded(run(own, &r.count), cancelFirst)
 		}
 		if !r.sent {
-			r.call.attempts.Refused(r.call.policy.Budget.core())
+			r.count.Refund(r.budget.Core())
 		}
 	}
 	returned = true
@@ -136,10 +132,10 @@ func (r *race) hedge(ctx context.Context, cancelFirst context.CancelCauseFunc, t
 // pay takes a token for the hedge. It returns false if the hedge must not be sent or cannot
 // be paid for.
 func (r *race) pay(ctx context.Context, to Route) (budget.Token, bool) {
-	if to.Mode != ModeAll || to.Pushback > 0 || ctx.Err() != nil || timeRemaining(ctx, to.Latency) <= 0 {
+	if to.Mode != coord.RetryAll || to.Pushback > 0 || ctx.Err() != nil || !HasTime(ctx, to.Latency) {
 		return budget.Token{}, false
 	}
-	b := r.call.policy.Budget
+	b := r.budget
 	if b == nil {
 		return budget.Token{}, true
 	}
@@ -156,9 +152,9 @@ func (r *race) begin(cancel context.CancelCauseFunc) bool {
 	return !r.firstDone
 }
 
-func (r *race) hedgeEnded(err error, cancelFirst context.CancelCauseFunc) {
-	r.sent, r.err = !attempts.NotSent(err), err
-	decides := r.sent && r.call.policy.decides(err)
+func (r *race) hedgeEnded(res attempts.Result, cancelFirst context.CancelCauseFunc) {
+	r.sent, r.result = res.Ran(), res
+	decides := r.sent && !res.Repeat
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.later = r.firstDone
@@ -181,26 +177,17 @@ func (r *race) firstEnded(decides bool) {
 	}
 }
 
-// decides reports whether an attempt that ended with err ends the call.
-func (p *Policy) decides(err error) bool {
-	if err == nil {
-		return true
-	}
-	_, again := p.classify(err)
-	return !again
-}
-
 // hedgeWins reports whether the call takes the outcome of the hedge rather than that of the first
-// attempt, which is err. The call takes the attempt that succeeded, or else the one that decided
+// attempt, which is res. The call takes the attempt that succeeded, or else the one that decided
 // the call, or else the one that ended later.
-func (r *race) hedgeWins(err error) bool {
+func (r *race) hedgeWins(res *attempts.Result) bool {
 	switch {
 	case !r.sent:
 		return false
-	case attempts.NotSent(err):
+	case !res.Ran():
 		return true
-	case (err == nil) != (r.err == nil):
-		return r.err == nil
+	case (res.Err == nil) != (r.result.Err == nil):
+		return r.result.Err == nil
 	case r.decided != 0:
 		return r.decided == 2
 	}

@@ -1,0 +1,131 @@
+package call
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/retry/backoff"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
+)
+
+// This file computes the delays of calls that wait by themselves.
+
+const (
+	// holdInterval is the mean time after which a call asks the cluster again.
+	holdInterval = 100 * time.Millisecond
+
+	// keepTryingBase is the base of the backoff under KeepTrying, unless BaseDelay is longer. These
+	// attempts cost no token, so only the backoff limits their load.
+	keepTryingBase = 250 * time.Millisecond
+)
+
+// remaining returns the time that a delay must be shorter than, so that the endpoint can respond
+// before the deadline.
+func (v *View) remaining() time.Duration {
+	if v.Left == Forever {
+		return backoff.NoDeadline
+	}
+	return v.Left - v.Latency
+}
+
+// upperHalf returns a duration between d/2 and d.
+func (v *View) upperHalf(d time.Duration) time.Duration { return d/2 + v.upTo(d/2) }
+
+func (v *View) upTo(d time.Duration) time.Duration {
+	return time.Duration(v.Random[1] * float64(max(d, 0)))
+}
+
+// retryDelay returns the backoff before a retry, or the reason why there can be no retry now.
+func retryDelay(l *Limits, s *State, v *View) (time.Duration, error) {
+	d := backoff.Delay{Backoff: l.Backoff, Retry: s.counted() + s.unsent, Latency: v.Latency, SharedPause: v.Pushback, Remaining: v.remaining()}
+	d.Backoff.Failing, d.Reserve = v.Failing, cmp.Or(l.Timeout, coord.DefaultAttemptTimeout)
+	if !v.Moves {
+		d.RetryAfter = s.Last.Pause
+	}
+	if v.Silent { // this lengthens the backoff, but not the time reserved for the response
+		d.Latency = 2 * d.Reserve
+	}
+	// The shared breaker may have closed by the end of a delay that the program or the server has set.
+	if v.Mode == coord.RetryNone && !(v.Down && (d.RetryAfter > 0 || l.Backoff.Base > 0 && !l.Queue)) {
+		return 0, cmp.Or(v.Off, ErrRetriesOff)
+	}
+	u := v.Random[0]
+	if s.Outage && !l.Full { // jitter must not use up the schedule in a fraction of its length
+		u = (1 + u) / 2
+	}
+	switch delay, ok := d.Draw(u, v.Random[1]); {
+	case ok, s.Denied != nil:
+		return delay, s.Denied
+	case d.SharedPause > 0 && d.SharedPause >= d.Remaining:
+		return 0, errSharedPause
+	case delay < d.Remaining, v.Left == Forever:
+		return 0, fmt.Errorf("retry: the endpoint asked for a wait of %v, which is longer than Policy.MaxRetryAfter", d.RetryAfter)
+	}
+	return 0, ErrNoTime
+}
+
+// scheduleEnd returns when the call's own attempts and delays would have ended.
+func (s *State) scheduleEnd(l *Limits) time.Duration {
+	if s.Last.TimedOut || l.Timeout > 0 && s.Reason == waitqueue.Unavailable && (s.At.Unresponsive || s.Rejection.Partial) {
+		return s.began + l.Wait + l.HangWait
+	}
+	return s.began + l.Wait
+}
+
+// holdDelay returns when a call asks again for an attempt that only the cluster withholds, or false
+// if it does not. A replica on its own would have made the attempt, and some such attempts outlast a
+// short outage. Dropping them would make a cluster lose more calls than separate replicas.
+func holdDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
+	var until time.Duration
+	switch _, ok := s.pause(l); {
+	case !ok, s.Last.Rejected, s.rejected() && s.Reason == 0:
+	case v.Down && !l.Queue:
+		until = min(s.scheduleEnd(l)+2*s.Last.Pause, v.DownSince+waitqueue.DefaultMaxOutage)
+	case !v.Down && s.Deferable:
+		until = s.failedAt + l.TokenWait
+	}
+	delay := holdInterval/2 + v.upTo(holdInterval)
+	return delay, v.Now+delay <= until && delay < v.remaining()-v.Latency-holdInterval
+}
+
+// rejectionDelay returns the backoff of a call without a queue that a default breaker has rejected,
+// or false if the rejection ends the call. The rejection uses up an attempt.
+func rejectionDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
+	n := s.counted() + s.unsent + 1
+	delay := v.upperHalf(l.Backoff.Longest(n, 0))
+	waits := s.rejected() && s.Reason == waitqueue.Unavailable && !s.configured && v.Endpoints == 0 && s.Denied == nil
+	return delay, waits && n < l.Attempts && v.Now+delay <= s.began+l.Wait && l.Wait > 0 && delay < v.remaining()
+}
+
+// keepTryingDelay returns the backoff under KeepTrying, or false if the deadline leaves no time.
+func keepTryingDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
+	pause, _ := l.Backoff.MinDelay(s.Latest().Pause)
+	pause = max(pause, v.Pushback)
+	if delay := pause + v.upperHalf(freeBackoff(l, keepTryingBase, 0).Longest(s.rounds+1, v.Latency)); delay < v.remaining() {
+		return delay, true
+	}
+	delay := v.remaining() / 2 // one last attempt fits if it comes sooner than usual
+	return delay, delay >= max(pause, keepTryingBase/2)
+}
+
+// freeBackoff returns the backoff of attempts that cost no token. longest applies unless the program
+// has set a MaxDelay.
+func freeBackoff(l *Limits, base, longest time.Duration) backoff.Backoff {
+	if l.Backoff.Max > 0 {
+		longest = max(l.Backoff.Max, MinProbeDelay)
+	}
+	return backoff.Backoff{Base: max(l.Backoff.Base, base), Max: longest}
+}
+
+// finalPause returns what is left of a Retry-After, for a call whose retry is withheld.
+func finalPause(l *Limits, s *State, v *View, withheld error) time.Duration {
+	pause, _ := s.pause(l)
+	if pause -= v.Now - s.failedAt; withheld == nil || !l.Pauses || v.Moves || pause >= v.remaining() || errors.Is(withheld, context.DeadlineExceeded) {
+		return 0
+	}
+	return max(pause+v.upTo(min(pause/4, (min(v.remaining(), Forever)-pause)/2)), 0)
+}

@@ -1,0 +1,80 @@
+package call
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+)
+
+// The reasons why a call makes no further attempt. Packages retry and failover export some of them.
+var (
+	ErrBudgetExhausted = errors.New("retry: budget exhausted: retries are limited to a share of all calls")
+	ErrRetriesOff      = errors.New("retry: the cluster or an operator has turned retries off")
+	ErrSuperseded      = fmt.Errorf("retry: attempt superseded by a parallel attempt that has ended the call: %w", context.Canceled)
+	ErrClosed          = errors.New("failover: this process has closed the group")
+	ErrQueueFull       = errors.New("failover: the wait queue is full (see Config.Queue.MaxCalls)")
+	ErrNoTime          = fmt.Errorf("retry: the deadline leaves no time for another attempt and the wait before it: %w", context.DeadlineExceeded)
+
+	errRepeatedTimeouts = fmt.Errorf("%w; retries after timeouts are suppressed because recent ones also timed out", ErrBudgetExhausted)
+	errSharedPause      = fmt.Errorf("retry: the endpoint asked for a pause in retries, which leaves no time for another attempt before the deadline: %w", context.DeadlineExceeded)
+)
+
+// Causes returns the fields Stop and Earlier of the retry.Error of a call that has sent something.
+func (l *Loop) Causes() (stop, earlier error) {
+	last := l.Last.Err
+	if !errors.Is(last, l.Stop) {
+		stop = l.Stop
+	}
+	cancelled := errors.Is(l.Stop, context.Canceled) && (CutShort(last) || errors.Is(l.Stop, last))
+	if cancelled || errors.Is(last, context.DeadlineExceeded) || l.Last.Rejected {
+		earlier = l.Earlier
+	}
+	return stop, earlier
+}
+
+// Unsent returns the error of a call that has sent nothing, given its rejection.
+func (l *Loop) Unsent(rejection error) error {
+	switch {
+	case l.Stop == ErrClosed:
+		return ErrClosed
+	case l.interrupted:
+		return attempts.Abandoned(l.Stop, rejection)
+	}
+	return rejection
+}
+
+// retriesUseless reports whether the call has ended because there are too many retries or because
+// they cannot help, and not for a reason that concerns only this call. before is how many attempts
+// the earlier hops had made.
+func (l *Loop) retriesUseless(before int) bool {
+	// After a timeout, another replica of this service would wait just as long.
+	timedOut := l.Last.TimedOut && !l.Last.AtProxy || l.Last.Late
+	if l.At.TimedOutWhileSlow(&l.Last) || l.Since != 0 && l.Last.TimedOut ||
+		timedOut && (int(l.Sent)+before > 1 || l.At.Unresponsive && l.Stop != nil) && (l.Stop == nil || errors.Is(l.Stop, context.DeadlineExceeded)) {
+		return true
+	}
+	switch l.Stop {
+	case nil:
+		return attempts.RefusesRetries(l.Last.Err)
+	case ErrBudgetExhausted, errRepeatedTimeouts, ErrRetriesOff:
+		return true
+	}
+	var e interface{ ByVerdict() bool }
+	return errors.As(l.Stop, &e) && (timedOut || e.ByVerdict())
+}
+
+// contextError returns the error for a caller's context that has ended. It matches ctx.Err(), by
+// which callers tell a cancellation from a timeout, and also the cause if that is a different
+// error.
+func contextError(ctx context.Context) error {
+	err, cause := ctx.Err(), context.Cause(ctx)
+	if err == nil { // ctx itself has not ended, but attempts.End has
+		return context.Canceled
+	}
+	if errors.Is(cause, err) {
+		return cause
+	}
+	return fmt.Errorf("%w: %w", err, cause)
+}

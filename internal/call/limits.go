@@ -1,0 +1,163 @@
+package call
+
+import (
+	"cmp"
+	"math"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/retry/backoff"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
+)
+
+const (
+	// DefaultMaxWait is how long a call waits at most by default. Most failovers of a database and
+	// most bursts take less.
+	DefaultMaxWait = 30 * time.Second
+
+	// Forever is the longest duration. It keeps the sum of a clock reading and a configured duration
+	// from overflowing.
+	Forever = 100 * 365 * 24 * time.Hour
+
+	// MinProbeDelay is the lower bound of BaseDelay and MaxDelay for attempts that cost no token.
+	MinProbeDelay = 50 * time.Millisecond
+
+	// minSchedule is the length below which a retry schedule asks for a quick failure. No probe
+	// would fit into it.
+	minSchedule = waitqueue.DefaultProbeInterval
+
+	// maxScheduleRetries bounds the work of adding up a schedule.
+	maxScheduleRetries = 64
+
+	// tokenWait is how long a retry may wait for a token of the fleet. The fleet spends its burst at
+	// the start of an outage, and the shared breaker takes up to about this long to open.
+	tokenWait = 1500 * time.Millisecond
+
+	unlimited = math.MaxInt32
+)
+
+// Settings are what a program has set. A zero field is unset.
+type Settings struct {
+	MaxAttempts int
+	Backoff     backoff.Backoff
+	Timeout     time.Duration // of an attempt
+	KeepTrying  bool
+
+	HasQueue       bool // the entry point has a wait queue, to which the fields below apply
+	MaxWait, Await time.Duration
+	MaxCalls       int
+	OwnBudget      bool // a setting of the retry budget other than PerSecond
+	PerSecond      bool
+	OwnBreaker     bool // the breaker's OpenTimeout, or its rule for opening
+	WatchOnly      bool
+	ActivePassive  bool
+}
+
+// Basis is the setting that decides how long calls wait in an outage.
+type Basis uint8
+
+// The bases. The first two give calls the full wait.
+const (
+	ByDefault Basis = iota
+	ByMaxWait
+	BySchedule // the program has set how calls are retried or rejected, or has no queue
+	ByAwait    // only an unreachable server is waited for
+	TurnedOff  // by a negative setting, or by watch-only mode
+)
+
+// Basis returns what decides how long calls wait. attempts is the limit of retry.WithMaxAttempts, or 0.
+func (s *Settings) Basis(attempts int) Basis {
+	ownSchedule := s.MaxAttempts != 0 || s.Backoff.Base != 0 || s.Backoff.Max != 0 || s.OwnBudget || s.OwnBreaker
+	switch {
+	case s.MaxWait > 0:
+		return ByMaxWait
+	case s.Await > 0:
+		return ByAwait
+	case s.MaxWait < 0, s.Await < 0, s.WatchOnly && !s.ActivePassive:
+		return TurnedOff
+	case !s.HasQueue, attempts != 0, ownSchedule && !s.ActivePassive:
+		return BySchedule
+	}
+	return ByDefault
+}
+
+// FullWait reports whether a call with the given Terms has the full wait; see Limits.Full.
+func (s *Settings) FullWait(t *attempts.Terms) bool {
+	return s.Basis(t.Attempts) <= ByMaxWait && !impatient(t)
+}
+
+func impatient(t *attempts.Terms) bool { return t.FailFast || t.Sheddable() }
+
+// Limits are the numbers that apply to one call. No zero stands for a default.
+type Limits struct {
+	Sends    int // requests that may reach a server
+	Attempts int // attempts with the usual backoff
+	Backoff  backoff.Backoff
+	Timeout  time.Duration // of an attempt; 0 if there is none
+
+	// Wait is how long the call may wait for the service, and HangWait how much longer while attempts
+	// time out. It does so in the queue if Queue is set, and otherwise by itself.
+	Wait, HangWait time.Duration
+	Queue          bool
+	// Full says that the wait is not derived from the call's retry schedule. The queue then comes
+	// before the usual retries in an outage, and its probes do not count as Attempts.
+	Full bool
+
+	TokenWait time.Duration // for a token that the fleet has denied
+	Await     time.Duration // for an unreachable server, also in a long outage
+	Untimed   time.Duration // for a slow server, if the call has no timeout at all
+
+	KeepTrying   bool
+	WaitForReady bool // it waits for an open local breaker until its context ends
+	Pauses       bool // it obeys a Retry-After even if no retry follows
+	Pays         bool // attempts from the queue cost a token
+	Unbounded    bool // the default of MaxCalls does not apply to Await
+	Unrepeatable bool
+	LongPoll     bool
+	Class        int
+}
+
+// Resolve returns the limits of a call with the given Terms. b is its retry budget, or nil.
+func Resolve(s *Settings, t *attempts.Terms, b *budget.Budget) Limits {
+	own, basis := t.MaxAttempts(s.MaxAttempts), s.Basis(t.Attempts)
+	l := Limits{
+		Sends: max(cmp.Or(own, unlimited), 1), Attempts: budget.MaxAttempts(own, b), Backoff: s.Backoff, Timeout: min(t.AttemptTimeout(s.Timeout), Forever/2),
+		WaitForReady: t.WaitForReady, Pays: s.OwnBudget || s.PerSecond, Unbounded: s.MaxCalls == 0,
+		Unrepeatable: !t.MayRepeat() || t.MaxAttempts(2) == 1, LongPoll: t.LongPoll, Class: int(t.Priority.Class),
+	}
+	if t.FailFast {
+		return l
+	}
+	l.KeepTrying, l.Await, l.Wait = s.KeepTrying, min(s.Await, Forever), l.schedule()
+	if l.Pauses = !t.Sheddable() && s.Await >= 0; !l.Pauses || s.MaxWait < 0 {
+		return l
+	}
+	maxWait := min(cmp.Or(s.MaxWait, DefaultMaxWait), Forever)
+	l.Queue = s.HasQueue && basis <= BySchedule
+	if l.Timeout <= 0 && s.HasQueue {
+		l.Untimed = maxWait
+	}
+	if basis <= BySchedule && s.Backoff.Base == 0 && s.MaxCalls == 0 && maxWait >= waitqueue.DefaultMaxOutage {
+		l.TokenWait = min(tokenWait, cmp.Or(s.Backoff.Max, tokenWait))
+	}
+	if basis <= ByMaxWait {
+		l.Wait, l.Full = maxWait, true
+	} else if basis == BySchedule && l.Attempts > 1 && s.Backoff.Base >= 0 {
+		timeout := min(cmp.Or(l.Timeout, coord.DefaultAttemptTimeout), DefaultMaxWait)
+		l.HangWait = min(time.Duration(min(l.Attempts, maxScheduleRetries))*timeout, DefaultMaxWait-l.Wait)
+	}
+	return l
+}
+
+// schedule returns the sum of the call's longest backoff delays, or 0 if that is below minSchedule.
+func (l *Limits) schedule() (sum time.Duration) {
+	for n := 1; n < min(l.Attempts, maxScheduleRetries); n++ {
+		sum += min(l.Backoff.Longest(n, 0), DefaultMaxWait)
+	}
+	if sum < minSchedule {
+		return 0
+	}
+	return min(sum, DefaultMaxWait)
+}

@@ -1,0 +1,191 @@
+package call
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
+)
+
+// Policy is what the calls of one entry point share. It is immutable.
+type Policy struct {
+	Settings
+	Service   string
+	Budget    *Budget // nil if retries are free
+	Retryable func(error) bool
+
+	// The hooks of retry.Hooks; each may be nil.
+	OnWait    func(ctx context.Context, service string, attempt int, err error, wait time.Duration)
+	OnQueued  func(ctx context.Context, service string, w waitqueue.Wait)
+	OnDecided func(ctx context.Context, d coord.Decision)
+
+	Queue  func() *waitqueue.Queue // creates the queue if necessary; nil without Settings.HasQueue
+	Closed <-chan struct{}         // closed with the client; may be nil
+}
+
+// Classify returns the Result of an attempt that has run in the context own, which may be nil.
+func (p *Policy) Classify(caller context.Context, own *attempts.Context, err error) attempts.Result {
+	return attempts.Classify(caller, attempts.Ran(err), own.EndsWithin(0), p.Retryable)
+}
+
+// PolicyOf converts a *retry.Policy, whose type this package cannot import. Package retry sets it.
+var PolicyOf func(retryPolicy any) Policy
+
+// Loop is a call whose first attempt has not simply succeeded. Its driver makes the attempts:
+//
+//	l.Start(policy, terms)
+//	for {
+//		l.Failed(result, condition)
+//		if l.Next(ctx, look, nil) == Fail { ... }
+//	}
+type Loop struct {
+	State
+	Limits Limits
+	Policy *Policy
+	Terms  *attempts.Terms
+
+	Place  *waitqueue.Call // in the queue; nil until the queue learns of the call
+	Waited waitqueue.Wait  // all its time in the queue, with the reason for the last wait
+	Stop   error           // why there is no further attempt; nil if the last error says it
+
+	interrupted bool // the caller has given up during a wait
+}
+
+// Start resolves the limits of the call. t must be the Terms of its context.
+func (l *Loop) Start(p *Policy, t *attempts.Terms) {
+	l.Policy, l.Terms, l.Limits = p, t, Resolve(&p.Settings, t, p.Budget.Core())
+}
+
+// Failed records an attempt that has failed or was rejected at an endpoint in the condition c.
+func (l *Loop) Failed(r *attempts.Result, c Condition) {
+	if b := l.Policy.Budget; b != nil && l.afterTimeout && (r.TimedOut || r.Late) {
+		b.RepeatedTimeout(clock.Now())
+	}
+	l.Record(clock.Now(), &l.Limits, r, c)
+}
+
+// Diagnose reports the last attempt to the queue; see State.Failure.
+func (l *Loop) Diagnose(anyHealthy bool) {
+	l.Diagnosed(l.Policy.Queue().Failed(l.place(), l.Failure(&l.Limits, anyHealthy)))
+}
+
+// Next carries out Plan until the next attempt is due or the call fails, and returns the Action that
+// has led to that. look returns the fields of the View that describe the endpoints. onJoin, unless
+// nil, is called when the call first has a place in the queue.
+func (l *Loop) Next(ctx context.Context, look func() View, onJoin func()) Action {
+	var held time.Duration
+	for {
+		v := l.view(ctx, look)
+		step := Plan(&l.Limits, &l.State, &v)
+		if step.Do != Move { // a rejected attempt takes its token only to another endpoint
+			l.Refund(l.Policy.Budget.Core())
+		}
+		due := true
+		switch step.Do {
+		case Fail:
+			l.fail(ctx, &step, &v, held)
+			return Fail
+		case Retry:
+			due = l.payLocally(&v) && l.backOff(ctx, &step, &v) && l.payFromFleet(ctx, &v, 0)
+		case Queue:
+			l.reportWithheld(ctx, step.Stop, &v, held)
+			v.Mode = coord.RetryAll // the queue has paced the attempt
+			due = l.wait(ctx, &step, onJoin) && (!l.Limits.Pays || l.Last.Unreached || l.payLocally(&v) && l.payFromFleet(ctx, &v, 0))
+		case Hold:
+			held += step.Delay
+			due = l.wait(ctx, &step, nil) && l.resume(ctx, look, v.Down, held)
+		case KeepTrying:
+			due = l.keepTrying(ctx, &step, look)
+		case Move:
+		}
+		if due {
+			l.Begin(&step)
+			return step.Do
+		}
+	}
+}
+
+// view completes the View of the driver.
+func (l *Loop) view(ctx context.Context, look func() View) View {
+	v := look()
+	v.Now, v.Left, v.Random = clock.Now(), Forever, [2]float64{rand.Float64(), rand.Float64()}
+	if deadline, ok := ctx.Deadline(); ok {
+		v.Left, v.ClientDeadline = min(time.Until(deadline), Forever-1), l.Terms.IsClientDeadline(deadline)
+	}
+	select {
+	case <-l.Policy.Closed:
+		v.Closed = true
+	default:
+	}
+	if ctx.Err() != nil || l.Terms.HasEnded() {
+		v.Ended = contextError(ctx)
+	}
+	v.DownSince, v.Down = l.Policy.Budget.outage()
+	return v
+}
+
+// backOff waits for the delay of a retry.
+func (l *Loop) backOff(ctx context.Context, step *Step, v *View) bool {
+	if v.Pushback > l.Last.Pause {
+		l.notify(ctx, coord.DecisionSharedPause, v.Endpoint, step.Delay)
+	}
+	return l.wait(ctx, step, nil)
+}
+
+// resume reports whether the cluster now allows the attempt of a call that has been held for so long.
+func (l *Loop) resume(ctx context.Context, look func() View, wasDown bool, held time.Duration) bool {
+	v := l.view(ctx, look)
+	if v.Down {
+		return false
+	}
+	if wasDown {
+		l.notify(ctx, coord.DecisionOutageWait, "", held)
+	}
+	return l.Sent == 0 || v.Mode != coord.RetryNone && l.payLocally(&v) && l.payFromFleet(ctx, &v, held)
+}
+
+// keepTrying waits for the delay of a Step, and then for as long as retries are off.
+func (l *Loop) keepTrying(ctx context.Context, step *Step, look func() View) bool {
+	for next := *step; l.wait(ctx, &next, nil); next = (Step{Do: Hold, Delay: keepTryingBase}) {
+		v := l.view(ctx, look)
+		if v.Unprobed = v.Down && l.Policy.Budget.claimProbe(v.Now); MayKeepTrying(&l.State, &v) {
+			return true
+		}
+	}
+	return false
+}
+
+// fail reports why the call ends, after it has been held for so long.
+func (l *Loop) fail(ctx context.Context, step *Step, v *View, held time.Duration) {
+	if held > 0 && v.Down {
+		l.notify(ctx, coord.DecisionOutageWait, "", held)
+	}
+	stop := cmp.Or(step.Stop, l.Denied)
+	if l.Queued == 0 || l.Queued.Proceeds() { // otherwise it was reported before the call asked the queue
+		l.reportWithheld(ctx, stop, v, held)
+	}
+	if step.Delay > 0 {
+		l.wait(ctx, step, nil)
+	}
+	if l.Denied == ErrRetriesOff && v.Off != nil && errors.Is(stop, v.Off) { // a breaker has opened during the backoff
+		stop = fmt.Errorf("%w; %w", ErrRetriesOff, stop)
+	}
+	l.End(stop)
+}
+
+// End ends the call for the given reason, or if that is nil, for its last result. It tells the client
+// of the current request not to retry, if the reason also applies to that client's retries.
+func (l *Loop) End(stop error) {
+	l.Refund(l.Policy.Budget.Core())
+	l.Stop = cmp.Or(stop, l.Rejection.Err)
+	if r := l.Terms.Request(); r != nil && l.retriesUseless(l.Terms.Previous()) {
+		r.Discourage()
+	}
+}

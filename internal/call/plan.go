@@ -1,0 +1,169 @@
+package call
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
+)
+
+// View is the state of the service and of the caller, gathered anew for each Step.
+type View struct {
+	Now            time.Duration
+	Left           time.Duration // until the deadline; Forever if there is none
+	ClientDeadline bool          // the client of an incoming request has chosen that deadline
+	Ended          error         // the caller's context has ended
+	Closed         bool          // the client is closed
+	Random         [2]float64    // uniform in [0, 1)
+
+	Next       Proposal
+	Route      // of the retry, if Next is Again
+	Endpoints  int
+	AnyHealthy bool // the last attempts at some endpoint have succeeded
+
+	Down      bool          // the shared breakers of all endpoints are open, and no operator decides
+	DownSince time.Duration // since when
+	Unprobed  bool          // this process has not tried the service for a while
+}
+
+// Proposal is where the balancer would send the next attempt.
+type Proposal uint8
+
+// The proposals.
+const (
+	Nowhere   Proposal = iota // every endpoint has rejected the call
+	Again                     // it may be retried
+	Elsewhere                 // another endpoint can take it at once
+	TakeOver                  // the same, in place of an attempt that did not reach its endpoint
+)
+
+// Route describes the endpoint to which a retry would go.
+type Route struct {
+	Endpoint string        // empty if the entry point does not choose one
+	Mode     coord.Mode    // which retries it accepts
+	Off      error         // why it accepts none, if known
+	Latency  time.Duration // its median latency; 0 if unknown
+	Pushback time.Duration // how much longer the fleet pauses its retries there
+	Failing  int           // members that see it fail
+	Silent   bool          // it is unresponsive
+	Moves    bool          // it is not the one that has failed, whose Retry-After then does not apply
+	Failover bool          // see budget.Retry
+}
+
+// Action is what a call does next.
+type Action uint8
+
+// The actions.
+const (
+	Fail       Action = iota // wait for Delay, and end
+	Move                     // make the next attempt at once
+	Retry                    // take a token, wait for Delay, and make the next attempt
+	Queue                    // wait in the queue with Request
+	Hold                     // wait for Delay, and then ask the cluster again
+	KeepTrying               // wait for Delay, and make the next attempt without a token
+)
+
+// Step is the decision of Plan.
+type Step struct {
+	Do        Action
+	Rule      uint8 // the rule of the contract that has decided
+	TakesOver bool  // for Move: the last attempt does not count
+	Delay     time.Duration
+	Request   waitqueue.Request
+	Stop      error // why there is no retry, unless the last error or rejection says it
+}
+
+// Plan decides what follows a failed or rejected attempt. The first rule that applies decides. The
+// numbers are those of docs/contract.md.
+func Plan(l *Limits, s *State, v *View) Step {
+	switch {
+	case v.Ended != nil: // 1. The context has ended.
+		return Step{Rule: 1, Do: Fail, Stop: v.Ended}
+	case !s.Latest().Repeat: // 2. The error is permanent, or the request is not safe to repeat.
+		return Step{Rule: 2, Do: Fail}
+	case s.usedAllSends(l): // 3. MaxAttempts requests have reached a server.
+		return Step{Rule: 3, Do: Fail}
+	case v.Next >= Elsewhere: // 4. Another endpoint can take the call at once.
+		return Step{Rule: 4, Do: Move, TakesOver: v.Next == TakeOver}
+	case s.Latest().Kind == attempts.Hopeless && !v.Moves: // 5. Waiting cannot cure the error,
+		return Step{Rule: 5, Do: Fail}
+	case v.Closed: // or the client is closed.
+		return Step{Rule: 5, Do: Fail, Stop: ErrClosed}
+	}
+
+	// 6. In a known outage or overload, a call with the full wait joins the queue. A retry after the
+	// usual backoff would fail too.
+	request, mayQueue := queueRequest(l, s, v)
+	if mayQueue && (s.awaited || l.Full && retryWouldFail(l, s, v)) {
+		return Step{Rule: 6, Do: Queue, Request: request}
+	}
+
+	// 7. Otherwise a failed attempt is retried after a backoff, if the call has attempts left, the
+	// endpoint accepts retries, the deadline leaves time, and the budget has a token. A call that
+	// the queue has given up on gets no retry.
+	attemptsLeft := s.counted()+s.unsent < l.Attempts && s.rounds == 0
+	futile := s.GaveUp || s.Queued != 0 && s.Saturated || s.Queued == waitqueue.Declined && s.Blameless
+	var withheld error
+	if v.Next == Again && attemptsLeft && !futile && !s.Last.Rejected {
+		var delay time.Duration
+		if delay, withheld = retryDelay(l, s, v); withheld == nil {
+			return Step{Rule: 7, Do: Retry, Delay: delay}
+		}
+	}
+
+	// 8. A call that was rejected, or whose retry is withheld, waits as long as its limits allow: in
+	// the queue, or else by itself for the cluster or for a default breaker.
+	if mayQueue && (attemptsLeft || l.Full) {
+		return Step{Rule: 8, Do: Queue, Request: request, Stop: withheld}
+	}
+	if attemptsLeft && s.Queued == 0 {
+		if delay, ok := holdDelay(l, s, v); ok {
+			return Step{Rule: 8, Do: Hold, Delay: delay}
+		}
+		if delay, ok := rejectionDelay(l, s, v); ok {
+			return Step{Rule: 8, Do: Retry, Delay: delay}
+		}
+	}
+
+	// 9. KeepTrying goes on until the deadline. While retries are off, the call only waits; in a
+	// shared outage one call at a time probes.
+	if l.KeepTrying && max(int(s.Sent), 1) < l.Sends && temporary(l, s) {
+		delay, ok := keepTryingDelay(l, s, v)
+		if ok {
+			return Step{Rule: 9, Do: KeepTrying, Delay: delay}
+		}
+		withheld = cmp.Or(withheld, s.Rejection.Err, ErrNoTime)
+	}
+
+	// 10. The call fails. It first obeys a Retry-After, or its caller's next call would come too soon.
+	return Step{Rule: 10, Do: Fail, Stop: withheld, Delay: finalPause(l, s, v, withheld)}
+}
+
+// retryWouldFail reports whether the service is known to be down, busy or pausing.
+func retryWouldFail(l *Limits, s *State, v *View) bool {
+	pause, _ := s.pause(l)
+	return s.Reason == waitqueue.Dependency || s.Saturated ||
+		s.Outage && (!v.AnyHealthy || s.reached >= v.Endpoints) ||
+		v.Endpoints == 1 && (pause > 0 || s.At.Unresponsive || s.Reason == waitqueue.Limited)
+}
+
+// temporary reports whether a much later attempt may succeed.
+func temporary(l *Limits, s *State) bool {
+	if r := s.Latest(); r.Rejected {
+		e, ok := errors.AsType[attempts.Rejection](r.Err)
+		return ok && e.Temporary()
+	}
+	_, ok := s.pause(l)
+	return ok
+}
+
+// MayKeepTrying reports whether a call whose KeepTrying delay has passed may make its attempt.
+func MayKeepTrying(s *State, v *View) bool {
+	if v.Down {
+		return s.rejected() || v.Unprobed
+	}
+	return s.Sent == 0 || v.Mode != coord.RetryNone
+}

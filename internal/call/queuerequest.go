@@ -1,0 +1,147 @@
+package call
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
+)
+
+// This file sets the limits of a call's wait: how long it lasts, and how often the call may be
+// resent.
+
+const (
+	// maxThrottledAttempts is how often a call is sent while the server throttles it and serves
+	// others. For other failures the usual number of attempts applies.
+	maxThrottledAttempts = 10
+
+	// maxSlowAttempts is how often a call is sent if it times out at an endpoint whose baseline
+	// latency is close to the timeout. Further attempts would mostly add load.
+	maxSlowAttempts = 3
+
+	// maxTimedOutAttempts is how often a call is sent if it times out while other requests succeed
+	// with normal latency. It may never finish in time, and each attempt occupies the server.
+	maxTimedOutAttempts = 2
+
+	// latencyMargin is the multiple of the latency that a wait leaves before the deadline, so that
+	// a last attempt can succeed.
+	latencyMargin = 2
+
+	// deadlineMargin is added to the time that a wait leaves, so that the call ends with its own
+	// error and not the context's.
+	deadlineMargin = 25 * time.Millisecond
+
+	// firstProbeDelay is the base of a call's exponential backoff as a probe, unless the program has
+	// set a longer one.
+	firstProbeDelay = 500 * time.Millisecond
+
+	// maxProbeDelay caps the backoff of a probe. The backoff spreads out the return of replicas
+	// that each have only one or two waiting calls, which no single queue can pace.
+	maxProbeDelay = 4 * time.Second
+
+	// saturatedProbeDelay replaces firstProbeDelay at a saturated server, where each rejection
+	// costs capacity.
+	saturatedProbeDelay = 4 * time.Second
+)
+
+// queueRequest returns the call's request to the wait queue, or false if it may not wait there.
+func queueRequest(l *Limits, s *State, v *View) (r waitqueue.Request, ok bool) {
+	if s.Reason == 0 || s.Queued != 0 || s.reached > 0 && (s.reached-s.excused >= resendLimit(s) || s.At.RetriesOff) {
+		return r, false
+	}
+	now, since := v.Now, cmp.Or(s.Since, v.Now)
+	r = waitqueue.Request{Reason: s.Reason, Class: l.Class, Unrepeatable: l.Unrepeatable, Late: s.late, Resent: s.Sent > 0, Gated: s.gated, Swap: s.Swap}
+	switch {
+	case l.WaitForReady && s.Rejection.Kind == attempts.Open && s.Sent == 0:
+		r.Until, r.Exempt, r.Unbounded = now+Forever, true, true
+		return r, true
+	case s.awaited:
+		r.Until, r.Exempt, r.Unbounded = since+l.Await, true, l.Unbounded
+	case s.untimed > 0 && v.Left == Forever:
+		r.Until, r.Exempt, r.NewestFirst = since+s.untimed, true, true
+	case l.Full:
+		r.Until = since + l.Wait
+	case l.Queue && !s.configured && s.scheduleEnd(l) > now:
+		r.Until = s.scheduleEnd(l)
+	default:
+		return r, false
+	}
+	if v.Left != Forever {
+		last := now + v.Left - latencyMargin*s.At.Latency - deadlineMargin
+		if last <= now && !s.rejected() { // the last attempt has failed fast, so there is time for a riskier one
+			last += s.At.Latency
+		}
+		if !s.awaited && v.ClientDeadline {
+			// The client that set the deadline has a target latency of half its timeout. Respond
+			// before that, or its concurrency limit would take this process for the slow one.
+			last = min(last, since+(now+v.Left-since)/5*2)
+		}
+		r.Until, r.LastChance, r.Deadline = min(r.Until, last), last <= r.Until, now+v.Left
+	}
+	if !s.rejected() {
+		pause, ok := s.pause(l)
+		if !ok {
+			return r, false
+		}
+		if pause = max(pause, overloadDelay(l, s, r.Until-now), s.At.Pushback); pause > 0 {
+			// The jitter keeps the replicas from returning in the same instant.
+			r.NotBefore = now + pause + v.upTo(min(pause/4, (r.Until-now-pause-cmp.Or(l.Timeout, coord.DefaultAttemptTimeout))/2))
+		}
+	}
+	r.ProbeAt = max(now+v.upperHalf(probeDelay(l, s, r.Until-now)), s.At.StalledUntil)
+	r.MayHurry = l.Backoff.Base <= 0 && l.Sends == unlimited && !s.awaited && !s.gated && s.At.StalledUntil <= now
+	return r, true
+}
+
+// resendLimit returns how often a call from the queue may reach a server outside an outage.
+func resendLimit(s *State) int {
+	switch {
+	case s.Reason == waitqueue.Throttled:
+		return maxThrottledAttempts
+	case s.At.TimedOutWhileSlow(&s.Last):
+		return maxSlowAttempts
+	case s.Reason == waitqueue.Limited && s.Last.TimedOut && !s.At.Overloaded:
+		return maxTimedOutAttempts
+	}
+	return budget.CreditMaxAttempts
+}
+
+// overloadDelay returns how long a call backs off after a timeout under load, because the server is
+// still working on the abandoned attempt. left is how long the call may wait.
+func overloadDelay(l *Limits, s *State, left time.Duration) time.Duration {
+	switch n := min(s.reached-s.excused, budget.CreditMaxAttempts); {
+	case s.At.TimedOutWhileSlow(&s.Last): // a shorter delay would find the endpoint just as slow
+		return 2 * l.Timeout
+	case s.Reason == waitqueue.Limited && n > 1:
+		return min(min(l.Timeout, left)<<(n-2), left/2)
+	}
+	return 0
+}
+
+// probeDelay returns the longest backoff before the call may be a probe. left is how long it may wait.
+func probeDelay(l *Limits, s *State, left time.Duration) time.Duration {
+	base := max(firstProbeDelay, l.Backoff.Base)
+	switch {
+	case s.rejected() && s.gated: // the cluster paces the probes
+		return 0
+	case s.awaited:
+		return freeBackoff(l, MinProbeDelay, 0).Longest(s.failures, 0)
+	case s.rejected() && s.Released == 0, s.failures == 0:
+		return 0
+	case !s.rejected() && s.Last.TimedOut: // the server may still have that attempt in its queue
+		base = max(base, 2*l.Timeout)
+	case s.Saturated:
+		base = max(base, saturatedProbeDelay)
+	}
+	longest := freeBackoff(l, base, max(2*base, maxProbeDelay)).Longest(s.failures-1, 0)
+	switch { // spread a limited number of attempts over the wait
+	case !l.Full:
+		return left / time.Duration(max(l.Attempts-s.counted(), 1))
+	case !s.Last.Unreached:
+		return max(longest, left/time.Duration(max(l.Sends-s.reached, 1)))
+	}
+	return longest
+}

@@ -1,0 +1,240 @@
+package call
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
+)
+
+// Condition is the state of the endpoint at which an attempt has just failed or been rejected. The
+// zero Condition is that of an entry point that knows nothing about its endpoints.
+type Condition struct {
+	Latency      time.Duration // its median latency; 0 if unknown
+	Pushback     time.Duration // how much longer the fleet pauses its retries
+	ExpectedHang time.Duration // how long an attempt without any timeout would block
+	StalledUntil time.Duration // a new call that cannot be repeated is no probe before this
+
+	Silent       bool // nothing has succeeded for half of an attempt's timeout
+	Unresponsive bool // several responses in a row are missing
+	Responding   bool // an attempt has just succeeded, if late
+	HighBaseline bool // its latency without load exceeds half of the timeout
+	Overloaded   bool // the cluster restricts calls, or has just done so
+	Unreached    bool // the last attempt did not reach it
+	Clean        bool // its last attempts have succeeded, or there were none
+	Accepts      bool // its breakers admit calls
+	RetriesOff   bool // by an operator
+	MaySwitch    bool // it is the active one of an active/passive group
+	Settled      bool // waiting would change nothing: a test has set its state, or a lookup has failed
+}
+
+// State is what has happened to a call. It only advances. The zero State is that of a new call.
+type State struct {
+	Count
+	Last      attempts.Result // of the last attempt that has run
+	Earlier   error           // the latest error before it that was no timeout, cancellation or rejection
+	Rejection attempts.Result // the first rejection since then, or since the last wait
+
+	// Reason is why the call could wait now, or 0. The fields below it describe its cause.
+	Reason              waitqueue.Reason
+	At                  Condition
+	waitqueue.Diagnosis               // the queue's, of the last attempt that has run
+	awaited             bool          // Limits.Await applies
+	late                bool          // responses are late or missing
+	gated               bool          // the shared breaker has rejected the call
+	configured          bool          // a breaker that the program has configured is open
+	untimed             time.Duration // how long it may wait by Limits.Untimed
+
+	// The shell sets these if it could not carry out a Step. The next attempt clears them.
+	Denied    error             // why the budget has not paid
+	Deferable bool              // the fleet may yet have a token for it
+	Queued    waitqueue.Outcome // how its request to the queue has ended
+	GaveUp    bool              // it has been in the queue until then
+
+	Released waitqueue.Outcome // not 0 if the queue has released the call for its current attempt
+	Swap     bool              // it is a new call that yields its place; see waitqueue.Request
+	Since    time.Duration     // when it first joined the queue; 0 if it has not
+
+	began    time.Duration // when its first attempt was rejected, failed, or began if it timed out
+	failedAt time.Duration // when Last ended
+	reached  int           // failed attempts that reached a server
+	excused  int           // those of them that an outage explains
+	failures int           // failed attempts with a reason to wait, which lengthen a probe's backoff
+	unsent   int           // backoffs after a rejection
+	rounds   int           // attempts by KeepTrying
+}
+
+// Record adds the result of an attempt at an endpoint in the condition c.
+func (s *State) Record(now time.Duration, l *Limits, r *attempts.Result, c Condition) {
+	if s.began == 0 {
+		if s.began = now; r.TimedOut {
+			s.began -= l.Timeout
+		}
+	}
+	if !r.Ran() {
+		s.Rejected(l, r, c)
+		if s.Rejection.Err == nil {
+			s.Rejection = *r
+		}
+		return
+	}
+	if e := &s.Last; e.Err != nil && !e.Rejected && !CutShort(e.Err) {
+		s.Earlier = e.Err
+	}
+	if !r.Unreached {
+		s.reached++
+	}
+	// An unknown error of a probe, which has opened the breaker again, does not end the outage.
+	reopened := s.Released != 0 && s.Reason == waitqueue.Unavailable && !r.Neutral && !c.Accepts && r.Kind != attempts.Hopeless
+	s.Sent, s.Token, s.Last, s.Rejection, s.failedAt = s.Sent+1, budget.Token{}, *r, attempts.Result{}, now
+	s.Released, s.Diagnosis, s.untimed, s.configured = 0, waitqueue.Diagnosis{}, 0, false
+	s.Reason, s.At, s.awaited = reasonToWait(l, r, &c), c, l.Await > 0 && r.Unreached
+	if s.awaited || s.Reason == 0 && reopened {
+		s.Reason = waitqueue.Unavailable
+	}
+	s.late = s.Reason == waitqueue.Limited
+}
+
+// Rejected updates the reason to wait after an endpoint has rejected an attempt, or would do so. If
+// several endpoints reject a call, one that is only busy takes precedence, because it will be the
+// first to accept the call.
+func (s *State) Rejected(l *Limits, r *attempts.Result, c Condition) {
+	reason := reasonToWait(l, r, &c)
+	if reason != 0 && (r.ForLatency || r.Kind == attempts.Open && c.Unresponsive) && s.Sent == 0 {
+		s.untimed = max(s.untimed, min(l.Untimed, c.ExpectedHang))
+	}
+	if s.Rejection.Err != nil && s.Reason != 0 && reason != waitqueue.Limited {
+		return
+	}
+	// A rejection does not say why the breaker opened, so the last attempt at the endpoint decides.
+	// This process may have made none, or a probe may just be closing the breaker.
+	s.Reason, s.At, s.late, s.gated, s.configured = reason, c, r.AtLimit, r.Kind == attempts.SharedOpen, r.Configured
+	s.awaited = l.Await > 0 && reason == waitqueue.Unavailable && !r.Partial && (c.Unreached || s.gated && c.Clean || s.awaited && c.Accepts)
+}
+
+// reasonToWait returns what a call could wait for after a result, or 0 if waiting would not help.
+func reasonToWait(l *Limits, r *attempts.Result, c *Condition) waitqueue.Reason {
+	if c.Settled || r.Hopeless {
+		return 0
+	}
+	switch r.Kind {
+	case attempts.Unreachable, attempts.Unavailable, attempts.Open, attempts.SharedOpen:
+		return waitqueue.Unavailable
+	case attempts.Dependency:
+		return waitqueue.Dependency
+	case attempts.Throttled:
+		return waitqueue.Throttled
+	case attempts.Spike:
+		return waitqueue.Spike
+	case attempts.Limited:
+		if r.Stalled || r.AtLimit && c.Unresponsive && !c.Responding {
+			return waitqueue.Unavailable
+		}
+		return waitqueue.Limited
+	case attempts.TimedOut: // while others succeed, a timeout shows only that one request takes long
+		switch {
+		case l.LongPoll:
+		case c.TimedOutWhileSlow(r), c.Overloaded && !c.Silent:
+			return waitqueue.Limited
+		case c.Silent:
+			return waitqueue.Unavailable
+		}
+	case attempts.Unknown: // it may be the application's own error
+		if c.MaySwitch && r.Pause == 0 && !r.Permanent {
+			return waitqueue.Unavailable
+		}
+	default:
+	}
+	if r.Pause > 0 {
+		return waitqueue.Throttled
+	}
+	return 0
+}
+
+// Failure returns what the queue should learn from the last attempt, which has a Reason. anyHealthy
+// says whether the last attempts at any endpoint have succeeded.
+func (s *State) Failure(l *Limits, anyHealthy bool) waitqueue.Failure {
+	r := &s.Last
+	// A timeout may come from a stale connection in a pool. New calls must then go on, because each
+	// of them uses up one such connection.
+	conclusive := !r.TimedOut || r.Mark.Stalled || r.Unreached
+	pause, _ := s.pause(l)
+	return waitqueue.Failure{Reason: s.Reason, TimedOut: r.TimedOut, Everywhere: conclusive && !anyHealthy, Pause: pause, Median: s.At.Latency}
+}
+
+// Diagnosed records what the queue has concluded from that Failure.
+func (s *State) Diagnosed(d waitqueue.Diagnosis) {
+	if s.Diagnosis, s.failures = d, s.failures+1; d.Blameless && !s.Last.Unreached {
+		s.excused++
+	}
+}
+
+// Begin records that a Step has been carried out, so that the next attempt follows.
+func (s *State) Begin(step *Step) {
+	switch step.Do {
+	case Move:
+		s.takesOver = s.takesOver || step.TakesOver
+		return
+	case Queue:
+		s.takesOver, s.Released, s.untimed = s.Last.Unreached, s.Queued, 0
+	case KeepTrying: // the budget and the breaker treat it as a first attempt, so that it can be a probe
+		s.rounds, s.uncounted, s.afterTimeout = s.rounds+1, s.Sent, false
+	default:
+		if s.rejected() && !s.takesOver {
+			s.unsent++
+		}
+		s.uncounted, s.takesOver, s.afterTimeout = s.Sent-int32(s.counted()), false, s.Last.TimedOut || s.Last.Late
+	}
+	s.Rejection, s.Denied, s.Deferable, s.Queued, s.GaveUp, s.Swap = attempts.Result{}, nil, false, 0, false, false
+}
+
+// counted returns how many attempts count towards Limits.Attempts. Those that were taken over do
+// not, unless the program's own function has failed to connect everywhere: it has run each time.
+func (s *State) counted() int {
+	if s.Last.Unreached && !s.Last.Mark.Unreached {
+		return int(s.Sent)
+	}
+	return int(s.Sent - s.uncounted)
+}
+
+func (s *State) rejected() bool { return s.Rejection.Err != nil }
+
+// Latest returns the result that the next Step follows from.
+func (s *State) Latest() *attempts.Result {
+	if s.rejected() {
+		return &s.Rejection
+	}
+	return &s.Last
+}
+
+// usedAllSends reports whether the call has used up a MaxAttempts that the program has set. A call
+// with a single attempt runs again only if a transport vouches that nothing has reached a server.
+func (s *State) usedAllSends(l *Limits) bool {
+	return s.reached >= l.Sends || l.Sends == 1 && s.Sent > 0 && !s.Last.Mark.Unreached
+}
+
+// pause returns the delay that the server has requested, or false if that exceeds MaxRetryAfter.
+func (s *State) pause(l *Limits) (time.Duration, bool) {
+	if d, ok := l.Backoff.MinDelay(s.Last.Pause); ok {
+		return d, true
+	}
+	return 0, false
+}
+
+// TimedOutWhileSlow reports whether r is a timeout, and the endpoint's baseline latency exceeds half
+// of the timeout. A prompt retry there would add load, and probably time out too.
+func (c *Condition) TimedOutWhileSlow(r *attempts.Result) bool {
+	return r.TimedOut && !r.AtProxy && c.HighBaseline
+}
+
+// Awaited reports whether the call waits by Limits.Await.
+func (s *State) Awaited() bool { return s.awaited }
+
+// CutShort reports whether an attempt was ended by its context, so that its error says nothing about
+// the endpoint's state.
+func CutShort(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
+}

@@ -1,0 +1,93 @@
+package call
+
+import (
+	"context"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
+)
+
+// wait is where every call waits between two attempts. It reports whether the wait has run its
+// course: false if the caller has given up, the client is closed, or the queue has not released
+// the call.
+func (l *Loop) wait(ctx context.Context, step *Step, onJoin func()) (ok bool) {
+	var began time.Duration
+	begin := func(minDelay time.Duration, hook bool) {
+		if holder := l.Last.Mark.Holder; holder != nil && (step.Do == Queue || step.Do == Hold) {
+			holder.Release() // the call must not occupy a connection for an unknown time
+		}
+		if h := l.Policy.OnWait; h != nil && hook {
+			h(ctx, l.Policy.Service, max(int(l.Sent), 1), l.Latest().Err, minDelay)
+		}
+		began = clock.Now() // the time in the hook does not count as waiting for the service
+	}
+	if r := &step.Request; step.Do == Queue {
+		l.Queued = l.Policy.Queue().Wait(ctx, l.Terms.End(), l.place(), *r, l.rejected() && !r.Swap, func() {
+			if l.Since == 0 {
+				if l.Since = clock.Now(); onJoin != nil {
+					onJoin()
+				}
+			}
+			begin(max(r.NotBefore-clock.Now(), 0), !l.rejected() && !l.awaited)
+		})
+		ok, l.GaveUp = l.Queued.Proceeds(), began != 0
+		l.interrupted = l.Queued == waitqueue.Cancelled
+	} else {
+		begin(step.Delay, step.Do == Retry || step.Do == KeepTrying)
+		ok = l.sleep(ctx, step.Delay)
+		l.interrupted = !ok
+	}
+	if began == 0 {
+		return false
+	}
+
+	now := clock.Now()
+	if now-began >= attempts.MinDownstreamWait {
+		l.Terms.Request().Waited(began, now)
+	}
+	if step.Do == Queue {
+		l.Denied, l.Waited = nil, waitqueue.Wait{Reason: l.Reason, Duration: l.Waited.Duration + now - began}
+		if h := l.Policy.OnQueued; h != nil {
+			h(ctx, l.Policy.Service, waitqueue.Wait{Reason: l.Reason, Duration: now - began})
+		}
+	}
+	return ok
+}
+
+func (l *Loop) sleep(ctx context.Context, d time.Duration) bool {
+	if d <= 0 {
+		return ctx.Err() == nil
+	}
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return ctx.Err() == nil
+	case <-ctx.Done():
+	case <-l.Terms.End():
+	case <-l.Policy.Closed:
+	}
+	return false
+}
+
+func (l *Loop) place() *waitqueue.Call {
+	if l.Place == nil {
+		l.Place = new(waitqueue.Call)
+	}
+	return l.Place
+}
+
+// Settle gives up the slot that is reserved for a released call; see waitqueue.Queue.Settle.
+func (l *Loop) Settle() {
+	if l.Since != 0 {
+		l.Policy.Queue().Settle(l.Place)
+	}
+}
+
+// HasTime reports whether the deadline of ctx leaves time for an attempt with the given latency.
+func HasTime(ctx context.Context, latency time.Duration) bool {
+	deadline, limited := ctx.Deadline()
+	return !limited || time.Until(deadline) > latency
+}
