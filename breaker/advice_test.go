@@ -137,7 +137,9 @@ func TestClusterHandlesPartialFailures(t *testing.T) {
 			{true, 10, breaker.Open},
 		} {
 			c := newAdvisor()
-			b := breaker.New("a", in(c))
+			config := in(c)
+			config.OpenTimeout = 10 * time.Second
+			b := breaker.New("a", config)
 			c.publish(model.Advice{AdmitRatio: model.AdmitAll, RecentlyCoordinated: tc.lately})
 			for range 60 {
 				times(10-tc.failures, b, nil)

@@ -26,7 +26,7 @@ func (b *Breaker) Planned() bool { return false }
 // Hasten lets the next call through as the probe before OpenTimeout has passed.
 //
 // Deprecated: a failover.Group does this for you.
-func (b *Breaker) Hasten() bool { return b.record.Hasten() }
+func (b *Breaker) Hasten() bool { return b.record.Hasten(false) }
 
 // Locate reports to the cluster this process's zone, whether it prefers another endpoint, and the
 // capacity of this one.

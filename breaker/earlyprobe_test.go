@@ -2,6 +2,7 @@ package breaker_test
 
 import (
 	"context"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -110,6 +111,32 @@ func TestRestart(t *testing.T) {
 			}
 			if took := time.Since(began) - gone; took > late+2*time.Millisecond {
 				t.Errorf("a server that was gone for %v got the first call %v after its return", gone, took)
+			}
+		})
+	}
+}
+
+func TestOnlyADefaultBreakerProbesEarly(t *testing.T) {
+	unreached := &net.OpError{Op: "dial", Err: errDown}
+	for _, test := range []struct {
+		config  breaker.Config
+		err     error
+		openFor time.Duration
+	}{
+		{breaker.Config{}, errDown, 500 * time.Millisecond},
+		{breaker.Config{}, unreached, 10 * time.Millisecond},
+		{breaker.Config{OpenTimeout: 10 * time.Second}, errDown, 10 * time.Second},
+		{breaker.Config{OpenTimeout: 10 * time.Second}, unreached, time.Second},
+		{breaker.Config{ConsecutiveFailures: 10}, errDown, 10 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := breaker.New("a", test.config)
+			times(10, b, test.err)
+			time.Sleep(test.openFor)
+			before := times(5, b, nil)
+			time.Sleep(test.openFor/10 + 1)
+			if after := times(5, b, nil); before != 0 || after != 5 {
+				t.Errorf("%+v: %d calls were sent in the open time, and %d of 5 after it", test, before, after)
 			}
 		})
 	}

@@ -11,13 +11,14 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // settings returns the settings that make a plain gobreaker match a Config.
-func settings(c Config, openFor time.Duration) gobreaker.Settings {
+func settings(c resolvedConfig, openFor time.Duration) gobreaker.Settings {
 	return gobreaker.Settings{
 		Interval: c.Window, BucketPeriod: c.Window / 10, Timeout: openFor,
 		IsExcluded: func(err error) bool { return errors.Is(err, errAside) },
@@ -62,7 +63,7 @@ type inFlight struct {
 // each. It returns the functions that end them, or nil for a call that was refused.
 type twins struct {
 	t       *rapid.T
-	config  Config
+	config  resolvedConfig
 	state   func() (ours, theirs string)
 	call    func(result error) (ours, theirs bool)
 	begin   func() (ours, theirs func(error))
@@ -155,12 +156,12 @@ func (w *twins) land(i int) {
 // endpoints that were not reached, but such errors are not among the results.)
 func (w *twins) step(d time.Duration) {
 	for i := len(w.flying) - 1; i >= 0; i-- {
-		if clock.Now()+d-w.flying[i].since > stuckProbeTimeout {
+		if clock.Now()+d-w.flying[i].since > model.StuckProbeTimeout {
 			w.land(i)
 		}
 	}
-	for ; d > 0; d -= idleExpiry / 2 {
-		time.Sleep(min(d, idleExpiry/2))
+	for ; d > 0; d -= model.IdleExpiry / 2 {
+		time.Sleep(min(d, model.IdleExpiry/2))
 		w.state()
 	}
 }

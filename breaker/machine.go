@@ -22,11 +22,10 @@ func (m *machine) State() string { return (*Breaker)(m).localState().String() }
 // Reconfigure replaces the thresholds and timeouts of a breaker that belongs to a failover.Group, which
 // has validated c. The breaker keeps its state and its counts. The other fields of c are not used.
 func (m *machine) Reconfigure(c Config) {
-	next := *m.config.Load()
-	next.MinRequests, next.FailureRatio, next.ConsecutiveFailures = c.MinRequests, c.FailureRatio, c.ConsecutiveFailures
-	next.OpenTimeout, next.AttemptTimeout, next.adaptiveStreak = c.OpenTimeout, c.AttemptTimeout, false
-	next = next.withDefaults()
-	m.config.Store(&next)
+	was := m.config.Load()
+	c.Service, c.Window, c.Classify, c.Hooks = was.Service, was.Window, was.Classify, was.Hooks
+	next := c.resolve(was.InGroup)
+	m.config.Store(next)
 	m.shared.SetPolicy(next.policy())
 	(*Breaker)(m).updateRecord()
 	m.current.Load().refusal.Store(nil) // it has the time of the next probe
@@ -68,13 +67,9 @@ func (m *machine) FailsFast() bool {
 	return l.unreachable.Load() && l.earlyProbes.Load() == 0
 }
 
-func (m *machine) Hasten() bool { return m.hasten(false) }
+func (m *machine) MinOpen() time.Duration { return m.config.Load().MinOpen }
 
-func (m *machine) Expedite() bool { return m.hasten(true) }
-
-// hasten admits the next call as the probe. With atOnce it skips the minimum open time, unless the
-// last probe has timed out.
-func (m *machine) hasten(atOnce bool) bool {
+func (m *machine) Hasten(paced bool) bool {
 	b := (*Breaker)(m)
 	a := b.shared.Advice()
 	if a.ReplacesBreaker() || a.Frozen || a.Outage.Down() {
@@ -82,8 +77,8 @@ func (m *machine) hasten(atOnce bool) bool {
 	}
 	now := clock.Now()
 	l := b.machine(a, now)
-	wait := min(l.minOpenTime(), l.openFor())
-	if atOnce && l.earlyProbes.Load() == 0 {
+	wait := l.describe().EarlyProbeDelay()
+	if paced && l.earlyProbes.Load() == 0 {
 		wait = 0
 	}
 	if State(l.state.Load()) != Open || now-time.Duration(l.openedAt.Load()) <= wait || l.probeEarly.Swap(true) {

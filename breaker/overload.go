@@ -11,11 +11,9 @@ import (
 
 // This file keeps the local breaker closed on failures that overload or stale connections explain.
 
-// delegatesOverload reports whether the local state machine leaves possible overload to the
-// concurrency limit and the cluster. It then opens only if almost no attempt succeeds. A rule for
-// opening that the program has set takes precedence over the limit, but not over the cluster.
-func (b *Breaker) delegatesOverload(a *model.Advice) bool {
-	return a.RecentlyCoordinated && !(b.config.Load().customRule && a.Standalone()) && !b.shared.WatchOnly()
+// delegatesOverload is model.BreakerRules.DelegatesOverload, provided that a concurrency limit is enforced.
+func (b *Breaker) delegatesOverload() bool {
+	return b.config.Load().DelegatesOverload(b.shared.Advice()) && !b.shared.WatchOnly()
 }
 
 // staleConnectionPeriod is how long after a success broken connections may all be stale ones to a
@@ -27,11 +25,14 @@ const staleConnectionPeriod = 5 * time.Second
 // neutral for failures that stale connections or overload explain, unless calls can go elsewhere.
 // The limiter has already recorded the attempt.
 func (b *Breaker) localOutcome(o model.Outcome, result *attempts.Result, now time.Duration) model.Outcome {
-	elsewhere := b.record.Service != nil && !b.record.OnlyEndpoint.Load()
-	switch {
-	case o == model.Failure && !b.config.Load().customRule && !elsewhere && result.Broke && b.record.Responses.SucceededWithin(staleConnectionPeriod, now),
-		o == model.Failure && !b.config.Load().customRule && b.fullButWorking(result, now) && !b.hasAlternative(),
-		o == model.Slow && b.shared != nil && b.delegatesOverload(b.shared.Advice()) && (b.record.OnlyEndpoint.Load() || !b.sequential(now) && !b.unresponsive(now)):
+	c, only, excused := b.config.Load(), b.record.Indispensable(), false
+	if o == model.Slow {
+		excused = !c.CountsTimeout(b.delegatesOverload(), only, b.limitHelps(now))
+	} else if !c.OwnThresholds && o == model.Failure {
+		stale := (only || !c.InGroup) && result.Broke && b.record.Responses.SucceededWithin(staleConnectionPeriod, now)
+		excused = stale || b.fullButWorking(result, now) && !b.hasAlternative()
+	}
+	if excused {
 		return model.Neutral
 	}
 	return o
@@ -70,23 +71,17 @@ func (b *Breaker) hasAlternative() bool {
 	return b.record.Group != nil && b.record.Group.HasAlternative()
 }
 
-// unresponsive reports whether the concurrency limit has found the endpoint unresponsive, and
-// timeouts should open the breaker. They should if calls go elsewhere, and at a standalone
-// breaker whose limit has been lowered, so that its state and hooks report them.
-func (b *Breaker) unresponsive(now time.Duration) bool {
-	w := b.shared.LimiterState(now)
-	return w.NoRetry && (b.record.Standalone && w.Limit > 0 || b.bypassed(now))
+// bypassedForTimeouts reports whether the endpoint is unresponsive, and its group has lately sent
+// calls to a healthier one instead.
+func (b *Breaker) bypassedForTimeouts(now time.Duration) bool {
+	return now-b.record.BypassedAt() < model.IdleExpiryInGroup && b.shared.LimiterState(now).NoRetry
 }
 
-// bypassed reports whether the group has lately sent calls to a healthier endpoint instead.
-func (b *Breaker) bypassed(now time.Duration) bool {
-	return now-b.record.BypassedAt() < idleExpiryInGroup
-}
-
-// sequential reports whether this process makes one call at a time. The concurrency limit always
-// admits such calls, so if each of them times out, only the local state machine can redirect the
-// next ones.
-func (b *Breaker) sequential(now time.Duration) bool {
+// limitHelps reports whether timeouts can be left to the concurrency limit. They cannot if this
+// process makes one call at a time, which the limit always admits. An unresponsive endpoint should
+// also open the breaker if calls go elsewhere, or if only the breaker's state and hooks can report it.
+func (b *Breaker) limitHelps(now time.Duration) bool {
 	w := b.shared.LimiterState(now)
-	return w.InFlight == 0 && w.AdmitRatio == 1
+	sequential := w.InFlight == 0 && w.AdmitRatio == 1
+	return !sequential && !(w.NoRetry && b.record.Standalone && w.Limit > 0) && !b.bypassedForTimeouts(now)
 }

@@ -53,7 +53,9 @@ func TestDoAndAllowShareTheirState(t *testing.T) {
 func TestOwnPathIsProbedEachSecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newAdvisor()
-		b := breaker.New("a", in(c))
+		config := in(c)
+		config.OpenTimeout = 10 * time.Second
+		b := breaker.New("a", config)
 		times(row, b, errDown)
 		time.Sleep(2 * time.Second)
 		if got := times(5, b, nil); got != 0 {

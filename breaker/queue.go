@@ -64,4 +64,4 @@ func (b *Breaker) onlyBusy(rejection error) bool {
 
 // waitsForSlots reports whether calls wait at the concurrency limit. They do not if the program has
 // set OpenTimeout or the rule for opening.
-func (c *Config) waitsForSlots() bool { return !c.customRule && !c.ownOpenTimeout }
+func (c *resolvedConfig) waitsForSlots() bool { return !c.OwnThresholds && c.MinOpen == 0 }

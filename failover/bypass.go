@@ -44,9 +44,9 @@ func (s *endpointStats) withSchedule(f func(*probing.Schedule)) {
 // setCheckFailing records whether the endpoint fails its health check. When it passes again, a call
 // may probe it, but only that call's success closes the breaker.
 func (s *endpointStats) setCheckFailing(failing bool) {
-	if s.checkFailing.Swap(failing) && !failing && !s.OwnOpenTimeout.Load() {
+	if s.checkFailing.Swap(failing) && !failing && s.MinOpen() == 0 {
 		s.withSchedule((*probing.Schedule).Expedite)
-		s.Expedite()
+		s.Hasten(true)
 	}
 }
 
@@ -86,7 +86,7 @@ func (t *target) bypass(ctx context.Context, terms *attempts.Terms, timeout time
 		return 0, &breaker.OpenError{Service: t.group.service, Endpoint: t.Name, Source: breaker.SourceLocal, HealthCheck: true}
 	}
 	a, now := t.Advice(), clock.Now()
-	if a.Overridden() || t.OwnOpenTimeout.Load() || t.Shared.WatchOnly() || t.MayNest(terms, now) {
+	if a.Overridden() || t.MinOpen() > 0 || t.Shared.WatchOnly() || t.MayNest(terms, now) {
 		return timeout, nil
 	}
 	kind, shared := t.kindOf(terms), t.Shared.InOutage(now, a)

@@ -11,5 +11,5 @@ import (
 // restart that can leave no endpoint: the first server is back, but its breaker is still open when
 // the second one goes down.
 func (g *Group) probesEarly(t *target) bool {
-	return (t.FailsFast() || g.earlyProbes.Due(clock.Now())) && t.Hasten()
+	return (t.FailsFast() || g.earlyProbes.Due(clock.Now())) && t.Hasten(false)
 }

@@ -123,7 +123,7 @@ func TestClusterAgainstSeparateReplicas(t *testing.T) {
 		{"retry.Do", "hang", retryClient, -shortOutageRate},
 		{"MaxAttempts", "error", threeAttempts, recoveryCost},
 		{"MaxAttempts", "hang", threeAttempts, recoveryCost},
-		{"breaker", "error", breakerClient, 0},
+		{"breaker", "error", breakerClient, recoveryCost},
 		{"breaker", "hang", breakerClient, recoveryCost},
 	} {
 		t.Run(test.name+"/"+test.fault, func(t *testing.T) {

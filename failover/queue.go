@@ -39,10 +39,10 @@ func (g *Group) reportSuccess(t *target, at *health.Attempt, released *waitqueue
 	if !q.Watching() && released == nil {
 		return
 	}
-	if q.Succeeded(released, waitqueue.Success{Latency: at.Took, Median: t.Latency.Value()}) && g.current().Breaker.OpenTimeout == 0 {
+	if q.Succeeded(released, waitqueue.Success{Latency: at.Took, Median: t.Latency.Value()}) && t.MinOpen() == 0 {
 		// Probe the other endpoints too, or the first one to recover would get the whole backlog.
 		for _, other := range g.table.Load().targets {
-			other.Expedite()
+			other.Hasten(true)
 		}
 	}
 }
@@ -84,8 +84,8 @@ func (l *retryLoop) expedite(t *target) bool {
 	switch {
 	case l.Released != waitqueue.Probe:
 		return false
-	case l.group.current().Breaker.OpenTimeout != 0:
+	case t.MinOpen() > 0:
 		return l.Awaited() && l.group.probesEarly(t)
 	}
-	return t.Expedite()
+	return t.Hasten(true)
 }

@@ -217,10 +217,8 @@ func identical(a, b reflect.Value) bool {
 func (g *Group) install(c *snapshot) {
 	c.calls = g.callPolicy(&c.Config)
 	g.live.Store(c)
-	targets := g.table.Load().targets
-	for _, t := range targets {
+	for _, t := range g.table.Load().targets {
 		t.Record.Breaker.(interface{ Reconfigure(breaker.Config) }).Reconfigure(c.breaker(g.service))
-		t.OnlyEndpoint.Store(len(targets) == 1 && c.Breaker.OpenTimeout == 0)
 	}
 	g.updateQueue()
 }

@@ -127,14 +127,14 @@ func newPlain(from breaker.Config) original {
 	c := Config{
 		Window: from.Window, OpenTimeout: from.OpenTimeout,
 		MinRequests: from.MinRequests, FailureRatio: from.FailureRatio, ConsecutiveFailures: from.ConsecutiveFailures,
-	}.withDefaults()
+	}.rules()
 	var all model.FailureRuns
 	return plain{timeout: c.OpenTimeout, g: gobreaker.NewTwoStepCircuitBreaker[any](gobreaker.Settings{
 		Interval: c.Window, BucketPeriod: c.Window / 10, Timeout: c.OpenTimeout,
 		IsExcluded: func(err error) bool { return err == errAside },
 		ReadyToTrip: func(n gobreaker.Counts) bool {
 			all.Add(n.ConsecutiveFailures, n.TotalSuccesses)
-			if c.ConsecutiveFailures > 0 && n.ConsecutiveFailures >= uint32(c.ConsecutiveFailures) && !(c.defaultStreak && all.ByChance(n.TotalFailures)) {
+			if c.ConsecutiveFailures > 0 && n.ConsecutiveFailures >= uint32(c.ConsecutiveFailures) && !(c.AdaptiveStreak && all.ByChance(n.TotalFailures)) {
 				return true
 			}
 			done := n.TotalFailures + n.TotalSuccesses

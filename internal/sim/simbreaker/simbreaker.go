@@ -7,8 +7,8 @@
 // lock, no goroutine, and no allocation after New. The tests in differential_test.go run both
 // implementations on the same traces and compare them.
 //
-// The package has the state machine only. It leaves out throttling, hooks, latency, Retryable and
-// Report.
+// The package has the state machine only, and takes its decisions from model.BreakerRules. It leaves
+// out throttling, hooks, latency, Retryable and Report.
 //
 // These are its rules. A life is the time between two complete resets of the machine, and a
 // generation is the time between two changes of its state.
@@ -33,30 +33,18 @@
 //     dropped.
 //  7. A breaker that has been open for half a second may be asked for an early probe. Each time
 //     such a probe times out, the wait for the next one doubles, up to the open time. A breaker
-//     with SoleEndpoint stays open only for that wait, and for two seconds at most.
+//     with SoleEndpoint stays open only for that wait, and for two seconds at most. So does
+//     one outside a group that has the default thresholds, unless OpenTimeout is set.
 //  8. Unless OpenTimeout is set, a retry may follow a failed probe through the open breaker, once
 //     in 20 s. If it succeeds, a new life begins.
 package simbreaker
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/model"
-)
-
-// These constants have the values of the unexported constants of package breaker.
-const (
-	stuckAfter           = 10 * time.Second       // minimum time after which a probe counts as stuck
-	expires              = time.Minute            // an open breaker that is unused for this long is reset
-	expiresInGroup       = 20 * time.Second       // the same in a failover.Group
-	overloadFailureRatio = .9                     // minimum failure ratio while overload is handled elsewhere
-	ownPathOpenTime      = time.Second            // open time if only this member's path is broken
-	earlyProbeDelay      = 500 * time.Millisecond // open time before the first early probe
-	maxSoleOpenTime      = 2 * time.Second        // longest open time of a sole endpoint
-	secondProbeInterval  = 20 * time.Second       // between retries that follow a failed probe
 )
 
 // Config has the fields of breaker.Config that configure the local rule. The zero value of a field
@@ -69,15 +57,11 @@ type Config struct {
 	ConsecutiveFailures int           // default 10, if they are unlikely to be chance; negative turns the rule off
 
 	InGroup      bool // the breaker belongs to a failover.Group
-	SoleEndpoint bool // no other endpoint could take the calls, and OpenTimeout is the default
+	SoleEndpoint bool // no other endpoint could take the calls
 
 	// Sequential reports whether the process makes one call at a time, so that its concurrency
 	// limit refuses none. nil means false.
 	Sequential func(now time.Duration) bool
-
-	defaultStreak  bool // ConsecutiveFailures is the default
-	ownOpenTimeout bool // OpenTimeout is not the default
-	customTrip     bool // the trip condition is not the default
 }
 
 // State is the state of the local machine. Its values are those of breaker.State, without the
@@ -114,9 +98,11 @@ type Ticket struct {
 // Breaker models one breaker.Breaker. It is not safe for concurrent use, and time must not run
 // backwards from call to call. Create one with New.
 type Breaker struct {
-	config Config
-	random *rand.Rand
-	period time.Duration // of a bucket
+	config     model.BreakerRules
+	sole       bool // SoleEndpoint, and OpenTimeout is the default
+	sequential func(now time.Duration) bool
+	random     *rand.Rand
+	period     time.Duration // of a bucket
 
 	// One life.
 	era           uint64
@@ -133,7 +119,7 @@ type Breaker struct {
 	trippedAt   time.Duration // when it last changed from closed to open
 	opened      time.Duration // when it last opened
 	earlyProbe  bool          // an early probe was requested
-	earlyProbes int           // doublings of the wait for an early probe
+	earlyProbes int32         // doublings of the wait for an early probe
 	rolling     rollingWindow
 	rows        model.FailureRuns
 	probing     bool          // a probe is in flight
@@ -151,28 +137,22 @@ func New(c Config, r *rand.Rand, a *model.Advice) *Breaker { return NewAt(0, c, 
 
 // NewAt is like New, for a breaker that is created at time now. The buckets of the first generation
 // begin at that time.
-func NewAt(now time.Duration, c Config, r *rand.Rand, a *model.Advice) *Breaker {
-	c = c.withDefaults()
+func NewAt(now time.Duration, config Config, r *rand.Rand, a *model.Advice) *Breaker {
+	c := config.rules()
 	if c.Window < 10*time.Millisecond || c.OpenTimeout < 0 || !(c.FailureRatio >= 0 && c.FailureRatio <= 1) {
 		panic(fmt.Sprintf("simbreaker: breaker.New would not take %+v", c))
 	}
-	b := &Breaker{config: c, random: r}
+	b := &Breaker{config: c, sole: config.SoleEndpoint && c.MinOpen == 0, sequential: config.Sequential, random: r}
 	b.period, b.rolling.n = buckets(c.Window)
 	b.begin(now, orNoAdvice(a).Generation, false)
 	return b
 }
 
-func (c Config) withDefaults() Config {
-	c.customTrip = c.MinRequests != 0 || c.FailureRatio != 0 || c.ConsecutiveFailures != 0
-	c.ownOpenTimeout = c.OpenTimeout != 0
-	c.Window = cmp.Or(c.Window, model.DefaultBreakerWindow)
-	c.OpenTimeout = cmp.Or(c.OpenTimeout, model.DefaultOpenTimeout)
-	c.MinRequests = cmp.Or(c.MinRequests, model.DefaultMinRequests)
-	c.FailureRatio = cmp.Or(c.FailureRatio, model.DefaultFailureRatio)
-	if c.ConsecutiveFailures == 0 {
-		c.ConsecutiveFailures, c.defaultStreak = model.DefaultConsecutiveFailures, true
-	}
-	return c
+func (c Config) rules() model.BreakerRules {
+	return model.BreakerRules{
+		Window: c.Window, OpenTimeout: c.OpenTimeout, InGroup: c.InGroup,
+		MinRequests: c.MinRequests, FailureRatio: c.FailureRatio, ConsecutiveFailures: c.ConsecutiveFailures,
+	}.Resolve()
 }
 
 // Allow reports whether an attempt may be sent under advice a. It does not apply the admit ratio
@@ -216,7 +196,7 @@ func (b *Breaker) Done(now time.Duration, t Ticket, o model.Outcome, a *model.Ad
 		}
 		return
 	}
-	if one := b.config.Sequential; o == model.Slow && a != nil && b.defersOverload(a) && (b.config.SoleEndpoint || one == nil || !one(now)) {
+	if o == model.Slow && !b.config.CountsTimeout(b.config.DelegatesOverload(orNoAdvice(a)), b.sole, b.sequential == nil || !b.sequential(now)) {
 		o = model.Neutral
 	}
 	if o == model.Success {
@@ -246,7 +226,7 @@ func (b *Breaker) State(now time.Duration, a *model.Advice) State {
 	switch {
 	case b.stuck(now):
 		return Closed
-	case b.state == Open && now-b.since > b.openTime(a):
+	case b.state == Open && now-b.since > b.config.OpenTime(b.describe(a)):
 		return HalfOpen
 	}
 	return b.state
@@ -268,7 +248,7 @@ func (b *Breaker) ProbeEarly(now time.Duration, a *model.Advice) bool {
 		return false
 	}
 	b.renew(now, a.Generation)
-	wait := min(earlyProbeDelay<<min(b.earlyProbes, 10), b.openFor)
+	wait := b.describe(a).EarlyProbeDelay()
 	if b.state != Open || now-b.since <= wait || b.earlyProbe {
 		return false
 	}
@@ -294,7 +274,7 @@ func (b *Breaker) probed(now time.Duration, o model.Outcome) {
 	default:
 		if o == model.Failure {
 			b.earlyProbes = 0 // a fast failure costs almost nothing
-		} else if b.config.SoleEndpoint {
+		} else if b.sole {
 			b.earlyProbes++
 		}
 		b.setState(now, Open)
@@ -304,26 +284,7 @@ func (b *Breaker) probed(now time.Duration, o model.Outcome) {
 // trips reports whether a failure opens the machine.
 func (b *Breaker) trips(a *model.Advice) bool {
 	b.rows.Add(b.rolling.sum.streak, b.rolling.sum.ok)
-	ratio := b.config.FailureRatio
-	if b.defersOverload(a) {
-		ratio = max(ratio, overloadFailureRatio)
-	}
-	return b.wary || b.config.tripped(ratio, b.rolling.sum, &b.rows)
-}
-
-// defersOverload reports whether failures that may be overload are left to the concurrency limiter
-// and the cluster. An explicitly configured trip condition defers only to a cluster.
-func (b *Breaker) defersOverload(a *model.Advice) bool {
-	return a.RecentlyCoordinated && !(b.config.customTrip && a.Standalone())
-}
-
-func (c *Config) tripped(ratio float64, n counts, r *model.FailureRuns) bool {
-	if c.ConsecutiveFailures > 0 && int64(r.Last) >= int64(c.ConsecutiveFailures) && !(c.defaultStreak && r.ByChance(n.failed)) {
-		return true
-	}
-	done := n.ok + n.failed
-	return c.MinRequests > 0 && int64(done) >= int64(c.MinRequests) &&
-		float64(n.failed) >= ratio*float64(done)
+	return b.wary || b.config.Trips(b.rolling.sum.ok, b.rolling.sum.failed, &b.rows, b.config.DelegatesOverload(a))
 }
 
 // renew begins a new life if advice has ended since this one began, if a probe has taken too long,
@@ -335,11 +296,11 @@ func (b *Breaker) renew(now time.Duration, era uint64) {
 }
 
 func (b *Breaker) stuck(now time.Duration) bool {
-	if b.state == HalfOpen && b.probing {
-		return now-b.probeAt > max(b.openFor, stuckAfter)
+	since := b.opened
+	if b.probing {
+		since = b.probeAt
 	}
-	age := now - b.opened
-	return b.state != Closed && (age > b.openFor+expires || b.config.InGroup && age > b.openFor+expiresInGroup)
+	return b.state != Closed && b.config.Stuck(b.openFor, now-since, b.probing)
 }
 
 func (b *Breaker) begin(now time.Duration, era uint64, wary bool) {
@@ -355,7 +316,7 @@ func (b *Breaker) begin(now time.Duration, era uint64, wary bool) {
 // advance updates the machine to the time now.
 func (b *Breaker) advance(now time.Duration, a *model.Advice) {
 	b.grow(now)
-	if b.state == Open && now-b.since > b.openTime(a) {
+	if b.state == Open && now-b.since > b.config.OpenTime(b.describe(a)) {
 		b.setState(now, HalfOpen)
 	}
 }
@@ -366,26 +327,17 @@ func (b *Breaker) grow(now time.Duration) {
 	}
 }
 
-// openTime returns how long the machine stays open.
-func (b *Breaker) openTime(a *model.Advice) time.Duration {
-	switch {
-	case b.earlyProbe:
-		return min(b.openFor, earlyProbeDelay)
-	case b.OwnPath(a):
-		return min(b.openFor, ownPathOpenTime)
-	case b.config.SoleEndpoint:
-		return min(b.openFor, earlyProbeDelay<<min(b.earlyProbes, 10), maxSoleOpenTime)
-	}
-	return b.openFor
+func (b *Breaker) describe(a *model.Advice) model.OpenBreaker {
+	return model.OpenBreaker{Timeout: b.openFor, EarlyProbes: b.earlyProbes, Hastened: b.earlyProbe, OwnPath: b.OwnPath(a), Paced: b.sole}
 }
 
 // setState changes the state and begins a new generation.
 func (b *Breaker) setState(now time.Duration, s State) {
 	b.generation++
 	if s == Open && b.state == Closed {
-		b.trippedAt, b.secondProbeAt = now, now+secondProbeInterval
-	} else if s == Open && now >= b.secondProbeAt && !b.config.ownOpenTimeout {
-		b.secondProbe, b.secondProbeAt = true, now+secondProbeInterval
+		b.trippedAt, b.secondProbeAt = now, now+model.SecondProbeInterval
+	} else if s == Open && now >= b.secondProbeAt && b.config.MinOpen == 0 {
+		b.secondProbe, b.secondProbeAt = true, now+model.SecondProbeInterval
 	}
 	if s == Open {
 		b.opened = now

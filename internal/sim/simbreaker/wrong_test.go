@@ -153,7 +153,7 @@ func TestFaultsAreFound(t *testing.T) {
 		}}},
 		{"what has opened it is never forgotten", byDo, wrong{before: func(b *Breaker, now time.Duration) {
 			if b.state == Open {
-				b.opened = max(b.opened, now-b.openFor-expires)
+				b.opened = max(b.opened, now-b.openFor-model.IdleExpiry)
 			}
 		}}},
 		{"hastened once a second", byDo, wrong{before: func(b *Breaker, _ time.Duration) { b.earlyProbes = 0 }}},

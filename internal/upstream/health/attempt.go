@@ -83,7 +83,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 		}
 	}
 	var probe bool
-	if at.pass, probe, refusal = at.record.Enter(at.advice, at.terms, n > 1, at.Start); refusal != nil && (!at.shared || r.OwnOpenTimeout.Load()) {
+	if at.pass, probe, refusal = at.record.Enter(at.advice, at.terms, n > 1, at.Start); refusal != nil && (!at.shared || r.MinOpen() > 0) {
 		return at.refused(ctx, at.rejectedByBreaker(refusal))
 	}
 	procpause.RecordCall(at.Start)
@@ -204,7 +204,7 @@ func (at *Attempt) admit() error {
 // acquireSlot takes a slot of the concurrency limit, or returns the refusal if none is free.
 func (at *Attempt) acquireSlot() error {
 	r, n, now := at.record, at.n, at.Start
-	as := upstream.Request{UserHash: at.terms.UserHash(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Probe: at.shared, Ahead: int(at.Ahead), OnlyEndpoint: (r.OnlyEndpoint.Load() || r.Standalone) && !r.abandoned(), Lenient: r.Standalone, Timeout: at.limit.CallerTimeout, TimeoutFromClient: at.limit.Cancelled, TimeoutUnset: at.limit.Unset, Spread: Spread(now)}
+	as := upstream.Request{UserHash: at.terms.UserHash(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Probe: at.shared, Ahead: int(at.Ahead), OnlyEndpoint: (r.Indispensable() || r.Standalone) && !r.abandoned(), Lenient: r.Standalone, Timeout: at.limit.CallerTimeout, TimeoutFromClient: at.limit.Cancelled, TimeoutUnset: at.limit.Unset, Spread: Spread(now)}
 	if n <= 1 {
 		as.Class = at.terms.Priority.Class
 	}

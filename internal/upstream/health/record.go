@@ -37,16 +37,12 @@ type Record struct {
 	User   *upstream.User     // reports this breaker's properties to Shared
 	Breaker
 
-	// OnlyEndpoint is set if no other endpoint could take the calls, and the program has not
-	// configured how long the breaker stays open.
-	OnlyEndpoint atomic.Bool
+	OnlyEndpoint atomic.Bool // its group has no other endpoint
 	Streak       model.Streak
 	Latency      quantile.Median // of the attempts that succeed
 	Responses    ResponseTracker
 	Losses       Losses
 	nesting      nesting
-
-	OwnOpenTimeout atomic.Bool // the program has set how long the breaker stays open
 
 	stalled atomic.Bool // an attempt has timed out on a new connection, as only the HTTP transport can tell
 
@@ -105,11 +101,13 @@ type Breaker interface {
 	// no other endpoint. It returns false and changes nothing unless the local rules, not advice,
 	// have kept the breaker open for 0.5 s, or less if the endpoint refuses connections. That time
 	// doubles with each early probe that times out, up to OpenTimeout.
-	Hasten() bool
+	//
+	// paced is for callers that set the pace of probes themselves, such as a wait queue. They need not
+	// wait, unless the last probe has timed out.
+	Hasten(paced bool) bool
 
-	// Expedite is Hasten for the probes of a wait queue, which sets their pace itself. It does not
-	// need the half second, unless the last probe has timed out.
-	Expedite() bool
+	// MinOpen returns model.BreakerRules.MinOpen, which Hasten leaves to its callers.
+	MinOpen() time.Duration
 }
 
 // Pass is the permission of a state machine for an attempt.
@@ -128,6 +126,10 @@ func (r *Record) Open(shared *upstream.Endpoint, b Breaker) {
 	r.Shared, r.Breaker = shared, b
 	r.User = shared.Join(b)
 }
+
+// Indispensable reports whether no other endpoint could take the calls, and the program has not
+// asked the breaker to stay open nevertheless.
+func (r *Record) Indispensable() bool { return r.OnlyEndpoint.Load() && r.MinOpen() == 0 }
 
 // Advice returns the advice in force.
 func (r *Record) Advice() *model.Advice { return r.Shared.Advice() }
