@@ -23,6 +23,10 @@ type Explanation struct {
 	BudgetTokens float64 // tokens in the retry budget
 	BudgetEarns  float64 // tokens that the next first attempt earns; a success may earn more, see retry.BudgetConfig
 
+	// Policy is the effective policy as three lines of text: attempts, delays, and how long calls
+	// wait, with the setting that has decided that.
+	Policy string
+
 	Waiting     int              // calls in the wait queue; see QueueConfig
 	WaitReason  retry.WaitReason // why most of them wait; 0 if no call waits
 	LongestWait time.Duration    // time since the oldest of them first joined the queue
@@ -75,6 +79,7 @@ func (g *Group) Explain() Explanation {
 	x := Explanation{
 		Service:      g.service,
 		Status:       g.Status(),
+		Policy:       g.current().explainPolicy(),
 		Zone:         g.current().Zone,
 		Shadow:       g.shared.InShadow() != 0 || g.shared.WatchOnly(),
 		BudgetTokens: g.current().Retry.Budget.Tokens(),
@@ -137,6 +142,9 @@ func (x Explanation) String() string {
 	if x.Waiting > 0 {
 		fmt.Fprintf(&b, "; calls in the wait queue: %d, for up to %s, %s",
 			x.Waiting, clock.Format(x.LongestWait), waitqueue.Because(x.WaitReason))
+	}
+	if x.Policy != "" {
+		b.WriteString("\n" + x.Policy)
 	}
 	if a := x.Active; a != nil {
 		fmt.Fprintf(&b, "\nsince %s %v", a.Since.Format(time.DateTime), a)

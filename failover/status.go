@@ -93,6 +93,9 @@ func (l *retryLoop) countFailure(ctx context.Context) {
 	if errors.Is(ctx.Err(), context.Canceled) || ctx.Err() != nil && l.Terms.LongPoll {
 		return
 	}
+	if l.LacksMaxWait() {
+		l.group.shared.CallLackedMaxWait(clock.Now())
+	}
 	r, last := &l.Last, l.lastOutcome
 	failsCaller := ctx.Err() != nil || r.Mark.Downstream || r.Mark.Throttled || r.Mark.LostConnAt != 0 || r.Rejected
 	if l.Sent == 0 || last != model.Success && (last != model.Neutral || failsCaller) {

@@ -78,3 +78,8 @@ func contextError(ctx context.Context) error {
 	}
 	return fmt.Errorf("%w: %w", err, cause)
 }
+
+// LacksMaxWait reports whether the queue would have held a failed call, had the program set MaxWait.
+func (l *Loop) LacksMaxWait() bool {
+	return l.Limits.Queue && !l.Limits.Full && l.Reason != 0 && l.Latest().Repeat && !l.usedAllSends(&l.Limits)
+}

@@ -193,7 +193,11 @@ func (s *Service) logProblem(w *Watcher) {
 	names := s.diagnosis.chain
 	s.Cause.Store(&names)
 	st := s.status(clock.Now())
-	w.log(slog.LevelWarn, s.sentence(w, &s.recent), append(s.attrs(&s.recent), slog.Int("pods", s.pods), slog.Int("bad", s.bad),
+	text := s.sentence(w, &s.recent)
+	if s.LacksMaxWait(clock.Now()) {
+		text += ". Set Queue.MaxWait to let such calls wait for the service"
+	}
+	w.log(slog.LevelWarn, text, append(s.attrs(&s.recent), slog.Int("pods", s.pods), slog.Int("bad", s.bad),
 		slog.String("impact", string(st.Impact)), slog.String("cause", string(st.Cause)), slog.String("decided_by", st.DecidedBy.String()))...)
 }
 

@@ -24,6 +24,7 @@ type callCounter struct {
 	exact                    atomic.Bool   // see Service.CountCalls
 	failed, rejected, waited atomic.Uint32 // not yet added to total
 	broken                   atomic.Uint32 // likewise; see Service.CallBroke
+	lackedMaxWait            atomic.Int32  // the second of the last Service.CallLackedMaxWait
 
 	mu      sync.Mutex
 	total   model.CallCounts
@@ -59,6 +60,14 @@ func (s *Service) CallFailed(sent bool) {
 
 // CallBroke counts a call as failed that had counted as a success, as when its response body breaks.
 func (s *Service) CallBroke() { s.calls.broken.Add(1) }
+
+// CallLackedMaxWait records that a call has failed which would have waited with Queue.MaxWait.
+func (s *Service) CallLackedMaxWait(now time.Duration) { s.calls.lackedMaxWait.Store(secondOf(now)) }
+
+// LacksMaxWait reports whether that has happened lately.
+func (s *Service) LacksMaxWait(now time.Duration) bool {
+	return secondOf(now)-s.calls.lackedMaxWait.Load() < windowSeconds
+}
 
 // Queue counts a call that joins a wait queue for the first time.
 func (s *Service) Queue() { s.calls.waited.Add(1) }

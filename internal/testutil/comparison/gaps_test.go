@@ -9,7 +9,7 @@ var knownGaps = []struct {
 	without func(*world)
 }{
 	{
-		name:    "settings turn waiting off",
+		name:    "the settings ask for a quick failure",
 		applies: func(w world) bool { return w.settings != defaults && w.maxWait == 0 && !w.hasHealthyEndpoint() },
 		without: func(w *world) { w.maxWait = w.deadline },
 	},

@@ -23,7 +23,7 @@ var options = []struct {
 		"Subset":    {"failover defaultSubset"},
 	}},
 	{"failover.QueueConfig", map[string][]string{
-		"MaxWait": {"internal/upstream/waitqueue DefaultMaxOutage", "failover defaultMaxWait"},
+		"MaxWait": {"internal/upstream/waitqueue DefaultMaxOutage", "internal/call DefaultMaxWait"},
 	}},
 	{"failover.HealthCheck", map[string][]string{
 		"Interval": {"failover defaultHealthInterval"},

@@ -1,0 +1,50 @@
+package failover
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/call"
+)
+
+// explainPolicy returns Explanation.Policy.
+func (c *snapshot) explainPolicy() string {
+	l := call.Resolve(&c.calls.Settings, attempts.Of(context.Background()), c.calls.Budget.Budget)
+	count, timeout := fmt.Sprintf("%d by default", l.Attempts), "no AttemptTimeout"
+	if c.Retry.MaxAttempts != 0 {
+		count = fmt.Sprintf("at most %d (MaxAttempts)", l.Attempts)
+	}
+	if l.Timeout > 0 {
+		timeout = "a timeout of " + clock.Format(l.Timeout) + " each"
+	}
+	outage := c.queueLimits().MaxOutage
+	full := fmt.Sprintf("through %s of an outage, and %s in all", clock.Format(outage), clock.Format(l.Wait))
+	waiting := [...]string{
+		call.ByDefault: full + " (the default)",
+		call.ByMaxWait: full + " (Queue.MaxWait)",
+		call.BySchedule: fmt.Sprintf("through %s of an outage, or %s of a hang: the retry schedule, because of %s; set Queue.MaxWait for the full wait",
+			clock.Format(min(l.Wait, outage)), clock.Format(min(l.Wait+l.HangWait, outage)), strings.Join(c.scheduleSettings(), ", ")),
+		call.ByAwait:   fmt.Sprintf("up to %s, only for an unreachable server (Await); set Queue.MaxWait for other outages", clock.Format(l.Await)),
+		call.TurnedOff: "off (a negative Queue.MaxWait or Await, or Shadow without a Cluster)",
+	}[c.calls.Basis(0)]
+	return fmt.Sprintf("attempts: %s, with %s\ndelays: up to %s at first, doubling to %s\nwaiting: %s", count, timeout,
+		clock.Format(l.Backoff.Longest(1, 0)), clock.Format(l.Backoff.Longest(l.Attempts-1, 0)), waiting)
+}
+
+// scheduleSettings names the settings because of which calls wait only as long as their retry schedule.
+func (c *snapshot) scheduleSettings() (names []string) {
+	for name, set := range map[string]bool{
+		"Retry.MaxAttempts": c.Retry.MaxAttempts != 0, "Retry.BaseDelay": c.Retry.BaseDelay != 0, "Retry.MaxDelay": c.Retry.MaxDelay != 0,
+		"Budget": c.calls.OwnBudget, "Breaker (which rejects at once while open)": c.calls.OwnBreaker,
+	} {
+		if set {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}

@@ -1,0 +1,152 @@
+package call
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/retry/backoff"
+	"github.com/murmuration-go/murmuration/internal/testutil/property"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
+)
+
+var (
+	errAttempt = errors.New("attempt failed")
+
+	unknown     = attempts.Result{Err: errAttempt, Repeat: true}
+	permanent   = attempts.Result{Err: errAttempt, Kind: attempts.Hopeless, Permanent: true}
+	certificate = attempts.Result{Err: errAttempt, Kind: attempts.Hopeless, Repeat: true, Unreached: true}
+	refused     = attempts.Result{Err: errAttempt, Kind: attempts.Unreachable, Repeat: true, Unreached: true, Mark: attempts.Mark{Unreached: true}}
+	unavailable = attempts.Result{Err: errAttempt, Kind: attempts.Unavailable, Repeat: true}
+	timedOut    = attempts.Result{Err: errAttempt, Kind: attempts.TimedOut, Repeat: true, TimedOut: true}
+	throttled   = attempts.Result{Err: errAttempt, Kind: attempts.Throttled, Repeat: true, Pause: 5 * time.Second}
+	open        = attempts.Result{Err: errAttempt, Kind: attempts.Open, Repeat: true, Rejected: true}
+	ownOpen     = attempts.Result{Err: errAttempt, Kind: attempts.Open, Repeat: true, Rejected: true, Refusal: attempts.Refusal{Configured: true}}
+	overridden  = attempts.Result{Err: errAttempt, Kind: attempts.Overridden, Repeat: true, Rejected: true}
+)
+
+const now = time.Hour
+
+func TestPlan(t *testing.T) {
+	type results = []attempts.Result
+	second := backoff.Backoff{Base: time.Second, Max: 30 * time.Second}
+	group, three := Settings{HasQueue: true}, Settings{HasQueue: true, MaxAttempts: 3, Timeout: time.Second}
+	patient := Settings{HasQueue: true, MaxAttempts: 5, Backoff: second}
+	outage := func(s *State, _ *View) { s.Diagnosed(waitqueue.Diagnosis{Outage: true}) }
+	elsewhere := func(_ *State, v *View) { v.Next = Elsewhere }
+	noToken := func(s *State, _ *View) { s.Denied = ErrBudgetExhausted }
+	down := func(_ *State, v *View) { v.Down, v.DownSince, v.Mode = true, now, coord.RetryNone }
+	for _, tc := range []struct {
+		rule     uint8
+		name     string
+		settings Settings
+		results  results
+		change   func(*State, *View)
+		do       Action
+		wait     time.Duration // the Delay, or how long it may be in the queue
+		stop     error
+	}{
+		{1, "cancelled", group, results{refused}, func(_ *State, v *View) { v.Ended, v.Next = context.Canceled, Elsewhere }, Fail, 0, context.Canceled},
+		{2, "permanent", group, results{permanent}, elsewhere, Fail, 0, nil},
+		{3, "MaxAttempts", three, results{unavailable, unavailable, unavailable}, elsewhere, Fail, 0, nil},
+		{4, "a standby", group, results{unavailable}, elsewhere, Move, 0, nil},
+		{4, "one attempt that reached no server", Settings{MaxAttempts: 1}, results{refused}, elsewhere, Move, 0, nil},
+		{4, "a bad certificate and a standby", group, results{certificate}, elsewhere, Move, 0, nil},
+		{5, "a bad certificate", group, results{certificate}, outage, Fail, 0, nil},
+		{5, "closed", group, results{unavailable}, func(_ *State, v *View) { v.Closed = true }, Fail, 0, ErrClosed},
+		{6, "an outage", group, results{unavailable}, outage, Queue, 30 * time.Second, nil},
+		{6, "MaxWait with MaxAttempts", Settings{HasQueue: true, MaxAttempts: 3, MaxWait: time.Minute}, results{refused}, outage, Queue, time.Minute, nil},
+		{6, "Await", Settings{HasQueue: true, Await: time.Minute}, results{refused}, nil, Queue, time.Minute, nil},
+		{7, "a first failure", group, results{unavailable}, nil, Retry, 0, nil},
+		{7, "Retry-After", three, results{throttled}, nil, Retry, 5 * time.Second, nil},
+		{7, "its own delays in an outage", patient, results{refused, refused}, outage, Retry, time.Second, nil},
+		{8, "an open breaker", group, results{open}, nil, Queue, 30 * time.Second, nil},
+		{8, "the deadline", group, results{open}, func(_ *State, v *View) { v.Left = time.Second }, Queue, time.Second - deadlineMargin, nil},
+		{8, "its schedule", patient, results{open}, nil, Queue, 15 * time.Second, nil},
+		{8, "its schedule in a hang", three, results{timedOut, open}, nil, Queue, 2 * time.Second, nil},
+		{8, "no token", group, results{unavailable}, noToken, Queue, 30 * time.Second, ErrBudgetExhausted},
+		{8, "retry.Do in a shared outage", Settings{}, results{timedOut}, down, Hold, holdInterval / 2, nil},
+		{8, "retry.Do around a default breaker", Settings{Backoff: second}, results{open}, nil, Retry, time.Second / 2, nil},
+		{9, "KeepTrying", Settings{KeepTrying: true}, results{unknown, unknown, unknown}, nil, KeepTrying, keepTryingBase / 2, nil},
+		{10, "a short schedule", three, results{open}, nil, Fail, 0, nil},
+		{10, "its attempts at a closed port", three, results{refused, refused, refused}, outage, Fail, 0, nil},
+		{10, "a configured breaker", patient, results{ownOpen}, nil, Fail, 0, nil},
+		{10, "an operator", group, results{overridden}, nil, Fail, 0, nil},
+		{10, "a long outage", group, results{open}, func(s *State, _ *View) { s.Queued = waitqueue.Declined }, Fail, 0, nil},
+		{10, "no token for an unknown error", group, results{unknown}, noToken, Fail, 0, ErrBudgetExhausted},
+		{10, "Retry-After without a token", three, results{throttled}, noToken, Fail, 5 * time.Second, ErrBudgetExhausted},
+		{10, "the same with a negative Await", Settings{HasQueue: true, Await: -1}, results{throttled}, noToken, Fail, 0, ErrBudgetExhausted},
+	} {
+		l := Resolve(&tc.settings, attempts.Of(t.Context()), nil)
+		var s State
+		for _, r := range tc.results {
+			s.Record(now, &l, &r, Condition{})
+		}
+		v := View{Now: now, Left: Forever}
+		if !s.rejected() {
+			v.Next = Again
+		}
+		if tc.settings.HasQueue {
+			v.Endpoints = 1
+		}
+		if tc.change != nil {
+			tc.change(&s, &v)
+		}
+		got := Plan(&l, &s, &v)
+		if wait := max(got.Delay, got.Request.Until-now); got.Rule != tc.rule || got.Do != tc.do || wait != tc.wait || got.Stop != tc.stop {
+			t.Errorf("%s: rule %d, action %d, wait %v, stop %v; want %d, %d, %v, %v", tc.name, got.Rule, got.Do, wait, got.Stop, tc.rule, tc.do, tc.wait, tc.stop)
+		}
+	}
+}
+
+// TestPlanKeepsTheLimits drives calls that never succeed. Each must end, before its deadline and
+// within its MaxAttempts.
+func TestPlanKeepsTheLimits(t *testing.T) {
+	durations := rapid.SampledFrom([]time.Duration{0, 0, -1, time.Millisecond, time.Second, time.Minute, math.MaxInt64})
+	results := rapid.SampledFrom([]attempts.Result{unknown, refused, unavailable, timedOut, throttled, open, ownOpen})
+	property.Check(t, func(t *rapid.T) {
+		settings := Settings{
+			MaxAttempts: rapid.IntRange(0, 6).Draw(t, "attempts"), Timeout: max(durations.Draw(t, "timeout"), 0),
+			Backoff: backoff.Backoff{Base: durations.Draw(t, "base"), Max: max(durations.Draw(t, "max"), 0)},
+		}
+		if settings.HasQueue = rapid.Bool().Draw(t, "queue"); settings.HasQueue {
+			settings.MaxWait, settings.Await = durations.Draw(t, "wait"), durations.Draw(t, "await")
+		} else {
+			settings.KeepTrying = rapid.Bool().Draw(t, "keep")
+		}
+		l := Resolve(&settings, attempts.Of(context.Background()), nil)
+		var s State
+		const deadline = now + 20*time.Second
+		for at, n := now, 0; n < 1000; n++ {
+			r := results.Draw(t, "result")
+			if s.Record(at, &l, &r, Condition{Silent: true}); settings.MaxAttempts > 0 && s.reached > settings.MaxAttempts {
+				t.Fatalf("%d requests have reached the server", s.reached)
+			}
+			u := rapid.Float64Range(0, 0.999).Draw(t, "random")
+			v := View{Now: at, Left: deadline - at, Random: [2]float64{u, u}}
+			if r.Ran() {
+				v.Next = Again
+			}
+			step := Plan(&l, &s, &v)
+			if at += step.Delay; step.Delay < 0 || max(at, step.Request.Until) > deadline {
+				t.Fatalf("%+v outlasts the deadline", step)
+			}
+			if step.Do == Queue {
+				s.Since, s.Queued, at = cmp.Or(s.Since, at), waitqueue.Probe, at+waitqueue.DefaultProbeInterval
+			}
+			if step.Do == Fail || step.Do == Queue && at > step.Request.Until {
+				return
+			}
+			s.Begin(&step)
+			s.Sending()
+		}
+		t.Fatal("the call does not end")
+	})
+}
