@@ -18,6 +18,7 @@ func ExampleNew() {
 			{Name: "eu", URL: "https://eu.payments.example", Zone: "eu"},
 		},
 		Retry: retry.Policy{AttemptTimeout: time.Second},
+		Queue: failover.QueueConfig{MaxWait: 10 * time.Second},
 	})
 	if err != nil {
 		fmt.Println(err)

@@ -27,10 +27,11 @@ type QueueConfig struct {
 	//
 	// The default does not apply if the program configures how calls are retried or rejected: by
 	// MaxAttempts, BaseDelay, MaxDelay, Config.Await, a setting of the retry budget other than
-	// PerSecond, or the breaker's OpenTimeout or its rule for opening. Calls then wait only as
-	// Config.Await describes.
+	// PerSecond, or the breaker's OpenTimeout or its rule for opening. Calls then wait as long as
+	// their own attempts and delays would have lasted, or as Config.Await describes. Group.Explain
+	// gives the result.
 	//
-	// A positive value turns waiting on for such programs too. Their settings still hold: for
+	// A positive value gives such programs the full wait too. Their settings still hold: for
 	// example, MaxAttempts limits the attempts that reach a server, and the budget pays for them.
 	//
 	// A negative value means that no call waits, except for a positive Config.Await.

@@ -59,8 +59,8 @@ type Policy struct {
 
 	// Retryable reports whether an error should be retried. If it is nil, every error is. It is not
 	// called for errors marked by Permanent, after the caller's context has ended, or for refusals
-	// that never reached the endpoint: none of these is retried. It must be safe for concurrent
-	// use.
+	// that never reached the endpoint: none of these needs it. It is called once for each attempt,
+	// and must be safe for concurrent use.
 	Retryable func(error) bool
 
 	// Hedge sends a second attempt while a slow first one is still running, which shortens

@@ -20,6 +20,7 @@ func newGuard(service string) (*guard, error) {
 	g, err := failover.New(service, failover.Config{
 		Endpoints: []failover.Endpoint{{Name: "db"}}, // the server that the name currently resolves to
 		Retry:     retry.Policy{AttemptTimeout: time.Second},
+		Queue:     failover.QueueConfig{MaxWait: 10 * time.Second},
 	})
 	return &guard{group: g}, err
 }

@@ -27,6 +27,7 @@ func main() {
 		Endpoints: []failover.Endpoint{{Name: "primary", URL: "http://127.0.0.1:7980"}},
 		Cluster:   cluster, // optional: without it, decisions use only local evidence
 		Retry:     retry.Policy{AttemptTimeout: time.Second},
+		Queue:     failover.QueueConfig{MaxWait: 10 * time.Second},
 	})
 	if err != nil {
 		log.Fatal(err)

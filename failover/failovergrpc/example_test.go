@@ -50,6 +50,7 @@ func ExampleNewClient() {
 			{Name: "east", URL: east, Priority: 1},
 		},
 		Retry: retry.Policy{AttemptTimeout: 2 * time.Second},
+		Queue: failover.QueueConfig{MaxWait: 10 * time.Second},
 	})
 	if err != nil {
 		log.Fatal(err)

@@ -30,6 +30,7 @@ func ExampleNewTransport() {
 			{Name: "east", URL: east.URL + "/v1", Priority: 1},
 		},
 		Retry: retry.Policy{AttemptTimeout: 2 * time.Second},
+		Queue: failover.QueueConfig{MaxWait: 10 * time.Second},
 	})
 	if err != nil {
 		log.Fatal(err)

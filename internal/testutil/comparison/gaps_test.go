@@ -9,7 +9,7 @@ var knownGaps = []struct {
 	without func(*world)
 }{
 	{
-		name:    "the settings ask for a quick failure",
+		name:    "the settings end the wait early",
 		applies: func(w world) bool { return w.settings != defaults && w.maxWait == 0 && !w.hasHealthyEndpoint() },
 		without: func(w *world) { w.maxWait = w.deadline },
 	},
