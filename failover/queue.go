@@ -64,6 +64,7 @@ func (l *retryLoop) holdNewCall(ctx context.Context) bool {
 		Service: g.service, Endpoint: t.Name, Source: breaker.SourceLocal, Age: age,
 		Evidence: breaker.Evidence{Reporters: 1, Failures: uint64(failed), Outcomes: uint64(failed)},
 	}
+	t.AddLastError(rejection)
 	l.Failed(new(attempts.Classify(ctx, rejection, false, nil)), call.Condition{Latency: t.Latency.Value(), StalledUntil: stalledUntil})
 	first := l.step
 	l.Swap, l.step = swap, balancer.Step{}

@@ -29,7 +29,9 @@ func (t *target) checkSpillover() error {
 	if t.spillover.TokensAt(now) >= 1 {
 		return nil
 	}
-	return &breaker.OpenError{Service: t.group.service, Endpoint: t.Name, Source: breaker.SourceLocal, Spillover: limit}
+	err := &breaker.OpenError{Service: t.group.service, Endpoint: t.Name, Source: breaker.SourceLocal, Spillover: limit}
+	t.AddLastError(err)
+	return err
 }
 
 // chargeSpillover takes the token of an attempt that is sent. Concurrent attempts may overdraw the

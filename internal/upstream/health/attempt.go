@@ -226,10 +226,9 @@ func (at *Attempt) acquireSlot() error {
 }
 
 // Reject counts a first attempt that a wait queue refuses with err, as if the breaker had rejected
-// it. It adds the last error to err, which must be new. t must be the Terms of ctx.
+// it. t must be the Terms of ctx.
 func (r *Record) Reject(ctx context.Context, t *attempts.Terms, err error) {
 	at := Attempt{record: r, terms: t, n: 1, Start: clock.Now()}
-	r.AddLastError(err)
 	_ = at.refused(ctx, at.rejectedByBreaker(err))
 }
 
