@@ -52,6 +52,12 @@ func (c *Count) Succeeded(b *budget.Budget) {
 	}
 }
 
+// RepeatsTimeout reports whether the current attempt, which has ended with r, was the retry of a
+// timeout and has timed out too.
+func (c *Count) RepeatsTimeout(r *attempts.Result) bool {
+	return c.afterTimeout && (r.TimedOut || r.Late)
+}
+
 // Refund returns the token of an attempt that was not sent. b may be nil.
 func (c *Count) Refund(b *budget.Budget) {
 	if b != nil {

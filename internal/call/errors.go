@@ -45,24 +45,24 @@ func (l *Loop) Unsent(rejection error) error {
 	return rejection
 }
 
-// retriesUseless reports whether the call has ended because there are too many retries or because
+// RetriesUseless reports whether the call has ended because there are too many retries or because
 // they cannot help, and not for a reason that concerns only this call. before is how many attempts
 // the earlier hops had made.
-func (l *Loop) retriesUseless(before int) bool {
+func (s *State) RetriesUseless(stop error, before int) bool {
 	// After a timeout, another replica of this service would wait just as long.
-	timedOut := l.Last.TimedOut && !l.Last.AtProxy || l.Last.Late
-	if l.At.TimedOutWhileSlow(&l.Last) || l.Since != 0 && l.Last.TimedOut ||
-		timedOut && (int(l.Sent)+before > 1 || l.At.Unresponsive && l.Stop != nil) && (l.Stop == nil || errors.Is(l.Stop, context.DeadlineExceeded)) {
+	timedOut := s.Last.TimedOut && !s.Last.AtProxy || s.Last.Late
+	if s.At.TimedOutWhileSlow(&s.Last) || s.Since != 0 && s.Last.TimedOut ||
+		timedOut && (int(s.Sent)+before > 1 || s.At.Unresponsive && stop != nil) && (stop == nil || errors.Is(stop, context.DeadlineExceeded)) {
 		return true
 	}
-	switch l.Stop {
+	switch stop {
 	case nil:
-		return attempts.RefusesRetries(l.Last.Err)
+		return attempts.RefusesRetries(s.Last.Err)
 	case ErrBudgetExhausted, errRepeatedTimeouts, ErrRetriesOff:
 		return true
 	}
 	var e interface{ ByVerdict() bool }
-	return errors.As(l.Stop, &e) && (timedOut || e.ByVerdict())
+	return errors.As(stop, &e) && (timedOut || e.ByVerdict())
 }
 
 // contextError returns the error for a caller's context that has ended. It matches ctx.Err(), by

@@ -65,7 +65,7 @@ func (l *Loop) Start(p *Policy, t *attempts.Terms) {
 
 // Failed records an attempt that has failed or was rejected at an endpoint in the condition c.
 func (l *Loop) Failed(r *attempts.Result, c Condition) {
-	if b := l.Policy.Budget; b != nil && l.afterTimeout && (r.TimedOut || r.Late) {
+	if b := l.Policy.Budget; b != nil && l.RepeatsTimeout(r) {
 		b.RepeatedTimeout(clock.Now())
 	}
 	l.Record(clock.Now(), &l.Limits, r, c)
@@ -185,7 +185,7 @@ func (l *Loop) fail(ctx context.Context, step *Step, v *View, held time.Duration
 func (l *Loop) End(stop error) {
 	l.Refund(l.Policy.Budget.Core())
 	l.Stop = cmp.Or(stop, l.Rejection.Err)
-	if r := l.Terms.Request(); r != nil && l.retriesUseless(l.Terms.Previous()) {
+	if r := l.Terms.Request(); r != nil && l.RetriesUseless(l.Stop, l.Terms.Previous()) {
 		r.Discourage()
 	}
 }
