@@ -45,17 +45,17 @@ type Success struct {
 	Median  time.Duration // the endpoint's median latency; 0 if unknown
 }
 
-// core makes all decisions of a queue. Its methods take the time, and append the calls that must be
-// woken to woken, each with its outcome set. It is not safe for concurrent use.
+// Core makes all decisions of a queue. Its methods take the time, and TakeWoken returns the calls
+// whose wait they have ended. It is deterministic, and not safe for concurrent use.
 //
 // Calls wait in one of two lanes. Any success shows that calls in the main lane can be sent. It
 // says little about calls in the backoff lane, which failed while others succeeded, so mainly their
 // own successes release them. With a single lane, they would block the others or retry in a loop.
-type core struct {
+type Core struct {
 	Config
 	health
 	main, backoff lane
-	paused        map[*Call]struct{} // calls that wait for their Request.NotBefore
+	paused        []*Call // calls that wait for their Request.NotBefore
 
 	arrivals  uint64
 	limited   bool          // the concurrency limit has rejected the latest call in the main lane
@@ -73,9 +73,10 @@ type core struct {
 	woken     []*Call
 }
 
-func (q *core) len() int { return len(q.main.calls) + len(q.backoff.calls) + len(q.paused) }
+// Len returns how many calls wait.
+func (q *Core) Len() int { return len(q.main.calls) + len(q.backoff.calls) + len(q.paused) }
 
-func (q *core) laneFor(r Reason) *lane {
+func (q *Core) laneFor(r Reason) *lane {
 	if r == Unavailable || r == Limited {
 		return &q.main
 	}
@@ -84,7 +85,7 @@ func (q *core) laneFor(r Reason) *lane {
 
 // outageLimit returns the age from which the present outage is a long one. A stalled server gets half
 // as long again, because it first has to work off the requests that it has accepted meanwhile.
-func (q *core) outageLimit() time.Duration {
+func (q *Core) outageLimit() time.Duration {
 	switch {
 	case q.timedOut:
 		return q.MaxOutage + q.MaxOutage/2
@@ -95,7 +96,7 @@ func (q *core) outageLimit() time.Duration {
 }
 
 // longFrom returns when the present outage becomes a long one, or false if there is no outage.
-func (q *core) longFrom() (time.Duration, bool) {
+func (q *Core) longFrom() (time.Duration, bool) {
 	if q.down {
 		return q.downSince + q.outageLimit(), true
 	}
@@ -103,23 +104,28 @@ func (q *core) longFrom() (time.Duration, bool) {
 }
 
 // longOutage reports whether nothing has succeeded for so long that calls fail fast.
-func (q *core) longOutage(now time.Duration) bool {
+func (q *Core) longOutage(now time.Duration) bool {
 	from, outage := q.longFrom()
 	return outage && now >= from && now-q.lastTrouble <= q.MaxOutage && !q.reachable(now)
 }
 
-// holds reports whether new calls should wait without being sent first.
-func (q *core) holds(now time.Duration) bool {
+// Holds reports whether new calls should wait without being sent first.
+func (q *Core) Holds(now time.Duration) bool {
 	return q.confirmed() && !q.saturated(now) && !q.reachable(now) && now-q.downSince < q.outageLimit()
 }
 
-// idle reports whether the queue has no use for reports of successes.
-func (q *core) idle(now time.Duration) bool {
-	return q.len() == 0 && !q.down && q.failingSince == 0 && now-q.lastTrouble > DefaultMaxOutage
+// InShortOutage reports whether the service is down, and has been for less than Config.MaxOutage.
+func (q *Core) InShortOutage(now time.Duration) bool {
+	return q.down && now-q.downSince < q.outageLimit()
 }
 
-// failed records a failed attempt of a call.
-func (q *core) failed(now time.Duration, c *Call, f Failure) Diagnosis {
+// Idle reports whether the queue has no use for reports of successes.
+func (q *Core) Idle(now time.Duration) bool {
+	return q.Len() == 0 && !q.down && q.failingSince == 0 && now-q.lastTrouble > DefaultMaxOutage
+}
+
+// Failed records a failed attempt of a call.
+func (q *Core) Failed(now time.Duration, c *Call, f Failure) Diagnosis {
 	again := c.failures > 0 && c.successes == q.successes
 	wasDown := q.down && now-q.lastTrouble <= q.MaxOutage && (f.TimedOut || now-q.lastSuccess >= DefaultProbeInterval)
 	c.failures, c.successes = c.failures+1, q.successes
@@ -146,8 +152,8 @@ func (q *core) failed(now time.Duration, c *Call, f Failure) Diagnosis {
 	}
 }
 
-// join adds a call to the queue. It returns 0 if the call waits, and otherwise Declined or Full.
-func (q *core) join(now time.Duration, c *Call, r Request, rejected bool) Outcome {
+// Join adds a call to the queue. It returns 0 if the call waits, and otherwise Declined or Full.
+func (q *Core) Join(now time.Duration, c *Call, r Request, rejected bool) Outcome {
 	q.endProbe(c)
 	if rejected {
 		q.ramp = 0
@@ -163,13 +169,13 @@ func (q *core) join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 		return Declined
 	case r.Until <= max(now, r.NotBefore):
 		return Expired
-	case q.len()+q.elsewhere >= q.MaxCalls && !r.Unbounded:
+	case q.Len()+q.elsewhere >= q.MaxCalls && !r.Unbounded:
 		return Full
 	}
-	if q.len() == 0 && now-l.periodStart > 2*growthPeriod {
+	if q.Len() == 0 && now-l.periodStart > 2*growthPeriod {
 		l.restartGrowth(now)
 	}
-	if q.len() == 0 && c.arrival == 0 { // no tick has run meanwhile
+	if q.Len() == 0 && c.arrival == 0 { // no tick has run meanwhile
 		q.main.standingSince, q.backoff.standingSince = now, now
 	}
 	if c.lane != l {
@@ -177,7 +183,7 @@ func (q *core) join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 	}
 	// A new call may have been rejected only because waiting calls have precedence. While nothing
 	// succeeds, the probes alone take the free slots.
-	swap := r.Swap || c.arrival == 0 && r.Reason == Limited && q.ahead() > 0 && now-q.lastSuccess < probeLease
+	swap := r.Swap || c.arrival == 0 && r.Reason == Limited && q.Ahead() > 0 && now-q.lastSuccess < probeLease
 	if c.arrival == 0 {
 		q.arrivals++
 		c.arrival, c.since = q.arrivals, now
@@ -194,24 +200,30 @@ func (q *core) join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 		}
 		return 0
 	}
-	if q.paused == nil {
-		q.paused = map[*Call]struct{}{}
-	}
-	q.paused[c] = struct{}{}
+	q.paused = append(q.paused, c)
+	c.pausedIndex = len(q.paused)
 	return 0
 }
 
-// resume moves a call whose pause has ended into its lane.
-func (q *core) resume(c *Call) {
-	if _, ok := q.paused[c]; ok {
-		delete(q.paused, c)
+// Resume moves a call whose pause has ended into its lane.
+func (q *Core) Resume(c *Call) {
+	if c.pausedIndex > 0 {
+		q.unpause(c)
 		c.lane.add(c)
 	}
 }
 
-// expire ends the wait of a call at its Request.Until.
-func (q *core) expire(now time.Duration, c *Call) {
-	switch lastChance := c.request.LastChance && (!c.request.Late || q.len() <= fewCalls); {
+// unpause takes a call out of q.paused.
+func (q *Core) unpause(c *Call) {
+	n := len(q.paused) - 1
+	last := q.paused[n]
+	q.paused[c.pausedIndex-1], last.pausedIndex = last, c.pausedIndex
+	q.paused, c.pausedIndex = slices.Delete(q.paused, n, n+1), 0
+}
+
+// Expire ends the wait of a call at its Request.Until.
+func (q *Core) Expire(now time.Duration, c *Call) {
+	switch lastChance := c.request.LastChance && (!c.request.Late || q.Len() <= fewCalls); {
 	case !c.waiting:
 	case lastChance && !q.down && !q.loaded(q.latency) && c.failures == 0:
 		c.lane.miss(now)
@@ -224,8 +236,8 @@ func (q *core) expire(now time.Duration, c *Call) {
 	}
 }
 
-// cancel ends the wait of a call whose caller has given up.
-func (q *core) cancel(now time.Duration, c *Call) {
+// Cancel ends the wait of a call whose caller has given up.
+func (q *Core) Cancel(now time.Duration, c *Call) {
 	if c.waiting {
 		c.lane.miss(now)
 		q.wake(c, Cancelled)
@@ -234,7 +246,7 @@ func (q *core) cancel(now time.Duration, c *Call) {
 }
 
 // flush releases all calls, because the endpoints or an operator's override have changed.
-func (q *core) flush() {
+func (q *Core) flush() {
 	q.failedCalls = 0
 	for _, c := range q.all() {
 		if c.index > 0 {
@@ -244,15 +256,15 @@ func (q *core) flush() {
 }
 
 // close ends the wait of all calls.
-func (q *core) close() {
+func (q *Core) close() {
 	for _, c := range q.all() {
 		q.wake(c, Cancelled)
 	}
 }
 
-// tick applies the rules that depend on time alone, and returns when it is due again. That is
+// Tick applies the rules that depend on time alone, and returns when it is due again. That is
 // meaningless if no call waits.
-func (q *core) tick(now time.Duration) (next time.Duration) {
+func (q *Core) Tick(now time.Duration) (next time.Duration) {
 	q.lastTrouble = now // calls are waiting
 	if q.longOutage(now) {
 		q.evict(&q.main)
@@ -272,8 +284,13 @@ func (q *core) tick(now time.Duration) (next time.Duration) {
 	return q.sendProbe(now)
 }
 
+// TickFor returns when Tick is due for a call that has just joined with r.
+func (q *Core) TickFor(now time.Duration, r *Request) time.Duration {
+	return max(r.ProbeAt, r.NotBefore, q.probeTime(now))
+}
+
 // evict ends the wait of the calls in a lane that are not exempt.
-func (q *core) evict(l *lane) {
+func (q *Core) evict(l *lane) {
 	for _, c := range q.all() {
 		if c.lane == l && c.index > 0 && !c.request.Exempt {
 			q.wake(c, Evicted)
@@ -282,21 +299,24 @@ func (q *core) evict(l *lane) {
 }
 
 // all returns a copy of the list of waiting calls.
-func (q *core) all() []*Call {
-	all := slices.Concat(q.main.calls, q.backoff.calls)
-	for c := range q.paused {
-		all = append(all, c)
-	}
-	return all
+func (q *Core) all() []*Call {
+	return slices.Concat(q.main.calls, q.backoff.calls, q.paused)
 }
 
 // wake takes a waiting call out of the queue.
-func (q *core) wake(c *Call, o Outcome) {
+func (q *Core) wake(c *Call, o Outcome) {
 	if c.index > 0 {
 		c.lane.remove(c)
 	} else {
-		delete(q.paused, c)
+		q.unpause(c)
 	}
 	c.waiting, c.outcome, c.swapped = false, o, false
 	q.woken = append(q.woken, c)
+}
+
+// TakeWoken returns the calls whose wait has ended since it was last called; see Call.Outcome.
+func (q *Core) TakeWoken() []*Call {
+	woken := q.woken
+	q.woken = nil
+	return woken
 }

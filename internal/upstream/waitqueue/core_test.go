@@ -18,12 +18,12 @@ const (
 
 // rig drives a core as the shell does, on a clock of its own.
 type rig struct {
-	core
+	Core
 	now time.Duration
 }
 
 func newRig() *rig {
-	return &rig{core: core{Config: Config{MaxCalls: 1000, MaxOutage: DefaultMaxOutage, ProbeInterval: DefaultProbeInterval}}, now: start}
+	return &rig{Core: Core{Config: Config{MaxCalls: 1000, MaxOutage: DefaultMaxOutage, ProbeInterval: DefaultProbeInterval}}, now: start}
 }
 
 // add queues a new call that the process has rejected. It may wait for a minute unless r says otherwise.
@@ -32,7 +32,7 @@ func (r *rig) add(request Request) (*Call, Outcome) {
 	if request.Until == 0 {
 		request.Until = r.now + time.Minute
 	}
-	return c, r.join(r.now, c, request, true)
+	return c, r.Join(r.now, c, request, true)
 }
 
 func (r *rig) fill(n int, request Request) (calls []*Call) {
@@ -43,28 +43,21 @@ func (r *rig) fill(n int, request Request) (calls []*Call) {
 	return calls
 }
 
-// take returns the calls that have been woken since it was last called.
-func (r *rig) take() []*Call {
-	woken := r.woken
-	r.woken = nil
-	return woken
-}
-
 func (r *rig) advance(d time.Duration) []*Call {
 	for end := r.now + d; r.now < end; {
 		r.now = min(r.now+10*ms, end)
-		r.tick(r.now)
+		r.Tick(r.now)
 	}
-	return r.take()
+	return r.TakeWoken()
 }
 
 func (r *rig) succeed(c *Call, latency time.Duration) []*Call {
-	r.succeeded(r.now, c, Success{Latency: latency, Median: usual})
-	return r.take()
+	r.Succeeded(r.now, c, Success{Latency: latency, Median: usual})
+	return r.TakeWoken()
 }
 
 func (r *rig) fail(c *Call) Diagnosis {
-	return r.failed(r.now, c, Failure{Reason: Unavailable, Everywhere: true, Median: usual})
+	return r.Failed(r.now, c, Failure{Reason: Unavailable, Everywhere: true, Median: usual})
 }
 
 func TestOneProbeAtATime(t *testing.T) {
@@ -88,7 +81,7 @@ func TestProbesRotate(t *testing.T) {
 		c := r.advance(DefaultProbeInterval)[0]
 		order = append(order, c)
 		r.fail(c)
-		r.join(r.now, c, c.request, false)
+		r.Join(r.now, c, c.request, false)
 	}
 	if !slices.Equal(order[:4], slices.Concat(gets, gets)) {
 		t.Error("the repeatable calls do not take turns")
@@ -135,7 +128,7 @@ func TestBadRequestTakesFewTurns(t *testing.T) {
 			turns++
 		}
 		r.fail(c)
-		r.join(r.now, c, c.request, false)
+		r.Join(r.now, c, c.request, false)
 		for _, other := range r.main.calls {
 			if other != bad {
 				other.request.ProbeAt = 0
@@ -186,7 +179,7 @@ func TestReleaseOrder(t *testing.T) {
 	usualClass := r.fill(2, Request{Reason: Unavailable})
 	high := r.fill(2, Request{Reason: Unavailable, Class: -1})
 	r.release(r.now, &r.main, 6)
-	if got := r.take(); !slices.Equal(got, slices.Concat(high, usualClass, []*Call{untimed[1], untimed[0]})) {
+	if got := r.TakeWoken(); !slices.Equal(got, slices.Concat(high, usualClass, []*Call{untimed[1], untimed[0]})) {
 		t.Error("want the higher class first, then the oldest call, then calls without a timeout newest first")
 	}
 }
@@ -196,11 +189,11 @@ func TestOutageIsConfirmedByDistinctCalls(t *testing.T) {
 	for range 20 {
 		r.fail(bad)
 	}
-	if r.holds(r.now) {
+	if r.Holds(r.now) {
 		t.Error("one bad request holds back all other calls")
 	}
 	r.fail(new(Call))
-	if r.fail(new(Call)); !r.holds(r.now) {
+	if r.fail(new(Call)); !r.Holds(r.now) {
 		t.Error("three calls have failed, and new ones are still sent")
 	}
 
@@ -212,7 +205,7 @@ func TestOutageIsConfirmedByDistinctCalls(t *testing.T) {
 	for range 6 {
 		r.fail(new(Call))
 	}
-	if r.holds(r.now) {
+	if r.Holds(r.now) {
 		t.Error("six failures in a row count as an outage, although half of all attempts fail")
 	}
 }
@@ -267,8 +260,8 @@ func TestLastingOverload(t *testing.T) {
 			if !tc.overloaded {
 				return
 			}
-			if _, outcome := r.add(limited); outcome != Declined || r.len() > 0 {
-				t.Errorf("a call gets %v, and %d still wait", outcome, r.len())
+			if _, outcome := r.add(limited); outcome != Declined || r.Len() > 0 {
+				t.Errorf("a call gets %v, and %d still wait", outcome, r.Len())
 			}
 			r.advance(overloadCalm + ms)
 			if _, outcome := r.add(limited); outcome != 0 {
@@ -307,7 +300,7 @@ func TestSaturatedServerGetsFewRetries(t *testing.T) {
 		if !d.Saturated {
 			t.Fatalf("rejection %d is not taken for saturation", i)
 		}
-		r.join(r.now, c, Request{Reason: Unavailable, Until: r.now + time.Minute, Exempt: true}, false)
+		r.Join(r.now, c, Request{Reason: Unavailable, Until: r.now + time.Minute, Exempt: true}, false)
 		released += len(r.advance(10*ms)) + len(r.succeed(nil, 4*usual))
 	}
 	if released > 0 {
@@ -341,7 +334,7 @@ func TestInvariants(t *testing.T) {
 			if c.arrival == 0 {
 				allowed++
 			}
-			if r.join(r.now, c, request, c.failures == 0) == 0 {
+			if r.Join(r.now, c, request, c.failures == 0) == 0 {
 				waiting = append(waiting, c)
 			}
 		}
@@ -353,30 +346,30 @@ func TestInvariants(t *testing.T) {
 				join(t, c, false)
 			},
 			"succeed": func(t *rapid.T) {
-				r.succeeded(r.now, pick(t, &flying), Success{Latency: usual * time.Duration(rapid.IntRange(1, 9).Draw(t, "load")), Median: usual})
+				r.Succeeded(r.now, pick(t, &flying), Success{Latency: usual * time.Duration(rapid.IntRange(1, 9).Draw(t, "load")), Median: usual})
 				allowed += 2
 			},
 			"cancel": func(t *rapid.T) {
 				c := pick(t, &waiting)
 				waiting = append(waiting, c)
-				r.cancel(r.now, c)
+				r.Cancel(r.now, c)
 			},
 			"wait": func(t *rapid.T) {
 				r.now += time.Duration(rapid.IntRange(1, 400).Draw(t, "ms")) * ms
 				for _, c := range waiting {
 					if r.now >= c.request.NotBefore {
-						r.resume(c)
+						r.Resume(c)
 					}
 					if r.now >= c.request.Until {
-						r.expire(r.now, c)
+						r.Expire(r.now, c)
 					}
 				}
-				if next := r.tick(r.now); next <= r.now {
+				if next := r.Tick(r.now); next <= r.now {
 					t.Fatal("the next tick is not in the future")
 				}
 			},
 			"": func(t *rapid.T) {
-				for _, c := range r.take() {
+				for _, c := range r.TakeWoken() {
 					i := slices.Index(waiting, c)
 					if i < 0 {
 						t.Fatal("a call was woken that did not wait")
@@ -391,8 +384,8 @@ func TestInvariants(t *testing.T) {
 					flying = append(flying, c)
 					resent += min(c.failures, 1)
 				}
-				if r.len() != len(waiting) || r.len() > r.MaxCalls {
-					t.Fatalf("the queue has %d calls, %d wait, and the limit is %d", r.len(), len(waiting), r.MaxCalls)
+				if r.Len() != len(waiting) || r.Len() > r.MaxCalls {
+					t.Fatalf("the queue has %d calls, %d wait, and the limit is %d", r.Len(), len(waiting), r.MaxCalls)
 				}
 				if most := allowed + int((r.now-start)/MinProbeInterval); resent > most {
 					t.Fatalf("%d calls were sent again, and the bound is %d", resent, most)

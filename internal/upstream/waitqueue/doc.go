@@ -1,9 +1,8 @@
 // Package waitqueue holds calls in the client while they cannot be sent, and releases them when
 // they can. A waiting call costs the server nothing.
 //
-// The package has a deterministic core (all files but queue.go), which takes events
-// and the time and returns the calls to wake. The type Queue is the shell around it, and owns the
-// lock, the timer and the channels.
+// Core is deterministic: it takes events and the time, and returns the calls to wake. Queue is the
+// shell around it, and owns the lock, the timer and the channels. The simulator has its own shell.
 //
 // # Rules
 //

@@ -31,7 +31,7 @@ const (
 )
 
 // sendProbe releases a call as the probe if one is due, and returns when to ask again.
-func (q *core) sendProbe(now time.Duration) (next time.Duration) {
+func (q *Core) sendProbe(now time.Duration) (next time.Duration) {
 	next = now + q.ProbeInterval
 	if due := max(q.probeTime(now), q.pausedTo); now < due {
 		return min(next, due)
@@ -57,9 +57,9 @@ func (q *core) sendProbe(now time.Duration) (next time.Duration) {
 // backoffEnd returns when a call that joins the queue may be a probe. Its backoff is cut short just
 // before its wait ends. Otherwise a call that waits alone could fail although the server has been
 // back for seconds.
-func (q *core) backoffEnd(now time.Duration, r *Request) time.Duration {
+func (q *Core) backoffEnd(now time.Duration, r *Request) time.Duration {
 	end, outage := q.longFrom()
-	if !r.LastChance { // otherwise expire gives it an attempt at that time
+	if !r.LastChance { // otherwise Expire gives it an attempt at that time
 		end = min(end, r.Until)
 	}
 	if last := end - q.ProbeInterval; outage && r.MayHurry && !r.Exempt && now < last {
@@ -69,7 +69,7 @@ func (q *core) backoffEnd(now time.Duration, r *Request) time.Duration {
 }
 
 // probeTime returns the earliest time for the next probe.
-func (q *core) probeTime(now time.Duration) time.Duration {
+func (q *Core) probeTime(now time.Duration) time.Duration {
 	switch {
 	case q.probe != nil && q.down:
 		return max(q.nextProbe, q.lastProbe+probeLease)
@@ -83,15 +83,15 @@ func (q *core) probeTime(now time.Duration) time.Duration {
 
 // reachable reports whether a probe has been in flight for long, in an outage in which attempts had been
 // failing fast. The server is then probably back, and the call takes long by its nature.
-func (q *core) reachable(now time.Duration) bool {
+func (q *Core) reachable(now time.Duration) bool {
 	age := now - q.pendingSince
 	failedFast := q.lastFailed != 0 && !q.timedOut
 	return q.down && failedFast && q.pending != nil && !q.pending.request.Late && age >= probeLease && age < maxPendingProbe
 }
 
 // mayProbeEarly reports whether a call that is about to expire may be a probe before the next one is due.
-func (q *core) mayProbeEarly(now time.Duration) bool {
-	if q.stalled(now) && q.len() > fewCalls { // more requests would only lengthen the server's queue
+func (q *Core) mayProbeEarly(now time.Duration) bool {
+	if q.stalled(now) && q.Len() > fewCalls { // more requests would only lengthen the server's queue
 		return false
 	}
 	if q.saturated(now) || q.probe != nil && q.down {
@@ -133,7 +133,7 @@ func chooseProbe(now time.Duration, calls []*Call, stalled bool) (best *Call, du
 // short of time, or else due itself. When a server returns, the probes of all replicas reach it at
 // once and occupy it for a while. That capacity should go to the calls that cannot wait any longer.
 // The two calls exchange their backoff, so the number of probes stays the same.
-func (q *core) yieldToUrgent(now time.Duration, due *Call) *Call {
+func (q *Core) yieldToUrgent(now time.Duration, due *Call) *Call {
 	if due.lane != &q.main {
 		return due
 	}
@@ -152,7 +152,7 @@ func (q *core) yieldToUrgent(now time.Duration, due *Call) *Call {
 	return best
 }
 
-func (q *core) startProbe(now time.Duration, c *Call) {
+func (q *Core) startProbe(now time.Duration, c *Call) {
 	q.probe, q.lastProbe, q.nextProbe, c.lane.lastRelease = c, now, now+q.ProbeInterval, now
 	if q.pending == nil {
 		q.pending, q.pendingSince = c, now
@@ -160,7 +160,7 @@ func (q *core) startProbe(now time.Duration, c *Call) {
 	q.wake(c, Probe)
 }
 
-func (q *core) endProbe(c *Call) {
+func (q *Core) endProbe(c *Call) {
 	if q.probe == c {
 		q.probe = nil
 	}

@@ -22,7 +22,7 @@ type Queue struct {
 	total    *atomic.Int32 // see New
 
 	mu      sync.Mutex
-	core    core
+	core    Core
 	timer   *time.Timer   // nil until a call waits
 	timerAt time.Duration // when the timer fires; 0 if it is not running
 	closed  bool
@@ -34,7 +34,7 @@ func New(c Config, total *atomic.Int32) *Queue {
 	if total == nil {
 		total = new(atomic.Int32)
 	}
-	return &Queue{core: core{Config: c}, total: total}
+	return &Queue{core: Core{Config: c}, total: total}
 }
 
 // SetConfig replaces the limits. Waiting calls keep their places, even if there are more of them than
@@ -76,7 +76,7 @@ func (q *Queue) Holds() (failedCalls int, age time.Duration, holds bool) {
 	}
 	now := q.lock()
 	defer q.unlock(now)
-	return q.core.failedCalls, now - q.core.downSince, q.core.holds(now)
+	return q.core.failedCalls, now - q.core.downSince, q.core.Holds(now)
 }
 
 // Urgent reports whether a backlog is draining and its oldest calls are about to expire. A new call
@@ -87,7 +87,7 @@ func (q *Queue) Urgent() bool {
 	}
 	now := q.lock()
 	defer q.unlock(now)
-	return q.core.urgent(now)
+	return q.core.Urgent(now)
 }
 
 // InShortOutage reports whether the service is down, and has been for less than Config.MaxOutage.
@@ -97,14 +97,14 @@ func (q *Queue) InShortOutage() bool {
 	}
 	now := q.lock()
 	defer q.unlock(now)
-	return q.core.down && now-q.core.downSince < q.core.outageLimit()
+	return q.core.InShortOutage(now)
 }
 
 // Failed records an attempt of a call that was sent and has failed for a Reason.
 func (q *Queue) Failed(c *Call, f Failure) Diagnosis {
 	now := q.lock()
 	defer q.unlock(now)
-	return q.core.failed(now, c, f)
+	return q.core.Failed(now, c, f)
 }
 
 // Succeeded records a successful attempt, which may release calls. c is nil unless the attempt
@@ -112,9 +112,7 @@ func (q *Queue) Failed(c *Call, f Failure) Diagnosis {
 func (q *Queue) Succeeded(c *Call, s Success) (recovered bool) {
 	now := q.lock()
 	defer q.unlock(now)
-	recovered = q.core.down && c != nil
-	q.core.succeeded(now, c, s)
-	return recovered
+	return q.core.Succeeded(now, c, s)
 }
 
 // Wait blocks until the call is released, its time is over, ctx ends, or end is closed. rejected says
@@ -124,12 +122,12 @@ func (q *Queue) Wait(ctx context.Context, end <-chan struct{}, c *Call, r Reques
 	now := q.lock()
 	outcome = Cancelled
 	if !q.closed {
-		q.core.elsewhere = int(q.total.Load()) - q.core.len()
-		outcome = q.core.join(now, c, r, rejected)
+		q.core.elsewhere = int(q.total.Load()) - q.core.Len()
+		outcome = q.core.Join(now, c, r, rejected)
 	}
 	if outcome == 0 {
 		c.wake = make(chan struct{})
-		q.schedule(now, max(r.ProbeAt, r.NotBefore, q.core.probeTime(now)))
+		q.schedule(now, q.core.TickFor(now, &r))
 	}
 	q.Settle(c)
 	q.unlock(now)
@@ -162,11 +160,11 @@ func (q *Queue) Wait(ctx context.Context, end <-chan struct{}, c *Call, r Reques
 		now = q.lock()
 		if paused {
 			paused = false
-			q.core.resume(c)
+			q.core.Resume(c)
 			q.schedule(now, now)
 			timer.Reset(r.Until - now)
 		} else {
-			q.core.expire(now, c)
+			q.core.Expire(now, c)
 		}
 		q.unlock(now)
 	}
@@ -189,7 +187,7 @@ func (q *Queue) leave(c *Call) {
 	default:
 		now := q.lock()
 		defer q.unlock(now)
-		q.core.cancel(now, c)
+		q.core.Cancel(now, c)
 	}
 }
 
@@ -207,7 +205,7 @@ func (q *Queue) Flush() {
 func (q *Queue) Recovered() {
 	now := q.lock()
 	defer q.unlock(now)
-	if q.core.recovered(now); q.core.len() > 0 {
+	if q.core.Recovered(now); q.core.Len() > 0 {
 		q.schedule(now, now)
 	}
 }
@@ -230,19 +228,18 @@ func (q *Queue) lock() (now time.Duration) {
 // unlock carries out what the core has decided, and unlocks the queue.
 func (q *Queue) unlock(now time.Duration) {
 	k := &q.core
-	for _, c := range k.woken {
+	for _, c := range k.TakeWoken() {
 		if c.outcome.Proceeds() && c.request.Reason == Limited && !c.request.NewestFirst {
 			c.reserved = true
 			q.reserved.Add(1)
 		}
 		close(c.wake)
 	}
-	k.woken = nil
-	q.total.Add(int32(k.len()) - q.length.Swap(int32(k.len())))
-	q.ahead.Store(int32(k.ahead()))
-	q.holding.Store(k.holds(now))
-	q.watching.Store(!k.idle(now))
-	if k.len() == 0 && q.timerAt != 0 {
+	q.total.Add(int32(k.Len()) - q.length.Swap(int32(k.Len())))
+	q.ahead.Store(int32(k.Ahead()))
+	q.holding.Store(k.Holds(now))
+	q.watching.Store(!k.Idle(now))
+	if k.Len() == 0 && q.timerAt != 0 {
 		q.timer.Stop()
 		q.timerAt = 0
 	}
@@ -267,5 +264,5 @@ func (q *Queue) tick() {
 	now := q.lock()
 	defer q.unlock(now)
 	q.timerAt = 0
-	q.schedule(now, q.core.tick(now))
+	q.schedule(now, q.core.Tick(now))
 }

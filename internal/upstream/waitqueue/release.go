@@ -15,9 +15,10 @@ const (
 	urgency = time.Second
 )
 
-// succeeded records a successful attempt, and releases calls by slow start. c is nil unless the
-// attempt belongs to a call that was released.
-func (q *core) succeeded(now time.Duration, c *Call, s Success) {
+// Succeeded records a successful attempt, and releases calls by slow start. c is nil unless the
+// attempt belongs to a call that was released. It reports whether that call has ended an outage.
+func (q *Core) Succeeded(now time.Duration, c *Call, s Success) (recovered bool) {
+	recovered = q.down && c != nil
 	if q.down && now-q.downSince >= growthPeriod/2 {
 		q.main.restartGrowth(now)
 		q.backoff.restartGrowth(now)
@@ -56,11 +57,12 @@ func (q *core) succeeded(now time.Duration, c *Call, s Success) {
 			q.release(now, l, 1)
 		}
 	}
+	return recovered
 }
 
-// recovered ends an outage on the evidence of another process. It releases no call itself: slow start
+// Recovered ends an outage on the evidence of another process. It releases no call itself: slow start
 // begins with this queue's own next success.
-func (q *core) recovered(now time.Duration) {
+func (q *Core) Recovered(now time.Duration) {
 	if !q.down {
 		return
 	}
@@ -76,7 +78,7 @@ func (q *core) recovered(now time.Duration) {
 // rampUp is the slow start for calls that take seconds by their nature, whose round trips would take
 // too long for it. It doubles the calls that it releases with each probe interval, until an attempt
 // fails or is rejected.
-func (q *core) rampUp(now time.Duration) {
+func (q *Core) rampUp(now time.Duration) {
 	switch {
 	case len(q.main.calls) == 0:
 		q.ramp = 0
@@ -88,7 +90,7 @@ func (q *core) rampUp(now time.Duration) {
 	}
 }
 
-func (q *core) release(now time.Duration, l *lane, n int) {
+func (q *Core) release(now time.Duration, l *lane, n int) {
 	for ; n > 0; n-- {
 		if c := q.next(now, l); c != nil {
 			l.lastRelease = now
@@ -99,7 +101,7 @@ func (q *core) release(now time.Duration, l *lane, n int) {
 
 // next returns the next call of a lane, or nil. It first ends the wait of calls that can no longer
 // get a response before their deadline, since the server's work on them would be wasted.
-func (q *core) next(now time.Duration, l *lane) *Call {
+func (q *Core) next(now time.Duration, l *lane) *Call {
 	for len(l.calls) > 0 {
 		c := l.calls[0]
 		if d := c.request.Deadline; d == 0 || d-now > q.expected {
@@ -111,17 +113,17 @@ func (q *core) next(now time.Duration, l *lane) *Call {
 	return nil
 }
 
-// ahead returns how many calls in the main lane have precedence over a new call. If the next one is
+// Ahead returns how many calls in the main lane have precedence over a new call. If the next one is
 // served newest first, none has.
-func (q *core) ahead() int {
+func (q *Core) Ahead() int {
 	if len(q.main.calls) == 0 || q.main.calls[0].request.NewestFirst {
 		return 0
 	}
 	return len(q.main.calls)
 }
 
-// urgent reports whether the next call of the main lane is about to expire while a backlog drains.
-func (q *core) urgent(now time.Duration) bool {
+// Urgent reports whether the next call of the main lane is about to expire while a backlog drains.
+func (q *Core) Urgent(now time.Duration) bool {
 	if q.down || q.limited || len(q.main.calls) == 0 {
 		return false
 	}
@@ -136,7 +138,7 @@ func (c *Call) shortOfTime(now time.Duration) bool {
 
 // swap releases the next call of the main lane in the place of a new call that has joined it. The
 // server gets the same load as if the new call had been sent.
-func (q *core) swap(now time.Duration) {
+func (q *Core) swap(now time.Duration) {
 	if c := q.next(now, &q.main); c != nil {
 		q.wake(c, Released)
 		c.swapped = true

@@ -38,7 +38,7 @@ func (q *Queue) Status() Status {
 	}
 	now := q.lock()
 	defer q.unlock(now)
-	s := Status{Waiting: q.core.len()}
+	s := Status{Waiting: q.core.Len()}
 	for _, c := range q.core.all() {
 		s.Longest = max(s.Longest, now-c.since)
 		s.byReason[c.request.Reason]++

@@ -108,15 +108,16 @@ type Request struct {
 // Call is the state of one call, which lasts over all of its waits. The zero Call is ready to use.
 // A Call belongs to one Queue, whose lock guards it.
 type Call struct {
-	request Request
-	arrival uint64        // position in the order of first arrivals; 0 until the call first waits
-	since   time.Duration // when it first waited
-	lane    *lane         // the lane in which it waits or last waited
-	index   int           // in the heap of that lane, plus one; 0 while the call is not in the heap
-	waiting bool
-	outcome Outcome
-	hurries uint8 // probes for which it has taken the turn of another call
-	swapped bool  // it was released in the place of a new call
+	request     Request
+	arrival     uint64        // position in the order of first arrivals; 0 until the call first waits
+	since       time.Duration // when it first waited
+	lane        *lane         // the lane in which it waits or last waited
+	index       int           // in the heap of that lane, plus one; 0 while the call is not in the heap
+	pausedIndex int           // the same in Core.paused
+	waiting     bool
+	outcome     Outcome
+	hurries     uint8 // probes for which it has taken the turn of another call
+	swapped     bool  // it was released in the place of a new call
 
 	failures  int    // attempts that were sent and failed for a Reason
 	successes uint64 // of the whole queue, as of the last of these failures
@@ -126,3 +127,6 @@ type Call struct {
 	wake     chan struct{}
 	reserved bool // see Queue.Settle
 }
+
+// Outcome returns how the call's last wait has ended.
+func (c *Call) Outcome() Outcome { return c.outcome }
