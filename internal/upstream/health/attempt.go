@@ -170,35 +170,42 @@ func (w *TimeLimit) reported() time.Duration {
 }
 
 // admit applies the cluster's advice to a retry, a spillover attempt or a restricted first attempt.
-// It counts the attempts that it refuses.
 func (at *Attempt) admit() error {
-	r, a, n, class := at.record, at.advice, at.n, at.class()
+	r, a, n := at.record, at.advice, at.n
 	if at.Resent && a.RetriesOff != nil { // the override has come while the call waited
 		n = 2
 	}
-	random := rand.Uint32()
-	gate := upstream.Unaffected
-	if a.Outage.State != model.NoOutage {
-		gate = r.Shared.Gate(clock.Now(), a, upstream.Request{Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Resent: at.Resent, Renews: at.terms.ByTransport() || r.stalled.Load(), Spread: random})
-	}
-	switch at.shared = gate == upstream.AsProbe; {
-	case at.shared:
-		return nil
-	case n == 0 && gate == upstream.Unaffected && a.Mode != coord.RetryNone && (a.Advisory || a.AdmitRatio == model.AdmitAll):
-		return nil // spillover is not a retry, so it is allowed even if retries are off
-	case n != 1 && a.AllowsRetries():
-		return nil
-	case n != 1:
-		r.Shared.RetryRefused()
-		return r.ThrottleError(a, class, true)
-	}
-	if gate == upstream.Unaffected && (a.Advisory || a.AdmitRatio == model.AdmitAll || r.Shared.AdmitClass(a, class, at.terms.UserHash(), random)) {
+	var ok bool
+	at.shared, ok = ApplyAdvice(clock.Now(), r.Shared, a, upstream.Request{
+		Class: at.class(), UserHash: at.terms.UserHash(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Resent: at.Resent,
+		Renews: at.terms.ByTransport() || r.stalled.Load(), Spread: rand.Uint32(),
+	})
+	if ok {
 		return nil
 	}
-	if !at.Queued {
-		r.Shared.Refused(class, random>>16)
+	return r.ThrottleError(a, at.class(), n != 1)
+}
+
+// ApplyAdvice reports whether the advice a admits an attempt at e, and whether it does so as a probe
+// of the shared breaker. It counts the attempts that it refuses. r.Spread must be random.
+func ApplyAdvice(now time.Duration, e *upstream.Endpoint, a *model.Advice, r upstream.Request) (probe, ok bool) {
+	gate, admitsAll := e.Gate(now, a, r), a.Advisory || a.AdmitRatio == model.AdmitAll
+	switch {
+	case gate == upstream.AsProbe:
+		return true, true
+	case r.Diverted && gate == upstream.Unaffected && a.Mode != coord.RetryNone && admitsAll:
+		return false, true // spillover is not a retry, so it is allowed even if retries are off
+	case r.Diverted, r.Retry:
+		if a.AllowsRetries() {
+			return false, true
+		}
+		e.RetryRefused()
+	case gate == upstream.Unaffected && (admitsAll || e.AdmitClass(a, r.Class, r.UserHash, r.Spread)):
+		return false, true
+	case !r.Queued:
+		e.Refused(r.Class, r.Spread>>16)
 	}
-	return r.ThrottleError(a, class, false)
+	return false, false
 }
 
 // acquireSlot takes a slot of the concurrency limit, or returns the refusal if none is free.
