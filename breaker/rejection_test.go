@@ -35,6 +35,9 @@ func TestRejectionsNameTheLastError(t *testing.T) {
 				if _, refusal := attempts.DescribeRejection(err); refusal.Hopeless != hopeless {
 					t.Errorf("%s: Hopeless is %v for %v", name, refusal.Hopeless, err)
 				}
+				if ready := attempts.With(ctx, func(t *attempts.Terms) { t.WaitForReady = true }); attempts.Classify(ready, err, false, nil).Hopeless {
+					t.Errorf("%s: a call with WaitForReady would not wait", name)
+				}
 				if reject() != err {
 					t.Errorf("%s: each rejection has a new error", name)
 				}

@@ -33,9 +33,20 @@ func TestKindsOfConnectionErrors(t *testing.T) {
 		Excused: {Mark{NoFault: true}.On(untrusted)},
 	} {
 		for _, err := range errs {
-			if r := Classify(t.Context(), err, false, nil); r.Kind != want || want == Hopeless && r.FromServer() {
+			r := Classify(t.Context(), err, false, nil)
+			if r.InferHopeless(nil); r.Kind != want || want == Hopeless && r.FromServer() {
 				t.Errorf("%v has kind %d, want %d; FromServer is %v", err, r.Kind, want, r.FromServer())
 			}
 		}
+	}
+}
+
+func TestProgramsCanRetryACertificateError(t *testing.T) {
+	r := Classify(t.Context(), x509.UnknownAuthorityError{}, false, nil)
+	if r.Kind == Hopeless {
+		t.Error("it is hopeless under retry.Do")
+	}
+	if r.InferHopeless(func(error) bool { return true }); r.Kind == Hopeless {
+		t.Error("it is hopeless although Retryable accepts it")
 	}
 }

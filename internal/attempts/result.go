@@ -80,6 +80,7 @@ func Classify(ctx context.Context, err error, expired bool, retryable func(error
 	if NotSent(err) && !isCause(ctx, err) {
 		r.Kind, r.Refusal = DescribeRejection(err)
 		r.Neutral = true
+		r.Hopeless = r.Hopeless && !Of(ctx).WaitForReady // such a call waits even for a new certificate
 		return r
 	}
 
@@ -87,12 +88,21 @@ func Classify(ctx context.Context, err error, expired bool, retryable func(error
 	r.Pause, r.Permanent = max(pause, 0), pause < 0
 	r.Mark, r.Neutral, r.Unreached, r.Broke, r.AtProxy = MarkOf(err), IsNeutral(err), Unreached(err), Broke(err), IsGatewayTimeout(err)
 	r.TimedOut = r.AtProxy || IsTimeout(err) || expired && !r.Neutral
-	r.Mark.Hopeless = r.Mark.Hopeless || r.Pause == 0 && IsHopeless(err)
 	r.Kind = r.kind()
 	if r.Repeat && retryable != nil && ctx.Err() == nil {
 		r.Repeat = retryable(err)
 	}
 	return r
+}
+
+// InferHopeless completes Classify for an attempt of a failover.Group. It takes an error for Hopeless
+// by its type, unless the program decides by retryable or retry.After. retry.Do promises to retry
+// every error, so it does not call this.
+func (r *Result) InferHopeless(retryable func(error) bool) {
+	if r.Ran() && retryable == nil && r.Pause == 0 && IsHopeless(r.Err) {
+		r.Mark.Hopeless = true
+		r.Kind = r.kind()
+	}
 }
 
 func (r *Result) kind() Kind {

@@ -33,5 +33,5 @@ func (r *Record) LastError(now time.Duration) LastError {
 
 // Failed records the error of an attempt, which must not be nil.
 func (r *Record) Failed(result *attempts.Result) {
-	r.lastFailure.Store(&failure{redact.Error(result.Err), clock.Now(), result.Mark.Hopeless})
+	r.lastFailure.Store(&failure{redact.Error(result.Err), clock.Now(), result.Mark.Hopeless || attempts.IsHopeless(result.Err)})
 }
