@@ -52,6 +52,23 @@ func (t *Terms) MayRepeat() bool {
 // every call.
 func (t *Terms) ByTransport() bool { return t.until != nil && t.until.call != nil }
 
+// Waiter is a Call that needs to know when it waits.
+type Waiter interface {
+	// BeginWait is called before each wait of the call, or of a call that is nested in it. It must
+	// not block, and must be safe for concurrent use.
+	BeginWait()
+}
+
+// BeginWait tells the transport that the call is about to wait.
+func (t *Terms) BeginWait() {
+	if t.until == nil {
+		return
+	}
+	if w, ok := t.until.call.(Waiter); ok {
+		w.BeginWait()
+	}
+}
+
 // HasEnded reports whether the call must make no further attempt.
 func (t *Terms) HasEnded() bool {
 	return t.until != nil && t.until.end != nil && t.until.end.Err() != nil

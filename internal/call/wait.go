@@ -15,6 +15,7 @@ import (
 func (l *Loop) wait(ctx context.Context, step *Step, onJoin func()) (ok bool) {
 	var began time.Duration
 	begin := func(minDelay time.Duration, hook bool) {
+		l.Terms.BeginWait()
 		if holder := l.Last.Mark.Holder; holder != nil && (step.Do == Queue || step.Do == Hold) {
 			holder.Release() // the call must not occupy a connection for an unknown time
 		}
