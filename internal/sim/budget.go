@@ -5,8 +5,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/quota"
 	"github.com/murmuration-go/murmuration/internal/quota/retryshare"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
@@ -14,9 +16,14 @@ import (
 
 // This file connects the members' retry budgets to the fleet's, as package gossip does.
 
-// tokenWait is how long a simulated retry waits for the aggregators to grant a token. A real retry
-// proceeds as soon as the grant arrives, and waits longer if it does not.
-const tokenWait = 10 * time.Millisecond
+const (
+	// tokenPoll is how often a simulated retry looks for the aggregators' reply. A real retry proceeds
+	// as soon as that arrives.
+	tokenPoll = 10 * time.Millisecond
+
+	// maxTokenWait is how long it waits for the reply, as in package call.
+	maxTokenWait = 250 * time.Millisecond
+)
 
 // Account returns the member's retry budget for the i-th service, or nil if it has none.
 func (m *Member) Account(i int) *budget.Budget {
@@ -73,37 +80,83 @@ func (m *Member) applyBudgetLevels(levels []member.Level) {
 	}
 }
 
-// pendingToken is a retry whose token is requested from the fleet after its backoff delay.
-type pendingToken struct {
-	want    budget.Retry
-	granted <-chan struct{}
+// tokenRequest is a retry's request to the aggregators.
+type tokenRequest struct {
+	replied <-chan struct{}
+	until   time.Duration
 }
 
-// requestAfter requests a retry's token from the fleet once the backoff delay has passed.
-func (c *libraryClient) requestAfter(backoff time.Duration, want budget.Retry) *pendingToken {
-	u := &pendingToken{want: want}
-	c.m.w.After(backoff, func() { u.granted = c.account.Request(c.m.local(c.m.w.now), want) })
-	return u
+func (t *callState) wanted() budget.Retry { return t.Wanted(&t.view, false) }
+
+// payLocally reports whether the next attempt is paid for, or the fleet may still pay.
+func (c *libraryClient) payLocally(a *Attempt) bool {
+	t := &a.state
+	if t.Sent == 0 {
+		return true
+	}
+	ok := t.Pay(c.now(), c.account, t.wanted(), c.random())
+	if t.Denied == nil && t.Token.Source() == budget.Free {
+		c.counts().FreeRetries++
+	}
+	return ok
 }
 
-// takePendingToken takes the token for such a retry, as package retry does. It reports whether the
-// retry may be sent.
-func (c *libraryClient) takePendingToken(now time.Duration, t *callState) bool {
-	u := t.pendingToken
-	t.pendingToken = nil
-	token, ok := c.account.Take(now, u.want, c.random())
-	if !ok && u.granted != nil {
-		select {
-		case <-u.granted:
-		default:
-			token, ok = c.account.TakeReserve(now, u.want)
-		}
+// payFromFleet asks the fleet for a token if the local bucket had none.
+func (c *libraryClient) payFromFleet(a *Attempt) progress {
+	t := &a.state
+	switch {
+	case t.Denied == nil:
+		return completed
+	case c.account.InOutage() || c.shared.Mode() == coord.RetryNone:
+		t.Denied, t.Deferable = call.ErrRetriesOff, false
+		return undecided
 	}
-	if !ok {
-		c.account.Deny(u.want)
-		c.eps[t.to].Denied()
-		return false
+	t.request.until = c.now() + min(maxTokenWait, (c.timeLeft(a)-t.view.Latency)/2)
+	return c.borrow(a)
+}
+
+// borrow takes a token that the fleet has granted, or else asks for one.
+func (c *libraryClient) borrow(a *Attempt) progress {
+	t, now := &a.state, c.now()
+	if token, ok := c.account.Take(now, t.wanted(), c.random()); ok {
+		t.Token, t.Denied = token, nil
+		return completed
 	}
-	t.tries.Paid(token)
-	return true
+	if t.request.replied = c.account.Request(now, t.wanted()); t.request.replied == nil {
+		t.Deferable = t.Deferable || t.limits.TokenWait > 0 && c.account.MayDefer(now)
+		return undecided
+	}
+	return c.awaitReply(a)
+}
+
+// awaitReply waits for the aggregators, and falls back on the budget's reserve.
+func (c *libraryClient) awaitReply(a *Attempt) progress {
+	t, now := &a.state, c.now()
+	select {
+	case <-t.request.replied:
+		return c.borrow(a)
+	default:
+	}
+	if now < t.request.until && c.timeLeft(a) > 0 {
+		return c.sleep(a, min(tokenPoll, t.request.until-now), (*libraryClient).awaitReply)
+	}
+	if token, ok := c.account.TakeReserve(now, t.wanted()); ok {
+		t.Token, t.Denied = token, nil
+		return completed
+	}
+	return undecided
+}
+
+// reportWithheld tells the cluster of a retry that was not made for lack of a token.
+func (c *libraryClient) reportWithheld(a *Attempt, why error) {
+	t := &a.state
+	if why != call.ErrBudgetExhausted {
+		return
+	}
+	if t.retryAt >= 0 {
+		c.eps[t.retryAt].Denied()
+	}
+	if c.account.Pooled() {
+		c.account.Deny(t.wanted())
+	}
 }

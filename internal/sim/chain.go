@@ -32,7 +32,7 @@ func (w *World) link() {
 
 // callOrigin describes on whose behalf a call is made.
 type callOrigin struct {
-	call     *call // the upstream attempt that caused the call; nil if a user makes it
+	call     *activeCall // the upstream attempt that caused the call; nil if a user makes it
 	gen      uint32
 	class    criticality.Class
 	userHash criticality.UserHash
@@ -88,7 +88,7 @@ func (s *Server) callDownstream(w *World, r request, needs float64) {
 // serverDeadline returns the deadline of an attempt as the server sees it. A client that propagates
 // its deadline subtracts a margin for the response's transit. Otherwise the server only notices
 // that the connection has been closed.
-func (c *call) serverDeadline(w *World) time.Duration {
+func (c *activeCall) serverDeadline(w *World) time.Duration {
 	left := c.service.Timeout
 	if c.Until > 0 {
 		left = min(left, c.Until-c.sentAt)
@@ -100,7 +100,7 @@ func (c *call) serverDeadline(w *World) time.Duration {
 }
 
 // respondUpstream passes the call's result to the upstream attempt that caused it.
-func (c *call) respondUpstream(w *World, ok bool) {
+func (c *activeCall) respondUpstream(w *World, ok bool) {
 	up := c.origin
 	if up.call == nil || up.call.gen != up.gen {
 		return
@@ -113,7 +113,7 @@ func (c *call) respondUpstream(w *World, ok bool) {
 		return
 	}
 	if w.cfg.Strategy.propagates {
-		up.call.DownstreamFailed, up.call.DoNotRetry = true, c.DoNotRetry
+		up.call.DownstreamFailed, up.call.DoNotRetry, up.call.postponed = true, c.DoNotRetry, c.postponed
 	}
 	w.responses.add(w, up.call, Failed)
 }

@@ -70,13 +70,17 @@ func (c *audited) newer(than *audited) bool { return c.born > than.born }
 func (c *audited) Admit(now time.Duration, at *sim.Attempt) bool {
 	c.lives()
 	s, open := c.open[at]
-	if at.N == 1 {
+	if at.N == 1 && s != (stage{0, "Admit"}) {
 		c.check(!open, "a new call where an old one waits for %s", s.next)
 		c.a.firsts++
 	} else {
 		c.check(open && s.next == "Admit" && at.N == s.n+1, "attempt %d after %d, with %s due", at.N, s.n, s.next)
 	}
 	if !c.Client.Admit(now, at) {
+		if at.Waiting {
+			c.open[at] = stage{at.N - 1, "Admit"}
+			return false
+		}
 		if at.N == 1 {
 			c.a.refused++
 		} else {
@@ -210,7 +214,7 @@ func TestConservation(t *testing.T) {
 	t.Parallel()
 	property.Check(t, func(t *rapid.T) {
 		a := &auditor{timeout: time.Duration(rapid.Int64Range(20, 2000).Draw(t, "timeout in ms")) * ms}
-		strategies := []sim.Strategy{sim.NoRetries(), retrying(2, nil), sim.Murmuration(sim.Options{}), sim.Murmuration(sim.Options{Standalone: true})}
+		strategies := []sim.Strategy{sim.NoRetries(), retrying(2, nil), sim.Murmuration(sim.Options{}), sim.Murmuration(sim.Options{Standalone: true}), sim.Murmuration(sim.Options{Wait: true})}
 		service := sim.ServiceConfig{Load: rapid.Float64Range(1, 300).Draw(t, "load")}
 		for range rapid.IntRange(1, 2).Draw(t, "endpoints") {
 			service.Servers = append(service.Servers, drawServer(t))

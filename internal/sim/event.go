@@ -60,12 +60,12 @@ type delayQueue struct {
 type delayedOutcome struct {
 	at   time.Duration
 	n    uint64
-	call *call
+	call *activeCall
 	gen  uint32
 	o    Outcome
 }
 
-func (l *delayQueue) add(w *World, c *call, o Outcome) {
+func (l *delayQueue) add(w *World, c *activeCall, o Outcome) {
 	w.sequence++
 	l.items = append(l.items, delayedOutcome{w.now + l.delay, w.sequence, c, c.gen, o})
 	if !l.due {

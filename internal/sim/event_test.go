@@ -47,9 +47,9 @@ func byDelayQueues(steps []step, delays [2]time.Duration) []happened {
 		Members: 1, Services: []ServiceConfig{{Load: -1}},
 		Strategy: Strategy{New: func(time.Duration, Env) Client { return e }},
 	})
-	var calls [testCalls]call
+	var calls [testCalls]activeCall
 	for i := range calls {
-		calls[i] = call{service: w.services[0], member: w.members[0], client: e, process: 1}
+		calls[i] = activeCall{service: w.services[0], member: w.members[0], client: e, process: 1}
 		calls[i].N = i
 	}
 	lines := [2]delayQueue{{delay: delays[0]}, {delay: delays[1]}}
@@ -152,7 +152,7 @@ func TestLongDelayQueue(t *testing.T) {
 			want = append(want, happened{at + time.Second, i, TimedOut})
 		}
 		w.After(at, func() {
-			c := &call{service: w.services[0], member: w.members[0], client: e, process: 1}
+			c := &activeCall{service: w.services[0], member: w.members[0], client: e, process: 1}
 			c.N = i
 			l.add(w, c, TimedOut)
 			if stale {

@@ -50,7 +50,7 @@ func (w *World) Pending() (n int) {
 
 // FreedTwice reports whether a call has ended more than once.
 func (w *World) FreedTwice() bool {
-	seen := map[*call]bool{}
+	seen := map[*activeCall]bool{}
 	for _, c := range w.free {
 		if seen[c] {
 			return true

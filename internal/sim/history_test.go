@@ -81,7 +81,7 @@ func TestSameSeedSameHistory(t *testing.T) {
 	if brief() {
 		repeats = 1
 	}
-	for _, strategy := range []sim.Strategy{sim.Murmuration(sim.Options{}), sim.Murmuration(sim.Options{Standalone: true}), sim.NoRetries()} {
+	for _, strategy := range []sim.Strategy{sim.Murmuration(sim.Options{Wait: true}), sim.Murmuration(sim.Options{Standalone: true}), sim.NoRetries()} {
 		runtime.GOMAXPROCS(1)
 		trace, sum, w := eventful(7, strategy)
 		for range repeats {

@@ -17,6 +17,8 @@
 //	G8  verdicts merge to the same result in any order, and if they arrive repeatedly
 //	G9  a node's state and messages stay within their size limits
 //
+// Attempts from a wait queue cost no token of the default budget. The check "queue" bounds them.
+//
 // Three more checks are needed, because admission control that sheds too much, never recovers or
 // gives no reasons would keep all of these guarantees:
 //
@@ -65,6 +67,7 @@ type Checker struct {
 	dirty []memberEndpoint // advice that the current event has changed
 	merge mergeChecker
 
+	queues map[queueID]*resendLog
 	budget budgetCheck
 	used   float64
 
@@ -98,7 +101,7 @@ func places(w *sim.World) iter.Seq[place] {
 // New returns a checker.
 func New() *Checker {
 	return &Checker{
-		budget: defaultBudget,
+		budget: defaultBudget, queues: map[queueID]*resendLog{},
 		checks: map[string]uint64{}, logs: map[*sim.Member]*verdictLog{},
 		lied: map[*sim.Member]time.Duration{}, spillover: map[memberEndpoint]*spilloverCount{},
 		down: map[place]time.Duration{}, attemptsWhileDown: map[place]int{}, known: map[memberEndpoint]bool{}, fleetProbes: map[place]recentTimes{}, memberProbes: map[memberEndpoint]recentTimes{},
@@ -147,7 +150,7 @@ func (c *Checker) Checks() map[string]uint64 { return maps.Clone(c.checks) }
 
 // Guarantees returns the names of all checks.
 func Guarantees() []string {
-	return []string{"G1", "G3", "G4", "G5", "G6", "G7", "G8", "G9", "end", "harm", "why"}
+	return []string{"G1", "G3", "G4", "G5", "G6", "G7", "G8", "G9", "end", "harm", "queue", "why"}
 }
 
 // Down declares that an endpoint is unresponsive from now on, or that it responds again.

@@ -59,7 +59,7 @@ func TestStall(t *testing.T) {
 				}
 				t.Logf("%v, probes %.2f of what is meant by few", c.Checks(), c.Probes)
 				for _, g := range guarantee.Guarantees() {
-					if n == 1 && (g == "G3" || g == "G6") || g == "G4" || g == "G7" { // no peers; verdicts stay fresh, so nothing fades; no spillover
+					if n == 1 && (g == "G3" || g == "G6") || g == "G4" || g == "G7" || g == "queue" { // no peers; verdicts stay fresh, so nothing fades; no spillover; no waiting
 						continue
 					}
 					if c.Checks()[g] == 0 {

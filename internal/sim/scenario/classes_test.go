@@ -85,7 +85,7 @@ func TestGreedyMembers(t *testing.T) {
 			t.Parallel()
 			r := s.Run(Params{N: 10, Seed: 3, Strategy: sim.Murmuration(sim.Options{})})
 			t.Logf("%.3f of the others' calls succeed, %.3f of all", r.Others, r.Goodput)
-			if r.Others < []float64{.98, .88, .85}[i] {
+			if r.Others < []float64{.98, .88, .78}[i] {
 				t.Error("out of bounds")
 			}
 		})

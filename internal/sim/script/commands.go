@@ -81,6 +81,9 @@ func setupCommands() []command {
 		// The members' retry budgets: "strict" bounds the base rate by the largest possible number
 		// of members, "elastic" is the default, and "bare" has no base rate.
 		{name: "budget", form: form(choice(budgetStrict, budgetElastic, budgetBare)), setup: func(r *run, l *Line) { r.budget = l.Word }},
+		// Calls may wait, as they do by default, and users' calls have a deadline of D. Without this
+		// command, waiting is off.
+		{name: "waiting", form: form(optional(span())), setup: func(r *run, l *Line) { r.client.Wait, r.service.CallTimeout = true, l.For }},
 		// The timeout of an attempt.
 		{name: "timeout", form: form(span()), setup: func(r *run, l *Line) { r.config.Timeout = l.For }},
 		// The number of zones. Each has an endpoint and the same number of members. Faults affect

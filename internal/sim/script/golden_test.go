@@ -5,6 +5,7 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -44,8 +45,12 @@ func TestGolden(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			client := fixed
+			if slices.ContainsFunc(s, func(l script.Line) bool { return l.Name == "waiting" }) {
+				client = sim.Options{} // those settings would shorten the wait
+			}
 			var got bytes.Buffer
-			if _, err := script.Run(s, script.Options{Output: &got, Echo: true, Client: fixed}); err != nil {
+			if _, err := script.Run(s, script.Options{Output: &got, Echo: true, Client: client}); err != nil {
 				t.Error(err)
 			}
 			switch {

@@ -40,11 +40,13 @@ var mutants = []struct {
 	{"G6", "phi rises though nobody is answered", "cluster/aggregator/admission.go", "if c.admitRatio < 1 {\n", "if c.admitRatio < 1 {\n\t\t\tc.admitRatio *= 3\n", 0},
 	{"end", "no window grows", "limiter/release.go", "fits := 2 * limit", "fits := limit", 0},
 	{"end", "phi stays below what an endpoint has borne", "cluster/aggregator/admission.go", "slowGrowth = 1.2", "slowGrowth = 1.0", 1570},
+	{"queue", "a success releases twenty calls", "upstream/waitqueue/release.go", "for ; n > 0; n-- {", "for n *= 10; n > 0; n-- {", 0},
+	{"queue", "every call is a probe when it expires", "upstream/waitqueue/core.go", "lastChance && q.mayProbeEarly(now)", "lastChance", 0},
 	{"why", "a steward is named that has said something else", "cluster/member/verdict.go", "same = h.row.Mode == a.Mode", "", 80},
 	{"G8", "the last verdict heard counts, not the newest", "cluster/member/view.go", "if !o.Newer(h.origin) {", "if o == h.origin {", 0},
 }
 
-var caught = regexp.MustCompile(`(?m)^.*?(G\d|end|why) violated`)
+var caught = regexp.MustCompile(`(?m)^.*?(G\d|end|queue|why) violated`)
 
 // TestMutants is a mutation test: it breaks the core on purpose and checks that the scenario files
 // or else the soak notice, since a check that never fails is worthless. A scenario file shows at

@@ -63,6 +63,22 @@ func Random(seed uint64) Script {
 	return d.script
 }
 
+// RandomWaiting returns the history of Random with waiting on. Calls have a deadline of 3 to 40 s,
+// or none. Four of five histories have the default configuration. The others keep their retry budget,
+// with which calls may wait only for their own schedule.
+func RandomWaiting(seed uint64) Script {
+	d, s := &generator{Rand: rand.New(rand.NewPCG(seed, 0x6e27))}, Random(seed)
+	at := slices.IndexFunc(s, func(l Line) bool { return l.Name == "budget" })
+	if d.IntN(5) > 0 {
+		s[at].Word = budgetElastic
+	}
+	waiting := Line{Name: "waiting"}
+	if d.IntN(4) > 0 {
+		waiting.For = time.Duration(d.logUniform(3, 40)*1000) * time.Millisecond
+	}
+	return slices.Insert(s, at, waiting)
+}
+
 // times returns n random times up to last, in ascending order. Some of them are equal.
 func (d *generator) times(n int, last time.Duration) []time.Duration {
 	at := make([]time.Duration, n)

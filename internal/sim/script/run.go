@@ -197,7 +197,7 @@ func (r *run) chain() []sim.ServiceConfig {
 	l[0].Name = "svc"
 	for i := range r.upstreams {
 		l = append(l, sim.ServiceConfig{
-			Name: fmt.Sprint("above-", i+1), Downstream: l[i].Name, Load: l[i].Load, CancelShare: r.service.CancelShare,
+			Name: fmt.Sprint("above-", i+1), Downstream: l[i].Name, Load: l[i].Load, CancelShare: r.service.CancelShare, CallTimeout: r.service.CallTimeout,
 			Servers: []sim.ServerConfig{{Capacity: maxRate, Processes: r.processes()}},
 		})
 		l[i].Load = 0

@@ -97,7 +97,7 @@ func (t *tally) String() string {
 }
 
 // TestSoak runs random histories and checks all guarantees. The environment variable SEEDS sets the
-// number of histories, and START the first seed.
+// number of histories, and START the first seed. Calls wait in the histories with odd seeds.
 func TestSoak(t *testing.T) {
 	seeds, start := 10, 1
 	if testenv.Slow() {
@@ -129,6 +129,9 @@ func TestSoak(t *testing.T) {
 					return
 				}
 				s := script.Random(seed)
+				if seed%2 == 1 {
+					s = script.RandomWaiting(seed)
+				}
 				o, err := attempt(s)
 				sum.add(s, o)
 				if err != nil {

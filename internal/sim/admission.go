@@ -1,0 +1,152 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/balancer"
+	"github.com/murmuration-go/murmuration/internal/limiter"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/sim/simbreaker"
+	"github.com/murmuration-go/murmuration/internal/upstream"
+	"github.com/murmuration-go/murmuration/internal/upstream/health"
+)
+
+// admission is what an attempt holds while it is in flight.
+type admission struct {
+	counted upstream.Attempt
+	calls   *upstream.Calls
+	ticket  simbreaker.Ticket
+	permit  limiter.Permit
+	timeout time.Duration
+}
+
+// try checks the proposed attempt against the endpoint's advice, concurrency limit and local
+// breaker, in the order of health.Attempt.Begin. That function reads the real clock and the context
+// in line, because every healthy call runs it.
+func (c *libraryClient) try(a *Attempt) (_ rejection, ok bool) {
+	t, now, at := &a.state, c.now(), a.state.proposal.At
+	ep, adv, r := c.eps[at], c.eps[at].Advice(), c.request(a)
+	demand := !r.Retry && !r.Diverted && !r.Queued
+	if r.Diverted && c.timeLeft(a) <= c.Latency(at) {
+		return rejection{kind: attempts.Invalid}, false
+	}
+	if len(c.eps) > 1 && c.bypasses(now, at) {
+		if demand {
+			ep.Bypassed(a.Class, r.Spread)
+		}
+		return rejection{kind: attempts.Open}, false
+	}
+	if r.Probe, ok = health.ApplyAdvice(now, ep, adv, r); !ok {
+		return byAdvice(adv, r.Retry || r.Diverted), false
+	}
+	r.Spread = c.rand.Uint32()
+	permit, full := ep.Acquire(now, adv, r)
+	if full != limiter.None {
+		if demand {
+			ep.Refused(a.Class, r.Spread>>16)
+		}
+		if full == limiter.Spike {
+			return rejection{kind: attempts.Spike, Refusal: attempts.Refusal{Partial: true}}, false
+		}
+		return byLimiter(r.Retry), false
+	}
+	allow := c.breakers[at].Allow
+	if r.Retry {
+		allow = c.breakers[at].AllowRetry
+	}
+	ticket, ok := allow(now, adv)
+	if !ok && (!r.Probe || c.options.Breaker.OpenTimeout != 0) {
+		if demand {
+			ep.RefusedByBreaker(a.Class, r.Spread)
+		}
+		ep.Cancel(permit)
+		return c.byBreaker(), false
+	}
+	t.admission = admission{ticket: ticket, permit: permit, timeout: r.Timeout}
+	c.send(a, &r)
+	return rejection{}, true
+}
+
+// request describes the proposed attempt to its endpoint.
+func (c *libraryClient) request(a *Attempt) upstream.Request {
+	t := &a.state
+	r := upstream.Request{
+		Class: a.Class, UserHash: a.UserHash, Diverted: t.proposal.For == balancer.Diverted, Queued: t.Released != 0,
+		OnlyEndpoint: len(c.eps) == 1, Timeout: min(c.env.Timeout, max(c.timeLeft(a), 100*time.Millisecond)), Spread: c.rand.Uint32(),
+	}
+	again := t.Try() > 1 && !r.Diverted
+	r.Retry, r.Resent = again && !r.Queued, again && r.Queued
+	if c.queue != nil && !r.Queued && c.limits(a).Queue && t.limits.Wait > 0 {
+		r.Ahead = c.queue.Ahead()
+	}
+	return r
+}
+
+// send counts an attempt that has been admitted.
+func (c *libraryClient) send(a *Attempt, r *upstream.Request) {
+	t, now, at := &a.state, c.now(), a.state.proposal.At
+	adv, n := c.eps[at].Advice(), 1
+	if r.Retry || r.Resent {
+		n = 2
+	} else if r.Diverted || r.Queued {
+		n = 0
+	}
+	c.probes[at].Sent(now)
+	t.admission.counted = c.eps[at].SendClassed(adv, a.Class, r.Timeout, n, c.rand.Uint32())
+	t.admission.calls = c.inFlight[at].Begin()
+	t.Sending()
+	switch {
+	case r.Retry || r.Diverted || !t.Earns():
+	case a.Previous > 0:
+		c.account.NestedFirstAttempt(now, adv.RetryMode())
+	default:
+		c.account.FirstAttempt(now, adv.RetryMode())
+	}
+}
+
+// rejection says why an attempt was not admitted, as a breaker.OpenError does.
+type rejection struct {
+	attempts.Refusal
+	kind   attempts.Kind
+	source model.Source
+	retry  bool
+}
+
+func (c *libraryClient) byBreaker() rejection {
+	return rejection{kind: attempts.Open, Refusal: attempts.Refusal{Configured: c.settings.OwnBreaker}}
+}
+
+func byLimiter(retry bool) rejection {
+	return rejection{kind: attempts.Limited, retry: retry, Refusal: attempts.Refusal{Partial: true, AtLimit: true, ForLatency: true}}
+}
+
+func byAdvice(a *model.Advice, retry bool) rejection {
+	if retry && !a.InForce() && a.RecentlyThrottled != nil {
+		a = a.RecentlyThrottled
+	}
+	r := rejection{kind: attempts.Limited, source: a.Source, retry: retry}
+	r.Partial, r.ForLatency, r.Stalled = a.AdmitRatio > 0, a.Evidence.Late(), a.Evidence.Stalled()
+	if a.Outage.Down() || a.Outage.State == model.Recovering && !a.ReplacesBreaker() {
+		r.kind, r.source, r.Partial = attempts.SharedOpen, model.SourceCluster, a.OutageAdmitRatio() > 0
+	}
+	return r
+}
+
+func (r rejection) result() attempts.Result {
+	err := rejectedError{byVerdict: r.source != model.SourceLocal || r.AtLimit}
+	return attempts.Result{Err: err, Kind: r.kind, Refusal: r.Refusal, Repeat: true, Rejected: true, Neutral: true}
+}
+
+func (r rejection) forBalancer() balancer.Refusal {
+	if r.kind == attempts.SharedOpen && !r.Partial { // it counts like the local breaker
+		return balancer.Refusal{}
+	}
+	return balancer.Refusal{By: r.source, Partial: r.Partial, Retry: r.retry, Spike: r.kind == attempts.Spike}
+}
+
+// rejectedError is the error of a rejection. Package call asks it for ByVerdict.
+type rejectedError struct{ byVerdict bool }
+
+func (rejectedError) Error() string     { return "sim: the attempt was rejected" }
+func (e rejectedError) ByVerdict() bool { return e.byVerdict }
