@@ -3,7 +3,7 @@
 // numbers, so that the simulator runs the same code as production.
 //
 // Each first attempt earns a fraction of a token. In a cluster each success earns more than one,
-// unless the user has set limits; see Budget.Succeeded. A base rate adds tokens regardless of
+// unless the user has set limits; see Budget.Success. A base rate adds tokens regardless of
 // traffic. Each retry costs one token. A bucket with less than one token allows a retry with a
 // probability equal to its balance. It then goes into debt, which is repaid first. A member with
 // little traffic can therefore retry occasionally, and the limit still holds: over any period,
@@ -18,8 +18,6 @@
 //   - Bucket is the token bucket. Totals accounts for its tokens.
 //   - Budget is a Bucket that follows Rules and the advice of a cluster.
 //   - Fleet connects a Budget to the budget that all replicas share.
-//   - Attempts counts the attempts of one call, and decides whether it may retry. Package backoff
-//     computes the delay.
 package budget
 
 import (
@@ -137,7 +135,7 @@ type resolvedRules struct {
 	given      Rules
 	noCluster  bool // the budget has no cluster
 	ratio      Tokens
-	success    Tokens // credit for a success; see Succeeded
+	success    Tokens // credit for a success; see Success
 	burst      Tokens // 0: follows the traffic; negative: at most one token, starting with none
 	baseRate   float64
 	maxMembers int
@@ -231,12 +229,6 @@ func (b *Budget) NestedFirstAttempt(now time.Duration, mode coord.Mode) {
 	b.bucket.Charge(One)
 }
 
-// Succeeded records a successful attempt. In a cluster it earns tokens, unless the user has set
-// limits. There are thus few retries if almost everything fails, and every failure can be retried
-// if half of the attempts succeed. Package limiter bounds how many retries are in flight. Like
-// FirstAttempt, a success earns nothing while retries are off.
-func (b *Budget) Succeeded(t *Attempts) { b.Success(t.afterTimeout) }
-
 // RepeatedTimeout records that the retry of a timed-out attempt has timed out too.
 func (b *Budget) RepeatedTimeout(now time.Duration) { b.timeouts.recordRepeatedTimeout(now) }
 
@@ -246,8 +238,11 @@ func (b *Budget) SuppressesTimeouts(now time.Duration, random float64) bool {
 	return b.CreditsSuccesses() && b.timeouts.suppress(now, random)
 }
 
-// Success records a successful call, which may earn tokens. afterTimeout says that its last attempt
-// was the retry of a timeout.
+// Success records a successful attempt. In a cluster it earns tokens, unless the user has set
+// limits. There are thus few retries if almost everything fails, and every failure can be retried
+// if half of the attempts succeed. Package limiter bounds how many retries are in flight. Like
+// FirstAttempt, a success earns nothing while retries are off.
+// afterTimeout says that the attempt was the retry of a timeout.
 func (b *Budget) Success(afterTimeout bool) {
 	b.timeouts.recordSuccess(afterTimeout)
 	if limit := creditBurst + Tokens(b.surplus.Load()); b.CreditsSuccesses() && !b.bucket.holds(limit) && b.shared.Mode() != coord.RetryNone {

@@ -125,8 +125,8 @@ func TestBudgetBoundHoldsInEveryPeriod(t *testing.T) {
 			case 7, 8:
 				m.now += time.Duration(rapid.Int64Range(0, int64(3*time.Second)).Draw(t, "step"))
 			case 9:
-				a.Succeeded(new(Attempts))
-				twin.Succeeded(new(Attempts))
+				a.Success(false)
+				twin.Success(false)
 				m.ok++
 			case 10:
 				if service == nil {

@@ -357,7 +357,7 @@ func TestBudgetAllocatesNothing(t *testing.T) {
 	a := New(0, Rules{}, upstream.NewService("svc"))
 	if n := testing.AllocsPerRun(100, func() {
 		a.FirstAttempt(0, all)
-		a.Succeeded(new(Attempts))
+		a.Success(false)
 		if token, ok := a.Take(0, Retry{Mode: all}, 0); ok {
 			a.Refund(token)
 		}
@@ -414,5 +414,32 @@ func TestElasticBaseRateInAPartition(t *testing.T) {
 		if got := run(tc.lasts, tc.side); got < tc.least || got > tc.most {
 			t.Errorf("at %v, %d members a side: %.3f tokens a second, want %v to %v", now, tc.side, got, tc.least, tc.most)
 		}
+	}
+}
+
+func TestMaxAttempts(t *testing.T) {
+	for _, tc := range []struct {
+		configured, alone, cluster int
+	}{{0, DefaultMaxAttempts, CreditMaxAttempts}, {1, 1, 1}, {7, 7, 7}, {-1, 1, 1}} {
+		if got := MaxAttempts(tc.configured, New(0, Rules{}, nil)); got != tc.alone {
+			t.Errorf("with %d configured there are %d attempts, want %d", tc.configured, got, tc.alone)
+		}
+		if got := MaxAttempts(tc.configured, New(0, Rules{}, upstream.NewService("svc"))); got != tc.cluster {
+			t.Errorf("with %d configured there are %d attempts in a cluster, want %d", tc.configured, got, tc.cluster)
+		}
+	}
+}
+
+// TestNestedFirstAttempt checks that a first attempt within a retry costs a token, is never
+// refused, and does not make the debt larger than a token.
+func TestNestedFirstAttempt(t *testing.T) {
+	a := New(0, Rules{Burst: 2}, nil)
+	for _, want := range []Tokens{One, 0, -One, -One} {
+		if a.NestedFirstAttempt(0, coord.RetryAll); a.Balance() != want {
+			t.Errorf("%v tokens are left, want %v", a.Balance().Float(), want.Float())
+		}
+	}
+	if books := a.Totals(); books.Balance() != a.Balance() || books.Spent != 3*One {
+		t.Errorf("by the books %v are left, and %v were spent", books.Balance().Float(), books.Spent.Float())
 	}
 }

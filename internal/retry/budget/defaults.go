@@ -27,3 +27,17 @@ const (
 	MinClusterBurst = 1
 	MaxClusterBurst = 2
 )
+
+// MaxAttempts returns how many attempts a call may make. A configured number of 0 means the
+// default, which is higher if successes earn tokens.
+func MaxAttempts(configured int, b *Budget) int {
+	switch {
+	case configured < 0:
+		return 1
+	case configured > 0:
+		return configured
+	case b != nil && b.CreditsSuccesses():
+		return CreditMaxAttempts
+	}
+	return DefaultMaxAttempts
+}

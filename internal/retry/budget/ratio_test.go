@@ -45,7 +45,7 @@ func TestEarnedTokens(t *testing.T) {
 			if where == "alone" {
 				want = 0
 			}
-			if got := earned(a, func() { a.Succeeded(new(Attempts)) }); !near(got, want) {
+			if got := earned(a, func() { a.Success(false) }); !near(got, want) {
 				t.Errorf("%s, %s: a success earns %v, want %v", tt.name, where, got, want)
 			}
 		}
