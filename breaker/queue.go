@@ -23,7 +23,7 @@ func (b *Breaker) waitForSlot(ctx context.Context, t *attempts.Terms, at *health
 	}
 	var l call.Loop
 	l.Start(&call.Policy{Settings: slotSettings, Queue: b.slotQueue}, t)
-	defer l.Settle()
+	defer l.Done()
 	for rejection != nil {
 		if !b.onlyBusy(rejection) { // that applies to the other waiting calls too
 			b.slotQueue().Flush()

@@ -29,7 +29,7 @@ func (t *target) condition(timeout time.Duration) call.Condition {
 		Responding:   t.Responses.SucceededWithin(respondingWithin, now),
 		Unresponsive: limiter.Unresponsive, HighBaseline: limiter.HighBaseline, Overloaded: a.Coordinated() && a.Degraded(),
 		Unreached: t.Unreached(), Clean: t.Streak.Clean(), Accepts: t.Accepts(), RetriesOff: a.RetriesOff != nil,
-		MaySwitch: t.group.switcher != nil, Settled: a.Scripted,
+		Busy: limiter.InFlight > 0, MaySwitch: t.group.switcher != nil, Settled: a.Scripted,
 	}
 }
 

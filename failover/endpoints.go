@@ -137,11 +137,11 @@ func (g *Group) beginDrain(before *endpointTable, targets []*target) {
 }
 
 // publishTable makes r the current endpoint table, and updates the group's Routes. If r adds an
-// endpoint, waiting calls are released to try it.
+// endpoint, a waiting call probes it at once.
 func (g *Group) publishTable(r *endpointTable) {
 	old := g.table.Swap(r)
 	if r.usesMoreThan(old) {
-		g.queue.Load().Flush()
+		g.queue.Load().Recovered()
 	}
 	for _, p := range g.children.all() {
 		p.syncWithParent()

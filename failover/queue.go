@@ -39,7 +39,7 @@ func (g *Group) reportSuccess(t *target, at *health.Attempt, released *waitqueue
 	if !q.Watching() && released == nil {
 		return
 	}
-	if q.Succeeded(released, waitqueue.Success{Latency: at.Took, Median: t.Latency.Value()}) && t.MinOpen() == 0 {
+	if q.Succeeded(released, waitqueue.Success{Latency: at.Took, Median: t.Latency.Value(), Tail: t.Responses.Tail()}) && t.MinOpen() == 0 {
 		// Probe the other endpoints too, or the first one to recover would get the whole backlog.
 		for _, other := range g.table.Load().targets {
 			other.Hasten(true)

@@ -33,7 +33,7 @@ func (g *Group) current() *snapshot { return g.live.Load() }
 // as for New. The group keeps the state of its breakers, its latency estimates and concurrency
 // limits, the tokens of its retry budget as far as they fit, and its waiting calls. Calls that have
 // begun keep their retry policy and their maximum wait, but a shorter Queue.MaxWait also applies to
-// an outage that has begun.
+// an outage that has begun. A longer AttemptTimeout lifts the concurrency limits.
 //
 // These fields can change:
 //
@@ -216,7 +216,13 @@ func identical(a, b reflect.Value) bool {
 // and the wait queue. The caller holds g.mu.
 func (g *Group) install(c *snapshot) {
 	c.calls = g.callPolicy(&c.Config)
-	g.live.Store(c)
+	if was := g.live.Swap(c); cmp.Or(c.Retry.AttemptTimeout, maxDuration) > cmp.Or(was.Retry.AttemptTimeout, maxDuration) {
+		// What timed out before may now succeed.
+		for _, t := range g.table.Load().targets {
+			t.Shared.ForgetLimit()
+		}
+		g.queue.Load().Recovered()
+	}
 	for _, t := range g.table.Load().targets {
 		t.Record.Breaker.(interface{ Reconfigure(breaker.Config) }).Reconfigure(c.breaker(g.service))
 	}

@@ -41,7 +41,7 @@ func runRetryLoop[T any](ctx context.Context, l *retryLoop, count *call.Count, v
 	l.Count = *count
 	defer func() { // also runs if fn panics
 		endTicket(l.ticket)
-		l.Settle()
+		l.Done()
 		*count = l.Count
 	}()
 	if r.Err == nil && !l.holdNewCall(ctx) {

@@ -18,13 +18,9 @@ const (
 	// others. For other failures the usual number of attempts applies.
 	maxThrottledAttempts = 10
 
-	// maxSlowAttempts is how often a call is sent if it times out at an endpoint whose baseline
+	// maxTimedOutAttempts is how often a call is sent if it times out at an endpoint whose baseline
 	// latency is close to the timeout. Further attempts would mostly add load.
-	maxSlowAttempts = 3
-
-	// maxTimedOutAttempts is how often a call is sent if it times out while other requests succeed
-	// with normal latency. It may never finish in time, and each attempt occupies the server.
-	maxTimedOutAttempts = 2
+	maxTimedOutAttempts = 3
 
 	// latencyMargin is the multiple of the latency that a wait leaves before the deadline, so that
 	// a last attempt can succeed.
@@ -54,6 +50,7 @@ func queueRequest(l *Limits, s *State, v *View) (r waitqueue.Request, ok bool) {
 	}
 	now, since := v.Now, cmp.Or(s.Since, v.Now)
 	r = waitqueue.Request{Reason: s.Reason, Class: l.Class, Unrepeatable: l.Unrepeatable, Late: s.late, Resent: s.Sent > 0, Gated: s.gated, Swap: s.Swap}
+	r.Probing = s.rejected() && s.At.Busy
 	switch {
 	case l.WaitForReady && s.Rejection.Kind == attempts.Open && s.Sent == 0:
 		r.Until, r.Exempt, r.Unbounded = now+Forever, true, true
@@ -102,8 +99,6 @@ func resendLimit(s *State) int {
 	case s.Reason == waitqueue.Throttled:
 		return maxThrottledAttempts
 	case s.At.TimedOutWhileSlow(&s.Last):
-		return maxSlowAttempts
-	case s.Reason == waitqueue.Limited && s.Last.TimedOut && !s.At.Overloaded:
 		return maxTimedOutAttempts
 	}
 	return budget.CreditMaxAttempts

@@ -20,6 +20,7 @@ type Condition struct {
 
 	Silent       bool // nothing has succeeded for half of an attempt's timeout
 	Unresponsive bool // several responses in a row are missing
+	Busy         bool // this process has an attempt in flight there
 	Responding   bool // an attempt has just succeeded, if late
 	HighBaseline bool // its latency without load exceeds half of the timeout
 	Overloaded   bool // the cluster restricts calls, or has just done so
@@ -162,7 +163,7 @@ func (s *State) Failure(l *Limits, anyHealthy bool) waitqueue.Failure {
 	// of them uses up one such connection.
 	conclusive := !r.TimedOut || r.Mark.Stalled || r.Unreached
 	pause, _ := s.pause(l)
-	return waitqueue.Failure{Reason: s.Reason, TimedOut: r.TimedOut, Everywhere: conclusive && !anyHealthy, Pause: pause, Median: s.At.Latency}
+	return waitqueue.Failure{Reason: s.Reason, TimedOut: r.TimedOut, Unreached: r.Unreached, Everywhere: conclusive && !anyHealthy, Pause: pause, Median: s.At.Latency}
 }
 
 // Diagnosed records what the queue has concluded from that Failure.

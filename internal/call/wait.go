@@ -80,10 +80,10 @@ func (l *Loop) place() *waitqueue.Call {
 	return l.Place
 }
 
-// Settle gives up the slot that is reserved for a released call; see waitqueue.Queue.Settle.
-func (l *Loop) Settle() {
+// Done frees what the queue holds for the call. Its driver must call it in the end.
+func (l *Loop) Done() {
 	if l.Since != 0 {
-		l.Policy.Queue().Settle(l.Place)
+		l.Policy.Queue().Done(l.Place)
 	}
 }
 

@@ -136,6 +136,14 @@ func New() *Limiter {
 	}
 }
 
+// Forget lifts the limit, and discards the latency that it was based on. A limit that was found under
+// a shorter timeout would take many round trips to grow.
+func (l *Limiter) Forget() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.limit, l.lastOnTarget, l.lastSlow, l.unresponsive, l.estimator = math.Inf(1), never, never, false, timeoutEstimator{}
+}
+
 // limitExpired reports whether the limit is suspended, because no response has been slow for
 // limitExpiry. The next slow response reinstates it.
 func (l *Limiter) limitExpired(now time.Duration) bool {

@@ -194,6 +194,9 @@ func (s *Service) logProblem(w *Watcher) {
 	s.Cause.Store(&names)
 	st := s.status(clock.Now())
 	text := s.sentence(w, &s.recent)
+	if st.Waiting > 0 {
+		text += fmt.Sprintf(". %d calls are waiting now", st.Waiting)
+	}
 	if s.LacksMaxWait(clock.Now()) {
 		text += ". Set Queue.MaxWait to let such calls wait for the service"
 	}

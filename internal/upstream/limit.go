@@ -165,3 +165,10 @@ func (e *Endpoint) LimiterState(now time.Duration) limiter.State {
 	}
 	return e.limiter.State(now)
 }
+
+// ForgetLimit lifts the concurrency limit; see limiter.Limiter.Forget.
+func (e *Endpoint) ForgetLimit() {
+	if e != nil {
+		e.limiter.Forget()
+	}
+}

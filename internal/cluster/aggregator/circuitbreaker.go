@@ -125,7 +125,7 @@ func (agg *Aggregator) stepBreaker(t *Pool, x *observation) model.Outage {
 	if b.state == model.NoOutage {
 		return agg.noOutage(b.slow > 0)
 	}
-	return b.outage(stalledProbeRate(x.demand, agg.baseline.value))
+	return b.outage(t.now, x.demand, agg.baseline.value)
 }
 
 // bypassed reports whether the breaker is open, and members have calls but offer none as a probe.
@@ -285,17 +285,20 @@ func (b *sharedBreaker) countContenders(t *Pool) {
 	b.contenders += weight * (n - b.contenders)
 }
 
-// outage returns this tick's verdict of a breaker that is not closed. stalledRate is the probe rate
-// for an unresponsive endpoint.
-func (b *sharedBreaker) outage(stalledRate float64) model.Outage {
+// outage returns this tick's verdict of a breaker that is not closed. demand is the fleet's calls
+// per second, and baseline the endpoint's latency in seconds.
+func (b *sharedBreaker) outage(now time.Duration, demand, baseline float64) model.Outage {
 	var perTick float64
 	switch b.state {
 	case model.Recovering:
 		perTick = b.releases
 	case model.Unresponsive:
-		perTick = b.probes.next(stalledRate)
+		perTick = b.probes.next(stalledProbeRate(demand, baseline))
 	default:
 		perTick = b.probes.next(probeRate)
+		if now-b.since < youngOutage {
+			perTick = max(perTick, (youngProbeFraction*demand-probeRate)*Tick.Seconds())
+		}
 	}
 	return model.Outage{State: b.state, ProbeChance: max(model.RatioOf(perTick/max(b.contenders, 0.01)), 1)}
 }

@@ -1,10 +1,17 @@
 package aggregator
 
-import "math"
+import (
+	"math"
+	"time"
+)
 
 const (
 	// probeRate is the mean number of probes per second from the whole fleet.
 	probeRate = 3.2
+	// For the first youngOutage of fast failures, about youngProbeFraction of the fleet's calls are
+	// probes, if that is more. Most outages are short, and a late recovery costs a busy fleet many calls.
+	youngOutage        = 2 * time.Second
+	youngProbeFraction = 0.05
 	// minStalledRate is the lowest probe rate, per second, at an unresponsive endpoint, which may
 	// queue the probes.
 	minStalledRate = 1.0

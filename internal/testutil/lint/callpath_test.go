@@ -13,8 +13,8 @@ import (
 func TestCallPathHasOnePlaceForEachJob(t *testing.T) {
 	root := os.DirFS("../../..")
 	for pattern, allowed := range map[string]string{
-		`attempts\.(MarkOf|Unreached)\(`: `^(failover/failover|retry/retry|retry/quota/quota)(http|grpc)/`,
-		`\.Wait\(ctx, .*\.End\(\)`:       `^internal/call/wait\.go$`,
+		`\b(MarkOf|Unreached)\(\w*[eE]rr\)|attempts\.(MarkOf|Unreached)\(`: `^(internal/attempts|failover/failover(http|grpc))/`,
+		`\.Wait\(ctx, .*\.End\(\)`: `^internal/call/wait\.go$`,
 	} {
 		use, place, found := regexp.MustCompile(pattern), regexp.MustCompile(allowed), false
 		err := fs.WalkDir(root, ".", func(path string, _ fs.DirEntry, err error) error {

@@ -27,6 +27,7 @@ type Config struct {
 type Failure struct {
 	Reason     Reason
 	TimedOut   bool
+	Unreached  bool
 	Everywhere bool          // a new call would fail too: no endpoint is known to be healthy
 	Pause      time.Duration // for how long the server has asked to be left alone
 	Median     time.Duration // the endpoint's median latency; 0 if unknown
@@ -42,6 +43,7 @@ type Diagnosis struct {
 // Success describes an attempt that has succeeded.
 type Success struct {
 	Latency time.Duration
+	Tail    time.Duration // the 95th percentile of the endpoint's latency; 0 if unknown
 	Median  time.Duration // the endpoint's median latency; 0 if unknown
 }
 
@@ -57,12 +59,14 @@ type Core struct {
 	main, backoff lane
 	paused        []*Call // calls that wait for their Request.NotBefore
 
-	arrivals  uint64
-	limited   bool          // the concurrency limit has rejected the latest call in the main lane
-	probe     *Call         // the probe in flight, or nil
-	lastProbe time.Duration // when the last probe was released
-	nextProbe time.Duration // the earliest time for the next one
-	pausedTo  time.Duration // the end of a pause that the server has asked for during an outage
+	arrivals    uint64
+	limited     bool          // the concurrency limit has rejected the latest call in the main lane
+	probe       *Call         // the probe in flight, or nil
+	lastProbe   time.Duration // when the last probe was released
+	nextProbe   time.Duration // the earliest time for the next one
+	unreached   bool          // the last failed attempt did not reach a server
+	retestUntil time.Duration // in a long outage, until when calls may wait for the result of a probe
+	pausedTo    time.Duration // the end of a pause that the server has asked for during an outage
 
 	pending      *Call // the oldest probe that is in flight, if no attempt has failed since it was released
 	pendingSince time.Duration
@@ -98,7 +102,7 @@ func (q *Core) outageLimit() time.Duration {
 // longFrom returns when the present outage becomes a long one, or false if there is no outage.
 func (q *Core) longFrom() (time.Duration, bool) {
 	if q.down {
-		return q.downSince + q.outageLimit(), true
+		return max(q.downSince+q.outageLimit()-q.carried, q.retestUntil), true
 	}
 	return q.failingSince + q.MaxOutage, q.failingSince != 0 && !q.timedOut // as with nothing but 429
 }
@@ -111,12 +115,12 @@ func (q *Core) longOutage(now time.Duration) bool {
 
 // Holds reports whether new calls should wait without being sent first.
 func (q *Core) Holds(now time.Duration) bool {
-	return q.confirmed() && !q.saturated(now) && !q.reachable(now) && now-q.downSince < q.outageLimit()
+	return q.confirmed() && !q.saturated(now) && !q.reachable(now) && q.InShortOutage(now) && now >= q.partialUntil
 }
 
 // InShortOutage reports whether the service is down, and has been for less than Config.MaxOutage.
 func (q *Core) InShortOutage(now time.Duration) bool {
-	return q.down && now-q.downSince < q.outageLimit()
+	return q.down && now-q.downSince+q.carried < q.outageLimit()
 }
 
 // Idle reports whether the queue has no use for reports of successes.
@@ -130,8 +134,8 @@ func (q *Core) Failed(now time.Duration, c *Call, f Failure) Diagnosis {
 	wasDown := q.down && now-q.lastTrouble <= q.MaxOutage && (f.TimedOut || now-q.lastSuccess >= DefaultProbeInterval)
 	c.failures, c.successes = c.failures+1, q.successes
 	probed := q.probe == c
-	q.endProbe(c)
-	q.pending, q.ramp = nil, 0
+	q.endAttempt(c)
+	q.pending, q.ramp, q.retestUntil, q.unreached = nil, 0, 0, f.Unreached
 	if q.failingSince == 0 || now-q.lastTrouble > q.MaxOutage {
 		q.failingSince = now
 	}
@@ -144,6 +148,9 @@ func (q *Core) Failed(now time.Duration, c *Call, f Failure) Diagnosis {
 			q.pausedTo = now + f.Pause
 		}
 	}
+	if !f.TimedOut && !f.Unreached && q.streak > 0 && q.streak < partialStreak && now-q.upSince < probeLease {
+		q.partialUntil, q.carried = now+partialMemory, 0
+	}
 	q.recordFailure(now, f.Median, f.TimedOut)
 	return Diagnosis{
 		Outage:    again || q.confirmed() || wasDown,
@@ -154,7 +161,7 @@ func (q *Core) Failed(now time.Duration, c *Call, f Failure) Diagnosis {
 
 // Join adds a call to the queue. It returns 0 if the call waits, and otherwise Declined or Full.
 func (q *Core) Join(now time.Duration, c *Call, r Request, rejected bool) Outcome {
-	q.endProbe(c)
+	q.endAttempt(c)
 	if rejected {
 		q.ramp = 0
 	}
@@ -163,9 +170,12 @@ func (q *Core) Join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 		q.gated = q.gated || r.Gated
 	}
 	q.lastTrouble = max(q.lastTrouble, now)
+	if r.Probing && !q.timedOut && q.retestUntil == 0 {
+		q.retestUntil = now + probeLease
+	}
 	l := q.laneFor(r.Reason)
 	switch overloaded := l.declines(now); {
-	case !r.Exempt && (overloaded || q.longOutage(now)):
+	case !r.Exempt && (overloaded && r.addsLoad() || q.longOutage(now)):
 		return Declined
 	case r.Until <= max(now, r.NotBefore):
 		return Expired
@@ -177,9 +187,6 @@ func (q *Core) Join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 	}
 	if q.Len() == 0 && c.arrival == 0 { // no tick has run meanwhile
 		q.main.standingSince, q.backoff.standingSince = now, now
-	}
-	if c.lane != l {
-		l.arrived++
 	}
 	// A new call may have been rejected only because waiting calls have precedence. While nothing
 	// succeeds, the probes alone take the free slots.
@@ -225,7 +232,7 @@ func (q *Core) unpause(c *Call) {
 func (q *Core) Expire(now time.Duration, c *Call) {
 	switch lastChance := c.request.LastChance && (!c.request.Late || q.Len() <= fewCalls); {
 	case !c.waiting:
-	case lastChance && !q.down && !q.loaded(q.latency) && c.failures == 0:
+	case lastChance && !q.down && q.load() <= loadedFactor && c.failures == 0:
 		c.lane.miss(now)
 		q.wake(c, Released)
 	case lastChance && q.mayProbeEarly(now):
@@ -236,16 +243,17 @@ func (q *Core) Expire(now time.Duration, c *Call) {
 	}
 }
 
-// Cancel ends the wait of a call whose caller has given up.
+// Cancel ends the wait of a call whose caller has given up, or frees its place in the window if it
+// has been released.
 func (q *Core) Cancel(now time.Duration, c *Call) {
 	if c.waiting {
 		c.lane.miss(now)
 		q.wake(c, Cancelled)
 	}
-	q.endProbe(c)
+	q.endAttempt(c)
 }
 
-// flush releases all calls, because the endpoints or an operator's override have changed.
+// flush releases all calls, because an operator's override has changed.
 func (q *Core) flush() {
 	q.failedCalls = 0
 	for _, c := range q.all() {
@@ -267,8 +275,8 @@ func (q *Core) close() {
 func (q *Core) Tick(now time.Duration) (next time.Duration) {
 	q.lastTrouble = now // calls are waiting
 	if q.longOutage(now) {
-		q.evict(&q.main)
-		q.evict(&q.backoff)
+		q.evict(&q.main, true)
+		q.evict(&q.backoff, true)
 	}
 	for _, l := range []*lane{&q.main, &q.backoff} {
 		if q.down && now-q.downSince >= growthPeriod/2 {
@@ -277,7 +285,7 @@ func (q *Core) Tick(now time.Duration) (next time.Duration) {
 		if l.standing(now, 2*q.MaxOutage) || l.endPeriod(now, q.MaxOutage) {
 			l.overloaded, l.overloadedSince, l.standingSince = true, now, now
 			l.restartGrowth(now)
-			q.evict(l)
+			q.evict(l, false)
 		}
 	}
 	q.rampUp(now)
@@ -290,9 +298,9 @@ func (q *Core) TickFor(now time.Duration, r *Request) time.Duration {
 }
 
 // evict ends the wait of the calls in a lane that are not exempt.
-func (q *Core) evict(l *lane) {
+func (q *Core) evict(l *lane, outage bool) {
 	for _, c := range q.all() {
-		if c.lane == l && c.index > 0 && !c.request.Exempt {
+		if c.lane == l && c.index > 0 && !c.request.Exempt && (outage || c.request.addsLoad()) {
 			q.wake(c, Evicted)
 		}
 	}
@@ -310,7 +318,10 @@ func (q *Core) wake(c *Call, o Outcome) {
 	} else {
 		q.unpause(c)
 	}
-	c.waiting, c.outcome, c.swapped = false, o, false
+	c.waiting, c.outcome, c.inWindow = false, o, o.Proceeds()
+	if c.inWindow {
+		c.lane.inFlight++
+	}
 	q.woken = append(q.woken, c)
 }
 

@@ -147,8 +147,7 @@ func TestSlowStart(t *testing.T) {
 		want    []int // calls in flight in each round trip, after a first one with 8
 	}{
 		{"near the baseline it doubles", usual, []int{16, 32}},
-		{"with a short queue at the server it holds", 3 * usual, []int{8, 8}},
-		{"with a long one it halves", 8 * usual, []int{4, 2}},
+		{"with a queue at the server it halves", 8 * usual, []int{4, 2}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			r := newRig()

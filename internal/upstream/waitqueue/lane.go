@@ -18,16 +18,17 @@ const (
 type lane struct {
 	calls       []*Call // a heap in release order
 	lastRelease time.Duration
-	skip        bool // the last slow success has released no call
+	window
 
 	standingSince time.Duration // since when the lane has not been found empty
 	lastServed    time.Duration // when a call from it last succeeded
 	lastMissed    time.Duration // when a call last expired in it
 
-	periodStart             time.Duration
-	arrived, served, missed int // calls in the current period; missed ones have expired
-	growing                 int // periods for which the lane has been growing
-	runArrived, runServed   int // calls in those periods
+	periodStart           time.Duration
+	served, missed        int // calls in the current period; missed ones have expired
+	length                int // of the lane when it began
+	growing               int // periods for which the lane has been growing
+	runArrived, runServed int // calls in those periods
 
 	overloaded      bool
 	overloadedSince time.Duration
@@ -39,13 +40,13 @@ func (l *lane) add(c *Call) { heap.Push((*callHeap)(&l.calls), c) }
 func (l *lane) remove(c *Call) {
 	heap.Remove((*callHeap)(&l.calls), c.index-1)
 	if len(l.calls) == 0 {
-		l.calls = nil // a large backlog must not keep its memory
+		l.calls, l.rate = nil, 0 // a large backlog must not keep its memory
 	}
 }
 
 // restartGrowth forgets how the lane has grown, because an outage explains that.
 func (l *lane) restartGrowth(now time.Duration) {
-	l.periodStart, l.arrived, l.served, l.missed = now, 0, 0, 0
+	l.periodStart, l.length, l.served, l.missed = now, len(l.calls), 0, 0
 	l.growing, l.runArrived, l.runServed = 0, 0, 0
 }
 
@@ -58,8 +59,10 @@ func (l *lane) endPeriod(now, limit time.Duration) bool {
 	if now-l.periodStart < growthPeriod {
 		return false
 	}
-	arrived, served, missed := l.arrived, l.served, l.missed
-	l.periodStart, l.arrived, l.served, l.missed = now, 0, 0, 0
+	// Counting arrivals as they come would include the calls in flight, which at a slow server look
+	// like growth.
+	arrived, served, missed := len(l.calls)-l.length+l.served+l.missed, l.served, l.missed
+	l.periodStart, l.length, l.served, l.missed = now, len(l.calls), 0, 0
 	if l.growing > 0 { // the first period has the burst or the start of the pool
 		l.runArrived, l.runServed = l.runArrived+arrived, l.runServed+served
 	}

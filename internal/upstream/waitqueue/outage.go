@@ -12,6 +12,17 @@ const (
 	failureRateSamples = 32    // attempts over which the failure rate is averaged
 	latencySamples     = 4     // successes over which the current latency is averaged
 
+	// Each second for which a server has worked between two outages makes up for this many seconds of
+	// the first. The rest counts towards the second, so that a crash loop becomes a long outage.
+	uptimeWeight = 3
+	// minOutageWait is how long calls wait in an outage, whatever it has carried over.
+	minOutageWait = 500 * time.Millisecond
+
+	// If the server fails again within partialStreak successes after an outage, only some requests
+	// fail, such as those for one path. New calls are then not held for partialMemory.
+	partialStreak = 8
+	partialMemory = 5 * time.Second
+
 	loadedFactor       = 2                // multiple of the baseline latency that shows a queue at the server
 	saturatedFactor    = 1.5              // the same for a server that also rejects requests
 	saturatedSlowShare = 0.7              // share of successes that must be so slow; a few always are
@@ -33,6 +44,10 @@ type health struct {
 	failedCalls int           // distinct calls since the last success whose failure shows an outage
 	holdAfter   int           // value of failedCalls from which new calls are queued
 
+	downtime     time.Duration // length of the last outage, including what it had carried over
+	carried      time.Duration // the part of that which counts towards the present one
+	partialUntil time.Duration // see partialStreak
+
 	successes   uint64        // successful attempts so far
 	streak      int           // successes since the last failure
 	lastSuccess time.Duration // when an attempt last succeeded
@@ -45,7 +60,10 @@ type health struct {
 	failureRate   float64       // moving average over the attempts reported to the queue
 	rateBefore    float64       // failureRate as of the last success, which an outage does not inflate
 
-	baseline  time.Duration // median latency while hardly any attempt failed; 0 if unknown
+	median    time.Duration // latency while hardly any attempt failed and no backlog drained; 0 if unknown
+	tail      time.Duration // Success.Tail at the end of the last outage
+	fastest   time.Duration // lowest latency since the last outage
+	baseline  time.Duration // median, or fastest if the server has come back slower
 	latency   time.Duration // moving average over successes, without outliers
 	slowShare float64       // moving share of the successes that take saturatedFactor times the baseline
 	expected  time.Duration // latency of a request that is sent now; 0 if unknown
@@ -56,7 +74,7 @@ type health struct {
 func (h *health) markDown(now, forgetAfter time.Duration) {
 	if !h.down || now-h.lastTrouble > forgetAfter {
 		h.down, h.downSince, h.failedCalls, h.gated = true, now, 0, false
-		h.holdAfter = unlikelyRow(h.rateBefore)
+		h.holdAfter, h.carried = unlikelyRow(h.rateBefore), max(h.downtime-uptimeWeight*min(now-h.upSince, h.downtime), 0)
 	}
 	h.lastTrouble = now
 }
@@ -75,7 +93,7 @@ func unlikelyRow(rate float64) int {
 func (h *health) confirmed() bool { return h.down && h.failedCalls >= h.holdAfter }
 
 func (h *health) recordFailure(now, median time.Duration, timedOut bool) {
-	h.recordBaseline(median)
+	h.recordBaseline(median, h.down)
 	h.failureRate += (1 - h.failureRate) / failureRateSamples
 	if now-h.lastFailed > rejectionMemory {
 		h.firstFailed, h.streak = now, 0
@@ -86,10 +104,15 @@ func (h *health) recordFailure(now, median time.Duration, timedOut bool) {
 	h.lastTrouble, h.lastFailed, h.streak, h.timedOut = now, now, 0, timedOut
 }
 
-func (h *health) recordSuccess(now, latency, median time.Duration) {
-	h.recordBaseline(median)
-	if h.down && now-h.downSince >= DefaultProbeInterval {
-		h.upSince, h.expected = now, 0
+func (h *health) recordSuccess(now time.Duration, s Success, draining bool) {
+	latency := s.Latency
+	if h.fastest == math.MaxInt64 {
+		h.tail = s.Tail
+	}
+	h.fastest = min(h.fastest, latency)
+	if h.recordBaseline(s.Median, draining); draining {
+		// With many cache hits the median is far below the mean, which would look like a queue.
+		h.baseline = max(h.median, h.fastest, h.tail/3)
 	}
 	if now-latency >= h.upSince { // otherwise the latency includes a part of the outage
 		h.expected += (latency - h.expected) / 2
@@ -114,11 +137,11 @@ func (h *health) recordSuccess(now, latency, median time.Duration) {
 	h.latency += (latency - h.latency) / latencySamples
 }
 
-// recordBaseline follows the endpoint's median latency, except while attempts fail: the median
-// then drifts towards the latency of a full server.
-func (h *health) recordBaseline(median time.Duration) {
-	if h.baseline == 0 || h.failureRate < healthyFailureRate {
-		h.baseline = median
+// recordBaseline follows the endpoint's median latency, except while attempts fail or there is a
+// backlog: the median then drifts towards the latency of a full server.
+func (h *health) recordBaseline(median time.Duration, backlog bool) {
+	if h.median == 0 || h.failureRate < healthyFailureRate && !backlog {
+		h.median, h.baseline = median, median
 	}
 }
 
@@ -127,9 +150,12 @@ func (h *health) stalled(now time.Duration) bool {
 	return h.down && h.timedOut && now-h.lastFailed < probeLease
 }
 
-// loaded reports whether a latency shows that requests queue at the server.
-func (h *health) loaded(latency time.Duration) bool {
-	return h.baseline > 0 && latency > loadedFactor*h.baseline+latencyNoise
+// load returns the current latency as a multiple of the baseline, or 0 if that is unknown.
+func (h *health) load() float64 {
+	if h.baseline == 0 {
+		return 0
+	}
+	return float64(h.latency-latencyNoise) / float64(h.baseline)
 }
 
 // saturated reports whether the server rejects requests because it is full. A retry then only takes

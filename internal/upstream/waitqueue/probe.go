@@ -75,7 +75,7 @@ func (q *Core) probeTime(now time.Duration) time.Duration {
 		return max(q.nextProbe, q.lastProbe+probeLease)
 	case q.saturated(now):
 		return max(q.nextProbe, max(q.lastFailed, q.lastSuccess)+saturatedQuiet)
-	case q.loaded(q.latency) && !q.limited:
+	case q.load() > loadedFactor && !q.limited:
 		return max(q.nextProbe, q.lastProbe+min(2*q.latency, probeLease))
 	}
 	return q.nextProbe
@@ -133,6 +133,9 @@ func chooseProbe(now time.Duration, calls []*Call, stalled bool) (best *Call, du
 // short of time, or else due itself. When a server returns, the probes of all replicas reach it at
 // once and occupy it for a while. That capacity should go to the calls that cannot wait any longer.
 // The two calls exchange their backoff, so the number of probes stays the same.
+//
+// While attempts reach no server, no request can be the cause, so the oldest call always takes the
+// turn. Calls then arrive in the order in which they were made.
 func (q *Core) yieldToUrgent(now time.Duration, due *Call) *Call {
 	if due.lane != &q.main {
 		return due
@@ -141,7 +144,8 @@ func (q *Core) yieldToUrgent(now time.Duration, due *Call) *Call {
 	for _, c := range q.main.calls {
 		r := &c.request
 		inTime := r.Deadline-now > q.expected && !c.hurried(now)
-		if r.MayHurry && c.hurries < maxHurriedProbes && !r.Unrepeatable && inTime && c.shortOfTime(now) && before(c, best) {
+		urgent := c.hurries < maxHurriedProbes && !r.Unrepeatable && c.shortOfTime(now)
+		if r.MayHurry && inTime && (urgent || q.unreached && (!r.Unrepeatable || due.request.Unrepeatable)) && before(c, best) {
 			best = c
 		}
 	}
@@ -160,7 +164,12 @@ func (q *Core) startProbe(now time.Duration, c *Call) {
 	q.wake(c, Probe)
 }
 
-func (q *Core) endProbe(c *Call) {
+// endAttempt records that a call which may have been released is no longer in flight.
+func (q *Core) endAttempt(c *Call) {
+	if c.inWindow {
+		c.inWindow = false
+		c.lane.inFlight--
+	}
 	if q.probe == c {
 		q.probe = nil
 	}

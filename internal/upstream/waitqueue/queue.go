@@ -180,6 +180,14 @@ func (q *Queue) Settle(c *Call) {
 	}
 }
 
+// Done records that a call which has waited is over, however it has ended.
+func (q *Queue) Done(c *Call) {
+	q.Settle(c)
+	now := q.lock()
+	defer q.unlock(now)
+	q.core.Cancel(now, c)
+}
+
 // leave takes a call out of the queue, unless the core has done that.
 func (q *Queue) leave(c *Call) {
 	select {
@@ -200,9 +208,12 @@ func (q *Queue) Flush() {
 	}
 }
 
-// Recovered tells the queue that another process has reached the service after an outage. A waiting
-// call then probes it at once, and new calls no longer have to wait.
+// Recovered tells the queue that another process has reached the service after an outage, or that its
+// cause may be gone. A waiting call then probes it at once, and new calls no longer have to wait.
 func (q *Queue) Recovered() {
+	if q == nil {
+		return
+	}
 	now := q.lock()
 	defer q.unlock(now)
 	if q.core.Recovered(now); q.core.Len() > 0 {

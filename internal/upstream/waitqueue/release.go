@@ -1,6 +1,9 @@
 package waitqueue
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // This file has the slow start, by which successes release waiting calls.
 
@@ -19,56 +22,57 @@ const (
 // attempt belongs to a call that was released. It reports whether that call has ended an outage.
 func (q *Core) Succeeded(now time.Duration, c *Call, s Success) (recovered bool) {
 	recovered = q.down && c != nil
-	if q.down && now-q.downSince >= growthPeriod/2 {
-		q.main.restartGrowth(now)
-		q.backoff.restartGrowth(now)
-	}
-	q.recordSuccess(now, s.Latency, s.Median)
+	q.endOutage(now)
+	q.recordSuccess(now, s, q.main.rate > 0)
 	q.probe, q.pending, q.pausedTo, q.failingSince = nil, nil, 0, 0
-	if c != nil && s.Latency >= probeLease && !q.loaded(s.Latency) && !q.limited {
+	if c != nil && s.Latency >= probeLease && q.load() <= loadedFactor && !q.limited {
 		q.ramp = max(q.ramp, 2)
 	}
 
-	l, paced := &q.main, c != nil && !c.swapped
+	l := &q.main
 	if c != nil {
+		q.endAttempt(c)
 		c.lane.served, c.lane.lastServed = c.lane.served+1, now
 		if len(c.lane.calls) > 0 || len(l.calls) == 0 {
 			l = c.lane
 		}
 	}
-	latency := min(s.Latency, q.latency) // neither one slow request nor an old average proves a queue
+	l.adjust(q.load(), q.baseline)
 	switch {
-	case l == &q.main && q.limited && !q.saturated(now): // the limit rejects what is too much
-		q.release(now, l, 2)
 	case q.saturated(now):
 		if q.streak > 0 && q.streak%saturatedStreak == 0 {
 			q.release(now, l, 1)
 		}
-	case !paced:
-		if !q.loaded(latency) && now-l.lastRelease >= s.Latency { // one more call in each round trip
-			q.release(now, l, 1)
-		}
-	case !q.loaded(q.latency):
-		q.release(now, l, 2)
-	case !q.loaded(latency / 2):
-		q.release(now, l, 1)
-	default: // this halves the released calls in flight in each round trip
-		if l.skip = !l.skip; !l.skip {
-			q.release(now, l, 1)
-		}
+	case l == &q.main && q.limited && l.rate == 0: // without an outage, the concurrency limit is the window
+		q.release(now, l, releasesPerSuccess)
+	default:
+		q.release(now, l, min(l.free(), releasesPerSuccess))
 	}
 	return recovered
 }
 
-// Recovered ends an outage on the evidence of another process. It releases no call itself: slow start
-// begins with this queue's own next success.
-func (q *Core) Recovered(now time.Duration) {
-	if !q.down {
+// endOutage prepares the release of the backlog, if the service has been down for some time.
+func (q *Core) endOutage(now time.Duration) {
+	if !q.down || now-q.downSince < DefaultProbeInterval {
 		return
 	}
 	q.main.restartGrowth(now)
 	q.backoff.restartGrowth(now)
-	q.down, q.failedCalls, q.failingSince, q.upSince, q.expected = false, 0, 0, now, 0
+	q.upSince, q.expected, q.fastest = now, 0, math.MaxInt64
+	q.downtime = max(min(now-q.downSince+q.carried, q.outageLimit()-minOutageWait), 0)
+	if l := &q.main; len(l.calls) > 0 {
+		l.size, l.rate = 0, max(l.rate, float64(len(l.calls))/max(now-l.calls[0].since, q.baseline, DefaultProbeInterval).Seconds())
+	}
+}
+
+// Recovered ends an outage on the evidence of another process, or because there is a new endpoint.
+// It releases no call itself: slow start begins with this queue's own next success.
+func (q *Core) Recovered(now time.Duration) {
+	if !q.down {
+		return
+	}
+	q.endOutage(now)
+	q.down, q.failedCalls, q.failingSince, q.pausedTo = false, 0, 0, 0
 	q.probe, q.pending, q.nextProbe = nil, nil, now
 	for _, c := range q.main.calls {
 		c.request.ProbeAt = now
@@ -77,7 +81,7 @@ func (q *Core) Recovered(now time.Duration) {
 
 // rampUp is the slow start for calls that take seconds by their nature, whose round trips would take
 // too long for it. It doubles the calls that it releases with each probe interval, until an attempt
-// fails or is rejected.
+// fails or is rejected, or the window is twice the usual concurrency.
 func (q *Core) rampUp(now time.Duration) {
 	switch {
 	case len(q.main.calls) == 0:
@@ -86,7 +90,9 @@ func (q *Core) rampUp(now time.Duration) {
 	case q.ramp > 0 || q.reachable(now):
 		n := max(q.ramp, 1)
 		q.ramp, q.nextRamp = min(2*n, q.MaxCalls), now+DefaultProbeInterval
-		q.release(now, &q.main, min(n, len(q.main.calls)))
+		l := &q.main
+		l.size = max(l.size, min(float64(l.inFlight+n), 2*l.usual(max(q.baseline, q.expected, probeLease))))
+		q.release(now, l, min(l.free(), len(l.calls)))
 	}
 }
 
@@ -141,6 +147,6 @@ func (c *Call) shortOfTime(now time.Duration) bool {
 func (q *Core) swap(now time.Duration) {
 	if c := q.next(now, &q.main); c != nil {
 		q.wake(c, Released)
-		c.swapped = true
+		q.endAttempt(c) // it is no additional load
 	}
 }

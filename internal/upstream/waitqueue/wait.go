@@ -100,10 +100,15 @@ type Request struct {
 	Unbounded    bool // Config.MaxCalls does not apply to it
 	NewestFirst  bool // The call has no timeout.
 	Resent       bool // it has been sent before, so a call that has not is preferred as a probe
+	Probing      bool // another call's attempt is in flight, and may be about to end the outage
 	Gated        bool // the shared circuit breaker has rejected it
 	MayHurry     bool // when it is short of time, it may be a probe before its ProbeAt
 	Unrepeatable bool // it is lost if it fails as a probe, so other calls are preferred for that
 }
+
+// addsLoad reports whether a lasting overload is a reason not to wait. It is not for a call that only
+// the failures of other requests have kept from being sent: the server may well serve this one.
+func (r *Request) addsLoad() bool { return r.Resent || r.Late || r.Reason != Unavailable }
 
 // Call is the state of one call, which lasts over all of its waits. The zero Call is ready to use.
 // A Call belongs to one Queue, whose lock guards it.
@@ -117,7 +122,7 @@ type Call struct {
 	waiting     bool
 	outcome     Outcome
 	hurries     uint8 // probes for which it has taken the turn of another call
-	swapped     bool  // it was released in the place of a new call
+	inWindow    bool  // it counts as in flight in the window of its lane
 
 	failures  int    // attempts that were sent and failed for a Reason
 	successes uint64 // of the whole queue, as of the last of these failures
