@@ -116,7 +116,10 @@ func (t *target) probeTimeout(ctx context.Context, timeout time.Duration) time.D
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline)/2)
 	}
-	return max(timeout, 2*t.Responses.Tail()) // a shorter one could hide the recovery
+	for _, e := range t.group.table.Load().targets { // a shorter one could hide the recovery
+		timeout = max(timeout, 2*e.Responses.Tail())
+	}
+	return timeout
 }
 
 func (t *target) kindOf(terms *attempts.Terms) probing.Kind {

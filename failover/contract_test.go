@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -102,4 +103,26 @@ func TestWarningNamesMaxWait(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestInvalidRequestDoesNotWaitForAnotherEndpoint(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		g, began := group(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b", Priority: 1}}}), time.Now()
+		trip(g, "a")
+		err := g.Do(t.Context(), func(context.Context, failover.Endpoint) error { return &attempts.UnsentError{Err: errServer} })
+		if !errors.Is(err, errServer) || time.Since(began) > 0 {
+			t.Errorf("the call returned %v after %v", err, time.Since(began))
+		}
+	})
+}
+
+func TestHedgeCountsTowardsMaxAttempts(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		g := group(t, failover.Config{Retry: retry.Policy{MaxAttempts: 2, Hedge: &retry.Hedge{Delay: time.Millisecond}}, Queue: failover.QueueConfig{MaxWait: time.Minute}})
+		s := downFor(time.Hour, func(ctx context.Context) error { return answerIn(ctx, time.Second, serverFaults["503"](ctx)) })
+		time.Sleep(time.Until(s.from))
+		if _ = g.Do(t.Context(), s.serve); s.attempts.Load() != 2 {
+			t.Errorf("%d requests were sent", s.attempts.Load())
+		}
+	})
 }

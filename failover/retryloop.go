@@ -92,7 +92,8 @@ func sendAttempt[T any](ctx context.Context, l *retryLoop, fn attemptFunc[T], he
 		if h.hedgeAt >= 0 {
 			l.course.Hedged(h.hedgeAt, h.at)
 		}
-		l.Count, l.at, *r = h.count, l.targets[h.at], h.attemptResult
+		l.Hedged(h.count)
+		l.at, *r = l.targets[h.at], h.attemptResult
 		return h.v
 	}
 	timeout := l.Policy.Timeout

@@ -57,7 +57,8 @@ type Policy struct {
 	// limits them.
 	Budget *Budget
 
-	// Retryable reports whether an error should be retried. If it is nil, every error is. It is not
+	// Retryable reports whether an error should be retried. If it is nil, every error is, except
+	// that a failover.Group does not retry a bad certificate or an impossible address. It is not
 	// called for errors marked by Permanent, after the caller's context has ended, or for refusals
 	// that never reached the endpoint: none of these needs it. It is called once for each attempt,
 	// and must be safe for concurrent use.

@@ -9,26 +9,28 @@ import (
 // breaker.Neutral.
 
 // Permanent implements retry.Permanent.
-func Permanent(err error) error { return &retryMark{err: err, after: -1} }
+func Permanent(err error) error { return &retryMarkError{err: err, after: -1} }
 
 // After implements retry.After.
-func After(err error, d time.Duration) error { return &retryMark{err: err, after: d, pushback: d < 0} }
+func After(err error, d time.Duration) error {
+	return &retryMarkError{err: err, after: d, pushback: d < 0}
+}
 
-type retryMark struct {
+type retryMarkError struct {
 	err      error
 	after    time.Duration // negative: no retry
 	pushback bool          // the server asked for no retry
 }
 
-func (e *retryMark) Error() string { return e.err.Error() }
-func (e *retryMark) Unwrap() error { return e.err }
+func (e *retryMarkError) Error() string { return e.err.Error() }
+func (e *retryMarkError) Unwrap() error { return e.err }
 
 // Marked returns the error without the mark; see Unmarked.
-func (e *retryMark) Marked() error { return e.err }
+func (e *retryMarkError) Marked() error { return e.err }
 
 // Pushback returns how long the server wants retries to wait, or 0 or less if it did not request a
 // delay. A Permanent mark does not hide such a request in the error that it wraps.
-func (e *retryMark) Pushback() time.Duration {
+func (e *retryMarkError) Pushback() time.Duration {
 	if wait, ok := Pushback(e.err); ok && e.after < 0 {
 		return wait
 	}
@@ -38,7 +40,7 @@ func (e *retryMark) Pushback() time.Duration {
 // RefusesRetries reports whether a server has asked for no retry (see After). That may also be the
 // server of a nested call: if a retry is useless there, it is useless here.
 func RefusesRetries(err error) bool {
-	m, ok := errors.AsType[*retryMark](err)
+	m, ok := errors.AsType[*retryMarkError](err)
 	return ok && (m.pushback || RefusesRetries(m.err))
 }
 

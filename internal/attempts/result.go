@@ -74,7 +74,7 @@ func Classify(ctx context.Context, err error, expired bool, retryable func(error
 		return Result{}
 	}
 	r := Result{Err: err, Repeat: !RefusesRetries(err), Rejected: Rejected(err)}
-	if m, ok := FindError[*retryMark](err); ok && m.after < 0 {
+	if m, ok := FindError[*retryMarkError](err); ok && m.after < 0 {
 		r.Repeat = false
 	}
 	if NotSent(err) && !isCause(ctx, err) {

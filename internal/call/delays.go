@@ -70,7 +70,10 @@ func retryDelay(l *Limits, s *State, v *View) (time.Duration, error) {
 
 // scheduleEnd returns when the call's own attempts and delays would have ended.
 func (s *State) scheduleEnd(l *Limits) time.Duration {
-	if s.Last.TimedOut || l.Timeout > 0 && s.Reason == waitqueue.Unavailable && (s.At.Unresponsive || s.Rejection.Partial) {
+	switch {
+	case s.Last.TimedOut: // that attempt has had its time
+		return s.began + l.Wait + max(l.HangWait-l.Timeout, 0)
+	case l.Timeout > 0 && s.Reason == waitqueue.Unavailable && (s.At.Unresponsive || s.Rejection.Partial):
 		return s.began + l.Wait + l.HangWait
 	}
 	return s.began + l.Wait
@@ -81,14 +84,15 @@ func (s *State) scheduleEnd(l *Limits) time.Duration {
 // short outage. Dropping them would make a cluster lose more calls than separate replicas.
 func holdDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 	var until time.Duration
-	switch _, ok := s.pause(l); {
+	pause, ok := s.pause(l)
+	switch {
 	case !ok, s.Last.Rejected, s.rejected() && s.Reason == 0:
 	case v.Down && !l.Queue:
-		until = min(s.scheduleEnd(l)+2*s.Last.Pause, v.DownSince+waitqueue.DefaultMaxOutage)
+		until = min(s.scheduleEnd(l)+2*pause, v.DownSince+waitqueue.DefaultMaxOutage)
 	case !v.Down && s.Deferable:
 		until = s.failedAt + l.TokenWait
 	}
-	delay := holdInterval/2 + v.upTo(holdInterval)
+	delay := max(holdInterval/2, s.failedAt+pause-v.Now) + v.upTo(holdInterval)
 	return delay, v.Now+delay <= until && delay < v.remaining()-v.Latency-holdInterval
 }
 

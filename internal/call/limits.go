@@ -136,7 +136,7 @@ func Resolve(s *Settings, t *attempts.Terms, b *budget.Budget) Limits {
 	}
 	maxWait := min(cmp.Or(s.MaxWait, DefaultMaxWait), Forever)
 	l.Queue = s.HasQueue && basis <= BySchedule
-	if l.Timeout <= 0 && s.HasQueue {
+	if l.Timeout <= 0 {
 		l.Untimed = maxWait
 	}
 	if basis <= BySchedule && s.Backoff.Base == 0 && s.MaxCalls == 0 && maxWait >= waitqueue.DefaultMaxOutage {

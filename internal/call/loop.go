@@ -102,6 +102,7 @@ func (l *Loop) Next(ctx context.Context, look func() View, onJoin func()) Action
 			held += step.Delay
 			due = l.wait(ctx, &step, nil) && l.resume(ctx, look, v.Down, held)
 		case KeepTrying:
+			l.reportWithheld(ctx, step.Stop, &v, held)
 			due = l.keepTrying(ctx, &step, look)
 		case Move:
 		}
@@ -151,11 +152,12 @@ func (l *Loop) resume(ctx context.Context, look func() View, wasDown bool, held 
 	return l.Sent == 0 || v.Mode != coord.RetryNone && l.payLocally(&v) && l.payFromFleet(ctx, &v, held)
 }
 
-// keepTrying waits for the delay of a Step, and then for as long as retries are off.
+// keepTrying waits for the delay of a Step, and then for as long as retries are off. In a
+// shared outage the call goes on only if a breaker paces it, or as the probe of this process.
 func (l *Loop) keepTrying(ctx context.Context, step *Step, look func() View) bool {
 	for next := *step; l.wait(ctx, &next, nil); next = (Step{Do: Hold, Delay: keepTryingBase}) {
 		v := l.view(ctx, look)
-		if v.Unprobed = v.Down && l.Policy.Budget.claimProbe(v.Now); MayKeepTrying(&l.State, &v) {
+		if v.Down && (l.rejected() || l.Policy.Budget.claimProbe(v.Now)) || !v.Down && (l.Sent == 0 || v.Mode != coord.RetryNone) {
 			return true
 		}
 	}

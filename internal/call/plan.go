@@ -26,7 +26,6 @@ type View struct {
 
 	Down      bool          // the shared breakers of all endpoints are open, and no operator decides
 	DownSince time.Duration // since when
-	Unprobed  bool          // this process has not tried the service for a while
 }
 
 // Proposal is where the balancer would send the next attempt.
@@ -82,7 +81,7 @@ func Plan(l *Limits, s *State, v *View) Step {
 	switch {
 	case v.Ended != nil: // 1. The context has ended.
 		return Step{Rule: 1, Do: Fail, Stop: v.Ended}
-	case !s.Latest().Repeat: // 2. The error is permanent, or the request is not safe to repeat.
+	case !s.Latest().Repeat: // 2. The error is permanent, or a request such as a POST was sent.
 		return Step{Rule: 2, Do: Fail}
 	case s.usedAllSends(l): // 3. MaxAttempts requests have reached a server.
 		return Step{Rule: 3, Do: Fail}
@@ -97,12 +96,14 @@ func Plan(l *Limits, s *State, v *View) Step {
 	// 6. In a known outage or overload, a call with the full wait joins the queue. A retry after the
 	// usual backoff would fail too.
 	request, mayQueue := queueRequest(l, s, v)
+	mayQueue = mayQueue && (!s.configured || l.Full || request.Exempt) // without MaxWait, a configured breaker rejects at once
 	if mayQueue && (s.awaited || l.Full && retryWouldFail(l, s, v)) {
 		return Step{Rule: 6, Do: Queue, Request: request}
 	}
 
-	// 7. Otherwise a failed attempt is retried after a backoff, if the call has attempts left, the
-	// endpoint accepts retries, the deadline leaves time, and the budget has a token. A call that
+	// 7. Otherwise a failed attempt is retried after a backoff, if the call has attempts left (of
+	// five, in a default group), the endpoint
+	// accepts retries, the deadline leaves time, and the budget has a token. A call that
 	// the queue has given up on gets no retry.
 	attemptsLeft := s.counted()+s.unsent < l.Attempts && s.rounds == 0
 	futile := s.GaveUp || s.Queued != 0 && s.Saturated || s.Queued == waitqueue.Declined && s.Blameless
@@ -114,8 +115,9 @@ func Plan(l *Limits, s *State, v *View) Step {
 		}
 	}
 
-	// 8. A call that was rejected, or whose retry is withheld, waits as long as its limits allow: in
-	// the queue, or else by itself for the cluster or for a default breaker.
+	// 8. A call that was rejected, or whose retry is withheld, waits for Limits.Wait: the full wait, or
+	// else the sum of its own delays. It does so in the queue, or else by itself for the cluster or for
+	// a default breaker.
 	if mayQueue && (attemptsLeft || l.Full) {
 		return Step{Rule: 8, Do: Queue, Request: request, Stop: withheld}
 	}
@@ -133,7 +135,7 @@ func Plan(l *Limits, s *State, v *View) Step {
 	if l.KeepTrying && max(int(s.Sent), 1) < l.Sends && temporary(l, s) {
 		delay, ok := keepTryingDelay(l, s, v)
 		if ok {
-			return Step{Rule: 9, Do: KeepTrying, Delay: delay}
+			return Step{Rule: 9, Do: KeepTrying, Delay: delay, Stop: withheld}
 		}
 		withheld = cmp.Or(withheld, s.Rejection.Err, ErrNoTime)
 	}
@@ -158,12 +160,4 @@ func temporary(l *Limits, s *State) bool {
 	}
 	_, ok := s.pause(l)
 	return ok
-}
-
-// MayKeepTrying reports whether a call whose KeepTrying delay has passed may make its attempt.
-func MayKeepTrying(s *State, v *View) bool {
-	if v.Down {
-		return s.rejected() || v.Unprobed
-	}
-	return s.Sent == 0 || v.Mode != coord.RetryNone
 }

@@ -61,7 +61,7 @@ func queueRequest(l *Limits, s *State, v *View) (r waitqueue.Request, ok bool) {
 		r.Until, r.Exempt, r.NewestFirst = since+s.untimed, true, true
 	case l.Full:
 		r.Until = since + l.Wait
-	case l.Queue && !s.configured && s.scheduleEnd(l) > now:
+	case l.Queue && s.scheduleEnd(l) > now:
 		r.Until = s.scheduleEnd(l)
 	default:
 		return r, false

@@ -59,7 +59,7 @@ type State struct {
 	Swap     bool              // it is a new call that yields its place; see waitqueue.Request
 	Since    time.Duration     // when it first joined the queue; 0 if it has not
 
-	began    time.Duration // when its first attempt was rejected, failed, or began if it timed out
+	began    time.Duration // when its first attempt was rejected or failed
 	failedAt time.Duration // when Last ended
 	reached  int           // failed attempts that reached a server
 	excused  int           // those of them that an outage explains
@@ -71,11 +71,12 @@ type State struct {
 // Record adds the result of an attempt at an endpoint in the condition c.
 func (s *State) Record(now time.Duration, l *Limits, r *attempts.Result, c Condition) {
 	if s.began == 0 {
-		if s.began = now; r.TimedOut {
-			s.began -= l.Timeout
-		}
+		s.began = now
 	}
 	if !r.Ran() {
+		if r.Kind == attempts.Invalid { // it concerns the request, whatever other endpoints have said
+			s.Rejection = attempts.Result{}
+		}
 		s.Rejected(l, r, c)
 		if s.Rejection.Err == nil {
 			s.Rejection = *r
@@ -192,6 +193,10 @@ func (s *State) Begin(step *Step) {
 	s.Rejection, s.Denied, s.Deferable, s.Queued, s.GaveUp, s.Swap = attempts.Result{}, nil, false, 0, false, false
 }
 
+// Hedged takes over the Count after a hedged first attempt. An attempt that it includes has lost
+// the race, and counts towards Limits.Sends.
+func (s *State) Hedged(c Count) { s.Count, s.reached = c, int(c.Sent) }
+
 // counted returns how many attempts count towards Limits.Attempts. Those that were taken over do
 // not, unless the program's own function has failed to connect everywhere: it has run each time.
 func (s *State) counted() int {
@@ -220,7 +225,7 @@ func (s *State) usedAllSends(l *Limits) bool {
 // pause returns the delay that the server has requested, or false if that exceeds MaxRetryAfter.
 func (s *State) pause(l *Limits) (time.Duration, bool) {
 	if d, ok := l.Backoff.MinDelay(s.Last.Pause); ok {
-		return d, true
+		return min(d, Forever/2), true
 	}
 	return 0, false
 }
