@@ -44,8 +44,8 @@ type exchange struct {
 	cancelChan <-chan struct{} // Request.Cancel
 	cancel     func()          // ends ctx; nil without a Request.Cancel
 
-	loan  *requestBody        // lends a body that cannot be rewound; such requests are not hedged
-	clock *attempts.Stopwatch // stops while the base waits for the caller's body; nil if it never has to
+	streamed *streamedBody       // the caller's body if it cannot be rewound; such requests are not hedged
+	clock    *attempts.Stopwatch // stops while the base waits for the caller's body; nil if it never has to
 
 	mu        sync.Mutex
 	responses [2]heldResponse
@@ -339,6 +339,9 @@ func (x *exchange) take(resp *http.Response) bool {
 	for i, a := range x.responses {
 		if resp != nil && a.resp == resp {
 			x.responses[i] = heldResponse{}
+			if b, ok := resp.Body.(*copiedBody); ok {
+				b.refund() // the caller may never close it
+			}
 			return true
 		}
 	}
@@ -354,8 +357,11 @@ func (x *exchange) end() {
 		}
 	}
 	switch {
-	case x.loan != nil:
-		x.loan.endLoan()
+	case x.streamed != nil && x.streamed.loan != nil:
+		x.streamed.stop()
+		x.streamed.loan.endLoan()
+	case x.streamed != nil:
+		_ = x.streamed.Close()
 	case !x.bodyHandedOver.Load() && x.req.Body != nil:
 		_ = x.req.Body.Close()
 	}

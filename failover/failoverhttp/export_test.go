@@ -12,3 +12,8 @@ func StatusInBody(parts ...[]byte) string {
 	}
 	return f.status()
 }
+
+// WaitMemory returns how many bytes of the budgets for bodies are in use.
+func WaitMemory() (requests, responses int64) {
+	return requestMemory.used.Load(), responseMemory.used.Load()
+}

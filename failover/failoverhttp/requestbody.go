@@ -21,17 +21,17 @@ func (x *exchange) nextBody() (io.ReadCloser, *requestBody, error) {
 		x.bodyHandedOver.Store(true)
 		return body, nil, nil
 	}
-	if x.req.GetBody == nil {
+	if s := x.streamed; s != nil {
 		switch {
-		case x.loan == nil:
-		case x.loan.isEmpty():
-			return http.NoBody, x.loan, nil
-		case !x.loan.recall():
+		case s.loan == nil:
+		case s.loan.isEmpty():
+			return http.NoBody, s.loan, nil
+		case !s.loan.recall():
 			return nil, nil, errBodySpent
 		}
 		x.bodyHandedOver.Store(true)
-		x.loan = x.newBody(body, &upload{clock: x.clock})
-		return x.loan, x.loan, nil
+		s.loan = x.newBody(s, &upload{clock: x.clock})
+		return s.loan, s.loan, nil
 	}
 	if x.bodyHandedOver.Swap(true) {
 		var err error

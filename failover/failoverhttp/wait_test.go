@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -96,7 +97,7 @@ func TestPostIsNotSentAgainFromTheQueue(t *testing.T) {
 // TestWaitingCallHoldsNoConnection checks that the body of a failed attempt is closed during the
 // wait, and that the caller still gets the last one.
 func TestWaitingCallHoldsNoConnection(t *testing.T) {
-	for name, size := range map[string]int{"a short body": 10, "a body beyond DrainBytes": 1 << 20} {
+	for name, size := range map[string]int{"a short body": 10, "a body beyond DrainBytes": 1 << 20, "the longest body": 16 << 20, "too long a body": 17 << 20} {
 		inBubble(t, name, func(t *testing.T) {
 			var open atomic.Int64
 			g, client := waitingClient(t, func(*http.Request) (*http.Response, error) {
@@ -117,7 +118,7 @@ func TestWaitingCallHoldsNoConnection(t *testing.T) {
 			}
 			defer resp.Body.Close()
 			body, err := io.ReadAll(resp.Body)
-			if cut := size > 64<<10; resp.StatusCode != http.StatusServiceUnavailable || errors.Is(err, io.ErrUnexpectedEOF) != cut || (len(body) == size) == cut {
+			if cut := size > 16<<20; resp.StatusCode != http.StatusServiceUnavailable || errors.Is(err, io.ErrUnexpectedEOF) != cut || (len(body) == size) == cut {
 				t.Errorf("status %d with %d bytes: %v", resp.StatusCode, len(body), err)
 			}
 		})
@@ -246,5 +247,56 @@ func TestNothingBut429FailsFastInTheEnd(t *testing.T) {
 			}
 			time.Sleep(3 * time.Second)
 		}
+	})
+}
+
+// TestCopiedResponsesAreBounded has calls wait with 100 MiB of error pages.
+func TestCopiedResponsesAreBounded(t *testing.T) {
+	page := strings.Repeat("x", 1<<20)
+	unavailable := func() *http.Response {
+		resp := respond(http.StatusServiceUnavailable, "Retry-After", "1")
+		resp.Body, resp.ContentLength = io.NopCloser(strings.NewReader(page)), int64(len(page))
+		return resp
+	}
+	inBubble(t, "returned", func(t *testing.T) {
+		const calls = 100
+		turn := make(chan struct{})
+		g, client := waitingClient(t, func(*http.Request) (*http.Response, error) {
+			<-turn
+			return unavailable(), nil
+		})
+		var all sync.WaitGroup
+		var whole atomic.Int64
+		for range calls {
+			all.Go(func() {
+				resp, err := client.RoundTrip(request(t, http.MethodGet, "http://svc.test/", ""))
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				t.Cleanup(func() { _ = resp.Body.Close() }) // the memory must be refunded before that
+				switch n, err := io.Copy(io.Discard, resp.Body); {
+				case err == nil && n == int64(len(page)):
+					whole.Add(1)
+				case !errors.Is(err, io.ErrUnexpectedEOF) || n < 64<<10:
+					t.Errorf("a body ends after %d bytes with %v", n, err)
+				}
+			})
+		}
+		for range calls {
+			synctest.Wait()
+			turn <- struct{}{}
+		}
+		synctest.Wait()
+		_ = g.Close()
+		if all.Wait(); whole.Load() < 60 || whole.Load() > 68 {
+			t.Errorf("%d bodies of 1 MiB are whole, with a budget of 64 MiB", whole.Load())
+		}
+		wantNoWaitMemory(t)
+	})
+	inBubble(t, "discarded", func(t *testing.T) {
+		_, client := waitingClient(t, func(*http.Request) (*http.Response, error) { return unavailable(), nil })
+		statusWithin(t, client, http.MethodGet, "/")
+		wantNoWaitMemory(t)
 	})
 }

@@ -144,6 +144,7 @@ const waitGrace = 10 * time.Millisecond
 // await waits until ready is closed. It returns timeoutErr if that takes longer than maxWait, as
 // happens if the rate drops while the call is queued.
 func (l *limiter) await(ctx context.Context, ready <-chan struct{}, maxWait time.Duration, timeoutErr error) error {
+	attempts.Of(ctx).BeginWait()
 	var late <-chan time.Time
 	if maxWait < forever {
 		t := time.NewTimer(min(maxWait, forever-waitGrace) + waitGrace)
