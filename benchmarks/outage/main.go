@@ -5,6 +5,11 @@
 // It runs one trial for each combination of client and fault, all concurrently and each with its
 // own server on loopback, and prints Markdown tables after about a minute. The section "Short
 // outages" of benchmarks/README.md describes the method.
+//
+//	go run ./outage -load [-rate 2000] [-down 4s] [-only NAME] [-svg FILE]
+//
+// With -load it measures one HTTP client after another, each in its own process, against a server
+// process of bounded capacity that is killed and restarted. See "A restart under load" on that page.
 package main
 
 import (
@@ -13,6 +18,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"os"
 	"sync"
 	"time"
 
@@ -23,18 +29,40 @@ import (
 // maxRate bounds the flag -rate, because all trials share the sockets and cores of one process.
 const maxRate = 200
 
-func main() { command.Main("outage", run) }
+func main() {
+	if os.Getenv(jobVariable) != "" {
+		command.Main("outage", runJob)
+		return
+	}
+	command.Main("outage", run)
+}
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	flags := flag.NewFlagSet("outage", flag.ContinueOnError)
 	flags.SetOutput(stderr)
 	seed := flags.Uint64("seed", 1, "seed of the arrival times")
-	rate := flags.Float64("rate", 10, "mean number of calls per second in each trial")
+	rate := flags.Float64("rate", 10, "mean number of calls per second in each trial; with -load the default is 2000")
+	load := flags.Bool("load", false, "measure a restart under load, in separate processes")
+	down := flags.Duration("down", 4*time.Second, "with -load: how long the server is down")
+	only := flags.String("only", "", "with -load: measure only the clients whose names contain this `text`")
+	svg := flags.String("svg", "", "with -load: plot the server's load in this `file`")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	if flags.NArg() > 0 {
 		return fmt.Errorf("unexpected argument %q", flags.Arg(0))
+	}
+	given := map[string]bool{}
+	flags.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	if *load {
+		if !given["rate"] {
+			*rate = defaultLoadRate
+		}
+		s := scenario{Seed: *seed, Rate: *rate, WarmUp: warmUp, Down: *down, CoolDown: coolDown}
+		return runLoad(ctx, s, *only, *svg, stdout, stderr)
+	}
+	if given["down"] || given["only"] || given["svg"] {
+		return errors.New("-down, -only and -svg need -load")
 	}
 	if !(*rate >= 1 && *rate <= maxRate) { // This form also rejects NaN.
 		return fmt.Errorf("-rate must be between 1 and %d, not %v", maxRate, *rate)

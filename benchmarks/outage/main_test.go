@@ -145,7 +145,10 @@ func TestPauseHoldsRequests(t *testing.T) {
 }
 
 func TestInvalidArguments(t *testing.T) {
-	for _, args := range []string{"-rate 0", "-rate NaN", "-rate 1e6", "-seed -1", "extra"} {
+	for _, args := range []string{
+		"-rate 0", "-rate NaN", "-rate 1e6", "-seed -1", "extra", "-down 1s",
+		"-load -rate NaN", "-load -rate 1e6", "-load -down 0", "-load -only unknown",
+	} {
 		if run(t.Context(), strings.Fields(args), io.Discard, io.Discard) == nil {
 			t.Errorf("%q was accepted", args)
 		}

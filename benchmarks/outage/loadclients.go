@@ -1,0 +1,92 @@
+package main
+
+import (
+	"context"
+	"math"
+	"math/rand/v2"
+	"net/http"
+	"time"
+
+	"github.com/failsafe-go/failsafe-go"
+	"github.com/failsafe-go/failsafe-go/bulkhead"
+	"github.com/failsafe-go/failsafe-go/retrypolicy"
+	"github.com/hashicorp/go-retryablehttp"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+// The other libraries' backoff under load.
+const (
+	minBackoff = 500 * time.Millisecond
+	jitter     = 0.25
+)
+
+// A getter makes one GET call, including its retries. It lasts as long as its process.
+type getter func(context.Context) error
+
+// A target is what a client under load is told about the server.
+type target struct {
+	url   string
+	base  *http.Transport
+	limit int // of concurrent requests; 0 for none
+}
+
+func (t target) via(transport http.RoundTripper) getter {
+	c := &http.Client{Transport: transport}
+	return func(ctx context.Context) error { return testbed.Get(ctx, c, t.url) }
+}
+
+// loadClients are the rows of the table under load. Each of the other libraries also runs with a
+// concurrency limit of exactly the server's workers, which is the best that tuning can achieve.
+var loadClients = []struct {
+	name  string
+	tuned bool
+	open  func(target) (getter, error)
+}{
+	{"net/http", false, func(t target) (getter, error) { return t.via(t.base), nil }},
+	{"go-retryablehttp", false, retryableGetter},
+	{"failsafe-go", false, failsafeGetter},
+	{"**Murmuration**", false, murmurationGetter},
+	{"go-retryablehttp, tuned limit", true, retryableGetter},
+	{"failsafe-go, tuned limit", true, failsafeGetter},
+}
+
+func retryableGetter(t target) (getter, error) {
+	t.base.MaxConnsPerHost = t.limit
+	c := retryablehttp.NewClient()
+	c.HTTPClient, c.Logger = &http.Client{Transport: t.base}, nil
+	c.RetryMax, c.RetryWaitMin, c.RetryWaitMax = math.MaxInt, minBackoff, maxBackoff
+	c.Backoff = func(least, most time.Duration, attempt int, resp *http.Response) time.Duration {
+		delay := retryablehttp.DefaultBackoff(least, most, attempt, resp)
+		return time.Duration(float64(delay) * (1 + jitter*(2*rand.Float64()-1)))
+	}
+	return t.via(&retryablehttp.RoundTripper{Client: c}), nil
+}
+
+func failsafeGetter(t target) (getter, error) {
+	policies := []failsafe.Policy[any]{
+		retrypolicy.NewBuilder[any]().WithMaxRetries(-1).WithBackoff(minBackoff, maxBackoff).WithJitterFactor(jitter).Build(),
+	}
+	if t.limit > 0 {
+		policies = append(policies, bulkhead.NewBuilder[any](uint(t.limit)).WithMaxWaitTime(deadline).Build())
+	}
+	attempt := t.via(t.base)
+	return func(ctx context.Context) error {
+		return failsafe.With(policies...).WithContext(ctx).Run(func() error { return attempt(ctx) })
+	}, nil
+}
+
+// murmurationGetter has the configuration of the project's README.
+func murmurationGetter(t target) (getter, error) {
+	g, err := failover.New("payments", failover.Config{
+		Endpoints: []failover.Endpoint{{URL: t.url}},
+		Retry:     retry.Policy{AttemptTimeout: time.Second},
+	})
+	if err != nil {
+		return nil, err
+	}
+	return t.via(failoverhttp.NewTransport(g, t.base)), nil
+}
