@@ -94,9 +94,12 @@ func TestDeferralEndsWhenWaitingCannotHelp(t *testing.T) {
 		}
 	}
 	for name, event := range map[string]func(*deferredCall) error{
-		"cancel":      func(c *deferredCall) error { c.cancel(); return nil },
-		"close":       func(c *deferredCall) error { return c.groups[0].Close() },
-		"update":      func(c *deferredCall) error { return c.groups[0].Update([]failover.Endpoint{{Name: "b"}}) },
+		"cancel": func(c *deferredCall) error { c.cancel(); return nil },
+		"close":  func(c *deferredCall) error { return c.groups[0].Close() },
+		"update": func(c *deferredCall) error {
+			c.fault.Store(nil) // the new endpoint serves the other calls too
+			return c.groups[0].Update([]failover.Endpoint{{Name: "b"}})
+		},
 		"retries off": override(gossip.RetriesOff),
 		"force open":  override(gossip.ForceOpen),
 	} {

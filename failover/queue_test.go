@@ -154,7 +154,7 @@ func TestWaitEndsOnUpdateOrOverride(t *testing.T) {
 			} else if err := g.Update(named("new")); err != nil {
 				t.Error(err)
 			}
-			time.Sleep(3 * time.Second)
+			time.Sleep(10 * time.Second) // five round trips of the new endpoint, which gets the backlog gradually
 			for _, err := range done() {
 				if e, ok := err.(*breaker.OpenError); ok && e.Override != nil {
 					refused++

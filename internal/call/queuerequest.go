@@ -22,6 +22,10 @@ const (
 	// latency is close to the timeout. Further attempts would mostly add load.
 	maxTimedOutAttempts = 3
 
+	// maxProxyTimeouts is how often a call is sent to a busy server if it gets 504. It may never finish
+	// in time, and the server behind the proxy goes on working on each attempt.
+	maxProxyTimeouts = 2
+
 	// latencyMargin is the multiple of the latency that a wait leaves before the deadline, so that
 	// a last attempt can succeed.
 	latencyMargin = 2
@@ -100,6 +104,8 @@ func resendLimit(s *State) int {
 		return maxThrottledAttempts
 	case s.At.TimedOutWhileSlow(&s.Last):
 		return maxTimedOutAttempts
+	case s.Reason == waitqueue.Limited && s.Last.AtProxy && !s.At.Overloaded:
+		return maxProxyTimeouts
 	}
 	return budget.CreditMaxAttempts
 }

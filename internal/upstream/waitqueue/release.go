@@ -1,7 +1,9 @@
 package waitqueue
 
 import (
+	"cmp"
 	"math"
+	"slices"
 	"time"
 )
 
@@ -61,7 +63,8 @@ func (q *Core) endOutage(now time.Duration) {
 	q.upSince, q.expected, q.fastest = now, 0, math.MaxInt64
 	q.downtime = max(min(now-q.downSince+q.carried, q.outageLimit()-minOutageWait), 0)
 	if l := &q.main; len(l.calls) > 0 {
-		l.size, l.rate = 0, max(l.rate, float64(len(l.calls))/max(now-l.calls[0].since, q.baseline, DefaultProbeInterval).Seconds())
+		oldest := slices.MinFunc(l.calls, func(a, b *Call) int { return cmp.Compare(a.since, b.since) })
+		l.size, l.rate = 0, max(l.rate, float64(len(l.calls))/max(now-oldest.since, q.baseline, DefaultProbeInterval).Seconds())
 	}
 }
 
