@@ -175,7 +175,7 @@ func TestLogSaysThatCallsWait(t *testing.T) {
 		g := group(t, failover.Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		inLine(t, g)()
 		_ = g.Close()
-		if first, _, _ := strings.Cut(log.String(), "\n"); !strings.Contains(first, "had to wait in the queue") || strings.Contains(first, "calls failed") {
+		if first, _, _ := strings.Cut(log.String(), "\n"); !strings.Contains(first, "had to wait in the queue") || !strings.Contains(first, "calls are waiting now") || strings.Contains(first, "calls failed") {
 			t.Error(first)
 		}
 	})

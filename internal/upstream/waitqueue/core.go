@@ -243,8 +243,7 @@ func (q *Core) Expire(now time.Duration, c *Call) {
 	}
 }
 
-// Cancel ends the wait of a call whose caller has given up, or frees its place in the window if it
-// has been released.
+// Cancel ends the wait of a call whose caller has given up.
 func (q *Core) Cancel(now time.Duration, c *Call) {
 	if c.waiting {
 		c.lane.miss(now)

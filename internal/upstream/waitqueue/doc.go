@@ -9,15 +9,14 @@
 //  1. Probes. The timer releases at most one call per Config.ProbeInterval. A call that is about to
 //     expire may go after MinProbeInterval. During an outage none goes while the previous probe is
 //     in flight, for up to probeLease. A call that is short of time takes the turn of a newer one.
-//  2. Slow start. A successful attempt releases at most two calls. Two are released only while
-//     latency is near its baseline or the concurrency limit sets the pace, so the backlog grows
-//     into the server's spare capacity and no further. While old calls are short of time, each new
-//     call gives its turn to the oldest.
+//  2. Window. A successful attempt releases at most two calls, as far as the window has room; see
+//     window. While old calls are short of time, each new call gives its turn to the oldest.
 //  3. Order. Higher priority classes go first, and within a class the oldest call, which is the
 //     nearest to its deadline. Calls without any timeout follow, newest first, because their
 //     callers are the most likely to be still there.
 //  4. Long outages. When nothing has succeeded for Config.MaxOutage, waiting calls are evicted, and
-//     later ones are declined until an attempt succeeds.
+//     later ones are declined until an attempt succeeds, except while a probe is in flight. Outages
+//     that follow each other closely add up.
 //  5. Lasting overload. When calls keep arriving faster than they are served although the service
 //     responds, waiting calls are evicted, and later ones are declined until the overload ends.
 //  6. Bound. At most Config.MaxCalls calls wait.

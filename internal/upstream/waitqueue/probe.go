@@ -143,9 +143,9 @@ func (q *Core) yieldToUrgent(now time.Duration, due *Call) *Call {
 	best := due
 	for _, c := range q.main.calls {
 		r := &c.request
-		inTime := r.Deadline-now > q.expected && !c.hurried(now)
+		inTime := (r.Deadline == 0 || r.Deadline-now > q.expected) && !c.hurried(now)
 		urgent := c.hurries < maxHurriedProbes && !r.Unrepeatable && c.shortOfTime(now)
-		if r.MayHurry && inTime && (urgent || q.unreached && (!r.Unrepeatable || due.request.Unrepeatable)) && before(c, best) {
+		if (r.MayHurry || q.unreached && r.ProbeAt <= now) && inTime && (urgent || q.unreached && (!r.Unrepeatable || due.request.Unrepeatable)) && before(c, best) {
 			best = c
 		}
 	}
@@ -166,10 +166,7 @@ func (q *Core) startProbe(now time.Duration, c *Call) {
 
 // endAttempt records that a call which may have been released is no longer in flight.
 func (q *Core) endAttempt(c *Call) {
-	if c.inWindow {
-		c.inWindow = false
-		c.lane.inFlight--
-	}
+	q.Done(c)
 	if q.probe == c {
 		q.probe = nil
 	}

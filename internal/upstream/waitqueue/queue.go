@@ -185,7 +185,7 @@ func (q *Queue) Done(c *Call) {
 	q.Settle(c)
 	now := q.lock()
 	defer q.unlock(now)
-	q.core.Cancel(now, c)
+	q.core.Done(c)
 }
 
 // leave takes a call out of the queue, unless the core has done that.

@@ -53,3 +53,12 @@ func (w *window) adjust(load float64, baseline time.Duration) {
 	}
 	w.size = min(w.size, float64(w.inFlight+releasesPerSuccess+1)) // only a size that is in use is tested
 }
+
+// Done frees the place of a call in its window, if it has one. A probe that ends without a result
+// keeps its lease, since the server may still be working on it.
+func (q *Core) Done(c *Call) {
+	if c.inWindow {
+		c.inWindow = false
+		c.lane.inFlight--
+	}
+}
