@@ -239,6 +239,9 @@ func (c *libraryClient) recordFailure(a *Attempt, o Outcome) {
 // fail ends a call, and sets what its process tells the upstream client.
 func (c *libraryClient) fail(a *Attempt) progress {
 	t := &a.state
+	if t.place != nil {
+		c.queue.Done(t.place)
+	}
 	a.DoNotRetry = !t.Latest().Repeat || t.RetriesUseless(cmp.Or(t.step.Stop, t.Denied, t.Rejection.Err), a.Previous)
 	a.postponed = t.limits.Full && t.Queued != waitqueue.Evicted && t.Queued != waitqueue.Declined &&
 		(t.Reason == waitqueue.Dependency || t.Reason == waitqueue.Unavailable && c.waitQueue().InShortOutage(c.now()) && !t.At.HighBaseline)
