@@ -31,7 +31,14 @@ func (r *Record) LastError(now time.Duration) LastError {
 	return LastError{f.text, max(now-f.at, 0), f.hopeless && !r.Responses.SucceededWithin(now-f.at, now)}
 }
 
+// failureResolution is for how long a recorded failure stands for later ones of the same sort.
+// Redacting an error allocates, and thousands of attempts may fail in a second.
+const failureResolution = time.Millisecond
+
 // Failed records the error of an attempt, which must not be nil.
 func (r *Record) Failed(result *attempts.Result) {
-	r.lastFailure.Store(&failure{redact.Error(result.Err), clock.Now(), result.Mark.Hopeless || attempts.IsHopeless(result.Err)})
+	now, hopeless := clock.Now(), result.Mark.Hopeless || attempts.IsHopeless(result.Err)
+	if f := r.lastFailure.Load(); f == nil || f.hopeless != hopeless || (now-f.at).Abs() >= failureResolution {
+		r.lastFailure.Store(&failure{redact.Error(result.Err), now, hopeless})
+	}
 }
