@@ -46,7 +46,7 @@ func (c *libraryClient) condition(at int) call.Condition {
 		Silent:       !c.responses[at].SucceededWithin(c.env.Timeout/2, now),
 		Responding:   c.responses[at].SucceededWithin(respondingWithin, now),
 		Unresponsive: state.Unresponsive, HighBaseline: state.HighBaseline, Overloaded: adv.Coordinated() && adv.Degraded(),
-		Unreached: c.lost[at], Clean: c.Clean(at), Accepts: c.accepts(at),
+		Unreached: c.lost[at], Clean: c.Clean(at), Accepts: c.accepts(at), Busy: state.InFlight > 0,
 	}
 }
 

@@ -172,4 +172,7 @@ func (c *libraryClient) End(now time.Duration, a *Attempt, o Outcome, took time.
 		c.recordFailure(a, o)
 		c.advance(a, undecided)
 	}
+	if a.state.place != nil && (o == OK || o == GivenUp) {
+		c.queue.Done(a.state.place)
+	}
 }
