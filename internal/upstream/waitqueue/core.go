@@ -134,6 +134,9 @@ func (q *Core) Failed(now time.Duration, c *Call, f Failure) Diagnosis {
 	wasDown := q.down && now-q.lastTrouble <= q.MaxOutage && (f.TimedOut || now-q.lastSuccess >= DefaultProbeInterval)
 	c.failures, c.successes = c.failures+1, q.successes
 	probed := q.probe == c
+	if c.inWindow && q.load() > steadyFactor { // a full server rejects what the window has added
+		c.lane.size /= 2
+	}
 	q.endAttempt(c)
 	q.pending, q.ramp, q.retestUntil, q.unreached = nil, 0, 0, f.Unreached
 	if q.failingSince == 0 || now-q.lastTrouble > q.MaxOutage {

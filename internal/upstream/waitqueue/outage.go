@@ -125,7 +125,7 @@ func (h *health) recordSuccess(now time.Duration, s Success, draining bool) {
 	h.failureRate -= h.failureRate / failureRateSamples
 	h.rateBefore = h.failureRate
 	h.slowShare -= h.slowShare / latencySamples
-	if h.baseline > 0 && float64(latency) > saturatedFactor*float64(h.baseline)+float64(latencyNoise) {
+	if h.median > 0 && float64(latency) > saturatedFactor*float64(h.median)+float64(latencyNoise) {
 		h.slowShare += 1.0 / latencySamples
 	}
 	if h.latency == 0 {
