@@ -10,8 +10,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// maxIdleConns is high enough that a client does not redial in healthy traffic.
-const maxIdleConns = 1024
+// maxIdleConns is high enough that a client keeps all the connections that its backlog has opened.
+const maxIdleConns = 1 << 16
 
 // Latency is normal in a window if at most maxSlowShare of the calls that end in it have failed or
 // have taken longer than slowLatency.
