@@ -100,7 +100,6 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	// Record the outcome.
 	if err != nil {
 		r.Result = t.group.current().calls.Classify(ctx, at.Own, err)
-		r.InferHopeless(t.group.current().Retry.Retryable)
 		r.Late = at.Own.EndsWithin(opts.timeout / 4)
 	}
 	at.End(ctx, &r.Result)

@@ -30,9 +30,11 @@ type Policy struct {
 	Closed <-chan struct{}         // closed with the client; may be nil
 }
 
-// Classify returns the Result of an attempt that has run in the context own, which may be nil.
+// Classify returns the Result of a group's attempt that has run in the context own, which may be nil.
 func (p *Policy) Classify(caller context.Context, own *attempts.Context, err error) attempts.Result {
-	return attempts.Classify(caller, attempts.Ran(err), own.EndsWithin(0), p.Retryable)
+	r := attempts.Classify(caller, attempts.Ran(err), own.EndsWithin(0), p.Retryable)
+	r.InferHopeless(p.Retryable)
+	return r
 }
 
 // PolicyOf converts a *retry.Policy, whose type this package cannot import. Package retry sets it.
