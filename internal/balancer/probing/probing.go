@@ -6,7 +6,8 @@
 // matters too. A Schedule comes before them all, and can only withhold calls:
 //
 //  1. A call that a failure would neither end nor delay is never withheld.
-//  2. A call that a timeout would delay is a probe every 2 s at first, and every 10 s in the end.
+//  2. A call that a timeout would delay is a probe every 2 s at first, and every 10 s in the end. It
+//     is not withheld once some attempts succeed, since the other endpoints may lack the capacity.
 //  3. A call that a failure would end is a probe only if there are no other calls: every 10 s at
 //     first, and every minute in the end.
 //
@@ -62,6 +63,7 @@ type Schedule struct {
 	shared    bool          // the shared breaker has been open since the endpoint began to fail
 	since     time.Duration // when it began to fail
 	timedOut  bool          // the last attempt has timed out
+	partial   bool          // an attempt has succeeded since the endpoint began to fail
 	passed    bool          // a call of rule 3 has succeeded, and no attempt has failed since
 
 	// unusual is set for a kind of call if its last failure contradicted the kind: a GET that got a
@@ -98,7 +100,7 @@ func (s *Schedule) Failed(now time.Duration, f Failure) {
 
 func (s *Schedule) beginFailing(now time.Duration) {
 	if s.score = failingScore; !s.failing {
-		s.failing, s.since, s.lastCall, s.credit = true, now, now, 0
+		s.failing, s.partial, s.since, s.lastCall, s.credit = true, false, now, now, 0
 	}
 }
 
@@ -112,7 +114,7 @@ func (s *Schedule) Succeeded(began time.Duration, k Kind) {
 	if s.endsCall(k) {
 		weight, s.passed = riskySuccessScore, true
 	}
-	s.score, s.timedOut = max(s.score+weight, 0), false
+	s.score, s.timedOut, s.partial = max(s.score+weight, 0), false, true
 	if s.successes++; s.successes >= recoveredAfter {
 		s.failing, s.shared = false, false
 	}
@@ -125,7 +127,7 @@ func (s *Schedule) Follow(now time.Duration, a *model.Advice, open bool, random 
 	switch {
 	case open && !s.shared:
 		s.beginFailing(now)
-		s.shared, s.passed, s.successes, s.timedOut, s.credit = true, false, 0, a.Outage.State == model.Unresponsive, random()
+		s.shared, s.partial, s.passed, s.successes, s.timedOut, s.credit = true, false, false, 0, a.Outage.State == model.Unresponsive, random()
 	case !open && s.shared && (a.Outage.State == model.Recovering || a.HealthyUntil > s.since):
 		*s = Schedule{}
 	}
@@ -139,7 +141,7 @@ func (s *Schedule) Admits(now time.Duration, k Kind, fleetSize int) bool {
 	case !s.failing || s.passed:
 		return true
 	case !s.endsCall(k):
-		if s.safeUntil = now + interval; !s.timedOut {
+		if s.safeUntil = now + interval; !s.timedOut || s.partial {
 			return true
 		}
 		interval /= delayedProbeFactor
