@@ -58,7 +58,7 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 	// Update the estimates of the caller timeout and the baseline.
 	if r.OK {
 		healthy := l.missStreak == 0 && now-l.lastSlow > limitExpiry && now-l.lastRefusal > refusalMemory
-		if healthy {
+		if healthy && (l.baseline == 0 || !l.estimator.latencyRisen(l.target())) { // the onset of an overload is not usual
 			l.recordConcurrency(max(p.inFlight(), l.tracked+l.untracked()))
 		}
 		if !l.estimator.recordResponse(now, r.Latency, l.baseline, healthy) && p.sequence() > l.headSequence {
