@@ -193,7 +193,7 @@ func (q *Core) Join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 	}
 	// A new call may have been rejected only because waiting calls have precedence. While nothing
 	// succeeds, the probes alone take the free slots.
-	swap := r.Swap || c.arrival == 0 && r.Reason == Limited && q.Ahead() > 0 && now-q.lastSuccess < probeLease
+	swap := r.Swap || c.arrival == 0 && !r.Resent && r.Reason == Limited && q.Ahead() > 0 && now-q.lastSuccess < probeLease
 	if c.arrival == 0 {
 		q.arrivals++
 		c.arrival, c.since = q.arrivals, now
@@ -235,7 +235,7 @@ func (q *Core) unpause(c *Call) {
 func (q *Core) Expire(now time.Duration, c *Call) {
 	switch lastChance := c.request.LastChance && (!c.request.Late || q.Len() <= fewCalls); {
 	case !c.waiting:
-	case lastChance && !q.down && q.load() <= loadedFactor && c.failures == 0:
+	case lastChance && !q.down && q.load() <= loadedFactor && c.failures == 0 && !c.request.Resent:
 		c.lane.miss(now)
 		q.wake(c, Released)
 	case lastChance && q.mayProbeEarly(now):

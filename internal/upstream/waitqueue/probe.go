@@ -16,6 +16,10 @@ const (
 	maxPendingProbe = 30 * time.Second // for how long a probe in flight shows that the server is reachable
 	saturatedQuiet  = time.Second      // without any attempt, after which a saturated server gets a probe
 
+	// loadedProbeSpacing is the time between two probes of a loaded server, in multiples of its latency.
+	// Probes bypass the window, and those of a large fleet could use up all spare capacity.
+	loadedProbeSpacing = 8
+
 	// fewCalls is the length of a queue up to which a call gets its last attempt even at a slow server.
 	// So few calls add little load, and no other probe may come in time for them.
 	fewCalls = 3
@@ -75,8 +79,8 @@ func (q *Core) probeTime(now time.Duration) time.Duration {
 		return max(q.nextProbe, q.lastProbe+probeLease)
 	case q.saturated(now):
 		return max(q.nextProbe, max(q.lastFailed, q.lastSuccess)+saturatedQuiet)
-	case q.load() > loadedFactor && !q.limited:
-		return max(q.nextProbe, q.lastProbe+min(2*q.latency, probeLease))
+	case q.load() > loadedFactor && !q.down && (!q.limited || q.main.rate > 0):
+		return max(q.nextProbe, q.lastProbe+min(loadedProbeSpacing*q.expected, probeLease))
 	}
 	return q.nextProbe
 }
@@ -169,9 +173,6 @@ func (q *Core) endAttempt(c *Call) {
 	q.Done(c)
 	if q.probe == c {
 		q.probe = nil
-	}
-	if q.pending == c {
-		q.pending = nil
 	}
 }
 

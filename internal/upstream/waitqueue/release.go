@@ -76,7 +76,7 @@ func (q *Core) Recovered(now time.Duration) {
 	}
 	q.endOutage(now)
 	q.down, q.failedCalls, q.failingSince, q.pausedTo = false, 0, 0, 0
-	q.probe, q.pending, q.nextProbe = nil, nil, now
+	q.probe, q.pending, q.nextProbe = nil, nil, min(q.nextProbe, q.lastProbe+MinProbeInterval)
 	for _, c := range q.main.calls {
 		c.request.ProbeAt = now
 	}

@@ -47,7 +47,7 @@ func (w *window) adjust(load float64, baseline time.Duration) {
 	case load > loadedFactor:
 		w.size = max(w.size-congestedShrink, 0)
 	case w.size < w.usual(baseline):
-		w.size = max(w.size, 1) + 1
+		w.size = min(max(w.size, 1)+1, w.usual(baseline))
 	case load <= steadyFactor:
 		w.size += steadyGrowth
 	}
@@ -57,6 +57,9 @@ func (w *window) adjust(load float64, baseline time.Duration) {
 // Done frees the place of a call in its window, if it has one. A probe that ends without a result
 // keeps its lease, since the server may still be working on it.
 func (q *Core) Done(c *Call) {
+	if q.pending == c {
+		q.pending = nil
+	}
 	if c.inWindow {
 		c.inWindow = false
 		c.lane.inFlight--
