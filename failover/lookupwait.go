@@ -72,6 +72,7 @@ func (l *retryLoop) awaitLookup(ctx context.Context) {
 		if timeout == nil {
 			timeout = time.After(l.maxLookupWait(t))
 		}
+		l.Terms.BeginWait()
 		select {
 		case <-lookupDone:
 		case <-timeout:
