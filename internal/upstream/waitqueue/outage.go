@@ -11,6 +11,7 @@ const (
 	falseAlarmRate     = 0.001 // accepted probability that such a streak is due to chance
 	failureRateSamples = 32    // attempts over which the failure rate is averaged
 	latencySamples     = 4     // successes over which the current latency is averaged
+	baselineSamples    = 16    // released calls that measure the baseline of a server that had never responded
 
 	// Each second for which a server has worked between two outages makes up for this many seconds of
 	// the first. The rest counts towards the second, so that a crash loop becomes a long outage.
@@ -61,6 +62,7 @@ type health struct {
 	rateBefore    float64       // failureRate as of the last success, which an outage does not inflate
 
 	median    time.Duration // latency while hardly any attempt failed and no backlog drained; 0 if unknown
+	sampled   int           // calls from which sampleBaseline has estimated median
 	tail      time.Duration // Success.Tail at the end of the last outage
 	fastest   time.Duration // lowest latency since the last outage
 	baseline  time.Duration // median, or fastest if the server has come back slower
@@ -142,6 +144,15 @@ func (h *health) recordSuccess(now time.Duration, s Success, draining bool) {
 func (h *health) recordBaseline(median time.Duration, backlog bool) {
 	if h.median == 0 || h.failureRate < healthyFailureRate && !backlog {
 		h.median, h.baseline = median, median
+	}
+}
+
+// sampleBaseline estimates the baseline from the first released calls if the outage began before any
+// response. The first response alone may be a cache hit, after which all others would look like a queue.
+func (h *health) sampleBaseline(latency time.Duration) {
+	if h.median == 0 || h.sampled > 0 && h.sampled < baselineSamples {
+		h.sampled++
+		h.median += (latency - h.median) / time.Duration(h.sampled)
 	}
 }
 

@@ -25,6 +25,9 @@ const (
 func (q *Core) Succeeded(now time.Duration, c *Call, s Success) (recovered bool) {
 	recovered = q.down && c != nil
 	q.endOutage(now)
+	if q.main.rate > 0 && (c != nil || q.median == 0) {
+		q.sampleBaseline(s.Latency)
+	}
 	q.recordSuccess(now, s, q.main.rate > 0)
 	q.probe, q.pending, q.pausedTo, q.failingSince = nil, nil, 0, 0
 	if c != nil && s.Latency >= probeLease && q.load() <= loadedFactor && !q.limited {
