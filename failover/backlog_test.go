@@ -194,3 +194,24 @@ func TestOldestCallProbesAClosedPort(t *testing.T) {
 		}
 	})
 }
+
+func TestBacklogDrainsAfterACacheHit(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		g, up := group(t, failover.Config{}), time.Now().Add(4*time.Second)
+		var served atomic.Int64
+		failed := failuresOf(400, 10*time.Millisecond, func(int) error {
+			return doWithin(t.Context(), g, 10*time.Second, func(ctx context.Context, _ failover.Endpoint) error {
+				switch {
+				case time.Now().Before(up):
+					return refusesConnections(ctx)
+				case served.Add(1) == 1:
+					return answerIn(ctx, 4*time.Millisecond, nil)
+				}
+				return answerIn(ctx, 80*time.Millisecond, nil)
+			})
+		})
+		if failed > 0 {
+			t.Errorf("%d calls failed at a server whose first response was its fastest", failed)
+		}
+	})
+}

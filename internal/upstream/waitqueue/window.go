@@ -14,6 +14,10 @@ const (
 	steadyGrowth    = 0.25
 	congestedShrink = 0.5
 
+	// minShare is the share of the usual concurrency, up to one call, below which the window does not
+	// shrink. A busy process keeps measuring the latency, while the many quiet ones of a fleet pause.
+	minShare = 0.25
+
 	// releasesPerSuccess is the most calls that one success releases.
 	releasesPerSuccess = 2
 )
@@ -45,7 +49,7 @@ func (w *window) usual(latency time.Duration) float64 {
 func (w *window) adjust(load float64, baseline time.Duration) {
 	switch {
 	case load > loadedFactor:
-		w.size = max(w.size-congestedShrink, 0)
+		w.size = max(w.size-congestedShrink, min(minShare*w.rate*baseline.Seconds(), 1))
 	case w.size < w.usual(baseline):
 		w.size = min(max(w.size, 1)+1, w.usual(baseline))
 	case load <= steadyFactor:
