@@ -1,6 +1,9 @@
 package wire
 
 import (
+	"bytes"
+	"os"
+	"path/filepath"
 	"reflect"
 	"testing"
 	"time"
@@ -79,4 +82,37 @@ func FuzzDecodeSwitchover(f *testing.F) {
 			}
 		}
 	})
+}
+
+// releasedSwitchovers returns a message of each kind that release 614807e9 sends.
+func releasedSwitchovers() map[string]*switchover.Message {
+	all := map[string]*switchover.Message{
+		"join":  {Kind: switchover.Join, From: "m1", Service: "db", Choice: switchover.Choice{Active: "primary"}},
+		"reply": switchoverReply(),
+	}
+	all["reply"].Report.Checks[0].Preferred = true
+	for name, kind := range map[string]switchover.Kind{"announce": switchover.Announce, "poll": switchover.Poll, "forward": switchover.Forward} {
+		m := switchoverReply()
+		m.Kind, m.Report, m.Choice.Unconfirmed = kind, switchover.Report{}, kind == switchover.Forward
+		all[name] = m
+	}
+	return all
+}
+
+// The files hold the bytes that running members send and expect. Never rewrite one.
+func TestSwitchoverGolden(t *testing.T) {
+	for name, m := range releasedSwitchovers() {
+		file := filepath.Join("testdata", "switchover", name+".hex")
+		got, err := AppendSwitchover(nil, m)
+		if _, missing := os.Stat(file); err == nil && *update && missing != nil {
+			err = os.WriteFile(file, []byte(hexLines(got)), 0o644)
+		}
+		want := readHex(t, file)
+		if err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%s is encoded as %x (%v); want %x", name, got, err, want)
+		}
+		if decoded, _ := DecodeSwitchover(want); !reflect.DeepEqual(decoded, m) {
+			t.Errorf("%s is decoded as %+v; want %+v", name, decoded, m)
+		}
+	}
 }
