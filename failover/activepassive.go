@@ -15,22 +15,24 @@ import (
 // primary database or its standby. All calls, retries and hedges go to the active entry, or to all
 // its servers if it is a DNS name. In a Cluster, all replicas switch together.
 //
-// Entries rank by their Priority, and then by their order; zones do not matter. All replicas must
-// give them the same names. Calls wait during a switch, whatever the retry settings are, unless
-// Queue.MaxWait is negative or Await is set without it.
+// Entries rank by their Priority, and then by their order; zones do not matter. Replicas recognize
+// an entry by the host and path of its URL, and otherwise by its name. Calls wait during a switch,
+// whatever the retry settings are, unless Queue.MaxWait is negative or Await is set without it.
 //
 // This is not consensus. The sides of a network partition may use different endpoints, and the
 // group neither fences nor promotes a database.
 //
-// New waits for up to a second for the choice of the other replicas. The group runs a goroutine
-// until Close. Watch, Drain and Explanation.Endpoints cover only the endpoints of the active entry.
+// New waits for up to a second for the choice of the other replicas, and calls wait until it is
+// known. The group runs a goroutine until Close.
+// Watch, Drain and Explanation.Endpoints cover only the endpoints of the active entry.
 type ActivePassive struct {
 	// Grace is how long all replicas must go without a success, counted from the first failure,
 	// before the fleet fails over. The default is 1 s. If you set more than 8 s, raise
-	// Queue.MaxWait too.
+	// Queue.MaxWait too. An entry that passes its HealthCheck gets at least 5 s. One that keeps
+	// failing it for this long is left even if calls succeed.
 	Grace time.Duration
 
-	// HealthCheck tests an endpoint that gets no calls, and returns nil if it could take them. Three
+	// HealthCheck returns nil if an endpoint, active or not, can take all kinds of calls. Three
 	// replicas run it for the fleet. It must be safe for concurrent use, and return when ctx ends. An
 	// entry that is a DNS name is healthy if one of three of its servers is.
 	//
@@ -40,7 +42,7 @@ type ActivePassive struct {
 	HealthCheck func(ctx context.Context, e Endpoint) error
 
 	// CheckInterval is the time between two health checks of an entry, and CheckTimeout limits each.
-	// Both defaults are 1 s.
+	// Both defaults are 1 s. Checks are repeated sooner while a start or a failover waits for them.
 	CheckInterval, CheckTimeout time.Duration
 
 	// FailbackAfter is how long a higher-ranking entry must pass all health checks before the fleet
@@ -51,9 +53,21 @@ type ActivePassive struct {
 
 	// FleetSize is the number of replicas, if it is fixed. A failover or failback then needs replies
 	// from more than half of them, so at most one side of a partition switches. Zero means that no
-	// majority is needed.
+	// majority is needed. A starting replica makes no call until it has heard the choice from a
+	// peer, or more than half of the fleet is starting.
 	FleetSize int
+
+	// OneWay is for databases, whose old primary may return writable but stale. Once a call has
+	// succeeded after a switch, the entry that was left is deposed. The fleet does not return to it,
+	// even if calls fail meanwhile, until its HealthCheck has returned ErrStandby or an operator
+	// prefers it. Set it at all replicas.
+	OneWay bool
 }
+
+// ErrStandby is returned or wrapped by a health check whose endpoint follows another one, such as a
+// database in recovery. The check fails, but the endpoint is no longer deposed; see
+// ActivePassive.OneWay.
+var ErrStandby = errors.New("failover: the endpoint is a standby")
 
 // Active says which entry of an active/passive group is in use, since when, and why.
 //
@@ -67,6 +81,7 @@ type ActivePassive struct {
 //	Source    breaker.Source // who decided the switch
 //	Pinned    bool           // an operator's override forbids a switch
 //	Blocked   SwitchBlock    // why there is no switch although calls fail
+//	Deposed   []string       // the entries to which a one-way group does not return
 type Active = model.Active
 
 // SwitchReason says why an endpoint has become active.
@@ -79,6 +94,7 @@ const (
 	SwitchFailback        = model.SwitchFailback        // see ActivePassive.FailbackAfter
 	SwitchOverride        = model.SwitchOverride        // an operator has placed a prefer or drain override
 	SwitchUnknownEndpoint = model.SwitchUnknownEndpoint // the chosen entry is not in Config.Endpoints, so the first one is used
+	SwitchUndone          = model.SwitchUndone          // a failover has produced no success, and the old endpoint works again
 )
 
 // SwitchBlock says why there is no switch although the calls of this process fail.
@@ -91,6 +107,8 @@ const (
 	BlockedNoStandby   = model.BlockedNoStandby   // the other entries are down, drained, or have just failed
 	BlockedByMajority  = model.BlockedByMajority  // see ActivePassive.FleetSize
 	BlockedByOverride  = model.BlockedByOverride  // an operator has pinned the endpoint
+	BlockedOneWay      = model.BlockedOneWay      // see ActivePassive.OneWay
+	BlockedNoChoice    = model.BlockedNoChoice    // calls wait until this replica knows which server the fleet uses
 )
 
 // Active returns which entry is in use. It returns false if the group has no Config.ActivePassive.

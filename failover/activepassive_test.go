@@ -31,7 +31,7 @@ type pairFleet struct {
 	net      *nettest.Virtual
 	config   failover.ActivePassive
 	operator ed25519.PrivateKey
-	rate     float64 // calls a second of each replica; 0 means one call at a time
+	rate     float64 // calls a second of each replica; 0 means one call at a time, and -1 none
 	alone    bool    // the replicas have no cluster
 	replicas []*pairReplica
 
@@ -424,7 +424,7 @@ func TestPartition(t *testing.T) {
 				r.cutOff.Store(false)
 			}
 			time.Sleep(5 * time.Second)
-			f.wants(a.Endpoint, -1)
+			f.wants("primary", -1) // it has worked for the majority throughout
 		})
 	}
 }

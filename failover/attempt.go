@@ -111,7 +111,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 		t.group.stall.reset()
 	}
 	if g := t.group; at.Outcome == model.Slow || err != nil || t.pod != nil || g.detectsOutliers() || g.queue.Load() != nil || g.switcher != nil {
-		g.recordAttempt(t, &at, &r.Result, opts.released)
+		g.recordAttempt(t, &at, &r.Result, opts.released, c.Sent > 0)
 	}
 	return v
 }

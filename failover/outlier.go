@@ -27,9 +27,9 @@ func (g *Group) newEndpointStats(name string) *endpointStats {
 
 // recordAttempt passes the outcome of an attempt at t to the active/passive switcher, outlier
 // detection, the wait queue and discovery. It also runs outlier detection when that is due.
-func (g *Group) recordAttempt(t *target, at *health.Attempt, r *attempts.Result, released *waitqueue.Call) {
+func (g *Group) recordAttempt(t *target, at *health.Attempt, r *attempts.Result, released *waitqueue.Call, retry bool) {
 	if g.switcher != nil {
-		g.switcher.observe(t, at.Outcome, r, at.Ended)
+		g.switcher.observe(t, at.Outcome, r, at.Ended, retry)
 	}
 	if at.Outcome == model.Slow {
 		g.table.Load().find(t.Name).noteTimeout()

@@ -45,6 +45,9 @@ func (c Config) policy(list []Endpoint) coord.Values {
 	if c.ActivePassive != nil {
 		p := c.ActivePassive.withDefaults()
 		v = v.Number("grace", float64(p.Grace)).Number("failback", float64(p.FailbackAfter)).Number("fleet", float64(p.FleetSize))
+		if p.OneWay { // likewise
+			v = v.Flag("one way", true)
+		}
 	}
 	return v.Flag("discover", c.Discover != nil)
 }

@@ -49,7 +49,7 @@ func runRetryLoop[T any](ctx context.Context, l *retryLoop, count *call.Count, v
 	}
 	for r.Err == nil || l.goesOn(ctx, r) {
 		attemptCtx, err := l.prepareAttempt(ctx)
-		if err != nil { // a quota has refused it, and the provider counts calls to all endpoints
+		if err != nil { // the refusal applies to all endpoints
 			l.Rejection = attempts.Classify(ctx, err, false, nil)
 			l.End(nil)
 			break
@@ -66,10 +66,13 @@ func runRetryLoop[T any](ctx context.Context, l *retryLoop, count *call.Count, v
 	return v, false
 }
 
-// prepareAttempt waits for what the current attempt needs: a lookup of its endpoint, and its
-// quotas. Either may move the attempt to another endpoint. prepareAttempt returns the context for
+// prepareAttempt waits for what the current attempt needs: the active entry, a lookup of its
+// endpoint, and its quotas. Each may move the attempt to another endpoint. It returns the context for
 // the attempt, or the error of the call.
 func (l *retryLoop) prepareAttempt(ctx context.Context) (context.Context, error) {
+	if err := l.awaitChoice(ctx); err != nil {
+		return ctx, err
+	}
 	if l.group.hasLeft(l.targets[l.step.At]) {
 		l.reroute()
 	}

@@ -6,14 +6,17 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/switchover"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // This file has the part of active/passive failover that runs in calls: they report their outcomes,
 // and follow a switch.
 
-// observe records how an attempt at t has ended, unless t has become passive meanwhile.
-func (s *switcher) observe(t *target, outcome model.Outcome, r *attempts.Result, now time.Duration) {
+// observe records how an attempt at t has ended, unless t has become passive meanwhile. retry
+// says that it is not the first that its call has sent.
+func (s *switcher) observe(t *target, outcome model.Outcome, r *attempts.Result, now time.Duration, retry bool) {
 	succeeded := outcome == model.Success || outcome == model.Neutral && r.FromServer()
 	if !succeeded && outcome == model.Neutral || t.group.hasLeft(t) {
 		return
@@ -25,8 +28,52 @@ func (s *switcher) observe(t *target, outcome model.Outcome, r *attempts.Result,
 	case succeeded:
 		s.machine.Succeeded(now)
 	default:
-		s.machine.Failed(now, outcome == model.Slow)
+		s.machine.Failed(now, outcome == model.Slow, retry)
 	}
+}
+
+// hold keeps calls from being sent while the replica does not know the active entry.
+type hold struct {
+	began time.Duration
+	over  chan struct{}
+}
+
+// holds reports whether calls must wait. It is false for a nil switcher.
+func (s *switcher) holds() bool { return s != nil && s.hold.Load() != nil }
+
+// noChoiceError is the error of a call that a hold has outlasted.
+type noChoiceError struct{ service string }
+
+func (noChoiceError) NotSent() bool   { return true }
+func (noChoiceError) Temporary() bool { return true }
+func (e noChoiceError) Error() string {
+	return "failover: " + e.service + ": the call was not sent, because " + BlockedNoChoice.Explain()
+}
+
+// awaitChoice waits for the end of a hold. Even a call that does not wait in an outage waits for an
+// ordinary start, as it does for the first DNS lookup.
+func (l *retryLoop) awaitChoice(ctx context.Context) error {
+	s := l.group.switcher
+	if s == nil {
+		return nil
+	}
+	h := s.hold.Load()
+	if h == nil {
+		return nil
+	}
+	s.called.Store(true)
+	err := noChoiceError{l.group.service}
+	select {
+	case <-h.over:
+		return nil
+	case <-ctx.Done():
+		return attempts.Abandoned(ctx.Err(), err)
+	case <-l.group.done:
+		return attempts.Abandoned(ErrClosed, err)
+	case <-l.Terms.End():
+	case <-time.After(max(l.Limits.Wait, h.began+switchover.JoinWait+switchover.MaxStart-clock.Now())):
+	}
+	return err
 }
 
 // hasLeft reports whether an active/passive group has stopped using t.

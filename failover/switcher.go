@@ -5,12 +5,15 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
+	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 	"github.com/murmuration-go/murmuration/internal/cluster/switchover"
 	"github.com/murmuration-go/murmuration/internal/cluster/switchover/peerlink"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -32,7 +35,8 @@ type switcher struct {
 	life    context.Context //nolint:containedctx // it ends the goroutines of the switcher
 	stop    context.CancelFunc
 	pending chan Active
-	epoch   time.Time // the wall time at which clock.Now was 0
+	changed syncutil.Signal // the machine may have output
+	epoch   time.Time       // the wall time at which clock.Now was 0
 
 	// Only the goroutine of run uses these.
 	peers    *switchover.Peers
@@ -44,6 +48,8 @@ type switcher struct {
 	current Active
 
 	tenure atomic.Pointer[tenure] // of the entry in use
+	hold   atomic.Pointer[hold]   // nil while calls may be sent; written with Group.mu held
+	called atomic.Bool            // a call has met a hold
 }
 
 // newSwitcher returns the switcher of a group that is not in use yet.
@@ -51,7 +57,7 @@ func newSwitcher(g *Group) (*switcher, error) {
 	c := &g.current().Config
 	s := &switcher{
 		group: g, config: c.ActivePassive.withDefaults(), log: c.listeners().Log, epoch: time.Now().Add(-clock.Now()),
-		pending: make(chan Active, maxPendingSwitches),
+		pending: make(chan Active, maxPendingSwitches), changed: syncutil.NewSignal(),
 	}
 	if cluster, ok := c.Cluster.(peerlink.Cluster); ok && upstream.Present(c.Cluster) {
 		var err error
@@ -68,21 +74,37 @@ func newSwitcher(g *Group) (*switcher, error) {
 func (s *switcher) configure(entries []entry) {
 	ranked := slices.Clone(entries)
 	slices.SortStableFunc(ranked, func(a, b entry) int { return cmp.Compare(a.Priority, b.Priority) })
-	names := make([]string, len(ranked))
+	list := make([]switchover.Entry, len(ranked))
 	for i, e := range ranked {
-		names[i] = e.Name
+		list[i] = switchover.Entry{Name: e.Name, Address: serverAddress(e.URL)}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.machine == nil {
-		c := switchover.Config{Service: s.group.service, Grace: s.config.Grace, FailbackAfter: s.config.FailbackAfter, FleetSize: s.config.FleetSize}
+		c := switchover.Config{Service: s.group.service, Grace: s.config.Grace, FailbackAfter: s.config.FailbackAfter, FleetSize: s.config.FleetSize, OneWay: s.config.OneWay}
 		if s.link != nil {
-			c.Self = s.link.Self()
+			c.Self, c.Program = s.link.Self(), s.link.Program()
 		}
-		s.machine = switchover.New(clock.Now(), c, names)
+		s.machine = switchover.New(clock.Now(), c, list)
 	}
-	if s.machine.SetEndpoints(names); !slices.Contains(names, s.inUse) {
-		s.inUse = s.machine.Active()
+	s.machine.SetEntries(list)
+	s.useChoice()
+}
+
+// serverAddress returns the part of a URL that identifies its server. Credentials and options
+// differ between programs, and change over time.
+func serverAddress(raw string) string {
+	if u, err := url.Parse(raw); err == nil && u.Host != "" {
+		return strings.ToLower(u.Host) + strings.TrimSuffix(u.Path, "/")
+	}
+	return raw
+}
+
+// useChoice selects the entry for the group's next refresh, and holds calls if the machine cannot
+// vouch for it. The caller holds Group.mu and s.mu.
+func (s *switcher) useChoice() {
+	if s.inUse = s.machine.Active(); !s.machine.Ready() {
+		s.hold.CompareAndSwap(nil, &hold{began: clock.Now(), over: make(chan struct{})})
 	}
 }
 
@@ -96,7 +118,8 @@ func (s *switcher) filter(entries []entry) []entry {
 	return entries[i : i+1]
 }
 
-// start returns once the active entry is known, and keeps it up to date until close.
+// start waits up to switchover.JoinWait for the peers' choice, and follows it until close. It does
+// not wait for health checks, which may need the group that New has yet to return.
 func (s *switcher) start() {
 	if s.link != nil {
 		s.log = s.link.Logger()
@@ -130,6 +153,7 @@ func (s *switcher) run(joined chan<- struct{}) {
 		select {
 		case <-s.life.Done():
 			return
+		case <-s.changed:
 		case <-ticker.C:
 			s.step()
 		case m := <-inbox:
@@ -142,13 +166,13 @@ func (s *switcher) run(joined chan<- struct{}) {
 
 // step advances the machine by one tick.
 func (s *switcher) step() {
-	now, view, unresponsive := clock.Now(), s.view(), s.group.unresponsiveWithoutTimeout()
+	now, view, hanging := clock.Now(), s.view(), s.group.hangingCalls()
 	for _, route := range s.group.children.all() {
-		unresponsive = unresponsive || route.unresponsiveWithoutTimeout()
+		hanging += route.hangingCalls()
 	}
 	s.mu.Lock()
-	if unresponsive && s.inUse == s.machine.Active() {
-		s.machine.Failed(now, true)
+	if hanging > 0 && s.inUse == s.machine.Active() {
+		s.machine.Hanging(now, hanging)
 	}
 	if s.link != nil {
 		if peers, siblings := s.link.Peers(), s.link.Siblings(); peers != s.peers || siblings != s.siblings {
@@ -156,34 +180,36 @@ func (s *switcher) step() {
 			s.machine.SetPeers(peers, siblings)
 		}
 	}
-	if s.group.checker.Load() == nil {
-		s.machine.ForgetChecks()
-	}
 	s.machine.Step(now, view)
 	s.mu.Unlock()
 }
 
-// unresponsiveWithoutTimeout reports whether attempts without a timeout are in flight and all
-// endpoints are unresponsive. These attempts would fail only at the deadlines of their calls, when
-// it is too late to fail over.
-func (g *Group) unresponsiveWithoutTimeout() bool {
-	return g.current().Retry.AttemptTimeout <= 0 && !slices.ContainsFunc(g.table.Load().targets, func(t *target) bool {
+// hangingCalls returns how many attempts without a timeout are in flight, if all endpoints are
+// unresponsive. These attempts would fail only at the deadlines of their calls, when it is too late
+// to fail over.
+func (g *Group) hangingCalls() (n int) {
+	for _, t := range g.table.Load().targets {
 		w := t.LimiterState()
-		return w.InFlight == 0 || !w.NoRetry && !t.Advice().Advised().Outage.Down()
-	})
+		if g.current().Retry.AttemptTimeout > 0 || w.InFlight == 0 || !w.NoRetry && !t.Advice().Advised().Outage.Down() {
+			return 0
+		}
+		n += w.InFlight
+	}
+	return n
 }
 
 // view returns the state of the breakers, and the overrides that are in force.
 func (s *switcher) view() switchover.View {
-	v := switchover.View{Random: rand.Uint64()}
+	v := switchover.View{Random: rand.Uint64(), Checks: s.group.current().healthCheck().Check != nil, Called: s.called.Load()}
 	v.Down = !slices.ContainsFunc(s.group.table.Load().targets, func(t *target) bool {
 		return !t.Advice().Advised().Outage.Down() && t.State() == "closed"
 	})
 	if s.link == nil {
 		return v
 	}
+	v.Searching = s.link.Searching()
 	s.mu.Lock()
-	is, _ := s.machine.Status()
+	is, _ := s.machine.Status(clock.Now())
 	s.mu.Unlock()
 	var prefer *model.Override
 	for _, name := range is.Endpoints {
@@ -203,18 +229,21 @@ func (s *switcher) view() switchover.View {
 }
 
 // applyOutput sends the machine's messages, and makes the group use the entry that it has chosen.
-// It reports whether the machine has joined its peers.
+// It reports whether New may return.
 func (s *switcher) applyOutput() bool {
 	s.mu.Lock()
-	out, joined, was := s.machine.TakeOutbox(), s.machine.Joined(), s.current
-	is, since := s.machine.Status()
-	moves := is.Endpoint != s.inUse
+	out, was := s.machine.TakeOutbox(), s.current
+	is, since := s.machine.Status(clock.Now())
+	joined := s.machine.Consulted() || is.Blocked == BlockedNoChoice
+	moves := is.Endpoint != s.inUse || s.machine.Ready() == s.holds()
 	s.mu.Unlock()
 	for _, m := range out {
 		s.link.Send(m)
 	}
 	if moves {
 		s.useActiveEntry()
+	}
+	if is.Endpoint != cmp.Or(was.Endpoint, is.Endpoint) {
 		if old := s.tenure.Swap(newTenure()); is.Reason == SwitchFailure {
 			old.end()
 		}
@@ -228,7 +257,7 @@ func (s *switcher) applyOutput() bool {
 
 func sameState(a, b *Active) bool {
 	return a.Endpoint == b.Endpoint && a.Epoch == b.Epoch && a.Reason == b.Reason && a.Source == b.Source && a.Pinned == b.Pinned &&
-		a.Blocked == b.Blocked && slices.Equal(a.Endpoints, b.Endpoints)
+		a.Blocked == b.Blocked && slices.Equal(a.Endpoints, b.Endpoints) && slices.Equal(a.Deposed, b.Deposed)
 }
 
 // useActiveEntry gives the group the endpoints of the active entry.
@@ -236,9 +265,12 @@ func (s *switcher) useActiveEntry() {
 	g := s.group
 	g.mu.Lock()
 	s.mu.Lock()
-	s.inUse = s.machine.Active()
+	s.useChoice()
+	ready := s.machine.Ready()
 	s.mu.Unlock()
-	g.refresh(clock.Now())
+	if g.refresh(clock.Now()); ready && s.holds() {
+		close(s.hold.Swap(nil).over)
+	}
 	g.mu.Unlock()
 	g.notifyWatchers()
 }
@@ -267,6 +299,8 @@ func (s *switcher) publish(is, was *Active) {
 		s.pending <- event
 	case is.Blocked != was.Blocked && is.Blocked != "":
 		s.write(slog.LevelWarn, is)
+	case !slices.Equal(is.Deposed, was.Deposed), was.Blocked == BlockedNoChoice:
+		s.write(slog.LevelInfo, is)
 	}
 }
 
@@ -296,6 +330,6 @@ func (s *switcher) status() Active {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a := s.current
-	a.Endpoints = slices.Clone(a.Endpoints)
+	a.Endpoints, a.Deposed = slices.Clone(a.Endpoints), slices.Clone(a.Deposed)
 	return a
 }

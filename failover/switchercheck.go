@@ -7,6 +7,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck"
+	"github.com/murmuration-go/murmuration/internal/cluster/switchover"
 )
 
 // This file connects the health checks to the switcher of an active/passive group.
@@ -21,9 +23,11 @@ var errNoServers = errors.New("the entry has no servers")
 func (s *switcher) checkPlan(h HealthCheck) checker.Plan {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p := checker.Plan{Interval: h.Interval, Timeout: checkedServers * h.Timeout}
-	for _, name := range s.machine.ToCheck(clock.Now(), h.Interval) {
-		p.Targets = append(p.Targets, checker.Target{Name: name, Check: func(ctx context.Context) error { return s.checkEntry(ctx, h, name) }})
+	entries, interval := s.machine.ToCheck(clock.Now(), h.Interval)
+	p := checker.Plan{Interval: interval, Timeout: checkedServers * h.Timeout}
+	for _, e := range entries {
+		check := func(ctx context.Context) error { return s.checkEntry(ctx, h, e.Name) }
+		p.Targets = append(p.Targets, checker.Target{Name: e.Name, Address: e.Address, Check: check})
 	}
 	return p
 }
@@ -39,10 +43,20 @@ func (s *switcher) checkEntry(ctx context.Context, h HealthCheck, name string) e
 	return err
 }
 
-func (s *switcher) checked(entry string, passed bool) {
+func (s *switcher) checked(t checker.Target, err error) {
+	health := switchover.Failing
+	switch {
+	case err == nil:
+		health = switchover.Passing
+	case errors.Is(err, ErrStandby):
+		health = switchover.Standby
+	case errors.Is(err, healthcheck.ErrCannotRun):
+		health = switchover.Untested
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.machine.Checked(clock.Now(), entry, passed)
+	s.machine.Checked(clock.Now(), switchover.Entry{Name: t.Name, Address: t.Address}, health)
+	s.changed.Notify()
 }
 
 // serversOf returns up to checkedServers endpoints of an entry, chosen at random.

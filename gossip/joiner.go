@@ -44,6 +44,9 @@ type joiner struct {
 	join   func(netip.AddrPort) error
 	after  func(round)    // called after every round
 	joins  sync.WaitGroup // attempts to join that are in progress
+
+	contacted map[netip.AddrPort]bool // in the first pass through the seeds
+	passed    bool                    // that pass is over
 }
 
 // errSelfJoin means that a seed led back to this member through an address that no interface has,
@@ -53,9 +56,10 @@ var errSelfJoin = errors.New("the seed leads back to this member")
 
 // round is the result of one round of joining.
 type round struct {
-	seeds []Seed
-	tried int   // addresses contacted, excluding those that lead to this member
-	err   error // the last error, if no seed responded
+	seeds   []Seed
+	tried   int   // addresses contacted, excluding those that lead to this member
+	untried int   // addresses that the first pass through the seeds has yet to contact
+	err     error // the last error, if no seed responded
 }
 
 // run performs rounds until ctx ends. The first rounds follow each other closely even after a
@@ -71,11 +75,14 @@ func (j *joiner) run(ctx context.Context) {
 	// It grows even while Join is waiting, because a response may need that long.
 	lookup := firstLookupTimeout
 	for every := firstRoundDelay; ; every *= 2 {
-		j.after(j.round(ctx, lookup))
+		r := j.round(ctx, lookup)
+		j.after(r)
 		lookup = min(2*lookup, lookupTimeout)
 		met = met || !j.alone()
 		joining := time.Now().Before(j.until)
 		switch {
+		case !met && r.untried > 0:
+			every = firstRoundDelay
 		case j.interval < 0 && (met || !joining):
 			return
 		case met:
@@ -122,7 +129,7 @@ func (j *joiner) round(ctx context.Context, lookup time.Duration) (r round) {
 	}
 	addrs = slices.DeleteFunc(addrs, j.known)
 	rand.Shuffle(len(addrs), func(a, b int) { addrs[a], addrs[b] = addrs[b], addrs[a] })
-	addrs = addrs[:min(len(addrs), seedsPerRound)]
+	addrs, r.untried = j.pick(addrs)
 	r.tried = len(addrs)
 	defer func() { j.keys.Tried(j.alone()) }()
 	for turn := 0; len(addrs) > 0 && (turn == 0 || j.alone()); turn++ {
@@ -136,6 +143,24 @@ func (j *joiner) round(ctx context.Context, lookup time.Duration) (r round) {
 		}
 	}
 	return r
+}
+
+// pick returns the addresses for a round. A starting member contacts each address once before it
+// repeats any, so that it can tell when it may be the first of its fleet.
+func (j *joiner) pick(addrs []netip.AddrPort) (picked []netip.AddrPort, untried int) {
+	addrs = slices.DeleteFunc(addrs, func(a netip.AddrPort) bool { return j.contacted[a] })
+	picked = addrs[:min(len(addrs), seedsPerRound)]
+	if j.passed = j.passed || len(picked) == len(addrs) || !j.alone(); j.passed {
+		j.contacted = nil
+		return picked, 0
+	}
+	if j.contacted == nil {
+		j.contacted = map[netip.AddrPort]bool{}
+	}
+	for _, a := range picked {
+		j.contacted[a] = true
+	}
+	return picked, len(addrs) - len(picked)
 }
 
 // joinAny joins addrs concurrently, and returns at the first success. If all fail, it returns the

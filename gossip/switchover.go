@@ -17,7 +17,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/switchover/peerlink"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/quorum"
 	"github.com/murmuration-go/murmuration/internal/monitor"
 )
 
@@ -41,6 +40,7 @@ type switchoverLink struct {
 	service string
 	inbox   chan *switchover.Message
 	peers   atomic.Pointer[switchover.Peers]
+	alone   atomic.Bool                  // peers dates from a time when the cluster had no other member
 	active  atomic.Pointer[model.Active] // nil until the group has published it
 
 	known map[string]switchoverPeer // guarded by switchovers.mu
@@ -123,8 +123,8 @@ func (l *switchoverLink) setMembers(now time.Duration, members []roster.Member) 
 		delete(l.known, peers.Lost[len(peers.Lost)-1])
 		peers.Lost = peers.Lost[:len(peers.Lost)-1]
 	}
-	peers.Checkers = quorum.Top(quorum.List(append(slices.Clip(peers.Live), l.Self())), l.service)
 	l.peers.Store(&peers)
+	l.alone.Store(len(members) < 2)
 }
 
 // deliver passes a message to the groups of its service, except for the one that has sent it.
@@ -149,7 +149,7 @@ func (c *cluster) Active() []Active {
 	for _, l := range slices.Backward(s.links) {
 		if a := l.active.Load(); a != nil && !slices.ContainsFunc(all, func(b Active) bool { return b.Service == l.service }) {
 			all = append(all, *a)
-			all[len(all)-1].Endpoints = slices.Clone(a.Endpoints)
+			all[len(all)-1].Endpoints, all[len(all)-1].Deposed = slices.Clone(a.Endpoints), slices.Clone(a.Deposed)
 		}
 	}
 	slices.SortFunc(all, func(a, b Active) int { return strings.Compare(a.Service, b.Service) })
@@ -157,6 +157,7 @@ func (c *cluster) Active() []Active {
 }
 
 func (l *switchoverLink) Self() string                      { return l.cluster.name }
+func (l *switchoverLink) Program() string                   { return l.cluster.cfg.Program }
 func (l *switchoverLink) Peers() *switchover.Peers          { return l.peers.Load() }
 func (l *switchoverLink) Inbox() <-chan *switchover.Message { return l.inbox }
 func (l *switchoverLink) Publish(a model.Active)            { l.active.Store(&a) }
@@ -164,6 +165,17 @@ func (l *switchoverLink) Logger() monitor.Logger            { return l.cluster.c
 
 func (l *switchoverLink) Orders(endpoint string) model.Overrides {
 	return l.cluster.overrides.on(l.service, endpoint)
+}
+
+func (l *switchoverLink) Searching() bool {
+	c := l.cluster
+	if !l.alone.Load() || c.Closed() {
+		return false
+	}
+	c.mu.Lock()
+	seedsLeft := len(c.seeds) > 0 && (!c.tried || c.lastRound.untried > 0)
+	c.mu.Unlock()
+	return seedsLeft || c.roster.Len() > 1
 }
 
 func (l *switchoverLink) Siblings() bool {

@@ -3,6 +3,7 @@ package model
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -18,6 +19,7 @@ type Active struct {
 	Source    Source       `json:"source"`             // who decided the switch
 	Pinned    bool         `json:"pinned,omitempty"`   // an operator's override forbids a switch
 	Blocked   SwitchBlock  `json:"blocked,omitempty"`  // why there is no switch although calls fail
+	Deposed   []string     `json:"deposed,omitempty"`  // the entries to which a one-way group does not return
 }
 
 // SwitchReason is the reason why an endpoint became active. Its numeric values are part of the wire
@@ -31,6 +33,7 @@ const (
 	SwitchFailback                            // a preferred endpoint has been healthy for long enough
 	SwitchOverride                            // an operator has placed an override
 	SwitchUnknownEndpoint                     // the fleet's choice is not in this process's configuration
+	SwitchUndone                              // a failover has produced no success, and the old endpoint works again
 )
 
 var switchReasons = [...]struct{ name, sentence string }{
@@ -39,6 +42,7 @@ var switchReasons = [...]struct{ name, sentence string }{
 	{"failback", "it ranks higher and its health checks pass"},
 	{"override", "an override requires it"},
 	{"unknown_endpoint", "the endpoint that was chosen before is not in this process's configuration"},
+	{"undone", "it works again and no call has succeeded at the previous endpoint"},
 }
 
 // String returns the name of the reason in logs, metrics and JSON.
@@ -75,6 +79,8 @@ const (
 	BlockedNoStandby   SwitchBlock = "no_standby"  // no other endpoint is known to be better
 	BlockedByMajority  SwitchBlock = "no_majority" // at most half of the fleet replies
 	BlockedByOverride  SwitchBlock = "pinned"      // an operator has pinned the endpoint
+	BlockedOneWay      SwitchBlock = "one_way"     // only deposed endpoints are left
+	BlockedNoChoice    SwitchBlock = "no_choice"   // this process does not know which server the fleet uses
 )
 
 // Explain returns the reason as a clause.
@@ -90,6 +96,10 @@ func (b SwitchBlock) Explain() string {
 		return "this process does not reach a majority of the fleet"
 	case BlockedByOverride:
 		return "an operator has pinned it"
+	case BlockedOneWay:
+		return "the group is one-way, and does not return to a deposed endpoint"
+	case BlockedNoChoice:
+		return "this process does not know which of its endpoints the fleet uses"
 	}
 	return string(b)
 }
@@ -106,10 +116,17 @@ func (a Active) String() string {
 		s = fmt.Sprintf("%s is active, because %s (switched from %s by %s, epoch %d)", a.Endpoint, why, a.Previous, who, a.Epoch)
 	}
 	switch {
+	case a.Blocked == BlockedNoChoice && a.Reason == SwitchUnknownEndpoint:
+		s = "calls wait, because the fleet uses " + a.Previous + ", whose server is not in this process's configuration"
+	case a.Blocked == BlockedNoChoice:
+		s = "calls wait, because " + a.Blocked.Explain() + "; it awaits its peers or its first health checks"
 	case a.Blocked != "":
 		s = fmt.Sprintf("calls fail at %s, but there is no switch: %s; %s", a.Endpoint, a.Blocked.Explain(), s)
 	case a.Pinned:
 		s += "; an operator has pinned it"
+	}
+	if len(a.Deposed) > 0 {
+		s += "; deposed until it rejoins as a standby or an operator prefers it: " + strings.Join(a.Deposed, ", ")
 	}
 	return s
 }

@@ -27,10 +27,10 @@ type Config struct {
 	Link    checklink.Link // nil if the results are not shared; the Checker closes it
 	Log     monitor.Logger // may be nil
 
-	Plan      func() Plan                        // called every healthcheck.Tick
-	Checked   func(endpoint string, passed bool) // receives each result of this process; may be nil
-	Apply     func()                             // called after each Plan, and when Failing has changed
-	CannotRun func(error)                        // called at most once
+	Plan      func() Plan         // called every healthcheck.Tick
+	Checked   func(Target, error) // receives each result of this process; may be nil
+	Apply     func()              // called after each Plan, and when Failing has changed
+	CannotRun func(error)         // called at most once
 }
 
 // Plan says what to check at present.
@@ -187,10 +187,10 @@ func (c *Checker) check(ctx context.Context, key healthcheck.Key, t Target) {
 
 // passOn gives a result to the group.
 func (c *Checker) passOn(r healthcheck.Result) {
-	switch ran := !errors.Is(r.Err, healthcheck.ErrCannotRun); {
-	case ran && c.config.Checked != nil:
-		c.config.Checked(c.target(r.Endpoint).Name, r.Err == nil)
-	case !ran && !c.warned && clock.Now()-c.started >= setupTime && errors.Is(r.Err, ErrNoTransport):
+	if c.config.Checked != nil {
+		c.config.Checked(c.target(r.Endpoint), r.Err)
+	}
+	if !c.warned && clock.Now()-c.started >= setupTime && errors.Is(r.Err, ErrNoTransport) {
 		c.warned = true
 		c.config.CannotRun(r.Err)
 	}

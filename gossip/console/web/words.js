@@ -75,9 +75,11 @@ const waitReasons = {
 
 // active says which endpoint of an active/passive group gets the calls, since when, and why.
 export function active(a) {
+  if (a.blocked === "no_choice") return "Calls wait, because this member does not know which of its endpoints the fleet uses."
   const why = {
     failure: `${a.previous} was down`, failback: "it ranks higher and its health checks pass", override: "an override requires it",
     unknown_endpoint: `${a.previous} is not in this member's configuration`,
+    undone: `it works again and no call has succeeded at ${a.previous}`,
   }[a.reason]
   const who = { cluster: "the cluster", operator: "an operator" }[a.source] ?? "one process"
   const blocked = {
@@ -86,10 +88,12 @@ export function active(a) {
     no_standby: "the other endpoints are down, drained, or have just failed",
     no_majority: "this member does not reach a majority of the fleet",
     pinned: "an operator has pinned it",
+    one_way: "the group is one-way, and does not return to a deposed endpoint",
   }[a.blocked] ?? a.blocked
   return [
     why ? `All calls go to ${a.endpoint} since ${clock(a.since)}, because ${why} (decided by ${who}, epoch ${a.epoch}).` : `All calls go to ${a.endpoint}.`,
     a.endpoints.length > 1 ? `Passive: ${a.endpoints.filter((e) => e !== a.endpoint).join(", ")}.` : "",
+    a.deposed ? `Deposed until it rejoins as a standby or an operator prefers it: ${a.deposed.join(", ")}.` : "",
     blocked ? `Calls fail, but there is no switch: ${blocked}.` : a.pinned ? "An operator has pinned it." : "",
   ].filter(Boolean).join(" ")
 }

@@ -7,22 +7,14 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// This file decides on switches.
+// This file decides on switches, by the rules in the package comment.
 
 const (
-	pollTimeout  = 300 * time.Millisecond // how long a poll waits for replies
-	pollInterval = 500 * time.Millisecond // between two polls of a member
-	// refutedInterval replaces pollInterval after a poll has found the endpoint working.
-	refutedInterval = 2 * time.Second
-	// lateSuccess is the time after the first failure within which a success may have been in
-	// flight already, and so proves nothing.
-	lateSuccess = 250 * time.Millisecond
-	// freshSuccess is how long another member's success refutes an outage.
-	freshSuccess = 5 * time.Second
-	// loneGrace is the minimum grace period for a member whose peers have no evidence.
-	loneGrace = 5 * time.Second
-	// idleAfter is the time without a success after which a peer has no evidence.
-	idleAfter = 30 * time.Second
+	// manyCalls is how many different calls must fail at an endpoint that passes its check.
+	manyCalls = 8
+	// longGrace is the minimum grace period if the endpoint passes its check, or if only one of
+	// several members has evidence.
+	longGrace = 5 * time.Second
 	// holdDown is the time after a failover in which the fleet does not return to an endpoint
 	// without evidence that it works.
 	holdDown = time.Minute
@@ -35,96 +27,58 @@ const (
 	overrideSettles = time.Second
 )
 
-// poll collects the evidence of the peers.
-type poll struct {
-	began   time.Duration
-	replies map[string]reply
-}
-
-type reply struct {
-	Report
-	at time.Duration
-}
-
-func (p *poll) add(now time.Duration, in *Message, peers []string) {
-	if slices.Contains(peers, in.From) {
-		p.replies[in.From] = reply{in.Report, now}
-	}
-}
-
-// votes counts the members whose checks of an endpoint pass, and those whose checks fail.
-func (p *poll) votes(endpoint string) (passing, failing int) {
-	key := hash(endpoint)
-	for _, r := range p.replies {
-		switch i := slices.IndexFunc(r.Checks, func(c Check) bool { return c.Endpoint == key }); {
-		case i < 0:
-		case r.Checks[i].Passing:
-			passing++
-		default:
-			failing++
-		}
-	}
-	return passing, failing
-}
-
-// failbackVotes counts the members that prefer an endpoint, and whose checks of it have been
-// passing for the given time. Without the first condition, members with opposite rankings would
-// switch back and forth.
-func (p *poll) failbackVotes(endpoint string, passingFor time.Duration) (n int) {
-	key := hash(endpoint)
-	for _, r := range p.replies {
-		if slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Endpoint == key && c.Preferred && c.Passing && c.PassingFor >= passingFor }) {
-			n++
-		}
-	}
-	return n
-}
-
 func (m *Machine) pinned() bool { return m.view.Frozen || m.view.Prefer != "" }
 
+// decide polls the peers if this member's own evidence suggests a switch, and then applies the rules.
 func (m *Machine) decide(now time.Duration) {
-	if m.obey(now) {
-		m.poll = nil
-		return
-	}
+	overridden := m.obey(now)
 	if m.poll == nil {
-		if !m.evidence.streak.current(now) {
+		if !m.evidence.streak.current(now) && !m.keepsFailingCheck() {
 			m.blocked = ""
 		}
-		if now < m.nextPoll || !m.suspects(now) && !m.mayFailBack(now) {
+		if overridden || now < m.nextPoll || !m.unlisted(now) && !m.mayUndo(now) && !m.suspects(now) && !m.mayFailBack(now) {
 			return
 		}
-		m.poll = &poll{began: now, replies: map[string]reply{}}
-		m.sendToAll(now, Poll)
+		m.poll = m.newPoll(now + pollTimeout)
 	}
 	p := m.poll
-	if len(p.replies) < len(m.peers) && now-p.began < pollTimeout {
+	if len(p.awaited) > 0 && now < p.deadline {
+		m.sendToSome(now, Poll, p.awaited, len(p.awaited))
 		return
 	}
 	m.poll, m.nextPoll = nil, now+pollInterval
-	p.replies[m.config.Self] = reply{m.report(now), now}
-	for _, r := range p.replies {
-		if r.Pinned {
-			return
-		}
+	m.conclude(now, p)
+}
+
+// conclude makes at most one switch from a complete poll.
+func (m *Machine) conclude(now time.Duration, p *poll) {
+	p.replies = append(p.replies, reply{m.report(now), m.config.Self, now})
+	if slices.ContainsFunc(p.replies, func(r reply) bool { return r.Succeeded }) {
+		m.commit(now)
 	}
-	if m.suspects(now) {
+	switch pinned := slices.ContainsFunc(p.replies, func(r reply) bool { return r.Pinned }); {
+	case p.contested != nil:
+		m.contest(now, p, pinned)
+	case pinned:
+	case m.unlisted(now) && len(p.awaited) == 0 && m.hasMajority(p):
+		m.replaceUnlisted(now, p)
+	case m.choiceUnknown():
+	case m.mayUndo(now) && m.undo(now, p):
+	case m.suspects(now):
 		m.failOver(now, p)
-	} else if m.mayFailBack(now) {
+	case m.mayFailBack(now):
 		m.failBack(now, p)
 	}
 }
 
 // obey applies an operator's override, and reports whether it suspends all other decisions.
 func (m *Machine) obey(now time.Duration) bool {
-	to := m.view.Prefer
-	if to == "" && slices.Contains(m.view.Drained, m.Active()) {
-		if i := slices.IndexFunc(m.endpoints, m.available); i >= 0 {
-			to = m.endpoints[i]
-		}
+	to := slices.Index(m.endpoints, m.view.Prefer)
+	if to < 0 && slices.Contains(m.view.Drained, m.Active()) {
+		to = m.firstEntry(m.available)
 	}
-	if to != "" && to != m.Active() && (m.choice.By != model.SourceOperator || now-m.since >= overrideSettles) {
-		m.switchTo(now, Choice{Active: to, Reason: model.SwitchOverride, By: model.SourceOperator})
+	if to >= 0 && (to != m.active || !m.Ready()) && (m.choice.By != model.SourceOperator || now-m.since >= overrideSettles) {
+		m.switchTo(now, to, Choice{Reason: model.SwitchOverride, By: model.SourceOperator})
 	}
 	if m.pinned() {
 		m.blocked = ""
@@ -132,75 +86,61 @@ func (m *Machine) obey(now time.Duration) bool {
 			m.blocked = model.BlockedByOverride
 		}
 	}
-	return to != "" || m.pinned()
+	return to >= 0 || m.pinned()
 }
 
-// available reports whether the fleet may switch to an endpoint.
-func (m *Machine) available(endpoint string) bool {
-	return endpoint != m.Active() && !slices.Contains(m.view.Drained, endpoint)
+// firstEntry returns the index of the first entry that meets a condition, or -1.
+func (m *Machine) firstEntry(condition func(int) bool) int {
+	for i := range m.ids {
+		if condition(i) {
+			return i
+		}
+	}
+	return -1
 }
 
-// suspects reports whether this member has had only failures for the grace period.
+// available reports whether the fleet may switch to an entry.
+func (m *Machine) available(i int) bool {
+	return i != m.resolve(&m.choice) && !slices.Contains(m.view.Drained, m.endpoints[i]) && !m.deposed(i)
+}
+
+// eligible reports whether an entry is available, and passes most of its checks.
+func (m *Machine) eligible(p *poll, i int) bool {
+	return m.available(i) && m.votes(p, i, passes) > m.votes(p, i, fails)
+}
+
+func (m *Machine) hasMajority(p *poll) bool { return 2*len(p.replies) > m.config.FleetSize }
+
+// suspects reports whether this member has had only failures for the grace period, or its check of
+// the active endpoint keeps failing.
 func (m *Machine) suspects(now time.Duration) bool {
 	r := &m.evidence.streak
-	return r.current(now) && !r.refuted && now-r.first >= m.config.Grace
+	return r.current(now) && !r.refuted && now-r.first >= m.config.Grace || m.keepsFailingCheck()
 }
 
-// findings summarizes a poll's evidence about the active endpoint.
-type findings struct {
-	weight      uint64        // total weight of all members' failures
-	witnesses   int           // members that have only failures
-	lastFailure time.Duration // the latest failure of any witness
-	succeeds    bool          // a peer has had a success since this member's first failure
-	worked      bool          // a peer without failures has had a recent success
-	checksPass  bool          // the health checks of a peer without failures pass
-}
-
-func (m *Machine) findings(now time.Duration, p *poll) (f findings) {
-	f.lastFailure = m.evidence.streak.last
-	key := hash(m.Active())
-	for _, r := range p.replies {
-		if r.Failures > 0 {
-			f.weight, f.witnesses, f.lastFailure = f.weight+r.Failures, f.witnesses+1, max(f.lastFailure, r.at-r.FailureAge)
-		} else {
-			f.worked = f.worked || r.Succeeded && r.SuccessAge < idleAfter
-			f.checksPass = f.checksPass || slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Endpoint == key && c.Passing })
-		}
-		// A member that has failed since its success refutes an outage only for the grace period.
-		fresh := r.SuccessAge < m.config.Grace || r.Failures == 0 && now-(r.at-r.SuccessAge) < freshSuccess
-		f.succeeds = f.succeeds || r.Succeeded && fresh && r.at-r.SuccessAge > m.evidence.streak.first+lateSuccess
-	}
-	return f
-}
-
-// failOver leaves the active endpoint if the poll confirms that it is down.
+// failOver leaves the active endpoint if the poll confirms that it is ineligible or down (rule 1).
 func (m *Machine) failOver(now time.Duration, p *poll) {
-	f, own := m.findings(now, p), &m.evidence.streak
-	alone := f.witnesses < 2
-	if f.succeeds || alone && f.checksPass {
-		own.refuted, m.nextPoll = true, now+refutedInterval
-		if !m.choiceUnknown() && own.weight >= m.evidence.significant(1) && (alone || f.worked) {
-			m.blocked = model.BlockedByOwnPath
-		}
+	f := m.findings(now, p)
+	m.doubted = now
+	demoted := f.ineligible && f.failsServed
+	if f.ineligible && !demoted { // the checkers' own network paths may be broken
+		slices.Sort(f.served)
+		m.sendToSome(now, Recheck, f.served[:min(len(f.served), fanout)], fanout)
+	}
+	if !demoted && !m.down(now, &f) {
 		return
 	}
-	if !m.view.Down && (f.weight < m.evidence.significant(f.witnesses) || f.lastFailure-own.first < m.config.Grace/2) {
-		return
-	}
-	if alone && len(m.peers) > 0 && (f.worked || now-own.first < loneGrace || now < m.vetoedTo) {
-		m.blocked = model.BlockedUnconfirmed
-		return
-	}
-	to := m.standby(now, p)
-	switch {
+	switch to := m.standby(now, p, &f); {
 	case !m.hasMajority(p):
 		m.blocked = model.BlockedByMajority
-	case to == "":
+	case to < 0 && m.firstEntry(m.deposed) >= 0:
+		m.blocked = model.BlockedOneWay
+	case to < 0:
 		m.blocked = model.BlockedNoStandby
 	default:
-		c := Choice{Active: to, Reason: model.SwitchFailure, By: model.SourceCluster, Unconfirmed: alone}
-		if alone {
-			c.By = model.SourceLocal
+		c := decision(p, model.SwitchFailure)
+		if !demoted && f.witnesses < 2 {
+			c.By, c.Unconfirmed, c.Backers = model.SourceLocal, true, 1
 		}
 		if now-m.since < relapseWindow {
 			c.Relapses = m.choice.Relapses
@@ -208,35 +148,116 @@ func (m *Machine) failOver(now time.Duration, p *poll) {
 				c.Relapses = min(c.Relapses+1, maxRelapses)
 			}
 		}
-		m.switchTo(now, c)
+		m.switchTo(now, to, c)
 	}
 }
 
-// standby returns the endpoint to fail over to: the first whose health checks pass, or else the
-// next one without failing checks. It returns "" if there is none.
-func (m *Machine) standby(now time.Duration, p *poll) string {
-	at := slices.Index(m.endpoints, m.Active())
-	passing, failing := p.votes(m.Active())
-	// Unless the checks detect this outage, a passing check elsewhere proves nothing.
-	checksDetect := failing > passing
+// down reports whether nothing succeeds at the active endpoint, and enough has failed. If other
+// members contradict this one, it records that as the reason why there is no switch.
+func (m *Machine) down(now time.Duration, f *findings) bool {
+	own, alone := &m.evidence.streak, f.witnesses < 2
+	lasted := f.lastFailure - own.first
+	switch {
+	case !own.current(now) || now-own.first < m.config.Grace:
+	case f.succeeds || alone && f.reachable:
+		if own.refuted = true; f.succeeds {
+			m.nextPoll = now + refutedInterval
+		}
+		if own.weight >= m.evidence.significant(1) && (alone || f.worked) {
+			m.blocked = model.BlockedByOwnPath
+		}
+	case f.passes && (f.calls < manyCalls || lasted < longGrace):
+	case f.failedChecks > 0 && f.failedChecks+f.calls < minFailures:
+	case !m.view.Down && (f.weight < m.evidence.significant(f.witnesses) || lasted < m.config.Grace/2):
+	case alone && len(m.peers) > 0 && (f.worked || now-own.first < longGrace):
+		m.blocked = model.BlockedUnconfirmed
+	default:
+		return true
+	}
+	return false
+}
+
+// standby returns the entry to fail over to, or -1: the first eligible one, or else, unless the
+// outage was found by health checks, the next one that has not been checked.
+func (m *Machine) standby(now time.Duration, p *poll, f *findings) int {
 	held := func(i int) bool {
-		return m.choice.Reason == model.SwitchFailure && now-m.since < holdDown && (i < at || m.endpoints[i] == m.choice.Previous)
+		return m.choice.Reason == model.SwitchFailure && now-m.since < holdDown && (i < m.active || i == m.previous())
 	}
-	for i, name := range m.endpoints {
-		if passing, failing := p.votes(name); m.available(name) && passing > failing && (checksDetect || !held(i)) {
-			return name
+	// Unless the checks detect this outage, a passing check elsewhere proves nothing.
+	detected := f.failedChecks > 0 && !f.passes
+	if i := m.firstEntry(func(i int) bool { return m.eligible(p, i) && (detected || !held(i)) }); i >= 0 || m.view.Checks && f.failedChecks > 0 {
+		return i
+	}
+	for k := range m.ids {
+		if i := (m.active + k) % len(m.ids); m.available(i) && m.votes(p, i, fails) == 0 && !held(i) {
+			return i
 		}
 	}
-	for k := range m.endpoints {
-		i := (at + k) % len(m.endpoints)
-		if _, failing := p.votes(m.endpoints[i]); m.available(m.endpoints[i]) && failing == 0 && !held(i) {
-			return m.endpoints[i]
-		}
-	}
-	return ""
+	return -1
 }
 
-func (m *Machine) hasMajority(p *poll) bool { return 2*len(p.replies) > m.config.FleetSize }
+// mayUndo reports whether a failover has produced no success, and this member's check of the
+// endpoint that it has left has recovered since (rule 2).
+func (m *Machine) mayUndo(now time.Duration) bool {
+	i := m.find(m.choice.Origin)
+	if i < 0 || m.choice.Reason != model.SwitchFailure || now-m.since < m.config.Grace {
+		return false
+	}
+	c := m.checks[m.ids[i]]
+	return c.passing && c.since >= m.since-pollTimeout
+}
+
+// undo returns to that endpoint if the poll agrees. With Config.OneWay something must have failed at
+// the new one: an idle fleet has no success at a standby that was promoted either.
+func (m *Machine) undo(now time.Duration, p *poll) bool {
+	to := m.find(m.choice.Origin)
+	if !m.eligible(p, to) || !m.hasMajority(p) || m.config.OneWay && m.findings(now, p).witnesses == 0 {
+		return false
+	}
+	c := decision(p, model.SwitchUndone)
+	c.Relapses = m.choice.Relapses
+	m.switchTo(now, to, c)
+	return true
+}
+
+// unlisted reports whether no member is known to list the chosen server (rule 4).
+func (m *Machine) unlisted(now time.Duration) bool {
+	return now >= m.listedUntil && !m.choice.listedIn(m.ids)
+}
+
+// replaceUnlisted replaces a Choice whose server has left all lists.
+func (m *Machine) replaceUnlisted(now time.Duration, p *poll) {
+	if !m.choiceUnknown() { // its entry has a new address
+		m.choice.Server = m.ids[m.active].Server
+		m.revise(now)
+		return
+	}
+	to := m.active
+	if i := m.firstEntry(func(i int) bool { return m.eligible(p, i) }); i >= 0 && !m.eligible(p, to) {
+		to = i
+	}
+	if m.available(to) {
+		m.switchTo(now, to, decision(p, model.SwitchUnknownEndpoint))
+	}
+}
+
+// contest vetoes a minority's Choice if the active endpoint works, and at least as many members use
+// it (rule 5). Otherwise it adopts that Choice. A veto claims more backers than the Choice that it
+// overrules, so two sides cannot veto each other for ever.
+func (m *Machine) contest(now time.Duration, p *poll, pinned bool) {
+	c, f := p.contested, m.findings(now, p)
+	works := (f.worked || f.reachable) && (!f.ineligible || !f.failsServed)
+	staying, needed := uint64(len(p.replies)), c.Backers
+	if m.deposedBy(c, m.active) {
+		needed++
+	}
+	if staying < needed || !works && !pinned && !m.deposed(m.resolve(c)) {
+		m.accept(now, *c, p.since)
+		return
+	}
+	m.choice.Epoch, m.choice.Unconfirmed, m.choice.Backers, m.adopted = c.Epoch+1, false, max(staying, c.Backers+1), now
+	m.sendToAll(now, Announce)
+}
 
 // failbackDelay returns how long the checks of a preferred endpoint must have been passing.
 func (m *Machine) failbackDelay() time.Duration {
@@ -246,37 +267,44 @@ func (m *Machine) failbackDelay() time.Duration {
 	return m.config.FailbackAfter
 }
 
-// preferred returns the endpoints that rank before the active one.
-func (m *Machine) preferred() []string { return m.endpoints[:slices.Index(m.endpoints, m.Active())] }
-
 // mayFailBack reports whether this member's own checks support a failback.
 func (m *Machine) mayFailBack(now time.Duration) bool {
 	delay := m.failbackDelay()
-	return m.config.FailbackAfter > 0 && now-m.since >= delay && slices.ContainsFunc(m.preferred(), func(name string) bool {
-		c := m.checks[name]
+	return m.config.FailbackAfter > 0 && now-m.moved >= delay && m.firstEntry(func(i int) bool {
+		c := m.checks[m.ids[i]]
 		// Checks that have passed throughout the outage cannot tell whether it is over.
-		blind := m.choice.Reason == model.SwitchFailure && name == m.choice.Previous && c.since < m.since && now-m.since < holdDown
-		return !blind && m.available(name) && c.passing && c.last-c.since >= delay
-	})
+		blind := m.choice.Reason == model.SwitchFailure && i == m.previous() && c.since < m.since && now-m.since < holdDown
+		return i < m.active && !blind && m.available(i) && c.passing && c.last-c.since >= delay
+	}) >= 0
 }
 
-// failBack returns to the first preferred endpoint that most checkers find healthy.
+// failBack returns to the first entry that most checkers prefer and find healthy. Without the first
+// condition, members with opposite rankings would switch back and forth.
 func (m *Machine) failBack(now time.Duration, p *poll) {
-	for _, name := range m.preferred() {
-		if m.available(name) && 2*p.failbackVotes(name, m.failbackDelay()) > len(m.checkers) && m.hasMajority(p) {
-			c := Choice{Active: name, Reason: model.SwitchFailback, By: model.SourceCluster, Relapses: m.choice.Relapses}
-			if len(m.peers) == 0 {
-				c.By, c.Unconfirmed = model.SourceLocal, true
-			}
-			m.switchTo(now, c)
+	supports := func(c *Check) bool { return c.Preferred && c.Passing && c.PassingFor >= m.failbackDelay() }
+	for i := range m.active {
+		if m.available(i) && 2*m.votes(p, i, supports) > len(m.checkers) && m.hasMajority(p) {
+			c := decision(p, model.SwitchFailback)
+			c.Relapses = m.choice.Relapses
+			m.switchTo(now, i, c)
 			return
 		}
 	}
 }
 
-// switchTo makes c the next Choice, and announces it to all peers.
-func (m *Machine) switchTo(now time.Duration, c Choice) {
-	c.Epoch, c.Previous = m.choice.Epoch+1, m.Active()
+// decision returns a Choice that says who has decided, and why.
+func decision(p *poll, reason model.SwitchReason) Choice {
+	if len(p.replies) == 1 {
+		return Choice{Reason: reason, By: model.SourceLocal, Backers: 1, Unconfirmed: true}
+	}
+	return Choice{Reason: reason, By: model.SourceCluster, Backers: uint64(len(p.replies))}
+}
+
+// switchTo completes c as the Choice of an entry, adopts it, and announces it to all peers.
+func (m *Machine) switchTo(now time.Duration, to int, c Choice) {
+	c.Epoch, c.Active, c.Server = m.choice.Epoch+1, m.endpoints[to], m.ids[to].Server
+	c.Previous, c.PreviousServer = m.choice.Active, m.choice.Server
+	m.inherit(&c)
 	m.adopt(now, c, now)
 	m.sendToAll(now, Announce)
 }

@@ -11,14 +11,21 @@
 //
 // # Decisions
 //
-// A member that wants a switch first polls all peers for their evidence.
+// A member that wants a switch first polls all peers for their evidence. With Config.FleetSize it
+// needs replies from a majority. An operator's override needs no poll, and suspends the rules.
 //
-//   - Failover needs a grace period in which no member has had a success, and failures at two
-//     members. A member whose peers have no evidence may decide on its own. Such a Choice is
-//     unconfirmed, and any peer for which the old endpoint works can veto it.
-//   - Failback needs two of the three members that run the health checks to agree.
-//   - With Config.FleetSize, both need replies from a majority.
-//   - An operator's override needs no poll, and suspends all other decisions.
+//  1. The health check says which endpoints are eligible, also at the start. One that keeps failing
+//     it is left even if calls succeed. Any other is left only if nothing succeeds for the grace
+//     period, and if it passes its check, only after many different calls have failed.
+//  2. A failover that has produced no success is undone once the old endpoint's check recovers.
+//  3. The first success after a switch deposes the old endpoint. With Config.OneWay the fleet
+//     returns to it only by an override, or after its check has reported Standby.
+//  4. A Choice means a server, and its name only for members without that address. Its removal from
+//     all lists is a switch. Other programs with other servers have their own Choice.
+//  5. A member makes no call before it knows the Choice, or that there is none. The Choice of a
+//     minority is vetoed by as many members whose endpoint works.
+//
+// A failback needs two of the three members that run the health checks to agree.
 //
 // # Invariants
 //

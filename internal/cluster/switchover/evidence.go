@@ -1,13 +1,11 @@
 package switchover
 
 import (
-	"hash/fnv"
 	"math"
-	"slices"
 	"time"
 )
 
-// This file tracks the evidence from a member's own attempts and health checks.
+// This file tracks the evidence from a member's own attempts.
 
 const (
 	failureWeight  = 2    // weight of an attempt that fails fast
@@ -37,14 +35,8 @@ type evidence struct {
 type streak struct {
 	weight      uint64
 	first, last time.Duration
-	calls       bool // not all of them are health checks
-	refuted     bool // a poll since the last failure has shown that the endpoint works
-}
-
-// checkState is the result of the health checks of one endpoint.
-type checkState struct {
-	passing     bool
-	since, last time.Duration
+	calls       uint64 // different calls among them; the rest are retries and health checks
+	refuted     bool   // a poll since the last failure has shown that the endpoint works
 }
 
 // Succeeded records a call that has succeeded at the active endpoint.
@@ -56,17 +48,31 @@ func (m *Machine) Succeeded(now time.Duration) {
 	}
 	e.failureRate -= e.failureRate / rateSamples
 	e.onsetRate -= e.onsetRate / onsetSamples
-	e.succeeded, e.lastSuccess, e.streak, m.blocked = true, now, streak{}, ""
+	e.succeeded, e.lastSuccess, e.streak = true, now, streak{}
+	if m.blocked != "" && !m.keepsFailingCheck() {
+		m.blocked = ""
+	}
+	m.commit(now)
 }
 
-// Failed records an attempt that has failed at the active endpoint.
-func (m *Machine) Failed(now time.Duration, timedOut bool) {
+// Failed records an attempt that has failed at the active endpoint. retry says that an earlier
+// attempt of its call has failed too.
+func (m *Machine) Failed(now time.Duration, timedOut, retry bool) {
 	weight := uint64(failureWeight)
 	if timedOut {
 		weight = timeoutWeight
 	}
-	m.evidence.streak.add(now, weight)
-	m.evidence.streak.calls = true
+	r := &m.evidence.streak
+	if r.add(now, weight); !retry || r.calls == 0 {
+		r.calls++
+	}
+}
+
+// Hanging records that calls without a timeout get no response from the active endpoint.
+func (m *Machine) Hanging(now time.Duration, calls int) {
+	r := &m.evidence.streak
+	r.add(now, timeoutWeight)
+	r.calls = max(r.calls, uint64(calls))
 }
 
 func (r *streak) add(now time.Duration, weight uint64) {
@@ -87,77 +93,29 @@ func (e *evidence) significant(members int) uint64 {
 	return failureWeight * (n + uint64(max(members-1, 0))*2*(n-minFailures))
 }
 
-func (m *Machine) isChecker() bool { return slices.Contains(m.checkers, m.config.Self) }
-
-// ToCheck returns the endpoints whose health this member should check, given its check interval.
-// The active one is included unless calls succeed there.
-func (m *Machine) ToCheck(now, interval time.Duration) []string {
-	if !m.joined || !m.isChecker() {
-		return nil
-	}
-	if e := &m.evidence; e.succeeded && e.streak.weight == 0 && now-e.lastSuccess < interval {
-		delete(m.checks, m.Active())
-		return slices.DeleteFunc(slices.Clone(m.endpoints), func(name string) bool { return name == m.Active() })
-	}
-	return m.endpoints
-}
-
-// Checked records the result of a health check.
-func (m *Machine) Checked(now time.Duration, endpoint string, passed bool) {
-	if !m.isChecker() || !slices.Contains(m.endpoints, endpoint) {
-		return
-	}
-	c, known := m.checks[endpoint]
-	if !known || c.passing != passed {
-		c = checkState{passing: passed, since: now}
-	}
-	c.last = now
-	m.checks[endpoint] = c
-	switch r := &m.evidence.streak; {
-	case endpoint != m.Active():
-	case !passed:
-		r.add(now, failureWeight)
-	case !r.calls: // a check may pass although calls fail
-		*r, m.blocked = streak{}, ""
-	}
-}
-
-// ForgetChecks drops the results of the health checks, which no longer run.
-func (m *Machine) ForgetChecks() { clear(m.checks) }
-
-// works reports whether this member has recent evidence that the active endpoint works, and none to
-// the contrary.
-func (m *Machine) works(now time.Duration) bool {
-	e, check := &m.evidence, m.checks[m.Active()]
-	return !e.streak.current(now) && (e.succeeded && now-e.lastSuccess < workingEvidence || check.passing && now-check.last < workingEvidence)
-}
-
 func (m *Machine) report(now time.Duration) Report {
-	e := &m.evidence
+	e := m.evidence
 	if m.choiceUnknown() {
-		return Report{Pinned: m.pinned()}
+		e = evidence{}
 	}
 	r := Report{Succeeded: e.succeeded, Pinned: m.pinned()}
 	if e.succeeded {
 		r.SuccessAge = max(now-e.lastSuccess, 0)
 	}
 	if e.streak.current(now) {
-		r.Failures, r.FailureAge = e.streak.weight, max(now-e.streak.last, 0)
+		r.Failures, r.Calls, r.FailureAge = e.streak.weight, e.streak.calls, max(now-e.streak.last, 0)
 	}
-	for _, name := range m.endpoints {
-		if c, known := m.checks[name]; known {
-			check := Check{Endpoint: hash(name), Passing: c.passing, Preferred: slices.Contains(m.preferred(), name)}
+	for i, id := range m.ids {
+		if c, known := m.checks[id]; known {
+			check := Check{Endpoint: id.Name, Server: id.Server, Passing: c.passing, Preferred: i < m.active}
 			if c.passing {
 				check.PassingFor = c.last - c.since
+			} else {
+				check.Failures, check.Persistent = c.failures, c.persistent(m.config.Grace)
+				check.Served = i == m.active && c.served
 			}
 			r.Checks = append(r.Checks, check)
 		}
 	}
 	return r
-}
-
-func hash(endpoint string) uint32 {
-	h := fnv.New32a()
-	h.Write([]byte(endpoint))
-	return h.Sum32()
 }

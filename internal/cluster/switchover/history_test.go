@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model/quorum"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
@@ -28,21 +27,34 @@ type world struct {
 	changed   time.Duration // when the partition last changed
 	loss      float64
 	checks    bool
+
+	seed      uint64
+	events    []string
+	list      []Entry         // of the members that start from now on
+	standby   map[string]bool // these servers serve reads, and fail their checks
+	invariant func(*node)     // checked before each call, unless it is nil
 }
 
 type node struct {
 	*Machine
-	name       string
-	side, seen int  // of the partition: the real one, and the one that the membership shows
-	brokenPath bool // it cannot reach the first endpoint
-	epoch      uint64
+	name        string
+	side, seen  int  // of the partition: the real one, and the one that the membership shows
+	brokenPath  bool // it cannot reach the first endpoint
+	epoch       uint64
+	unreachable string // another server that it cannot reach
 }
+
+func (n *node) server() string { return n.entries[n.active].Address }
 
 func newWorld(t *testing.T, seed uint64) *world {
 	r := rand.New(rand.NewPCG(seed, 0))
 	w := &world{
 		t: t, random: r, now: time.Hour, endpoints: []string{"a", "b", "c"}[:2+r.IntN(2)], down: map[string]bool{},
 		config: Config{Service: "db", Grace: time.Second}, loss: r.Float64() * 0.1, checks: r.IntN(2) == 0,
+	}
+	w.seed, w.standby = seed, map[string]bool{}
+	for _, name := range w.endpoints {
+		w.list = append(w.list, Entry{name, name})
 	}
 	size := 1 + r.IntN(15)
 	if w.checks && r.IntN(2) == 0 {
@@ -63,7 +75,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 func (w *world) start(n *node) {
 	c := w.config
 	c.Self = n.name
-	n.Machine, n.epoch = New(w.now, c, w.endpoints), 0
+	n.Machine, n.epoch = New(w.now, c, w.list), 0
 	w.updatePeers(n)
 }
 
@@ -78,8 +90,7 @@ func (w *world) updatePeers(n *node) {
 			lost = append(lost, other.name)
 		}
 	}
-	all := quorum.List(append(slices.Clip(live), n.name))
-	n.SetPeers(&Peers{Live: live, Lost: lost, Checkers: quorum.Top(all, w.config.Service)}, false)
+	n.SetPeers(&Peers{Live: live, Lost: lost}, false)
 }
 
 func (w *world) find(name string) *node {
@@ -87,7 +98,7 @@ func (w *world) find(name string) *node {
 }
 
 func (w *world) reaches(n *node, endpoint string) bool {
-	return !w.down[endpoint] && !(n.brokenPath && endpoint == w.endpoints[0])
+	return !w.down[endpoint] && endpoint != n.unreachable && !(n.brokenPath && endpoint == w.endpoints[0])
 }
 
 // run advances the world, and checks in each tick that no epoch goes back.
@@ -129,20 +140,34 @@ func (w *world) deliver() {
 }
 
 func (w *world) step(n *node) {
+	if w.invariant != nil {
+		w.invariant(n)
+	}
 	switch {
-	case !n.Joined() || w.random.IntN(2) == 0:
-	case w.reaches(n, n.Active()):
+	case !n.Ready() || w.random.IntN(2) == 0:
+	case w.reaches(n, n.server()):
 		n.Succeeded(w.now)
 	default:
-		n.Failed(w.now, false)
+		n.Failed(w.now, false, false)
 	}
-	n.Step(w.now, View{Prefer: w.prefer, Random: w.random.Uint64()})
+	n.Step(w.now, View{Checks: w.checks, Prefer: w.prefer, Random: w.random.Uint64()})
 	if w.checks && w.now%time.Second == 0 {
-		for _, endpoint := range n.ToCheck(w.now, time.Second) {
-			n.Checked(w.now, endpoint, w.reaches(n, endpoint))
+		entries, _ := n.ToCheck(w.now, time.Second)
+		for _, e := range entries {
+			n.Checked(w.now, e, w.health(n, e.Address))
 		}
 	}
 	w.inFlight = append(w.inFlight, n.TakeOutbox()...)
+}
+
+func (w *world) health(n *node, server string) Health {
+	switch {
+	case !w.reaches(n, server):
+		return Failing
+	case w.standby[server] && n.unreachable == "":
+		return Standby
+	}
+	return Passing
 }
 
 func (w *world) injectFault() {
@@ -196,6 +221,9 @@ func TestRandomHistoriesConverge(t *testing.T) {
 		}
 		if !w.agrees() {
 			t.Errorf("seed %d: the members disagree 5 s after the partition has healed", seed)
+			for _, n := range w.nodes {
+				t.Logf("%s: %+v", n.name, n.choice)
+			}
 		}
 		switches += w.nodes[0].epoch
 	}

@@ -1,6 +1,7 @@
 package switchover
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -10,20 +11,18 @@ import (
 // Tick is how often Machine.Step must be called.
 const Tick = 100 * time.Millisecond
 
-// JoinWait is the longest time that a starting member waits for its peers' Choice.
-const JoinWait = time.Second
-
 const (
-	fanout          = 3                      // peers per tick that get a Join or a new Choice
-	gossipInterval  = 500 * time.Millisecond // between anti-entropy messages at other times
-	announceFor     = time.Second            // how long a new Choice is sent in every tick
-	vetoWindow      = time.Second            // how long an unconfirmed Choice waits for a veto
-	workingEvidence = 10 * time.Second       // how recent a success must be for a veto
+	fanout         = 3                      // peers per tick that get a Join or a new Choice
+	gossipInterval = 500 * time.Millisecond // between anti-entropy messages at other times
+	announceFor    = time.Second            // how long a new Choice is sent in every tick
+	maxGreetings   = 32                     // members that are asked at once for their lists
 )
 
 // Config is the configuration of a Machine.
 type Config struct {
 	Self, Service string
+	Program       string
+	OneWay        bool          // the fleet does not return to a deposed entry
 	Grace         time.Duration // time without a success after which the active endpoint is down
 	FailbackAfter time.Duration // how long health checks must pass; 0 means no automatic failback
 	FleetSize     int           // 0 means that a switch needs no majority
@@ -36,103 +35,125 @@ type View struct {
 	Drained []string // the endpoints that an operator has taken out of use
 	Frozen  bool     // an operator has pinned whichever endpoint is active
 	Random  uint64
+
+	Checks    bool // the group has a health check
+	Called    bool // a call has had to wait until the Machine is Ready
+	Searching bool // the member has found no other yet, and has seeds left to try
 }
 
 // Peers lists the other members that take part for a service. It is immutable.
 type Peers struct {
-	Live     []string
-	Lost     []string // declared dead, but possibly on the other side of a partition
-	Checkers []string // the members that run the health checks, possibly including this one
+	Live []string
+	Lost []string // declared dead, but possibly on the other side of a partition
 }
 
 // Machine is the state of one member for one service. It is not safe for concurrent use.
 type Machine struct {
-	config    Config
-	endpoints []string // in the order of preference
-	peers     []string // the other live members that take part
-	lost      []string // former peers that may be on the other side of a partition
-	checkers  []string // the members that run the health checks
-	siblings  bool
-	view      View
+	config Config
+	view   View
+
+	entries   []Entry  // in the order of preference
+	endpoints []string // their names
+	ids       []ID
+	active    int // the index of the entry to call
+
+	members  *Peers
+	heard    map[string]member
+	peers    []string // the other live members that share the Choice
+	lost     []string // former peers that may be on the other side of a partition
+	checkers []string // the members that run the health checks
+	siblings bool
 
 	started time.Duration
-	joined  bool // it has learned its peers' Choice, or has given up waiting
+	joined  bool          // it has a Choice
+	first   bool          // it may make the fleet's first Choice
+	firstAt time.Duration // since when
+	unable  int           // checks that could not run while calls were waiting
 
-	choice     Choice
-	since      time.Duration // when the Choice was made
-	adopted    time.Duration // when this member learned of it
-	pending    *Message      // an unconfirmed Choice that waits for a veto
-	pendingAt  time.Duration
-	vetoedTo   time.Duration // until when this member may not decide alone again
-	nextGossip time.Duration
+	choice      Choice
+	since       time.Duration // when the Choice was made
+	adopted     time.Duration // when this member learned of it
+	moved       time.Duration // when this member last changed its entry, as it does after a veto
+	listedUntil time.Duration // until when a peer is taken to list its server
+	nextGossip  time.Duration
 
-	evidence evidence
-	checks   map[string]checkState
-	poll     *poll
-	nextPoll time.Duration
-	blocked  model.SwitchBlock
+	evidence     evidence
+	checks       map[ID]checkState
+	doubted      time.Duration // when a poll last needed a check of the active endpoint
+	recheckUntil time.Duration
+	poll         *poll
+	nextPoll     time.Duration
+	blocked      model.SwitchBlock
 
 	outbox []Send
 }
 
-// New returns the Machine of a starting member. endpoints must not be empty.
-func New(now time.Duration, c Config, endpoints []string) *Machine {
-	m := &Machine{config: c, endpoints: endpoints, started: now, since: now, adopted: now - announceFor, checks: map[string]checkState{}}
-	m.choice.Active = endpoints[0]
-	m.SetPeers(&Peers{Checkers: []string{c.Self}}, false)
+// New returns the Machine of a starting member. entries must not be empty.
+func New(now time.Duration, c Config, entries []Entry) *Machine {
+	m := &Machine{
+		config: c, started: now, since: now, adopted: now - announceFor, ids: []ID{{}},
+		checks: map[ID]checkState{}, heard: map[string]member{},
+	}
+	m.SetEntries(entries)
+	m.SetPeers(new(Peers), false)
 	return m
 }
 
-// SetEndpoints replaces the endpoints, which must not be empty.
-func (m *Machine) SetEndpoints(endpoints []string) {
-	was := m.Active()
-	if m.endpoints = endpoints; m.Active() != was {
-		m.forgetEvidence()
-	}
-	for name := range m.checks {
-		if !slices.Contains(endpoints, name) {
-			delete(m.checks, name)
+// SetEntries replaces the entries, which must not be empty.
+func (m *Machine) SetEntries(entries []Entry) {
+	was := m.ids[m.active]
+	m.entries, m.endpoints, m.ids = entries, nil, nil
+	for _, e := range entries {
+		// An address that several entries share identifies none of them.
+		if slices.ContainsFunc(entries, func(other Entry) bool { return other != e && other.Address == e.Address }) {
+			e.Address = ""
 		}
+		m.endpoints, m.ids = append(m.endpoints, e.Name), append(m.ids, e.id())
+	}
+	if !m.joined {
+		m.choice.Active = entries[0].Name
+	}
+	m.selectActive(was)
+}
+
+// selectActive finds the entry to call, which was the given one. If the Choice means an entry that
+// this member does not have, that is the first one which the fleet has not left, and which does not
+// fail its check.
+func (m *Machine) selectActive(was ID) {
+	if m.active = m.resolve(&m.choice); m.active < 0 {
+		m.active = m.firstEntry(func(i int) bool { return i != m.previous() && !m.deposed(i) && m.checks[m.ids[i]].failures == 0 })
+	}
+	if m.active < 0 {
+		m.active = max(m.firstEntry(m.available), 0)
+	}
+	if m.ids[m.active] != was {
+		m.evidence, m.blocked, m.poll, m.recheckUntil = evidence{}, "", nil, 0
 	}
 }
 
-// SetPeers replaces the other members that take part. The Machine retains the slices. siblings says
-// that this process has another Machine for the service, as it does while a group is being
-// replaced. That Machine gets the Choice too, but does not count as a witness.
-func (m *Machine) SetPeers(p *Peers, siblings bool) {
-	m.peers, m.lost, m.checkers, m.siblings = p.Live, p.Lost, p.Checkers, siblings
-	if !m.isChecker() {
-		clear(m.checks)
-	}
-}
-
-// Active returns the endpoint to call. If the Choice names an endpoint that this member does not
-// have, Active returns the first endpoint other than the one that the fleet has left.
-func (m *Machine) Active() string {
-	if !m.choiceUnknown() {
-		return m.choice.Active
-	}
-	return m.endpoints[max(slices.IndexFunc(m.endpoints, func(name string) bool { return name != m.choice.Previous }), 0)]
-}
-
-// choiceUnknown reports whether the Choice names an endpoint that this member does not have. Its
-// evidence is then about a different endpoint than its peers' evidence.
-func (m *Machine) choiceUnknown() bool { return !slices.Contains(m.endpoints, m.choice.Active) }
-
-// Joined reports whether the member has learned the active endpoint from its peers, has no peers,
-// or has waited for JoinWait.
-func (m *Machine) Joined() bool { return m.joined }
+// Active returns the name of the entry to call once the Machine is Ready.
+func (m *Machine) Active() string { return m.endpoints[m.active] }
 
 // Status describes the state and returns the time of the Choice. It leaves Service and Since for
 // the caller to fill in.
-func (m *Machine) Status() (s model.Active, since time.Duration) {
+func (m *Machine) Status(now time.Duration) (s model.Active, since time.Duration) {
 	c := &m.choice
 	s = model.Active{
 		Endpoint: m.Active(), Previous: c.Previous, Epoch: c.Epoch, Reason: c.Reason, Source: c.By,
 		Endpoints: m.endpoints, Pinned: m.pinned(), Blocked: m.blocked,
 	}
-	if s.Endpoint != c.Active {
+	if m.choiceUnknown() {
 		s.Previous, s.Reason, s.Source = c.Active, model.SwitchUnknownEndpoint, model.SourceLocal
+	} else if i := m.previous(); i >= 0 {
+		s.Previous = m.endpoints[i]
+	}
+	if !m.Ready() && now-m.started >= JoinWait {
+		s.Blocked = model.BlockedNoChoice
+	}
+	for i, name := range m.endpoints {
+		if m.deposed(i) {
+			s.Deposed = append(s.Deposed, name)
+		}
 	}
 	return s, m.since
 }
@@ -147,16 +168,14 @@ func (m *Machine) TakeOutbox() []Send {
 // Step advances the Machine by one tick.
 func (m *Machine) Step(now time.Duration, v View) {
 	m.view = v
-	if m.joined = m.joined || len(m.peers) == 0 && !m.siblings || now-m.started >= JoinWait; !m.joined {
+	if m.dropStaleChecks(now); !m.joined {
+		m.start(now)
+	}
+	if !m.joined {
+		m.greet(now)
 		m.sendToSome(now, Join, m.peers, fanout)
 		m.sendToSiblings(now, Join)
 		return
-	}
-	if p := m.pending; p != nil && now-m.pendingAt >= vetoWindow {
-		m.pending = nil
-		if p.Choice.Unconfirmed = false; p.Choice.Epoch > m.choice.Epoch {
-			m.adopt(now, p.Choice, m.pendingAt-p.Age)
-		}
 	}
 	m.decide(now)
 	m.sendToSiblings(now, Announce)
@@ -165,6 +184,7 @@ func (m *Machine) Step(now time.Duration, v View) {
 		m.sendToSome(now, Announce, m.peers, fanout)
 	case now >= m.nextGossip:
 		m.nextGossip = now + gossipInterval
+		m.greet(now)
 		m.sendToSome(now, Announce, m.peers, 1)
 		m.sendToSome(now, Announce, m.lost, fanout)
 	}
@@ -172,77 +192,132 @@ func (m *Machine) Step(now time.Duration, v View) {
 
 // Deliver processes a message from another member.
 func (m *Machine) Deliver(now time.Duration, in *Message) {
-	switch {
-	case in.Kind < Join || in.Kind > Forward: // a kind from a later release
+	if in.Kind < Join || in.Kind > Recheck { // a kind from a later release
 		return
-	case in.Kind == Join:
-		if m.joined {
-			m.send(now, Announce, in.From)
-		}
+	}
+	related := m.identify(in)
+	if in.Kind == Join && m.joined {
+		m.send(now, Announce, in.From)
+	}
+	if !related || in.starting() || in.Kind == Forward && !m.joined {
 		return
-	case !m.joined:
-		if in.Kind == Forward {
-			return
-		}
-		c := in.Choice
-		m.joined, c.Unconfirmed = true, false
-		m.adopt(now, c, now-in.Age)
-	default:
-		m.merge(now, in)
+	}
+	if m.merge(now, in); in.Choice.Active == m.choice.Active && in.listsChoice() {
+		m.listedUntil = now + refutedInterval
 	}
 	switch {
 	case in.Kind == Poll:
-		m.nextPoll = max(m.nextPoll, now+pollTimeout) // one poll at a time is enough for the fleet
+		m.doubted, m.nextPoll = now, max(m.nextPoll, now+pollTimeout) // one poll at a time is enough for the fleet
 		m.send(now, Reply, in.From)
-	case in.Kind == Reply && m.poll != nil && in.Choice.Epoch == m.choice.Epoch && in.Choice.Active == m.choice.Active:
-		m.poll.add(now, in, m.peers)
+	case in.Kind == Recheck:
+		m.doubted, m.recheckUntil = now, now+recheckFor
+	case in.Kind == Reply && m.poll != nil:
+		m.poll.add(now, in, &m.choice)
 	case m.choice.compare(&in.Choice) > 0:
 		m.send(now, Announce, in.From)
 	}
 }
 
-// merge adopts the Choice in a message if it is newer, unless this member can veto it.
+// merge adopts the Choice in a message if it is newer. If a minority has made it, a poll decides.
 func (m *Machine) merge(now time.Duration, in *Message) {
-	c := in.Choice
+	c, since := in.Choice, now-in.Age
+	if m.joined && c.compare(&m.choice) <= 0 {
+		return
+	}
+	if c.Revision == 0 {
+		m.complete(&c)
+	}
+	minority := c.Backers > 0 && 2*c.Backers <= uint64(len(m.peers)+len(m.lost)+1) || c.Unconfirmed
+	// A member that has started apart from an older fleet has only guessed.
+	guessed := !m.joined || m.choice.Epoch == 0 && since < m.since
 	switch {
-	case c.compare(&m.choice) <= 0:
-	case !c.Unconfirmed || c.Active == m.choice.Active:
-		if m.choice.Unconfirmed && c.Active != m.choice.Active {
-			m.vetoedTo = now + holdDown
-		}
-		c.Unconfirmed = false
-		m.adopt(now, c, now-in.Age)
-	case m.works(now) || m.pinned():
-		m.choice.Epoch, m.choice.Unconfirmed, m.adopted = c.Epoch+1, false, now
-		m.sendToAll(now, Announce)
-		if !slices.Contains(m.peers, in.From) {
-			m.send(now, Announce, in.From)
-		}
-	case m.pending == nil:
-		m.pending, m.pendingAt = &Message{Kind: Forward, From: m.config.Self, Service: in.Service, Choice: c, Age: in.Age}, now
-		if in.Kind != Forward {
-			for _, peer := range m.peers {
-				m.outbox = append(m.outbox, Send{peer, *m.pending})
+	case guessed || !minority:
+		m.accept(now, c, since)
+	case m.resolve(&c) == m.resolve(&m.choice):
+		// A minority that has arrived at the same entry does not erase what the fleet has deposed.
+		for _, id := range m.choice.Deposed {
+			if c.Epoch > m.choice.Epoch && id != c.id() && !slices.Contains(c.Deposed, id) {
+				c.Deposed, c.Revision = with(c.Deposed, id), c.Revision+1
 			}
 		}
+		m.accept(now, c, since)
+	case m.poll == nil || m.poll.contested == nil:
+		m.poll = m.newPoll(now + vetoTimeout)
+		fallthrough
+	case c.compare(m.poll.contested) > 0:
+		m.poll.contested, m.poll.since = &c, since
 	}
+}
+
+// complete fills in the fields that a Choice from release 614807e9 lacks.
+func (m *Machine) complete(c *Choice) {
+	server := func(name string) uint32 {
+		if i := slices.Index(m.endpoints, name); i >= 0 {
+			return m.ids[i].Server
+		}
+		return 0
+	}
+	if c.Server, c.PreviousServer = server(c.Active), server(c.Previous); c.Unconfirmed {
+		c.Backers = 1
+	}
+	m.inherit(c)
+}
+
+// inherit gives c, which follows the current Choice, the entries that the fleet has left.
+func (m *Machine) inherit(c *Choice) {
+	to := m.find(c.id())
+	c.Revision, c.Origin, c.Deposed = 1, m.choice.Origin, m.without(m.choice.Deposed, to)
+	if !m.joined || c.id() != m.choice.id() {
+		c.Origin = cmp.Or(c.Origin, ID{hash(c.Previous), c.PreviousServer})
+	}
+	if to >= 0 && m.find(c.Origin) == to {
+		c.Origin = ID{}
+	}
+}
+
+// commit records that a call has succeeded since the switch, which deposes the entry that was left.
+func (m *Machine) commit(now time.Duration) {
+	if c := &m.choice; c.Origin != (ID{}) && !m.choiceUnknown() {
+		c.Origin, c.Deposed = ID{}, with(c.Deposed, c.Origin)
+		m.revise(now)
+	}
+}
+
+// revise spreads a change of the Choice that is not a switch.
+func (m *Machine) revise(now time.Duration) { m.choice.Revision, m.adopted = m.choice.Revision+1, now }
+
+// accept adopts the Choice of another member, and thereby confirms it.
+func (m *Machine) accept(now time.Duration, c Choice, since time.Duration) {
+	m.joined, c.Unconfirmed = true, false
+	m.adopt(now, c, since)
 }
 
 // adopt makes c the Choice. It was made at the given time.
 func (m *Machine) adopt(now time.Duration, c Choice, since time.Duration) {
-	was := m.Active()
-	if c.Active != m.choice.Active || c.Epoch != m.choice.Epoch || since < m.since {
-		m.since = since
+	if c.Active != m.choice.Active || c.Epoch != m.choice.Epoch {
+		m.since, m.poll = since, nil
 	}
-	if m.choice, m.adopted, m.poll = c, now, nil; m.Active() != was {
-		m.forgetEvidence()
+	for i, id := range m.ids {
+		// Checks that an entry has passed before it rejoined are those of a stale primary.
+		if m.deposed(i) && !m.deposedBy(&c, i) && m.checks[id].passing {
+			m.poll = nil
+			delete(m.checks, id)
+		}
+	}
+	was, sameEntry := m.ids[m.active], c.id() == m.choice.id()
+	m.choice, m.adopted, m.since = c, now, min(m.since, since)
+	if m.selectActive(was); !sameEntry {
+		m.moved = now
+	} else if m.evidence.succeeded {
+		m.commit(now)
 	}
 }
 
-func (m *Machine) forgetEvidence() { m.evidence, m.blocked, m.poll = evidence{}, "", nil }
-
 func (m *Machine) send(now time.Duration, kind Kind, to string) {
-	out := Message{Kind: kind, From: m.config.Self, Service: m.config.Service, Choice: m.choice, Age: max(now-m.since, 0)}
+	out := Message{
+		Kind: kind, From: m.config.Self, Service: m.config.Service, Choice: m.choice, Age: max(now-m.since, 0),
+		Program: hash(m.config.Program), Entries: m.ids,
+	}
 	if kind == Reply {
 		out.Report = m.report(now)
 	}

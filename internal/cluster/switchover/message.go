@@ -2,6 +2,7 @@ package switchover
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -16,9 +17,26 @@ type Choice struct {
 	By          model.Source
 	Relapses    uint8 // failbacks in a row after which the endpoint soon failed again
 	Unconfirmed bool  // one member has decided alone, and no other has accepted that yet
+
+	// Members of release 614807e9 neither send nor relay the fields below.
+
+	Revision               uint64 // counts their changes within an epoch, from 1
+	Server, PreviousServer uint32 // see ID
+	Backers                uint64 // members that took part in the decision; 0 if it cannot be vetoed
+	Origin                 ID     // the entry that was left, until a call has succeeded at another one
+	Deposed                []ID   // entries that were left for one at which calls have succeeded; immutable
 }
 
-// compare is the total order by which members merge choices.
+// MaxDeposed is how many deposed entries a Choice remembers.
+const MaxDeposed = 16
+
+func (c *Choice) id() ID { return ID{hash(c.Active), c.Server} }
+
+func (id ID) compare(other ID) int {
+	return cmp.Or(cmp.Compare(id.Name, other.Name), cmp.Compare(id.Server, other.Server))
+}
+
+// compare is the total order by which members merge choices. It refines that of release 614807e9.
 func (c *Choice) compare(other *Choice) int {
 	confirmed := func(c *Choice) int {
 		if c.Unconfirmed {
@@ -29,6 +47,8 @@ func (c *Choice) compare(other *Choice) int {
 	return cmp.Or(
 		cmp.Compare(c.Epoch, other.Epoch), confirmed(c)-confirmed(other), cmp.Compare(c.By, other.By), cmp.Compare(c.Active, other.Active),
 		cmp.Compare(c.Previous, other.Previous), cmp.Compare(c.Reason, other.Reason), cmp.Compare(c.Relapses, other.Relapses),
+		cmp.Compare(c.Revision, other.Revision), cmp.Compare(c.Backers, other.Backers), cmp.Compare(c.Server, other.Server),
+		cmp.Compare(c.PreviousServer, other.PreviousServer), c.Origin.compare(other.Origin), slices.CompareFunc(c.Deposed, other.Deposed, ID.compare),
 	)
 }
 
@@ -37,11 +57,12 @@ type Kind uint8
 
 // The kinds of message.
 const (
-	Join     Kind = iota + 1 // the sender has started, has no Choice yet, and asks for one
+	Join     Kind = iota + 1 // asks for an Announce
 	Announce                 // the sender's Choice; a receiver with a newer one sends that back
 	Poll                     // asks for a Reply
 	Reply                    // carries a Report
-	Forward                  // an unconfirmed Choice of a third member, so that the receiver can veto it
+	Forward                  // an unconfirmed Choice of a third member; only release 614807e9 sends it
+	Recheck                  // asks the receiver to check the active endpoint for a while
 )
 
 // Message is what members exchange about one service.
@@ -52,11 +73,18 @@ type Message struct {
 	Choice  Choice
 	Age     time.Duration // of the Choice
 	Report  Report
+
+	Program uint32 // the hash of the name of the sender's program
+	Entries []ID   // the sender's list; empty in release 614807e9
 }
+
+// starting reports whether the sender has no Choice yet.
+func (in *Message) starting() bool { return in.Kind == Join && in.Choice.Revision == 0 }
 
 // Report is a member's evidence.
 type Report struct {
 	Failures   uint64        // weight of its failure streak at the active endpoint
+	Calls      uint64        // different calls in that streak
 	FailureAge time.Duration // time since the latest failure
 	Succeeded  bool          // a call has succeeded there since the switch
 	SuccessAge time.Duration // time since the latest success
@@ -70,6 +98,11 @@ type Check struct {
 	Passing    bool
 	PassingFor time.Duration
 	Preferred  bool // the member ranks the endpoint before the active one
+
+	Server     uint32 // see ID
+	Failures   uint64 // in a row
+	Persistent bool   // they outweigh calls that succeed
+	Served     bool   // a call of the member has succeeded there between two of them
 }
 
 // Send is a message that is to be sent.

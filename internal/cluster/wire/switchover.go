@@ -18,6 +18,11 @@ func AppendSwitchover(dst []byte, m *switchover.Message) ([]byte, error) {
 		return dst, c.err
 	}
 	if n := len(c.b) - len(dst); n > MaxMessage {
+		if len(m.Entries) > 0 { // a reply about dozens of entries fits only without serverFields
+			short := *m
+			short.Entries = nil
+			return AppendSwitchover(dst, &short)
+		}
 		return dst, errorf(TooLarge, "%d bytes; the limit is %d", n, MaxMessage)
 	}
 	return c.b, nil
@@ -62,5 +67,45 @@ func switchoverFields(c *codec, m *switchover.Message) {
 		upTo(c, "checked endpoint", &check.Endpoint, math.MaxUint32)
 		c.flags("check", &check.Passing, &check.Preferred)
 		c.duration("time of passing checks", &check.PassingFor, MaxSum)
+	}
+	if c.reads && len(c.b) > 0 || !c.reads && len(m.Entries) > 0 {
+		serverFields(c, m)
+	}
+}
+
+// serverFields are the fields after those of release 614807e9. A message has all or none of them.
+func serverFields(c *codec, m *switchover.Message) {
+	if entryIDs(c, "entries", &m.Entries, model.MaxEndpoints); len(m.Entries) == 0 {
+		c.fail(BadValue, "the list of entries is empty")
+	}
+	choice := &m.Choice
+	upTo(c, "program", &m.Program, math.MaxUint32)
+	c.count("revision", &choice.Revision)
+	upTo(c, "active server", &choice.Server, math.MaxUint32)
+	upTo(c, "previous server", &choice.PreviousServer, math.MaxUint32)
+	c.count("backers", &choice.Backers)
+	entryID(c, "origin", &choice.Origin)
+	entryIDs(c, "deposed entries", &choice.Deposed, switchover.MaxDeposed)
+	c.count("failed calls", &m.Report.Calls)
+	for i := range m.Report.Checks {
+		check := &m.Report.Checks[i]
+		upTo(c, "checked server", &check.Server, math.MaxUint32)
+		c.count("failed checks", &check.Failures)
+		c.flags("failing check", &check.Persistent, &check.Served)
+	}
+}
+
+func entryID(c *codec, what string, id *switchover.ID) {
+	upTo(c, what, &id.Name, math.MaxUint32)
+	upTo(c, what, &id.Server, math.MaxUint32)
+}
+
+func entryIDs(c *codec, what string, ids *[]switchover.ID, limit uint64) {
+	n := len(*ids)
+	if upTo(c, what, &n, limit); c.reads && n > 0 {
+		*ids = make([]switchover.ID, n)
+	}
+	for i := range *ids {
+		entryID(c, what, &(*ids)[i])
 	}
 }

@@ -25,8 +25,19 @@ func switchoverReply() *switchover.Message {
 	}
 }
 
+// replyWithServers also has the fields that were added after release 614807e9.
+func replyWithServers() *switchover.Message {
+	m := switchoverReply()
+	c, check := &m.Choice, &m.Report.Checks[1]
+	m.Program, m.Entries, m.Report.Calls = 3, []switchover.ID{{Name: 4, Server: 5}, {Name: 6}}, 7
+	c.Revision, c.Server, c.PreviousServer, c.Backers = 8, 9, 10, 11
+	c.Origin, c.Deposed = switchover.ID{Name: 12, Server: 13}, []switchover.ID{{Name: 14, Server: 1<<32 - 1}}
+	check.Server, check.Failures, check.Persistent = 15, 16, true
+	return m
+}
+
 func TestSwitchoverRoundTrip(t *testing.T) {
-	want := switchoverReply()
+	want := replyWithServers()
 	b, err := AppendSwitchover(nil, want)
 	if err != nil {
 		t.Fatal(err)
@@ -36,8 +47,12 @@ func TestSwitchoverRoundTrip(t *testing.T) {
 			t.Errorf("got %+v; want %+v", got, want)
 		}
 	}
+	released, _ := AppendSwitchover(nil, switchoverReply())
+	if !bytes.HasPrefix(b, released) {
+		t.Errorf("%x does not begin with the released fields %x", b, released)
+	}
 	for n := range b {
-		if _, ok := DecodeSwitchover(b[:n]); ok {
+		if _, ok := DecodeSwitchover(b[:n]); ok && n != len(released) {
 			t.Errorf("the first %d of %d bytes are accepted", n, len(b))
 		}
 	}
@@ -61,6 +76,8 @@ func TestSwitchoverEncodesLongDurations(t *testing.T) {
 func FuzzDecodeSwitchover(f *testing.F) {
 	seed, _ := AppendSwitchover(nil, switchoverReply())
 	f.Add(seed)
+	seed, _ = AppendSwitchover(nil, replyWithServers())
+	f.Add(seed)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, ok := DecodeSwitchover(b)
 		if !ok {
@@ -70,10 +87,11 @@ func FuzzDecodeSwitchover(f *testing.F) {
 		if got, _ := DecodeSwitchover(again); err != nil || !reflect.DeepEqual(got, m) {
 			t.Fatalf("%+v became %+v: %v", m, got, err)
 		}
-		machine := switchover.New(0, switchover.Config{Self: "m0", Service: "db", Grace: time.Second}, []string{"primary", "standby"})
+		machine := switchover.New(0, switchover.Config{Self: "m0", Service: "db", Grace: time.Second, OneWay: true}, []switchover.Entry{{Name: "primary", Address: "a"}, {Name: "standby"}})
 		machine.SetPeers(&switchover.Peers{Live: []string{"m1"}}, false)
 		for now := time.Duration(0); now < 3*time.Second; now += switchover.Tick {
 			machine.Deliver(now, m)
+			machine.Succeeded(now)
 			machine.Step(now, switchover.View{Prefer: "primary"})
 			for _, out := range machine.TakeOutbox() {
 				if _, err := AppendSwitchover(nil, &out.Message); err != nil {
@@ -101,7 +119,9 @@ func releasedSwitchovers() map[string]*switchover.Message {
 
 // The files hold the bytes that running members send and expect. Never rewrite one.
 func TestSwitchoverGolden(t *testing.T) {
-	for name, m := range releasedSwitchovers() {
+	all := releasedSwitchovers()
+	all["reply-servers"] = replyWithServers()
+	for name, m := range all {
 		file := filepath.Join("testdata", "switchover", name+".hex")
 		got, err := AppendSwitchover(nil, m)
 		if _, missing := os.Stat(file); err == nil && *update && missing != nil {

@@ -17,6 +17,9 @@ type Cluster interface {
 // Link connects one group to its peers. It is safe for concurrent use.
 type Link interface {
 	Self() string
+	Program() string
+	// Searching reports whether Peers may be empty only because the member is still joining.
+	Searching() bool
 	Peers() *switchover.Peers // returns the same pointer as long as nothing changes
 	// Siblings reports whether this process has another group for the service, which receives the
 	// messages to Self.

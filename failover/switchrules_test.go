@@ -1,0 +1,108 @@
+package failover_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+func TestOneWayReturnsOnlyAfterASignal(t *testing.T) {
+	for name, signal := range map[string]func(*pairFleet){
+		"operator": func(f *pairFleet) { f.order(gossip.Prefer, "primary", time.Second) },
+		"rejoined": func(f *pairFleet) {
+			f.fail("primary", func(context.Context) error { return failover.ErrStandby })
+			time.Sleep(2 * time.Second)
+			f.wants("standby", 1)
+			f.fail("primary", nil)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			config := failover.ActivePassive{OneWay: true, HealthCheck: withChecks, FailbackAfter: time.Second}
+			inPairFleet(t, 3, &pairFleet{rate: 5, config: config}, func(t *testing.T, f *pairFleet) {
+				f.fail("primary", refusesConnections)
+				time.Sleep(5 * time.Second)
+				f.fail("primary", nil)
+				f.onlyCalls("standby", 5*time.Second)
+				f.fail("standby", refusesConnections)
+				f.onlyCalls("standby", 70*time.Second)
+				for _, r := range f.replicas {
+					if x := r.group.Explain(); x.Active.Blocked != failover.BlockedOneWay || !strings.Contains(x.String(), "prefers it: primary") {
+						t.Errorf("a replica says: %v", x.Active)
+					}
+				}
+				signal(f)
+				time.Sleep(3 * time.Second)
+				f.wants("primary", 2)
+			})
+		})
+	}
+}
+
+func TestCallsWaitForTheChoice(t *testing.T) {
+	inPairFleet(t, 1, &pairFleet{rate: -1, config: failover.ActivePassive{FleetSize: 3}}, func(t *testing.T, f *pairFleet) {
+		g := f.replicas[0].group
+		succeed := func(context.Context, failover.Endpoint) error { return nil }
+		if err := doWithin(t.Context(), g.Route("r"), time.Second, succeed); !retry.NotSent(err) || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("a call with a deadline returns %v", err)
+		}
+		began := time.Now()
+		if err := g.Do(retry.WithFailFast(t.Context()), succeed); !retry.NotSent(err) || time.Since(began) > 0 {
+			t.Errorf("a call that fails fast returns %v after %v", err, time.Since(began))
+		}
+		if a, _ := g.Active(); a.Blocked != failover.BlockedNoChoice {
+			t.Errorf("the replica says: %v", a)
+		}
+		done := make(chan error)
+		go func() { done <- g.Do(t.Context(), succeed) }()
+		f.start()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestRetriesAreOnePieceOfEvidence(t *testing.T) {
+	inPairFleet(t, 1, &pairFleet{rate: -1, alone: true, config: failover.ActivePassive{HealthCheck: withChecks}}, func(t *testing.T, f *pairFleet) {
+		_ = f.replicas[0].group.Do(t.Context(), func(context.Context, failover.Endpoint) error { return errDown })
+		f.wants("primary", 0)
+	})
+}
+
+func TestLongCheckIntervalDoesNotDelayAFailover(t *testing.T) {
+	for _, n := range []int{1, 5} {
+		config := failover.ActivePassive{HealthCheck: withChecks, CheckInterval: time.Minute}
+		inPairFleet(t, n, &pairFleet{rate: 20, alone: n == 1, config: config}, func(_ *testing.T, f *pairFleet) {
+			f.fail("primary", refusesConnections)
+			time.Sleep(3 * time.Second)
+			f.wants("standby", 1)
+		})
+	}
+}
+
+func TestSwitchWithoutASuccessIsUndone(t *testing.T) {
+	for oneWay, want := range map[bool]failover.SwitchReason{false: failover.SwitchUndone, true: failover.SwitchFailure} {
+		config := failover.ActivePassive{HealthCheck: withChecks, OneWay: oneWay}
+		inPairFleet(t, 1, &pairFleet{rate: -1, alone: true, config: config}, func(t *testing.T, f *pairFleet) {
+			g := f.replicas[0].group
+			f.fail("primary", refusesConnections)
+			time.Sleep(5 * time.Second)
+			f.fail("primary", nil)
+			time.Sleep(3 * time.Second)
+			if a, _ := g.Active(); a.Reason != want {
+				t.Errorf("an idle group with OneWay %v says: %v", oneWay, a)
+			}
+			err := doWithin(t.Context(), g, 5*time.Second, func(_ context.Context, e failover.Endpoint) error {
+				return map[string]error{"standby": errDown}[e.Name]
+			})
+			if f.wants("primary", 2); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}

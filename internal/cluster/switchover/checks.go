@@ -1,0 +1,125 @@
+package switchover
+
+import (
+	"slices"
+	"time"
+)
+
+// This file tracks a member's own health checks.
+
+const (
+	// persistentChecks is how many checks in a row must fail to outweigh calls that succeed. It
+	// doubles if a shorter run of failures has ended within flakyWindow.
+	persistentChecks = 6
+	flakyWindow      = time.Minute
+	// recheckFor is how long a member checks the active endpoint after a Recheck.
+	recheckFor = 10 * time.Second
+	// urgentInterval caps the check interval while a failover waits for a result.
+	urgentInterval = time.Second
+)
+
+// Health is the result of a health check.
+type Health uint8
+
+// The results of a health check.
+const (
+	Failing  Health = iota
+	Passing         // the endpoint is eligible
+	Standby         // it fails because it follows another endpoint, so it is no longer deposed
+	Untested        // the check could not run
+)
+
+// checkState is the result of the health checks of one endpoint.
+type checkState struct {
+	passing     bool
+	failures    uint64 // in a row
+	served      bool   // a call has succeeded between two of them
+	since, last time.Duration
+	flakyUntil  time.Duration
+}
+
+// persistent reports whether the endpoint keeps failing its check.
+func (c checkState) persistent(grace time.Duration) bool {
+	needed := uint64(persistentChecks)
+	if c.since < c.flakyUntil {
+		needed *= 2
+	}
+	return c.failures >= needed && c.last-c.since >= grace
+}
+
+// shouldCheck reports whether this member runs the check of an entry.
+func (m *Machine) shouldCheck(now time.Duration, i int) bool {
+	if !m.joined {
+		return m.first
+	}
+	return slices.Contains(m.checkers, m.config.Self) || i == m.active && now < m.recheckUntil
+}
+
+// ToCheck returns the entries whose health this member should check, and the interval. That is
+// shorter than the configured one while calls wait for a result.
+func (m *Machine) ToCheck(now, interval time.Duration) (entries []Entry, _ time.Duration) {
+	for i, e := range m.entries {
+		if m.shouldCheck(now, i) {
+			entries = append(entries, e)
+		}
+	}
+	if c := m.checks[m.ids[m.active]]; !m.joined && m.view.Called {
+		interval = min(interval, Tick)
+	} else if c.last < m.doubted && c.failures < minFailures-1 {
+		interval = min(interval, urgentInterval, max(m.config.Grace, Tick))
+	}
+	return entries, interval
+}
+
+// Checked records the result of a health check.
+func (m *Machine) Checked(now time.Duration, e Entry, h Health) {
+	switch i := slices.Index(m.entries, e); {
+	case i < 0 || !m.shouldCheck(now, i):
+	case h != Untested:
+		m.recordCheck(now, i, h)
+	case m.view.Called: // until the first call, the program may still be creating its transport
+		m.unable++
+	}
+	if !m.joined {
+		m.start(now)
+	}
+}
+
+func (m *Machine) recordCheck(now time.Duration, i int, h Health) {
+	c, known := m.checks[m.ids[i]]
+	if passed := h == Passing; !known || c.passing != passed {
+		if c.failures > 0 && c.failures < persistentChecks {
+			c.flakyUntil = now + flakyWindow
+		}
+		c.passing, c.since, c.failures = passed, now, 0
+	}
+	if c.last = now; !c.passing {
+		c.failures++
+	}
+	c.served = !c.passing && i == m.active && m.evidence.succeeded && m.evidence.lastSuccess > c.since+lateSuccess
+	m.checks[m.ids[i]] = c
+	switch r := &m.evidence.streak; {
+	case h == Standby && m.deposed(i):
+		m.choice.Deposed, m.poll = m.without(m.choice.Deposed, i), nil
+		m.revise(now)
+	case i != m.active:
+	case !c.passing:
+		r.add(now, failureWeight)
+	case r.calls == 0: // a check may pass although calls fail
+		*r, m.blocked = streak{}, ""
+	}
+}
+
+// dropStaleChecks forgets the results of checks that this member no longer runs.
+func (m *Machine) dropStaleChecks(now time.Duration) {
+	for id := range m.checks {
+		if i := slices.Index(m.ids, id); i < 0 || !m.view.Checks || !m.shouldCheck(now, i) {
+			delete(m.checks, id)
+		}
+	}
+}
+
+// keepsFailingCheck reports whether the active endpoint does so at this member.
+func (m *Machine) keepsFailingCheck() bool {
+	return m.checks[m.ids[m.active]].persistent(m.config.Grace)
+}

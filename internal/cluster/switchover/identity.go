@@ -1,0 +1,142 @@
+package switchover
+
+import (
+	"hash/fnv"
+	"maps"
+	"slices"
+
+	"github.com/murmuration-go/murmuration/internal/model/quorum"
+)
+
+// This file decides which entry a message means, and which members share a Choice (rule 4).
+
+// Entry is an endpoint in this member's list.
+type Entry struct {
+	Name    string
+	Address string // identifies its server; empty if only the name does
+}
+
+// ID identifies an entry in messages. The zero ID means none.
+type ID struct {
+	Name   uint32 // the hash of its name
+	Server uint32 // the hash of its address; 0 if unknown
+}
+
+func (e Entry) id() ID { return ID{hash(e.Name), hash(e.Address)} }
+
+func hash(s string) uint32 {
+	if s == "" {
+		return 0
+	}
+	h := fnv.New32a()
+	h.Write([]byte(s))
+	return h.Sum32()
+}
+
+func (id ID) sameServer(other ID) bool { return id.Server != 0 && id.Server == other.Server }
+
+// find returns the index of the entry with the server of id, or else with its name, or else -1. The
+// name serves members that reach a server by another address, such as a local proxy.
+func (m *Machine) find(id ID) int {
+	if i := slices.Index(m.ids, id); i >= 0 {
+		return i
+	}
+	if i := slices.IndexFunc(m.ids, id.sameServer); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(m.ids, func(own ID) bool { return own.Name == id.Name })
+}
+
+// resolve returns the index of the entry that c makes active, or -1. A name does not lead to a
+// server that c has left.
+func (m *Machine) resolve(c *Choice) int {
+	i := m.find(c.id())
+	if i >= 0 && m.ids[i].Server != c.Server && (m.ids[i].sameServer(c.Origin) || slices.ContainsFunc(c.Deposed, m.ids[i].sameServer)) {
+		return -1
+	}
+	return i
+}
+
+// choiceUnknown reports whether the Choice means an entry that this member does not have. Its
+// evidence is then about a different endpoint than its peers' evidence.
+func (m *Machine) choiceUnknown() bool { return m.resolve(&m.choice) < 0 }
+
+// listedIn reports whether a list has the very server of c, or its name if c has no address.
+func (c *Choice) listedIn(ids []ID) bool {
+	return slices.Contains(ids, c.id()) || slices.ContainsFunc(ids, c.id().sameServer)
+}
+
+// listsChoice reports whether the sender lists the server of its Choice. Release 614807e9 sends no
+// list, but reports evidence only if it has the entry.
+func (in *Message) listsChoice() bool {
+	r := &in.Report
+	return in.Choice.listedIn(in.Entries) || len(in.Entries) == 0 && (r.Succeeded || r.Failures > 0 || len(r.Checks) > 0)
+}
+
+// previous returns the index of the entry that was active before the last switch, or -1.
+func (m *Machine) previous() int {
+	return m.find(ID{hash(m.choice.Previous), m.choice.PreviousServer})
+}
+
+// deposed reports whether Config.OneWay forbids a return to an entry (rule 3).
+func (m *Machine) deposed(i int) bool { return m.deposedBy(&m.choice, i) }
+
+func (m *Machine) deposedBy(c *Choice, i int) bool {
+	return m.config.OneWay && i >= 0 && i != m.resolve(c) && i != m.find(c.Origin) &&
+		slices.ContainsFunc(c.Deposed, func(id ID) bool { return m.find(id) == i })
+}
+
+// without returns a copy of the deposed entries in which none means the given entry. If that has
+// only taken over the name of a server which is no longer listed, the server stays deposed.
+func (m *Machine) without(deposed []ID, entry int) (rest []ID) {
+	for _, id := range deposed {
+		switch {
+		case entry < 0 || m.find(id) != entry:
+			rest = append(rest, id)
+		case id.Server != 0 && id.Server != m.ids[entry].Server && m.choice.listedIn(m.ids):
+			rest = with(rest, ID{Server: id.Server})
+		}
+	}
+	return rest
+}
+
+// with returns a copy of the deposed entries with one more. It drops the oldest beyond MaxDeposed.
+func with(deposed []ID, id ID) []ID {
+	all := append(slices.DeleteFunc(slices.Clone(deposed), func(other ID) bool { return other == id }), id)
+	return all[max(len(all)-MaxDeposed, 0):]
+}
+
+// identify records whether the sender of a message shares this member's Choice. It does unless it
+// runs another program, and the two lists have addresses but none in common.
+func (m *Machine) identify(in *Message) (related bool) {
+	addressed := func(id ID) bool { return id.Server != 0 }
+	related = in.Program == hash(m.config.Program) || !slices.ContainsFunc(in.Entries, addressed) || !slices.ContainsFunc(m.ids, addressed) ||
+		slices.ContainsFunc(in.Entries, func(id ID) bool { return slices.ContainsFunc(m.ids, id.sameServer) })
+	was := m.heard[in.From]
+	m.heard[in.From] = member{unrelated: !related, starting: in.starting()}
+	if was.unrelated == related {
+		m.selectPeers()
+	}
+	return related
+}
+
+// member is what the last message of another member has shown.
+type member struct{ unrelated, starting bool }
+
+// SetPeers replaces the other members with a group for the service. The Machine retains p. siblings
+// says that this process has another Machine for the service, as it does while a group is being
+// replaced. That Machine gets the Choice too, but does not count as a witness.
+func (m *Machine) SetPeers(p *Peers, siblings bool) {
+	m.members, m.siblings = p, siblings
+	maps.DeleteFunc(m.heard, func(name string, _ member) bool {
+		return !slices.Contains(p.Live, name) && !slices.Contains(p.Lost, name)
+	})
+	m.selectPeers()
+}
+
+func (m *Machine) selectPeers() {
+	unrelated := func(name string) bool { return m.heard[name].unrelated }
+	m.peers = slices.DeleteFunc(slices.Clone(m.members.Live), unrelated)
+	m.lost = slices.DeleteFunc(slices.Clone(m.members.Lost), unrelated)
+	m.checkers = quorum.Top(quorum.List(append(slices.Clip(m.peers), m.config.Self)), m.config.Service)
+}

@@ -1,0 +1,123 @@
+package switchover
+
+import (
+	"slices"
+	"time"
+)
+
+// This file collects and sums up the evidence of the peers.
+
+const (
+	pollTimeout  = 300 * time.Millisecond // how long a poll waits for replies
+	vetoTimeout  = 600 * time.Millisecond // the same, for a poll about a minority's Choice
+	pollInterval = 500 * time.Millisecond // between two polls of a member
+	// refutedInterval replaces pollInterval after a poll has found that a switch is unwarranted.
+	refutedInterval = 2 * time.Second
+	// lateSuccess is the time after the first failure within which a success may have been in
+	// flight already, and so proves nothing.
+	lateSuccess = 250 * time.Millisecond
+	// freshSuccess is how long another member's success refutes an outage.
+	freshSuccess = 5 * time.Second
+	// idleAfter is the time without a success after which a peer has no evidence.
+	idleAfter = 30 * time.Second
+)
+
+// poll collects the evidence of the members that have this member's Choice.
+type poll struct {
+	deadline time.Duration
+	awaited  []string // the peers that have not replied
+	replies  []reply
+
+	contested *Choice       // a minority's Choice that the poll is about, or nil
+	since     time.Duration // when that was made
+}
+
+type reply struct {
+	Report
+	from string
+	at   time.Duration
+}
+
+func (m *Machine) newPoll(deadline time.Duration) *poll {
+	return &poll{deadline: deadline, awaited: slices.Clone(m.peers)}
+}
+
+func (p *poll) add(now time.Duration, in *Message, own *Choice) {
+	if i := slices.Index(p.awaited, in.From); i >= 0 {
+		if p.awaited = slices.Delete(p.awaited, i, i+1); in.Choice.Epoch == own.Epoch && in.Choice.Active == own.Active {
+			p.replies = append(p.replies, reply{in.Report, in.From, now})
+		}
+	}
+}
+
+// checkOf returns a member's check of an entry, or nil.
+func (m *Machine) checkOf(r *Report, entry int) (found *Check) {
+	for i, c := range r.Checks {
+		if id := (ID{c.Endpoint, c.Server}); m.find(id) == entry && (found == nil || id.sameServer(m.ids[entry])) {
+			found = &r.Checks[i]
+		}
+	}
+	return found
+}
+
+// votes counts the members whose check of an entry meets a condition.
+func (m *Machine) votes(p *poll, entry int, condition func(*Check) bool) (n int) {
+	for i := range p.replies {
+		if c := m.checkOf(&p.replies[i].Report, entry); c != nil && condition(c) {
+			n++
+		}
+	}
+	return n
+}
+
+func passes(c *Check) bool { return c.Passing }
+func fails(c *Check) bool  { return !c.Passing }
+
+// findings summarizes a poll's evidence about the active endpoint.
+type findings struct {
+	weight      uint64        // total weight of all members' failures
+	calls       uint64        // different calls among them
+	witnesses   int           // members that have only failures
+	lastFailure time.Duration // the latest failure of any witness
+	succeeds    bool          // a member has had a success since this member's first failure
+	worked      bool          // a member without failures has had a success within idleAfter
+	served      []string      // the members with a success within freshSuccess
+
+	failedChecks uint64 // in a row, summed over the members
+	passes       bool   // the check passes at some member
+	reachable    bool   // it does so at a member without failures
+	ineligible   bool   // it keeps failing at some member, and passes at none
+	failsServed  bool   // it fails at a member whose calls succeed, so no network path is the cause
+}
+
+func (m *Machine) findings(now time.Duration, p *poll) (f findings) {
+	for _, r := range p.replies {
+		if r.Failures > 0 {
+			f.weight, f.calls, f.witnesses = f.weight+r.Failures, f.calls+r.Calls, f.witnesses+1
+			f.lastFailure = max(f.lastFailure, r.at-r.FailureAge)
+		}
+		success := r.at - r.SuccessAge
+		served := r.Succeeded && now-success < freshSuccess
+		if served {
+			f.served = append(f.served, r.from)
+		}
+		f.worked = f.worked || r.Succeeded && r.Failures == 0 && r.SuccessAge < idleAfter
+		// A member that has failed since its success refutes an outage only for the grace period.
+		fresh := r.Succeeded && r.SuccessAge < m.config.Grace || served && r.Failures == 0
+		f.succeeds = f.succeeds || fresh && success > m.evidence.streak.first+lateSuccess
+		f.addCheck(m.checkOf(&r.Report, m.active), &r.Report)
+	}
+	f.ineligible = f.ineligible && !f.passes
+	return f
+}
+
+func (f *findings) addCheck(c *Check, r *Report) {
+	switch {
+	case c == nil:
+	case c.Passing:
+		f.passes, f.reachable = true, f.reachable || r.Failures == 0
+	default:
+		f.failedChecks += max(c.Failures, 1)
+		f.ineligible, f.failsServed = f.ineligible || c.Persistent, f.failsServed || c.Served
+	}
+}
