@@ -28,7 +28,7 @@ import (
 
 const roleVariable = "STANDBY_TEST_ROLE"
 
-var roles = map[string]func(args []string) error{"server": runHTTPServer, "replica": runHTTPReplica}
+var roles = map[string]func(args []string) error{"server": runHTTPServer, "replica": runHTTPReplica, "pgx": runPlainPGX}
 
 func TestMain(m *testing.M) {
 	run := roles[os.Getenv(roleVariable)]

@@ -1,0 +1,150 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+// database sends statements to the PostgreSQL server that the fleet has chosen.
+type database struct {
+	group *failover.Group
+	// The pools are indexed by the endpoint's name. Checks have their own, so that an exhausted
+	// pool does not look like a dead server.
+	calls, checks map[string]*pgxpool.Pool
+}
+
+// open returns a database for endpoints whose URLs name one server each. It does not connect.
+func open(ctx context.Context, cluster *gossip.Cluster, endpoints []failover.Endpoint) (_ *database, err error) {
+	db := &database{calls: map[string]*pgxpool.Pool{}, checks: map[string]*pgxpool.Pool{}}
+	defer func() {
+		if err != nil {
+			db.closePools()
+		}
+	}()
+	for _, e := range endpoints {
+		for _, pools := range []map[string]*pgxpool.Pool{db.calls, db.checks} {
+			pool, err := newPool(ctx, e.URL)
+			if err != nil {
+				return nil, err
+			}
+			pools[e.Name] = pool
+		}
+	}
+	db.group, err = failover.New("postgres", failover.Config{
+		Cluster:       cluster,
+		Endpoints:     endpoints,
+		Retry:         retry.Policy{AttemptTimeout: time.Second}, // It must exceed your slowest statement.
+		ActivePassive: &failover.ActivePassive{OneWay: true, HealthCheck: db.writable, CheckInterval: 500 * time.Millisecond},
+		Hooks: failover.Hooks{Switched: func(a failover.Active) {
+			slog.Info("switched", "endpoint", a.Endpoint, "reason", a.Reason)
+			db.calls[a.Previous].Reset() // Statements in flight finish before their connections close.
+		}},
+	})
+	return db, err
+}
+
+func newPool(ctx context.Context, url string) (*pgxpool.Pool, error) {
+	config, err := pgxpool.ParseConfig(url)
+	if err != nil {
+		return nil, err
+	}
+	if config.ConnConfig.ConnectTimeout == 0 { // The pool goes on connecting after an attempt has ended.
+		config.ConnConfig.ConnectTimeout = 2 * time.Second
+	}
+	return pgxpool.NewWithConfig(ctx, config)
+}
+
+// Close ends the calls that wait, and closes all connections.
+func (db *database) Close() {
+	_ = db.group.Close()
+	db.closePools()
+}
+
+func (db *database) closePools() {
+	for _, pools := range []map[string]*pgxpool.Pool{db.calls, db.checks} {
+		for _, pool := range pools {
+			pool.Close()
+		}
+	}
+}
+
+// writable is the health check. A ping would pass at a standby too.
+func (db *database) writable(ctx context.Context, e failover.Endpoint) error {
+	var standby, readOnly bool
+	err := db.checks[e.Name].QueryRow(ctx, `SELECT pg_is_in_recovery(), current_setting('transaction_read_only')::bool`).Scan(&standby, &readOnly)
+	switch {
+	case err != nil:
+		return err
+	case standby:
+		return failover.ErrStandby // A deposed primary has rejoined, and may be promoted again.
+	case readOnly:
+		return errors.New("the server is read-only")
+	}
+	return nil
+}
+
+// safety says whether a statement may take effect twice.
+type safety bool
+
+const (
+	repeatable safety = true  // such as an INSERT with the client's key and ON CONFLICT DO NOTHING
+	atMostOnce safety = false // such as an increment
+)
+
+// Exec runs one statement in its own transaction. If one that runs atMostOnce fails because its
+// connection broke or timed out, it may or may not have been committed.
+func (db *database) Exec(ctx context.Context, s safety, sql string, args ...any) error {
+	return db.group.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
+		conn, err := db.calls[e.Name].Acquire(ctx)
+		if err != nil {
+			return err // Nothing was sent.
+		}
+		defer conn.Release()
+		_, err = conn.Exec(ctx, sql, args...)
+		return classify(err, s)
+	})
+}
+
+// classify tells the group whether an error counts against the server, and whether the statement may
+// be sent again. An unmarked error means both.
+func classify(err error, s safety) error {
+	if err == nil {
+		return nil
+	}
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		switch {
+		case e.Code == "25006": // A read-only server has refused it.
+			return err
+		case e.Code == "40001", e.Code == "40P01": // It was rolled back after a conflict or a deadlock.
+			return breaker.Neutral(err)
+		case !serverFault(e.Code): // It is wrong in itself, as with a duplicate key.
+			return retry.Permanent(breaker.Neutral(err))
+		}
+	}
+	if s == atMostOnce && !pgconn.SafeToRetry(err) {
+		return retry.Permanent(err)
+	}
+	return err
+}
+
+// serverFault reports whether an SQLSTATE means a lost connection, exhausted resources, a shutdown,
+// an I/O error or an internal error.
+func serverFault(code string) bool {
+	for _, class := range []string{"08", "53", "57P", "58", "XX"} {
+		if strings.HasPrefix(code, class) {
+			return true
+		}
+	}
+	return false
+}
