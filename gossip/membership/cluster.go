@@ -205,6 +205,7 @@ func (c *Cluster) Queues() []Queue {
 //	Source    breaker.Source        // who decided the switch
 //	Pinned    bool                  // an operator's override forbids a switch
 //	Blocked   failover.SwitchBlock  // why there is no switch although calls fail
+//	Deposed   []string              // the entries to which a one-way group does not return
 type Active = model.Active
 
 // Active returns the state of the active/passive groups of this process, sorted by service.

@@ -12,7 +12,7 @@ const (
 	// doubles if a shorter run of failures has ended within flakyWindow.
 	persistentChecks = 6
 	flakyWindow      = time.Minute
-	// recheckFor is how long a member checks the active endpoint after a Recheck.
+	// recheckFor is how long a member runs the checks in addition to the three checkers.
 	recheckFor = 10 * time.Second
 	// urgentInterval caps the check interval while a failover waits for a result.
 	urgentInterval = time.Second
@@ -36,7 +36,10 @@ type checkState struct {
 	served      bool   // a call has succeeded between two of them
 	since, last time.Duration
 	flakyUntil  time.Duration
+	untested    int // checks in a row that could not run
 }
+
+func (c checkState) known() bool { return c.passing || c.failures > 0 }
 
 // persistent reports whether the endpoint keeps failing its check.
 func (c checkState) persistent(grace time.Duration) bool {
@@ -47,25 +50,23 @@ func (c checkState) persistent(grace time.Duration) bool {
 	return c.failures >= needed && c.last-c.since >= grace
 }
 
-// shouldCheck reports whether this member runs the check of an entry.
-func (m *Machine) shouldCheck(now time.Duration, i int) bool {
+// shouldCheck reports whether this member runs the health checks.
+func (m *Machine) shouldCheck(now time.Duration) bool {
 	if !m.joined {
 		return m.first
 	}
-	return slices.Contains(m.checkers, m.config.Self) || i == m.active && now < m.recheckUntil
+	return slices.Contains(m.checkers, m.config.Self) || now < m.recheckUntil
 }
 
 // ToCheck returns the entries whose health this member should check, and the interval. That is
 // shorter than the configured one while calls wait for a result.
 func (m *Machine) ToCheck(now, interval time.Duration) (entries []Entry, _ time.Duration) {
-	for i, e := range m.entries {
-		if m.shouldCheck(now, i) {
-			entries = append(entries, e)
-		}
+	if m.shouldCheck(now) {
+		entries = m.entries
 	}
 	if c := m.checks[m.ids[m.active]]; !m.joined && m.view.Called {
 		interval = min(interval, Tick)
-	} else if c.last < m.doubted && c.failures < minFailures-1 {
+	} else if c.known() && c.last < m.doubted && c.failures < minFailures-1 {
 		interval = min(interval, urgentInterval, max(m.config.Grace, Tick))
 	}
 	return entries, interval
@@ -74,11 +75,11 @@ func (m *Machine) ToCheck(now, interval time.Duration) (entries []Entry, _ time.
 // Checked records the result of a health check.
 func (m *Machine) Checked(now time.Duration, e Entry, h Health) {
 	switch i := slices.Index(m.entries, e); {
-	case i < 0 || !m.shouldCheck(now, i):
+	case i < 0 || !m.shouldCheck(now):
 	case h != Untested:
 		m.recordCheck(now, i, h)
-	case m.view.Called: // until the first call, the program may still be creating its transport
-		m.unable++
+	case m.joined || m.view.Called: // until the first call, the program may still be creating its transport
+		m.checks[m.ids[i]] = checkState{untested: m.checks[m.ids[i]].untested + 1}
 	}
 	if !m.joined {
 		m.start(now)
@@ -86,12 +87,12 @@ func (m *Machine) Checked(now time.Duration, e Entry, h Health) {
 }
 
 func (m *Machine) recordCheck(now time.Duration, i int, h Health) {
-	c, known := m.checks[m.ids[i]]
-	if passed := h == Passing; !known || c.passing != passed {
+	c := m.checks[m.ids[i]]
+	if passed := h == Passing; !c.known() || c.passing != passed {
 		if c.failures > 0 && c.failures < persistentChecks {
 			c.flakyUntil = now + flakyWindow
 		}
-		c.passing, c.since, c.failures = passed, now, 0
+		c.passing, c.since, c.failures, c.untested = passed, now, 0, 0
 	}
 	if c.last = now; !c.passing {
 		c.failures++
@@ -113,7 +114,7 @@ func (m *Machine) recordCheck(now time.Duration, i int, h Health) {
 // dropStaleChecks forgets the results of checks that this member no longer runs.
 func (m *Machine) dropStaleChecks(now time.Duration) {
 	for id := range m.checks {
-		if i := slices.Index(m.ids, id); i < 0 || !m.view.Checks || !m.shouldCheck(now, i) {
+		if !slices.Contains(m.ids, id) || !m.view.Checks || !m.shouldCheck(now) {
 			delete(m.checks, id)
 		}
 	}

@@ -39,7 +39,7 @@ func (m *Machine) decide(now time.Duration) {
 		if overridden || now < m.nextPoll || !m.unlisted(now) && !m.mayUndo(now) && !m.suspects(now) && !m.mayFailBack(now) {
 			return
 		}
-		m.poll = m.newPoll(now + pollTimeout)
+		m.poll = m.newPoll(now, pollTimeout)
 	}
 	p := m.poll
 	if len(p.awaited) > 0 && now < p.deadline {
@@ -121,7 +121,9 @@ func (m *Machine) suspects(now time.Duration) bool {
 // failOver leaves the active endpoint if the poll confirms that it is ineligible or down (rule 1).
 func (m *Machine) failOver(now time.Duration, p *poll) {
 	f := m.findings(now, p)
-	m.doubted = now
+	if m.doubted = now; !f.passes && f.failedChecks == 0 && !f.succeeds { // no checker has replied
+		m.recheckUntil = now + recheckFor
+	}
 	demoted := f.ineligible && f.failsServed
 	if f.ineligible && !demoted { // the checkers' own network paths may be broken
 		slices.Sort(f.served)
@@ -177,19 +179,21 @@ func (m *Machine) down(now time.Duration, f *findings) bool {
 	return false
 }
 
-// standby returns the entry to fail over to, or -1: the first eligible one, or else, unless the
-// outage was found by health checks, the next one that has not been checked.
+// standby returns the entry to fail over to, or -1: the first eligible one, or else the next one
+// that cannot be checked.
 func (m *Machine) standby(now time.Duration, p *poll, f *findings) int {
 	held := func(i int) bool {
 		return m.choice.Reason == model.SwitchFailure && now-m.since < holdDown && (i < m.active || i == m.previous())
 	}
 	// Unless the checks detect this outage, a passing check elsewhere proves nothing.
 	detected := f.failedChecks > 0 && !f.passes
-	if i := m.firstEntry(func(i int) bool { return m.eligible(p, i) && (detected || !held(i)) }); i >= 0 || m.view.Checks && f.failedChecks > 0 {
+	if i := m.firstEntry(func(i int) bool { return m.eligible(p, i) && (detected || !held(i)) }); i >= 0 {
 		return i
 	}
 	for k := range m.ids {
-		if i := (m.active + k) % len(m.ids); m.available(i) && m.votes(p, i, fails) == 0 && !held(i) {
+		i := (m.active + k) % len(m.ids)
+		untestable := !m.view.Checks || m.checks[m.ids[i]].untested > 0
+		if untestable && m.available(i) && m.votes(p, i, fails) == 0 && !held(i) {
 			return i
 		}
 	}

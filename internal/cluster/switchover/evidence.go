@@ -106,7 +106,7 @@ func (m *Machine) report(now time.Duration) Report {
 		r.Failures, r.Calls, r.FailureAge = e.streak.weight, e.streak.calls, max(now-e.streak.last, 0)
 	}
 	for i, id := range m.ids {
-		if c, known := m.checks[id]; known {
+		if c := m.checks[id]; c.known() {
 			check := Check{Endpoint: id.Name, Server: id.Server, Passing: c.passing, Preferred: i < m.active}
 			if c.passing {
 				check.PassingFor = c.last - c.since

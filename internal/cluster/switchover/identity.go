@@ -4,6 +4,7 @@ import (
 	"hash/fnv"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 )
@@ -108,12 +109,12 @@ func with(deposed []ID, id ID) []ID {
 
 // identify records whether the sender of a message shares this member's Choice. It does unless it
 // runs another program, and the two lists have addresses but none in common.
-func (m *Machine) identify(in *Message) (related bool) {
+func (m *Machine) identify(now time.Duration, in *Message) (related bool) {
 	addressed := func(id ID) bool { return id.Server != 0 }
 	related = in.Program == hash(m.config.Program) || !slices.ContainsFunc(in.Entries, addressed) || !slices.ContainsFunc(m.ids, addressed) ||
 		slices.ContainsFunc(in.Entries, func(id ID) bool { return slices.ContainsFunc(m.ids, id.sameServer) })
 	was := m.heard[in.From]
-	m.heard[in.From] = member{unrelated: !related, starting: in.starting()}
+	m.heard[in.From] = member{unrelated: !related, starting: in.starting(), at: now}
 	if was.unrelated == related {
 		m.selectPeers()
 	}
@@ -121,7 +122,10 @@ func (m *Machine) identify(in *Message) (related bool) {
 }
 
 // member is what the last message of another member has shown.
-type member struct{ unrelated, starting bool }
+type member struct {
+	unrelated, starting bool
+	at                  time.Duration
+}
 
 // SetPeers replaces the other members with a group for the service. The Machine retains p. siblings
 // says that this process has another Machine for the service, as it does while a group is being

@@ -68,7 +68,6 @@ type Machine struct {
 	joined  bool          // it has a Choice
 	first   bool          // it may make the fleet's first Choice
 	firstAt time.Duration // since when
-	unable  int           // checks that could not run while calls were waiting
 
 	choice      Choice
 	since       time.Duration // when the Choice was made
@@ -195,7 +194,7 @@ func (m *Machine) Deliver(now time.Duration, in *Message) {
 	if in.Kind < Join || in.Kind > Recheck { // a kind from a later release
 		return
 	}
-	related := m.identify(in)
+	related := m.identify(now, in)
 	if in.Kind == Join && m.joined {
 		m.send(now, Announce, in.From)
 	}
@@ -242,7 +241,7 @@ func (m *Machine) merge(now time.Duration, in *Message) {
 		}
 		m.accept(now, c, since)
 	case m.poll == nil || m.poll.contested == nil:
-		m.poll = m.newPoll(now + vetoTimeout)
+		m.poll = m.newPoll(now, vetoTimeout)
 		fallthrough
 	case c.compare(m.poll.contested) > 0:
 		m.poll.contested, m.poll.since = &c, since

@@ -62,7 +62,7 @@ const (
 	Poll                     // asks for a Reply
 	Reply                    // carries a Report
 	Forward                  // an unconfirmed Choice of a third member; only release 614807e9 sends it
-	Recheck                  // asks the receiver to check the active endpoint for a while
+	Recheck                  // asks the receiver to run the health checks for a while
 )
 
 // Message is what members exchange about one service.

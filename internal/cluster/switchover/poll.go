@@ -18,6 +18,8 @@ const (
 	lateSuccess = 250 * time.Millisecond
 	// freshSuccess is how long another member's success refutes an outage.
 	freshSuccess = 5 * time.Second
+	// recentMessage is how long a message shows that a lost peer can be reached.
+	recentMessage = 4 * time.Second
 	// idleAfter is the time without a success after which a peer has no evidence.
 	idleAfter = 30 * time.Second
 )
@@ -38,8 +40,16 @@ type reply struct {
 	at   time.Duration
 }
 
-func (m *Machine) newPoll(deadline time.Duration) *poll {
-	return &poll{deadline: deadline, awaited: slices.Clone(m.peers)}
+// newPoll begins a poll. It includes lost peers that have just sent a message, because the membership
+// notices the end of a partition only seconds later.
+func (m *Machine) newPoll(now, timeout time.Duration) *poll {
+	p := &poll{deadline: now + timeout, awaited: slices.Clone(m.peers)}
+	for _, name := range m.lost {
+		if last, ok := m.heard[name]; ok && now-last.at < recentMessage {
+			p.awaited = append(p.awaited, name)
+		}
+	}
+	return p
 }
 
 func (p *poll) add(now time.Duration, in *Message, own *Choice) {

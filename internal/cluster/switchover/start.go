@@ -49,7 +49,7 @@ func (m *Machine) start(now time.Duration) {
 	to := 0
 	for i, id := range m.ids {
 		c := m.checks[id]
-		if !m.view.Checks || c.passing || m.unable >= startChecks*len(m.ids) {
+		if !m.view.Checks || c.passing || c.untested >= startChecks {
 			to = i
 			break
 		}
