@@ -53,10 +53,14 @@ func (m *Machine) decide(now time.Duration) {
 // conclude makes at most one switch from a complete poll.
 func (m *Machine) conclude(now time.Duration, p *poll) {
 	p.replies = append(p.replies, reply{m.report(now), m.config.Self, now})
-	if slices.ContainsFunc(p.replies, func(r reply) bool { return r.Succeeded }) {
-		m.commit(now)
+	pinned := false
+	for i := range p.replies {
+		r := &p.replies[i]
+		if pinned = pinned || r.Pinned; r.Succeeded {
+			m.commit(now)
+		}
 	}
-	switch pinned := slices.ContainsFunc(p.replies, func(r reply) bool { return r.Pinned }); {
+	switch {
 	case p.contested != nil:
 		m.contest(now, p, pinned)
 	case pinned:

@@ -2,7 +2,6 @@ package switchover
 
 import (
 	"hash/fnv"
-	"maps"
 	"slices"
 	"time"
 
@@ -39,9 +38,6 @@ func (id ID) sameServer(other ID) bool { return id.Server != 0 && id.Server == o
 // find returns the index of the entry with the server of id, or else with its name, or else -1. The
 // name serves members that reach a server by another address, such as a local proxy.
 func (m *Machine) find(id ID) int {
-	if i := slices.Index(m.ids, id); i >= 0 {
-		return i
-	}
 	if i := slices.IndexFunc(m.ids, id.sameServer); i >= 0 {
 		return i
 	}
@@ -101,9 +97,12 @@ func (m *Machine) without(deposed []ID, entry int) (rest []ID) {
 	return rest
 }
 
-// with returns a copy of the deposed entries with one more. It drops the oldest beyond MaxDeposed.
+// with adds id to a copy of the deposed entries. It drops the oldest beyond MaxDeposed.
 func with(deposed []ID, id ID) []ID {
-	all := append(slices.DeleteFunc(slices.Clone(deposed), func(other ID) bool { return other == id }), id)
+	if slices.Contains(deposed, id) {
+		return deposed
+	}
+	all := append(slices.Clip(deposed), id)
 	return all[max(len(all)-MaxDeposed, 0):]
 }
 
@@ -132,15 +131,24 @@ type member struct {
 // replaced. That Machine gets the Choice too, but does not count as a witness.
 func (m *Machine) SetPeers(p *Peers, siblings bool) {
 	m.members, m.siblings = p, siblings
-	maps.DeleteFunc(m.heard, func(name string, _ member) bool {
-		return !slices.Contains(p.Live, name) && !slices.Contains(p.Lost, name)
-	})
+	for name := range m.heard {
+		if !slices.Contains(p.Live, name) && !slices.Contains(p.Lost, name) {
+			delete(m.heard, name)
+		}
+	}
 	m.selectPeers()
 }
 
 func (m *Machine) selectPeers() {
-	unrelated := func(name string) bool { return m.heard[name].unrelated }
-	m.peers = slices.DeleteFunc(slices.Clone(m.members.Live), unrelated)
-	m.lost = slices.DeleteFunc(slices.Clone(m.members.Lost), unrelated)
+	m.peers, m.lost = m.related(m.members.Live), m.related(m.members.Lost)
 	m.checkers = quorum.Top(quorum.List(append(slices.Clip(m.peers), m.config.Self)), m.config.Service)
+}
+
+func (m *Machine) related(members []string) (list []string) {
+	for _, name := range members {
+		if !m.heard[name].unrelated {
+			list = append(list, name)
+		}
+	}
+	return list
 }

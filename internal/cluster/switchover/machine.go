@@ -1,7 +1,6 @@
 package switchover
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -266,8 +265,8 @@ func (m *Machine) complete(c *Choice) {
 func (m *Machine) inherit(c *Choice) {
 	to := m.find(c.id())
 	c.Revision, c.Origin, c.Deposed = 1, m.choice.Origin, m.without(m.choice.Deposed, to)
-	if !m.joined || c.id() != m.choice.id() {
-		c.Origin = cmp.Or(c.Origin, ID{hash(c.Previous), c.PreviousServer})
+	if c.Origin == (ID{}) && (!m.joined || c.id() != m.choice.id()) {
+		c.Origin = ID{hash(c.Previous), c.PreviousServer}
 	}
 	if to >= 0 && m.find(c.Origin) == to {
 		c.Origin = ID{}

@@ -1,7 +1,6 @@
 package switchover
 
 import (
-	"slices"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -66,10 +65,13 @@ func (m *Machine) start(now time.Duration) {
 // greet asks members that have not been heard from for their Choice and their list. It also asks
 // one other member, because an unrelated one may have changed its list.
 func (m *Machine) greet(now time.Duration) {
-	m.sendToSome(now, Join, slices.DeleteFunc(slices.Clone(m.peers), func(name string) bool {
-		_, heard := m.heard[name]
-		return heard
-	}), maxGreetings)
+	var unheard []string
+	for _, name := range m.peers {
+		if _, heard := m.heard[name]; !heard {
+			unheard = append(unheard, name)
+		}
+	}
+	m.sendToSome(now, Join, unheard, maxGreetings)
 	if len(m.peers) < len(m.members.Live) {
 		m.sendToSome(now, Join, m.members.Live, 1)
 	}
