@@ -91,7 +91,7 @@ type findings struct {
 	lastFailure time.Duration // the latest failure of any witness
 	succeeds    bool          // a member has had a success since this member's first failure
 	worked      bool          // a member without failures has had a success within idleAfter
-	served      []string      // the members with a success within freshSuccess
+	served      []string      // the peers with a success within freshSuccess
 
 	failedChecks uint64 // in a row, summed over the members
 	passes       bool   // the check passes at some member
@@ -108,7 +108,7 @@ func (m *Machine) findings(now time.Duration, p *poll) (f findings) {
 		}
 		success := r.at - r.SuccessAge
 		served := r.Succeeded && now-success < freshSuccess
-		if served {
+		if served && r.from != m.config.Self {
 			f.served = append(f.served, r.from)
 		}
 		f.worked = f.worked || r.Succeeded && r.Failures == 0 && r.SuccessAge < idleAfter

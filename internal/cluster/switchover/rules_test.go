@@ -178,3 +178,18 @@ func TestSwitchByAReleasedMemberDeposes(t *testing.T) {
 		t.Errorf("got %v", s)
 	}
 }
+
+// A group without a cluster has no link through which it could send.
+func TestStandaloneMemberSendsNothing(t *testing.T) {
+	entries := []Entry{{Name: "a"}, {Name: "b"}}
+	m := New(0, Config{Grace: time.Second}, entries)
+	m.Step(0, View{})
+	m.Succeeded(0)
+	for now := Tick; now < 10*time.Second; now += Tick {
+		m.Checked(now, entries[0], Failing)
+		m.Step(now, View{Checks: true})
+	}
+	if out := m.TakeOutbox(); len(out) > 0 {
+		t.Errorf("it sends %+v", out[0])
+	}
+}
