@@ -146,8 +146,8 @@ func (w *writers) rollingRestart(primary, standby *instance) {
 }
 
 // awaitWrites waits until each replica writes again, and has gone on for the time of n writes.
-func (w *writers) awaitWrites(n time.Duration) {
-	for _, d := range []time.Duration{0, n * writeInterval} {
+func (w *writers) awaitWrites(n int) {
+	for _, d := range []time.Duration{0, time.Duration(n) * writeInterval} {
 		after := time.Now().Add(d)
 		for _, fleet := range w.running {
 			for _, p := range fleet {
