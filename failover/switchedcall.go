@@ -44,9 +44,9 @@ func (s *switcher) holds() bool { return s != nil && s.hold.Load() != nil }
 // noChoiceError is the error of a call that a hold has outlasted.
 type noChoiceError struct{ service string }
 
-func (noChoiceError) NotSent() bool   { return true }
-func (noChoiceError) Temporary() bool { return true }
-func (e noChoiceError) Error() string {
+func (*noChoiceError) NotSent() bool   { return true }
+func (*noChoiceError) Temporary() bool { return true }
+func (e *noChoiceError) Error() string {
 	return "failover: " + e.service + ": the call was not sent, because " + BlockedNoChoice.Explain()
 }
 
@@ -62,7 +62,7 @@ func (l *retryLoop) awaitChoice(ctx context.Context) error {
 		return nil
 	}
 	s.called.Store(true)
-	err := noChoiceError{l.group.service}
+	err := &noChoiceError{l.group.service}
 	select {
 	case <-h.over:
 		return nil
