@@ -155,6 +155,7 @@ func (f *forger) next() []byte {
 
 // tally counts what must become of the messages. It works this out without the node.
 type tally struct {
+	checks                    uint64 // results of health checks, which do not go to the node
 	oversized, stranger, rows uint64
 	orders                    uint64 // messages that claim to be overrides
 	malformed                 [wire.NumErrorKinds]uint64
@@ -167,6 +168,10 @@ func (y *tally) add(b []byte, members map[string]bool, self string) {
 	}
 	if _, ok := wire.Override(b); ok {
 		y.orders++
+		return
+	}
+	if _, ok := wire.DecodeHealthChecks(b); ok {
+		y.checks++
 		return
 	}
 	m, err := wire.Decode(b)
@@ -292,7 +297,7 @@ func TestHostileMessages(t *testing.T) {
 	if refused != want.orders || h.Overrides != 0 {
 		t.Errorf("%d overrides were refused, want %d; %d are in force", refused, want.orders, h.Overrides)
 	}
-	if s.Received != fed-want.oversized-want.orders {
+	if s.Received != fed-want.oversized-want.orders-want.checks {
 		t.Errorf("the node received %d", s.Received)
 	}
 	if got := rows() - own; got != want.rows {
