@@ -54,7 +54,7 @@ type ActivePassive struct {
 	// FleetSize is the number of replicas, if it is fixed. A failover or failback then needs replies
 	// from more than half of them, so at most one side of a partition switches. Zero means that no
 	// majority is needed. A starting replica makes no call until it has heard the choice from a
-	// peer, or more than half of the fleet is starting.
+	// peer, or more than half of the fleet is starting. Without OneWay it waits for at most 5 s.
 	FleetSize int
 
 	// OneWay is for databases, whose old primary may return writable but stale. Once a call has

@@ -62,6 +62,7 @@ func (l *retryLoop) awaitChoice(ctx context.Context) error {
 		return nil
 	}
 	s.called.Store(true)
+	l.Terms.BeginWait()
 	err := &noChoiceError{l.group.service}
 	select {
 	case <-h.over:

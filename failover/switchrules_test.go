@@ -45,7 +45,7 @@ func TestOneWayReturnsOnlyAfterASignal(t *testing.T) {
 }
 
 func TestCallsWaitForTheChoice(t *testing.T) {
-	inPairFleet(t, 1, &pairFleet{rate: -1, config: failover.ActivePassive{FleetSize: 3}}, func(t *testing.T, f *pairFleet) {
+	inPairFleet(t, 1, &pairFleet{rate: -1, config: failover.ActivePassive{FleetSize: 3, OneWay: true}}, func(t *testing.T, f *pairFleet) {
 		g := f.replicas[0].group
 		succeed := func(context.Context, failover.Endpoint) error { return nil }
 		if err := doWithin(t.Context(), g.Route("r"), time.Second, succeed); !retry.NotSent(err) || !errors.Is(err, context.DeadlineExceeded) {
@@ -62,6 +62,15 @@ func TestCallsWaitForTheChoice(t *testing.T) {
 		go func() { done <- g.Do(t.Context(), succeed) }()
 		f.start()
 		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// A fleet may start one replica at a time, each of which makes a call before the next one starts.
+func TestFirstReplicaOfAFixedFleetServes(t *testing.T) {
+	inPairFleet(t, 1, &pairFleet{rate: -1, config: failover.ActivePassive{FleetSize: 3}}, func(t *testing.T, f *pairFleet) {
+		if err := f.replicas[0].group.Do(t.Context(), func(context.Context, failover.Endpoint) error { return nil }); err != nil {
 			t.Error(err)
 		}
 	})

@@ -12,7 +12,7 @@ const (
 	// JoinWait is how long a start may take before the status reports it as blocked.
 	JoinWait = time.Second
 	// MaxStart limits the wait for the first health checks. Without Config.OneWay it also limits
-	// the wait for seeds and for peers that do not respond.
+	// the wait for seeds, for peers that do not respond, and for a majority.
 	MaxStart = 5 * time.Second
 	// startChecks is how many checks in a row an entry must fail to be skipped at the start.
 	startChecks = 2
@@ -33,7 +33,7 @@ func (m *Machine) mayBeFirst(now time.Duration) bool {
 		}
 	}
 	askedAll := !m.view.Searching && starting == len(m.peers) && (!m.siblings || m.heard[m.config.Self].starting)
-	return 2*(starting+1) > m.config.FleetSize && (askedAll || !m.config.OneWay && now-m.started >= MaxStart)
+	return askedAll && 2*(starting+1) > m.config.FleetSize || !m.config.OneWay && now-m.started >= MaxStart
 }
 
 // start makes the first Choice of a fleet, if that falls to this member: the first entry that passes
