@@ -42,7 +42,7 @@ func (q *Core) Succeeded(now time.Duration, c *Call, s Success) (recovered bool)
 			l = c.lane
 		}
 	}
-	l.adjust(q.load(), q.baseline)
+	l.adjust(q.load(), q.baseline, q.fastest > q.median)
 	switch {
 	case q.saturated(now):
 		if q.streak > 0 && q.streak%saturatedStreak == 0 {
@@ -61,11 +61,12 @@ func (q *Core) endOutage(now time.Duration) {
 	if !q.down || now-q.downSince < DefaultProbeInterval {
 		return
 	}
-	q.main.restartGrowth(now)
-	q.backoff.restartGrowth(now)
 	q.upSince, q.expected, q.fastest = now, 0, math.MaxInt64
 	q.downtime = max(min(now-q.downSince+q.carried, q.outageLimit()-minOutageWait), 0)
-	if l := &q.main; len(l.calls) > 0 {
+	for _, l := range []*lane{&q.main, &q.backoff} {
+		if l.restartGrowth(now); len(l.calls) == 0 {
+			continue
+		}
 		oldest := slices.MinFunc(l.calls, func(a, b *Call) int { return cmp.Compare(a.since, b.since) })
 		l.size, l.rate = 0, max(l.rate, float64(len(l.calls))/max(now-oldest.since, q.baseline, DefaultProbeInterval).Seconds())
 	}

@@ -46,13 +46,16 @@ func (w *window) usual(latency time.Duration) float64 {
 }
 
 // adjust changes the size after a success. load is the current latency as a multiple of baseline.
-func (w *window) adjust(load float64, baseline time.Duration) {
+//
+// slower says that the server has come back slower. The cause may be the backlog of other replicas, so a
+// steady latency proves little, and the window stays within twice the usual concurrency.
+func (w *window) adjust(load float64, baseline time.Duration, slower bool) {
 	switch {
 	case load > loadedFactor:
 		w.size = max(w.size-congestedShrink, min(minShare*w.rate*baseline.Seconds(), 1))
 	case w.size < w.usual(baseline):
 		w.size = min(max(w.size, 1)+1, w.usual(baseline))
-	case load <= steadyFactor:
+	case load <= steadyFactor && (!slower || w.size < 2*w.usual(baseline)-1):
 		w.size += steadyGrowth
 	}
 	w.size = min(w.size, float64(w.inFlight+releasesPerSuccess+1)) // only a size that is in use is tested
