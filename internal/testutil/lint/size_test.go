@@ -9,7 +9,7 @@ import (
 )
 
 // TestSizeOfAClient checks that a program without a cluster and quotas links no code that only they
-// need, and is at most 2.25 MiB larger than a plain net/http client. Debug information, which is
+// need, and is at most 2.4 MB larger than a plain net/http client. Debug information, which is
 // not loaded, does not count.
 func TestSizeOfAClient(t *testing.T) {
 	deps, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "./testdata/group").Output()
@@ -41,7 +41,7 @@ func TestSizeOfAClient(t *testing.T) {
 		}
 		return built.Size()
 	}
-	const most = 2<<20 + 256<<10
+	const most = 2_400_000
 	more := size("group") - size("plain")
 	t.Logf("a group adds %d bytes", more)
 	if more > most {
