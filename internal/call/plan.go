@@ -102,9 +102,8 @@ func Plan(l *Limits, s *State, v *View) Step {
 	}
 
 	// 7. Otherwise a failed attempt is retried after a backoff, if the call has attempts left (of
-	// five, in a default group), the endpoint
-	// accepts retries, the deadline leaves time, and the budget has a token. A call that
-	// the queue has given up on gets no retry.
+	// five, in a default group), the endpoint accepts retries, the deadline leaves time, and the
+	// budget has a token. A call that the queue has given up on gets no retry.
 	attemptsLeft := s.counted()+s.unsent < l.Attempts && s.rounds == 0
 	futile := s.GaveUp || s.Queued != 0 && s.Saturated || s.Queued == waitqueue.Declined && s.Blameless
 	var withheld error
