@@ -71,7 +71,7 @@ func (b *Breaker) hasAlternative() bool {
 	return b.record.Group != nil && b.record.Group.HasAlternative()
 }
 
-// bypassedForTimeouts reports whether the endpoint is unresponsive, and its group has lately sent
+// bypassedForTimeouts reports whether the endpoint is unresponsive, and its group has recently sent
 // calls to a healthier one instead.
 func (b *Breaker) bypassedForTimeouts(now time.Duration) bool {
 	return now-b.record.BypassedAt() < model.IdleExpiryInGroup && b.shared.LimiterState(now).NoRetry

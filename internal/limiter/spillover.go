@@ -50,7 +50,7 @@ const (
 // spilloverLimit is a second, stricter concurrency limit, by which spillover traffic yields to the
 // endpoint's own callers. It doubles with each round trip until there is evidence of a queue.
 //
-// A queue keeps requests in order. Latency that merely varies, for example between cache hits and
+// A queue keeps requests in order. Latency that only varies, for example between cache hits and
 // misses, lets them overtake each other. So the evidence is a streak of responses that were not
 // overtaken, and whose delay exceeds the variation that overtaking has shown. The plain variance of
 // the latency was rejected as a measure, because the queue that other processes cause inflates it.

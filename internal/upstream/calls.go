@@ -64,7 +64,7 @@ func (s *Service) CallBroke() { s.calls.broken.Add(1) }
 // CallLackedMaxWait records that a call has failed which would have waited with Queue.MaxWait.
 func (s *Service) CallLackedMaxWait(now time.Duration) { s.calls.lackedMaxWait.Store(secondOf(now)) }
 
-// LacksMaxWait reports whether that has happened lately.
+// LacksMaxWait reports whether that has happened recently.
 func (s *Service) LacksMaxWait(now time.Duration) bool {
 	return secondOf(now)-s.calls.lackedMaxWait.Load() < windowSeconds
 }
