@@ -116,7 +116,8 @@ func Plan(l *Limits, s *State, v *View) Step {
 
 	// 8. A call that was rejected, or whose retry is withheld, waits for Limits.Wait: the full wait, or
 	// else the sum of its own delays. It does so in the queue, or else by itself for the cluster or for
-	// a default breaker.
+	// a default breaker. A schedule is over if its next delay would pass the deadline.
+	attemptsLeft = attemptsLeft && withheld != ErrNoTime
 	if mayQueue && (attemptsLeft || l.Full) {
 		return Step{Rule: 8, Do: Queue, Request: request, Stop: withheld}
 	}
