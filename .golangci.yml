@@ -66,8 +66,6 @@ linters:
         linters: [containedctx] # this package exists to keep an attempt's context alive as long as its body
       - linters: [staticcheck]
         text: "SA1019.*Cancel" # net/http's deprecated Request.Cancel is part of the contract a RoundTripper keeps
-      - linters: [staticcheck]
-        text: "SA1019.*library's own use" # these names are deprecated only to fold them away on pkg.go.dev
 
 formatters:
   enable:

@@ -18,7 +18,7 @@ import (
 func (b *Breaker) Allow() (done func(error), err error) {
 	ctx := context.Background()
 	var begun health.Attempt
-	if err := begun.Begin(ctx, attempts.Of(ctx), b.record, 1); err != nil {
+	if err := begun.Begin(ctx, attempts.Of(ctx), b.record, health.First); err != nil {
 		return nil, err
 	}
 	at := &struct {

@@ -7,18 +7,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// InTrouble reports whether the cluster restricts calls to the endpoint, or an operator's override
-// is in force.
-//
-// Deprecated: InTrouble is for the library's own use. Call Status.
-func (b *Breaker) InTrouble() bool { return b.shared.Advice().InForce() }
-
-// OwnPath reports whether only this member's network path to the endpoint is broken. That is the
+// ownPath reports whether only this member's network path to the endpoint is broken. That is the
 // case if this breaker is not closed, although two aggregators have seen most attempts of other
 // members succeed from before it opened until after.
-//
-// Deprecated: OwnPath is for the library's own use.
-func (b *Breaker) OwnPath() bool {
+func (b *Breaker) ownPath() bool {
 	l := b.current.Load()
 	if State(l.state.Load()) == Closed {
 		return false
@@ -47,9 +39,3 @@ func (b *Breaker) Pushback() time.Duration {
 	}
 	return 0
 }
-
-// Failing returns approximately how many members have seen attempts at the endpoint fail in the
-// last 0.5 s, or 0 if that is unknown.
-//
-// Deprecated: Failing is for the library's own use. Read Status.Failing.
-func (b *Breaker) Failing() int { return b.shared.Advice().FailingMembers }

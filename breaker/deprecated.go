@@ -2,9 +2,12 @@ package breaker
 
 import (
 	"cmp"
+	"context"
 
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/upstream"
+	"github.com/murmuration-go/murmuration/internal/upstream/health"
 )
 
 // Takes reports whether the endpoint accepts spillover: an attempt that failed or was throttled at
@@ -51,3 +54,44 @@ func (b *Breaker) Ordered() model.OverrideKind {
 	}
 	return 0
 }
+
+// Attempt numbers for DoAttempt that do not denote a retry.
+//
+// Deprecated: only DoAttempt takes them. Call Do.
+const (
+	Diverted = health.Diverted // the attempt spills over from another endpoint
+	First    = health.First    // only first attempts count as demand and can be throttled
+)
+
+// DoAttempt is like Do, for callers that number the attempts of a call themselves. n is First,
+// Diverted, or higher than First for a retry, which is refused while retries are off.
+//
+// Deprecated: call Do, which recognises retries under retry.Do.
+func (b *Breaker) DoAttempt(ctx context.Context, n int, fn func(context.Context) error) error {
+	return b.do(ctx, attempts.Of(ctx), n, fn)
+}
+
+// FirstMode returns which retries the cluster allows for a call whose first attempt goes to this
+// endpoint.
+//
+// Deprecated: call Retryable or Status.
+func (b *Breaker) FirstMode() Mode { return b.shared.Advice().RetryMode() }
+
+// InTrouble reports whether the cluster restricts calls to the endpoint, or an operator's override
+// is in force.
+//
+// Deprecated: call Status.
+func (b *Breaker) InTrouble() bool { return b.shared.Advice().InForce() }
+
+// OwnPath reports whether only this member's network path to the endpoint is broken. That is the
+// case if this breaker is not closed, although two aggregators have seen most attempts of other
+// members succeed from before it opened until after.
+//
+// Deprecated: the breaker acts on this by itself. Call Status for its state.
+func (b *Breaker) OwnPath() bool { return b.ownPath() }
+
+// Failing returns approximately how many members have seen attempts at the endpoint fail in the
+// last 0.5 s, or 0 if that is unknown.
+//
+// Deprecated: read Status.Failing.
+func (b *Breaker) Failing() int { return b.shared.Advice().FailingMembers }

@@ -16,7 +16,7 @@ import (
 // keep them out of the public API.
 type machine Breaker
 
-func (m *machine) OwnPath() bool { return (*Breaker)(m).OwnPath() }
+func (m *machine) OwnPath() bool { return (*Breaker)(m).ownPath() }
 func (m *machine) State() string { return (*Breaker)(m).localState().String() }
 
 // Reconfigure replaces the thresholds and timeouts of a breaker that belongs to a failover.Group, which

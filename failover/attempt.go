@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/balancer/probing"
 	"github.com/murmuration-go/murmuration/internal/call"
@@ -40,11 +39,11 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	// Ask for admission.
 	number := c.Try()
 	if opts.diversion != nil {
-		number = breaker.Diverted
+		number = health.Diverted
 	}
 	at := health.Attempt{Ahead: int32(opts.ahead)}
 	if opts.released != nil { // the queue has paced it, so it is admitted as a first attempt
-		at.Queued, at.Resent, number = true, number > breaker.First, min(number, breaker.First)
+		at.Queued, at.Resent, number = true, number > health.First, min(number, health.First)
 		at.Probe = opts.probe && t.Unreached()
 	}
 	failing, err := t.mayBeFailing(), t.checkSpillover()
@@ -72,7 +71,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	}
 	at.Calls = t.inFlight.Begin()
 	c.Sending()
-	if number == breaker.First {
+	if number == health.First {
 		t.group.current().calls.Budget.Earn(c, at.RetryMode(), terms.InRetry())
 	}
 

@@ -67,7 +67,7 @@ func (g *Group) buildTable(targets []*target) *endpointTable {
 		}
 		t.hasOthers = len(r.targets) > 1
 		t.OnlyEndpoint.Store(len(r.targets) == 1)
-		p := model.Place{Zone: g.current().Zone, Spillover: !r.IsPreferred(i), Capacity: t.Capacity, Yields: g.current().GiveWay}
+		p := model.Place{Zone: g.current().Zone, Spillover: !r.IsPreferred(i), Capacity: t.Capacity, Yields: g.current().givesWay()}
 		p.Standby = p.Spillover && (t.Zone == "" || t.Zone == cmp.Or(p.Zone, r.targets[r.Nearest()].Zone))
 		if g.standalone == nil { // serverHash reads a file, and only other members need it
 			p.Target = t.serverHash()

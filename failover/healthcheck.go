@@ -12,7 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck/checklink"
-	"github.com/murmuration-go/murmuration/internal/upstream"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // HealthCheck configures active health checks. failoverhttp.HealthCheck and
@@ -107,7 +107,7 @@ func (g *Group) checkerConfig() checker.Config {
 	}
 	if s := g.switcher; s != nil { // its polls carry the results
 		c.Log, c.Checked = s.log, s.checked
-	} else if cluster, ok := g.current().Cluster.(checklink.Cluster); ok && upstream.Present(g.current().Cluster) {
+	} else if cluster, ok := coord.As[checklink.Cluster](g.current().Cluster); ok {
 		if c.Link = cluster.CoordHealthChecks(g.service); c.Link != nil {
 			c.Log = c.Link.Logger()
 		}

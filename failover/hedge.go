@@ -10,10 +10,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// Hedges reports whether the retry policy of the group has a Hedge.
-//
-// Deprecated: Hedges is for the library's own use. Check Config.Retry.Hedge instead.
-func (g *Group) Hedges() bool { return g.current().Retry.Hedge != nil }
+// hedges reports whether the retry policy of the group has a Hedge.
+func (g *Group) hedges() bool { return g.current().Retry.Hedge != nil }
 
 // Unhedged is Value without hedging, whatever the group's policy says. Use it for calls that must
 // not run twice at the same time. fn runs only on the caller's goroutine, so the variables that

@@ -11,7 +11,8 @@ import (
 
 // hasAttemptHooks reports whether any hook observes attempts.
 func (c *Config) hasAttemptHooks() bool {
-	return c.Hooks.Diverted != nil || c.Hooks.DivertedFor != nil || c.Hooks.Routed != nil || c.Retry.Hooks.Attempts()
+	return c.Hooks.Diverted != nil || c.Hooks.DivertedFor != nil || c.Hooks.Routed != nil ||
+		c.Retry.Hooks.AttemptStart != nil || c.Retry.Hooks.AttemptEnd != nil
 }
 
 // runWithHooks calls the attempt hooks and runs fn. If t is an unresolved DNS name, it returns
@@ -31,7 +32,8 @@ func runWithHooks[T any](ctx context.Context, t *target, c *call.Count, diverted
 		return v, errUnresolved
 	}
 	a := retry.Attempt{Service: g.service, Endpoint: t.Name, Internal: t.Internal, Number: c.Number(), HedgedAfter: c.HedgedAfter, Token: retry.TokenSource(c.Token.Source())}
-	err = g.current().Retry.Hooks.Attempt(ctx, a, func(ctx context.Context) (err error) {
+	hooks := &g.current().Retry.Hooks
+	err = call.WithHooks(ctx, hooks.AttemptStart, hooks.AttemptEnd, a, func(ctx context.Context) (err error) {
 		v, err = fn(ctx, &t.Endpoint)
 		return err
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/monitor"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -31,7 +32,7 @@ type lookupReporter struct {
 
 func (g *Group) newLookupReporter(s *source) *lookupReporter {
 	r := &lookupReporter{status: upstream.Lookup{Service: g.service, Entry: s.name}, log: g.current().listeners().Log}
-	if c, ok := g.current().Cluster.(interface{ CoordLogger() monitor.Logger }); ok && g.standalone == nil {
+	if c, ok := coord.As[loggingMember](g.current().Cluster); ok && g.standalone == nil {
 		r.log = c.CoordLogger()
 	}
 	r.remove = g.shared.AddLookup(&r.status)
@@ -65,4 +66,10 @@ func (r *lookupReporter) write(s *source, now time.Duration, level slog.Level, m
 		slog.Duration("failed_for", (now - r.since).Round(time.Second)),
 	}
 	r.log.LogAttrs(context.Background(), level, msg, append(attrs, more...)...)
+}
+
+// loggingMember is a member that has a logger.
+type loggingMember interface {
+	coord.Member
+	CoordLogger() monitor.Logger
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
@@ -21,7 +22,7 @@ const (
 //
 // The names of the values are hashed and compared between releases, and must not change.
 func (c Config) policy(list []Endpoint) coord.Values {
-	v := c.Retry.Values(coord.ValuesOf("group")).Number("drain", float64(c.drainOver()))
+	v := call.PolicyValues(new(c.Retry), coord.ValuesOf("group")).Number("drain", float64(c.drainOver()))
 	sorted := make([]*Endpoint, len(list)) // pointers, because sorting large structs adds much code
 	for i := range list {
 		sorted[i] = &list[i]
@@ -39,7 +40,7 @@ func (c Config) policy(list []Endpoint) coord.Values {
 		// The default is omitted, so that the hash matches that of releases without Subset.
 		v = v.Number("subset", float64(max(c.Subset, -1)))
 	}
-	if c.GiveWay { // likewise
+	if c.givesWay() { // likewise
 		v = v.Flag("give way", true)
 	}
 	if c.ActivePassive != nil {

@@ -14,17 +14,8 @@ import (
 // An attempt acquires its quotas before it reaches the breaker. The wait for a quota therefore
 // counts neither as latency nor as time in flight, and a refusal counts against no endpoint.
 
-// Quotas returns Config.Quotas. The caller must not modify the slice.
-//
-// Deprecated: Quotas is for the library's own use. Keep the limiters that you pass in
-// Config.Quotas, or read their state from Group.Explain.
-func (g *Group) Quotas() []*limits.Limiter { return g.current().Quotas }
-
-// HasQuotas reports whether attempts need any quotas.
-//
-// Deprecated: HasQuotas is for the library's own use. Check Config.Quotas and Config.QuotasOf
-// instead.
-func (g *Group) HasQuotas() bool { return len(g.current().Quotas) > 0 || g.current().QuotasOf != nil }
+// hasQuotas reports whether attempts need any quotas.
+func (g *Group) hasQuotas() bool { return len(g.current().Quotas) > 0 || g.current().QuotasOf != nil }
 
 // quotasFor returns the quotas that an attempt at an endpoint needs.
 func (g *Group) quotasFor(t *target) []*limits.Limiter {
@@ -52,7 +43,7 @@ func (g *Group) allQuotas() []*limits.Limiter {
 // acquireQuotasNow acquires the quotas for a hedge, and returns the context for it. It does not
 // wait, since a delayed hedge would not help. The Ticket is nil if the hedge needs no quota.
 func (g *Group) acquireQuotasNow(ctx context.Context, t *target) (context.Context, limits.Ticket, error) {
-	if !g.HasQuotas() {
+	if !g.hasQuotas() {
 		return ctx, nil, nil
 	}
 	return limits.Begin(limits.WithoutWait(ctx), g.quotasFor(t))

@@ -133,11 +133,11 @@ func (g *Group) checkFixed(c, next Config) error {
 
 	// Transports check more than once during a call whether it may be hedged, and rely on getting
 	// the same result.
-	if (c.Retry.Hedge != nil) != g.Hedges() {
+	if (c.Retry.Hedge != nil) != g.hedges() {
 		fixed("Retry.Hedge", "would be turned on or off")
 	} else {
 		for name, p := range g.children.all() {
-			if (next.ofRoute(name).Retry.Hedge != nil) != p.Hedges() {
+			if (next.ofRoute(name).Retry.Hedge != nil) != p.hedges() {
 				fixed(fmt.Sprintf("Routes[%q].MaxAttempts", name), "would turn hedging on or off for the route")
 			}
 		}

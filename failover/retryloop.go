@@ -79,7 +79,7 @@ func (l *retryLoop) prepareAttempt(ctx context.Context) (context.Context, error)
 	if t := l.targets[l.step.At]; l.step.For != balancer.Diverted && (t.placeholder || l.needsLookup(t)) {
 		l.awaitLookup(ctx)
 	}
-	if l.innerQuotas == nil && !l.group.HasQuotas() {
+	if l.innerQuotas == nil && !l.group.hasQuotas() {
 		return ctx, nil
 	}
 	return l.acquireQuotas(ctx)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/balancer/subset"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
-	"github.com/murmuration-go/murmuration/internal/upstream"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // subsetter chooses this process's subset of the discovered endpoints. Group.mu guards it.
@@ -17,7 +17,7 @@ type subsetter struct {
 }
 
 func newSubsetter(size int, c Cluster) *subsetter {
-	if fleet, ok := c.(subset.Cluster); ok && upstream.Present(c) {
+	if fleet, ok := coord.As[subset.Cluster](c); ok {
 		if rule := fleet.CoordSubset(); rule != nil {
 			return &subsetter{rule, cmp.Or(size, defaultSubset)}
 		}

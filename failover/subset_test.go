@@ -244,3 +244,5 @@ func TestDrainOutlastsSubset(t *testing.T) {
 		}
 	})
 }
+
+func (seat) Closed() bool { return false }

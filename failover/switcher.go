@@ -17,7 +17,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/switchover"
 	"github.com/murmuration-go/murmuration/internal/cluster/switchover/peerlink"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/upstream"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // maxPendingSwitches is how many switches may be queued for a slow Hooks.Switched. Later ones
@@ -59,7 +59,7 @@ func newSwitcher(g *Group) (*switcher, error) {
 		group: g, config: c.ActivePassive.withDefaults(), log: c.listeners().Log, epoch: time.Now().Add(-clock.Now()),
 		pending: make(chan Active, maxPendingSwitches), changed: syncutil.NewSignal(),
 	}
-	if cluster, ok := c.Cluster.(peerlink.Cluster); ok && upstream.Present(c.Cluster) {
+	if cluster, ok := coord.As[peerlink.Cluster](c.Cluster); ok {
 		var err error
 		if s.link, err = cluster.CoordSwitchover(g.service); err != nil {
 			return nil, &ConfigError{Field: "ActivePassive", Problem: "is set, but " + err.Error()}

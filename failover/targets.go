@@ -103,7 +103,7 @@ func (r *endpointTable) freezeEjections() *endpointTable {
 
 // forcedClosed reports whether an operator has forced the endpoint's breaker closed.
 func (t *target) forcedClosed() bool {
-	if !t.breaker.InTrouble() { // there is no override, and Status might change the breaker's state
+	if !t.Advice().InForce() { // there is no override, and Status might change the breaker's state
 		return false
 	}
 	order := t.breaker.Status().Override
@@ -184,5 +184,5 @@ func (r *endpointTable) retryRoute(i int) call.Route {
 	if err != nil {
 		return call.Route{Endpoint: t.Name, Mode: retry.ModeNone, Off: err}
 	}
-	return call.Route{Endpoint: t.Name, Mode: mode, Latency: b.Latency(), Pushback: b.Pushback(), Failing: b.Failing(), Silent: t.Unresponsive()}
+	return call.Route{Endpoint: t.Name, Mode: mode, Latency: b.Latency(), Pushback: b.Pushback(), Failing: t.Advice().FailingMembers, Silent: t.Unresponsive()}
 }

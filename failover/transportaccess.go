@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
 	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
+	"github.com/murmuration-go/murmuration/failover/internal/features"
 	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
 	"github.com/murmuration-go/murmuration/internal/attempts"
@@ -19,6 +20,9 @@ import (
 // The HTTP and gRPC transports need parts of a Group that are not in its API. They reach them
 // through function variables in internal packages, which are set here.
 func init() {
+	features.Hedges = func(group any) bool { return group.(*Group).hedges() }
+	features.HasQuotas = func(group any) bool { return group.(*Group).hasQuotas() }
+
 	lifetime.TrackInFlight = func(group any, endpoint string) *upstream.Open {
 		if t := group.(*Group).table.Load().find(endpoint); t != nil {
 			return t.inFlight.Open()

@@ -230,9 +230,7 @@ func (c Config) Validate() error {
 	case c.Program != "" && !roster.IsProgram(c.Program):
 		fault("Program", "is %q, which has a space, a control character or something else that cannot be shown; use a name such as checkout", c.Program)
 	}
-	if c.MaxMembers < 0 {
-		fault("MaxMembers", "is %d; it cannot be negative (leave it out: it has no effect)", c.MaxMembers)
-	}
+	c.validateDeprecated(fault)
 	if c.RequireSeeds && len(c.Seeds) == 0 {
 		fault("RequireSeeds", "is set, but Seeds is empty; list other members in Seeds, or leave RequireSeeds out if this is the first member")
 	}

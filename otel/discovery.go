@@ -3,6 +3,7 @@ package otel
 import (
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -11,7 +12,10 @@ import (
 func (o *observed) discoveryGauge(m *meter) func(metric.Observer) {
 	gauge := m.intGauge("murmuration.discovery.failing", "1" /* by service, endpoint */, "1 if the latest lookup of a DNS name or by Config.Discover failed or found no endpoints, and 0 otherwise.")
 	return func(to metric.Observer) {
-		lookups := o.cluster.Load().CoordLookups()
+		var lookups []*upstream.Lookup
+		if member, ok := coord.As[lookupLister](o.cluster.Load()); ok {
+			lookups = member.CoordLookups()
+		}
 		for g := range o.groups.all() {
 			lookups = append(lookups, upstream.GroupLookups(g)...)
 		}
@@ -26,4 +30,10 @@ func (o *observed) discoveryGauge(m *meter) func(metric.Observer) {
 			gauge(to, boolToInt(is), observationAttrs(n.service, n.endpoint)...)
 		}
 	}
+}
+
+// lookupLister is a member that knows the status of endpoint discovery in this process.
+type lookupLister interface {
+	coord.Member
+	CoordLookups() []*upstream.Lookup
 }

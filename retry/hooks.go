@@ -2,7 +2,6 @@ package retry
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
@@ -12,7 +11,7 @@ import (
 
 // ErrNoReturn is the error that Hooks get when the function panicked or ended its
 // goroutine.
-var ErrNoReturn = errors.New("retry: the call ended by a panic or by runtime.Goexit")
+var ErrNoReturn = call.ErrNoReturn
 
 // Hooks are optional functions that are called as calls and attempts start and end. They
 // run on the goroutine of the call. Those of a hedge run on the hedge's goroutine, at the
@@ -96,50 +95,9 @@ type CallInfo struct {
 	Waited   QueueWait // the part of Took that the call spent in a wait queue
 }
 
-// Calls reports whether there is a hook for the start or end of calls.
-//
-// Deprecated: Calls is for the library's own use.
-func (h *Hooks) Calls() bool { return h.CallStart != nil || h.CallEnd != nil }
-
-// Begin calls the CallStart hook. It returns the context for the call, and the start time to pass
-// to End.
-//
-// Deprecated: Begin is for the library's own use.
-func (h *Hooks) Begin(ctx context.Context, service string) (_ context.Context, start time.Duration) {
-	if h.CallStart != nil {
-		ctx = h.CallStart(ctx, service)
-	}
-	if h.CallEnd != nil {
-		start = clock.Now()
-	}
-	return ctx, start
-}
-
-// End calls the CallEnd hook. ctx and start are what Begin returned.
-//
-// Deprecated: End is for the library's own use.
-func (h *Hooks) End(ctx context.Context, start time.Duration, service string, attempts int, err error) {
+// end calls the CallEnd hook. ctx and start are what call.StartHook returned.
+func (h *Hooks) end(ctx context.Context, start time.Duration, service string, attempts int, err error) {
 	if h.CallEnd != nil {
 		h.CallEnd(ctx, CallInfo{Service: service, Attempts: attempts, Err: err, Took: clock.Now() - start})
 	}
-}
-
-// Attempts reports whether there is a hook for the start or end of attempts.
-//
-// Deprecated: Attempts is for the library's own use.
-func (h *Hooks) Attempts() bool { return h.AttemptStart != nil || h.AttemptEnd != nil }
-
-// Attempt runs fn as an attempt, and calls the hooks for its start and end.
-//
-// Deprecated: Attempt is for the library's own use.
-func (h *Hooks) Attempt(ctx context.Context, a Attempt, fn func(context.Context) error) (err error) {
-	if h.AttemptStart != nil {
-		ctx = h.AttemptStart(ctx, a)
-	}
-	if h.AttemptEnd != nil {
-		err = ErrNoReturn
-		defer func() { h.AttemptEnd(ctx, a, err) }()
-	}
-	err = fn(ctx)
-	return err
 }

@@ -122,11 +122,9 @@ func (p Policy) String() string {
 	return fmt.Sprintf("attempts %d backoff %v timeout %s hedge %s", p.maxAttempts(), p.backoff(), timeout, hedge)
 }
 
-// Values adds the numbers that String returns to those that a failover.Group reports to the cluster
+// values adds the numbers that String returns to those that a failover.Group reports to the cluster
 // as its policy.
-//
-// Deprecated: Values is for the library's own use.
-func (p Policy) Values(v coord.Values) coord.Values {
+func (p *Policy) values(v coord.Values) coord.Values {
 	v = p.backoff().Values(v.Number("attempts", float64(p.maxAttempts()))).Number("attempt timeout", float64(p.AttemptTimeout))
 	if p.Hedge == nil {
 		return v
@@ -137,7 +135,10 @@ func (p Policy) Values(v coord.Values) coord.Values {
 // maxAttempts returns the maximum without regard to the budget.
 func (p *Policy) maxAttempts() int { return budget.MaxAttempts(p.MaxAttempts, nil) }
 
-func init() { call.PolicyOf = func(p any) call.Policy { return p.(*Policy).core() } }
+func init() {
+	call.PolicyOf = func(p any) call.Policy { return p.(*Policy).core() }
+	call.PolicyValues = func(p any, v coord.Values) coord.Values { return p.(*Policy).values(v) }
+}
 
 // core returns the policy in the form that package call uses.
 func (p *Policy) core() call.Policy {

@@ -8,13 +8,14 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/murmuration-go/murmuration/failover/internal/features"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
 // reportToQuotas passes the rate limit metadata of an attempt's response, if it got one, to the
 // group's quotas.
 func (c *call) reportToQuotas(a *attempt, err error) {
-	if !c.group.HasQuotas() || err != nil && !a.gotResponse() {
+	if !features.HasQuotas(c.group) || err != nil && !a.gotResponse() {
 		return
 	}
 	md := metadata.Join(a.header, a.trailer)
@@ -35,7 +36,7 @@ func (a *attempt) gotResponse() bool {
 // reportToQuotas passes the first response of a stream, or its end, to the group's quotas.
 func (o *streamAttempt) reportToQuotas(err error) {
 	switch {
-	case !o.stream.group.HasQuotas():
+	case !features.HasQuotas(o.stream.group):
 	case err != nil:
 		o.stream.reportToQuotas(o.attempt, err)
 	default:
@@ -47,7 +48,7 @@ func (o *streamAttempt) reportToQuotas(err error) {
 
 // holdSlots keeps the stream's slots in concurrency quotas until it ends.
 func (o *streamAttempt) holdSlots() {
-	if !o.stream.group.HasQuotas() {
+	if !features.HasQuotas(o.stream.group) {
 		return
 	}
 	if end := limits.Keep(o); end != nil {

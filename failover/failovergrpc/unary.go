@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/features"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 )
@@ -143,7 +144,7 @@ func (u *unaryCall) excludeConnectWait(cc *grpc.ClientConn) {
 }
 
 func (u *unaryCall) run() error {
-	if u.group.Hedges() && u.MayRepeat() {
+	if features.Hedges(u.group) && u.MayRepeat() {
 		u.newReply = replyFactory(u.reply)
 	}
 	a, err := u.do()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
+	"github.com/murmuration-go/murmuration/failover/internal/features"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
 	"github.com/murmuration-go/murmuration/internal/retry/retryafter"
@@ -64,7 +65,7 @@ func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, intern
 		status = a.statusOfGRPC(resp)
 		code = asHTTP(status)
 	}
-	if a.group.HasQuotas() {
+	if features.HasQuotas(a.group) {
 		a.reportToQuotas(resp, code)
 	}
 	chain := ""
@@ -200,7 +201,7 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 		m.LostConnAt, m.Unreached = a.trace.connTime(), m.Unreached || a.trace.hitClosedSpare(err)
 	}
 	m.Unreached = m.Unreached || !m.NoFault && attempts.NoConnection(err)
-	if a.group.Hedges() { // the other attempt may have got a response
+	if features.Hedges(a.group) { // the other attempt may have got a response
 		m.Holder = a.exchange
 	}
 	err = m.On(err)

@@ -13,6 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
+	"github.com/murmuration-go/murmuration/failover/internal/features"
 	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
@@ -90,7 +91,7 @@ type attempt struct {
 
 // send sends the request through the group.
 func (x *exchange) send() (*http.Response, error) {
-	if x.group.Hedges() && x.mayHedge() {
+	if features.Hedges(x.group) && x.mayHedge() {
 		return failover.Value(x.ctx, x.group, x.attempt)
 	}
 	return failover.Unhedged(x.ctx, x.group, x.attempt)
@@ -224,7 +225,7 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 	}
 	if err != nil {
 		a.quotas.releaseSlots()
-	} else if resp.Body != http.NoBody && x.group.HasQuotas() {
+	} else if resp.Body != http.NoBody && features.HasQuotas(x.group) {
 		r.body.cancel = limits.Keep(loop)
 	}
 	if a.retryable {

@@ -5,6 +5,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
 // quota is this member's share of an API provider's rate limit. Rates are in units per second or,
@@ -30,7 +32,11 @@ type quota struct {
 
 func quotas(c *gossip.Cluster) []quota {
 	all := []quota{}
-	for _, q := range c.CoordQuotas() {
+	var shares []limits.Quota
+	if member, ok := coord.As[quotaLister](c); ok {
+		shares = member.CoordQuotas()
+	}
+	for _, q := range shares {
 		s := q.Explain(clock.Now())
 		x := quota{
 			Name: s.Name, Limit: s.Rate, Learned: s.Learned, Held: s.Limit.Held(), Level: s.Level, DecidedBy: s.By.String(), Wanted: s.Wanted, Needed: s.Needed(), Others: s.Others,
@@ -42,4 +48,10 @@ func quotas(c *gossip.Cluster) []quota {
 		all = append(all, x)
 	}
 	return all
+}
+
+// quotaLister is a member that lists this process's shares of quotas.
+type quotaLister interface {
+	coord.Member
+	CoordQuotas() []limits.Quota
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console/internal/scope"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/monitor/labels"
 )
 
@@ -17,7 +18,7 @@ func (h *handler) resolve(kind gossip.OverrideKind, typed scope.Scope) scope.Res
 	known := h.knownEndpoints()
 	callsIt := slices.ContainsFunc(known, func(e scope.Endpoint) bool { return e.Service == typed.Service })
 	r := scope.Resolve(kind, typed, known)
-	if !callsIt && h.c.CoordPeersCall(typed.Service) {
+	if member, ok := coord.As[peerDirectory](h.c); ok && !callsIt && member.CoordPeersCall(typed.Service) {
 		r.Unknown = ""
 	}
 	return r
@@ -70,4 +71,10 @@ func memberHosts(members []gossip.Member) map[netip.Addr]string {
 		hosts[at.Addr()] = name
 	}
 	return hosts
+}
+
+// peerDirectory is a member that knows which services its peers call.
+type peerDirectory interface {
+	coord.Member
+	CoordPeersCall(service string) bool
 }

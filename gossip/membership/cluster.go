@@ -14,11 +14,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/balancer/subset"
-	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck/checklink"
-	"github.com/murmuration-go/murmuration/internal/cluster/switchover/peerlink"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
-	"github.com/murmuration-go/murmuration/internal/monitor"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -43,10 +40,16 @@ func (c *Cluster) open() member {
 	return c.self()
 }
 
-var (
-	_ upstream.Keeper = (*Cluster)(nil)
-	_ subset.Cluster  = (*Cluster)(nil)
-)
+// The other packages reach the member through coord.As. The assertion is for a method and not for
+// *Cluster, so that it also holds for a program's type that embeds a Cluster.
+func init() {
+	coord.Unwrap = func(c coord.Cluster) any {
+		if handle, ok := c.(interface{ self() member }); ok {
+			return handle.self()
+		}
+		return c
+	}
+}
 
 // member is the implementation behind a Cluster. The methods are documented on Cluster.
 type member interface {
@@ -291,95 +294,8 @@ func (c *Cluster) Overrides() []Override { return c.self().Overrides() }
 // It returns nil, which stands for "no cluster", if the Cluster is nil or closed, if the name is
 // empty, longer than 64 bytes or not UTF-8, and if 256 other services are in use.
 func (c *Cluster) CoordService(name string) coord.Service {
-	s, _ := c.HoldService(name)
+	s, _ := c.self().HoldService(name)
 	return s
-}
-
-// HoldService is like CoordService, but reference-counted: the caller calls done when it stops
-// using the service. The service is dropped ten seconds after its last user has done so.
-//
-// Deprecated: HoldService is for the library's own use.
-func (c *Cluster) HoldService(name string) (s *upstream.Service, done func()) {
-	return c.self().HoldService(name)
-}
-
-// CoordMembers returns the name of this member, and the names and zones of all live members, from
-// which a failover.Group computes each member's subset of endpoints. There are no members if the
-// Cluster is nil or closed, or after Leave.
-//
-// Deprecated: CoordMembers is for the library's own use. Programs call Members.
-func (c *Cluster) CoordMembers() (self string, all []subset.Member) { return c.self().CoordMembers() }
-
-// CoordSubset returns the rule by which a failover.Group assigns subsets of endpoints to members,
-// or nil if the Cluster is nil.
-//
-// Deprecated: CoordSubset is for the library's own use.
-func (c *Cluster) CoordSubset() subset.Rule { return c.self().CoordSubset() }
-
-// HoldQuota returns this process's share of a cluster-wide quota. It calls create unless the
-// process already has a quota of that name. The caller calls done when it stops using the quota,
-// which is dropped ten seconds after its last user has done so.
-//
-// It returns nil, which stands for "no cluster", if the Cluster is nil or closed, if the name is
-// empty, longer than 64 bytes or not UTF-8, and if 256 other quotas are in use.
-//
-// Deprecated: HoldQuota is for the library's own use.
-func (c *Cluster) HoldQuota(name string, create func() limits.Quota) (q limits.Quota, done func()) {
-	return c.self().HoldQuota(name, create)
-}
-
-// CoordSwitchover connects an active/passive failover.Group to its peers.
-//
-// Deprecated: CoordSwitchover is for the library's own use.
-func (c *Cluster) CoordSwitchover(service string) (peerlink.Link, error) {
-	if m, ok := c.self().(peerlink.Cluster); ok {
-		return m.CoordSwitchover(service)
-	}
-	return nil, nil
-}
-
-// CoordHealthChecks connects the health checks of a failover.Group to its peers.
-//
-// Deprecated: CoordHealthChecks is for the library's own use.
-func (c *Cluster) CoordHealthChecks(service string) checklink.Link {
-	if m, ok := c.self().(checklink.Cluster); ok {
-		return m.CoordHealthChecks(service)
-	}
-	return nil
-}
-
-// CoordQuotas returns this process's shares of the quotas that it uses, sorted by name.
-//
-// Deprecated: CoordQuotas is for the library's own use.
-func (c *Cluster) CoordQuotas() []limits.Quota { return c.self().CoordQuotas() }
-
-// CoordLookups returns the status of endpoint discovery in this process.
-//
-// Deprecated: CoordLookups is for the library's own use.
-func (c *Cluster) CoordLookups() []*upstream.Lookup {
-	if m, ok := c.self().(interface{ CoordLookups() []*upstream.Lookup }); ok {
-		return m.CoordLookups()
-	}
-	return nil
-}
-
-// CoordPeersCall reports whether another member has announced that it calls the service. Members
-// announce short hashes, so there are rare false positives.
-//
-// Deprecated: CoordPeersCall is for the library's own use.
-func (c *Cluster) CoordPeersCall(service string) bool {
-	m, ok := c.self().(interface{ CoordPeersCall(string) bool })
-	return ok && m.CoordPeersCall(service)
-}
-
-// CoordLogger returns the member's logger, or nil if there is no member.
-//
-// Deprecated: CoordLogger is for the library's own use.
-func (c *Cluster) CoordLogger() monitor.Logger {
-	if m, ok := c.self().(interface{ CoordLogger() monitor.Logger }); ok {
-		return m.CoordLogger()
-	}
-	return nil
 }
 
 // noMember is the null implementation of member, which stands for "no cluster".

@@ -40,6 +40,9 @@ func (p *Policy) Classify(caller context.Context, own *attempts.Context, err err
 // PolicyOf converts a *retry.Policy, whose type this package cannot import. Package retry sets it.
 var PolicyOf func(retryPolicy any) Policy
 
+// PolicyValues adds to v the settings of a *retry.Policy that members compare. Package retry sets it.
+var PolicyValues func(retryPolicy any, v coord.Values) coord.Values
+
 // Loop is a call whose first attempt has not simply succeeded. Its driver makes the attempts:
 //
 //	l.Start(policy, terms)

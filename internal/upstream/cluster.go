@@ -12,9 +12,9 @@ func Resolve(c Cluster, service string) *Service {
 	return s
 }
 
-// Keeper is a Cluster that can evict unused services to free their slots for others.
+// Keeper is a member that can evict unused services to free their slots for others.
 type Keeper interface {
-	Cluster
+	coord.Member
 	// HoldService is CoordService for callers that stop using the service at some time. They
 	// then call done; further calls of done do nothing.
 	HoldService(name string) (s *Service, done func())
@@ -22,7 +22,7 @@ type Keeper interface {
 
 // Hold is Resolve for callers that stop using the service at some time. They then call done.
 func Hold(c Cluster, service string) (s *Service, done func()) {
-	if k, ok := c.(Keeper); ok && Present(c) {
+	if k, ok := coord.As[Keeper](c); ok {
 		return k.HoldService(service)
 	}
 	return Resolve(c, service), func() {}

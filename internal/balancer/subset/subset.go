@@ -10,6 +10,8 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"slices"
+
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // Member is a process that calls the pods.
@@ -37,6 +39,7 @@ type Rule func(zone string, pods []Pod, size, most int) []int
 
 // Cluster is a cluster whose members divide the pods among them.
 type Cluster interface {
+	coord.Member
 	// CoordSubset returns a new Rule for one service of this member, or nil if there is no cluster.
 	CoordSubset() Rule
 }

@@ -9,15 +9,15 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/quota"
 	"github.com/murmuration-go/murmuration/internal/quota/client"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
-	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// Cluster is an upstream.Cluster whose members share quotas.
+// Cluster is a member that shares quotas with its peers.
 type Cluster interface {
-	upstream.Cluster
+	coord.Member
 	// HoldQuota returns this process's state for a quota, which create makes unless another user in
 	// the process already holds it. It returns nil if the quota cannot be shared; the caller then
 	// has the whole limit. Call done when the quota is no longer used. Further calls of done do

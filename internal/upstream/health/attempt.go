@@ -56,16 +56,22 @@ type Attempt struct {
 	slot        limiter.Permit
 }
 
+// Attempt numbers that do not denote a retry.
+const (
+	Diverted = 0 // the attempt spills over from another endpoint
+	First    = 1 // only first attempts count as demand and can be throttled
+)
+
 // Begin starts an attempt, unless the cluster's advice, the concurrency limit or the local breaker
-// refuses it. n is 0 for a spillover attempt, 1 for a first attempt and higher for a retry. at must
-// be zero except for the fields that a wait queue sets, and t must be the Terms of ctx.
+// refuses it. n is Diverted, First, or higher for a retry. at must be zero except for the fields
+// that a wait queue sets, and t must be the Terms of ctx.
 func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n int) (refusal error) {
 	a := r.Shared.Advice()
 	at.record, at.terms, at.advice, at.n = r, t, a, uint8(min(uint(n), 2))
 	if (t.Nested() || r.nesting.slots.Load() != 0) && at.beginNested(ctx) {
 		return nil
 	}
-	if n != 1 || !a.Advisory && a.AdmitRatio < model.AdmitAll || a.Outage.State != model.NoOutage {
+	if n != First || !a.Advisory && a.AdmitRatio < model.AdmitAll || a.Outage.State != model.NoOutage {
 		if refusal = at.admit(); refusal != nil {
 			return at.refused(ctx, refusal)
 		}
@@ -83,7 +89,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 		}
 	}
 	var probe bool
-	if at.pass, probe, refusal = at.record.Enter(at.advice, at.terms, n > 1, at.Start); refusal != nil && (!at.shared || r.MinOpen() > 0) {
+	if at.pass, probe, refusal = at.record.Enter(at.advice, at.terms, n > First, at.Start); refusal != nil && (!at.shared || r.MinOpen() > 0) {
 		return at.refused(ctx, at.rejectedByBreaker(refusal))
 	}
 	procpause.RecordCall(at.Start)
@@ -129,7 +135,7 @@ func (at *Attempt) beginNested(ctx context.Context) bool {
 
 // class returns the class by which the attempt is counted. Only first attempts have one.
 func (at *Attempt) class() criticality.Class {
-	if at.n != 1 {
+	if at.n != First {
 		return criticality.Critical
 	}
 	return at.terms.Priority.Class
@@ -177,13 +183,13 @@ func (at *Attempt) admit() error {
 	}
 	var ok bool
 	at.shared, ok = ApplyAdvice(clock.Now(), r.Shared, a, upstream.Request{
-		Class: at.class(), UserHash: at.terms.UserHash(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Resent: at.Resent,
+		Class: at.class(), UserHash: at.terms.UserHash(), Retry: n > First, Diverted: n == Diverted, Queued: at.Queued, Resent: at.Resent,
 		Renews: at.terms.ByTransport() || r.stalled.Load(), Spread: rand.Uint32(),
 	})
 	if ok {
 		return nil
 	}
-	return r.ThrottleError(a, at.class(), n != 1)
+	return r.ThrottleError(a, at.class(), n != First)
 }
 
 // ApplyAdvice reports whether the advice a admits an attempt at e, and whether it does so as a probe
@@ -211,8 +217,8 @@ func ApplyAdvice(now time.Duration, e *upstream.Endpoint, a *model.Advice, r ups
 // acquireSlot takes a slot of the concurrency limit, or returns the refusal if none is free.
 func (at *Attempt) acquireSlot() error {
 	r, n, now := at.record, at.n, at.Start
-	as := upstream.Request{UserHash: at.terms.UserHash(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Probe: at.shared, Ahead: int(at.Ahead), OnlyEndpoint: (r.Indispensable() || r.Standalone) && !r.abandoned(), Lenient: r.Standalone, Timeout: at.limit.CallerTimeout, TimeoutFromClient: at.limit.Cancelled, TimeoutUnset: at.limit.Unset, Spread: Spread(now)}
-	if n <= 1 {
+	as := upstream.Request{UserHash: at.terms.UserHash(), Retry: n > First, Diverted: n == Diverted, Queued: at.Queued, Probe: at.shared, Ahead: int(at.Ahead), OnlyEndpoint: (r.Indispensable() || r.Standalone) && !r.abandoned(), Lenient: r.Standalone, Timeout: at.limit.CallerTimeout, TimeoutFromClient: at.limit.Cancelled, TimeoutUnset: at.limit.Unset, Spread: Spread(now)}
+	if n <= First {
 		as.Class = at.terms.Priority.Class
 	}
 	var refusal limiter.Refusal
@@ -224,12 +230,12 @@ func (at *Attempt) acquireSlot() error {
 	case r.Shared.WatchOnly():
 		at.wouldReject = true
 		return nil
-	case n == 1 && !at.Queued:
+	case n == First && !at.Queued:
 		r.Shared.Refused(as.Class, Spread(now))
-	case n > 1:
+	case n > First:
 		r.Shared.RetryRefused()
 	}
-	return r.LimitError(now, refusal == limiter.Spike, n > 1)
+	return r.LimitError(now, refusal == limiter.Spike, n > First)
 }
 
 // Reject counts a first attempt that a wait queue refuses with err, as if the breaker had rejected
@@ -246,7 +252,7 @@ func (at *Attempt) Bypass(ctx context.Context, t *attempts.Terms, r *Record, n i
 	at.record, at.terms, at.n, at.Start = r, t, uint8(min(uint(n), 2)), clock.Now()
 	r.AddLastError(err)
 	r.bypassedAt.Store(int64(at.Start))
-	if n == 1 && !at.Queued {
+	if n == First && !at.Queued {
 		r.Shared.Bypassed(at.class(), Spread(at.Start))
 	}
 	return at.refused(ctx, err)
@@ -257,7 +263,7 @@ func (at *Attempt) Bypass(ctx context.Context, t *attempts.Terms, r *Record, n i
 func (at *Attempt) rejectedByBreaker(err error) error {
 	shared := at.record.Shared
 	shared.Cancel(at.slot)
-	if at.n == 1 && !at.Queued {
+	if at.n == First && !at.Queued {
 		shared.RefusedByBreaker(at.class(), Spread(at.Start))
 	}
 	return err

@@ -42,7 +42,7 @@ func (at *Attempt) admitNested(now time.Duration) bool {
 	if now-time.Duration(n.learnedAt.Load()) > nestedSlotsExpire {
 		n.slots.Store(0)
 	}
-	if n.slots.Load() == 0 || n.outer.Load() == 0 || at.n > 1 || at.terms.Sheddable() {
+	if n.slots.Load() == 0 || n.outer.Load() == 0 || at.n > First || at.terms.Sheddable() {
 		return false
 	}
 	if at.borrows = n.inFlight.Add(1) <= n.slots.Load(); !at.borrows {

@@ -3,11 +3,13 @@ package checklink
 
 import (
 	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/monitor"
 )
 
 // Cluster is a cluster whose members can share health checks.
 type Cluster interface {
+	coord.Member
 	// CoordHealthChecks makes this member take part in the health checks of a service. The Link is
 	// nil if the cluster is closed.
 	CoordHealthChecks(service string) Link

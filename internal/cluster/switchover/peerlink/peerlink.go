@@ -4,11 +4,13 @@ package peerlink
 import (
 	"github.com/murmuration-go/murmuration/internal/cluster/switchover"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/monitor"
 )
 
 // Cluster is a cluster whose members can agree on an active endpoint.
 type Cluster interface {
+	coord.Member
 	// CoordSwitchover makes this member take part in the switchover of a service. The Link is nil
 	// if the cluster is closed.
 	CoordSwitchover(service string) (Link, error)

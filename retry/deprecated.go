@@ -8,6 +8,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/quantile"
 	"github.com/murmuration-go/murmuration/internal/call"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // Call is the state of one call under a Policy, for a program that makes the attempts itself. A Call
@@ -26,8 +27,7 @@ import (
 //		}
 //	}
 //
-// Deprecated: Call is for the library's own use, as are all its methods. Use Do, Value or a
-// failover.Group.
+// Deprecated: use Do, Value or a failover.Group.
 type Call struct {
 	policy    *Policy
 	loop      call.Loop
@@ -37,7 +37,7 @@ type Call struct {
 
 // Begin starts a call.
 //
-// Deprecated: Begin is for the library's own use. Use Do, Value or a failover.Group.
+// Deprecated: use Do, Value or a failover.Group.
 func Begin(p *Policy) Call { return Call{policy: p} }
 
 // Begin starts a call in place, which saves a copy. c must be the zero Call.
@@ -97,7 +97,7 @@ func (c *Call) Succeeded() { c.loop.Succeeded(c.policy.Budget.core().Core()) }
 
 // Route describes where a retry would go.
 //
-// Deprecated: Route is for the library's own use. Use a failover.Group to choose among endpoints.
+// Deprecated: use a failover.Group to choose among endpoints.
 type Route struct {
 	// Mode says which retries the cluster allows to the endpoint. Under ModeNone there is
 	// no retry, and Off becomes the Stop of the call's Error, or ErrRetriesOff if Off is
@@ -261,4 +261,44 @@ func Hedged[T any](ctx context.Context, c *Call, tail *Tail, to func() Route, ru
 		return v, attempts.Classify(ctx, err, false, p.Retryable)
 	})
 	return v, hedge, r.Err
+}
+
+// Calls reports whether there is a hook for the start or end of calls.
+//
+// Deprecated: compare CallStart and CallEnd with nil.
+func (h *Hooks) Calls() bool { return h.CallStart != nil || h.CallEnd != nil }
+
+// Begin calls the CallStart hook. It returns the context for the call, and the start time to pass
+// to End.
+//
+// Deprecated: Do, Value and failover.Group call the hooks for you.
+func (h *Hooks) Begin(ctx context.Context, service string) (_ context.Context, start time.Duration) {
+	return call.StartHook(ctx, h.CallStart, service, h.CallEnd != nil)
+}
+
+// End calls the CallEnd hook. ctx and start are what Begin returned.
+//
+// Deprecated: Do, Value and failover.Group call the hooks for you.
+func (h *Hooks) End(ctx context.Context, start time.Duration, service string, attempts int, err error) {
+	h.end(ctx, start, service, attempts, err)
+}
+
+// Attempts reports whether there is a hook for the start or end of attempts.
+//
+// Deprecated: compare AttemptStart and AttemptEnd with nil.
+func (h *Hooks) Attempts() bool { return h.AttemptStart != nil || h.AttemptEnd != nil }
+
+// Attempt runs fn as an attempt, and calls the hooks for its start and end.
+//
+// Deprecated: Do, Value and failover.Group call the hooks for you.
+func (h *Hooks) Attempt(ctx context.Context, a Attempt, fn func(context.Context) error) (err error) {
+	return call.WithHooks(ctx, h.AttemptStart, h.AttemptEnd, a, fn)
+}
+
+// Values adds the numbers that String returns to those that a failover.Group reports to the cluster
+// as its policy.
+//
+// Deprecated: a failover.Group does this for you.
+func (p Policy) Values(v coord.Values) coord.Values {
+	return p.values(v)
 }
