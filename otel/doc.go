@@ -1,6 +1,6 @@
-// Package otel is the OpenTelemetry instrumentation of Murmuration. It records spans and metrics
-// for calls, attempts, rejections, retry budgets, circuit breakers and the cluster. It implements
-// the hooks of the other packages, none of which imports OpenTelemetry.
+// Package otel records OpenTelemetry spans and metrics for calls, retry budgets, circuit breakers
+// and the cluster. Create a [Telemetry] with [New], apply [Telemetry.Instrument] to each
+// failover.Config, and pass the hooks of [Telemetry.Gossip] to gossip.Join.
 //
 //	t, err := otel.New()
 //	if err != nil {

@@ -1,5 +1,6 @@
-// Package failovergrpc sends gRPC calls through a failover.Group, which chooses the
-// endpoint, retries and fails over.
+// Package failovergrpc adds retries, circuit breaking and failover to gRPC clients. [NewClient]
+// returns a [Conn] that sends calls through a failover.Group, [DialOptions] guards a connection
+// that other code creates, and [WithResend] marks a call as safe to repeat.
 //
 //	conn, err := failovergrpc.NewClient(group, grpc.WithTransportCredentials(creds))
 //	client := pb.NewPaymentsClient(conn)

@@ -1,5 +1,8 @@
-// Package failoverhttp adds retries, circuit breaking and failover to an http.Client. PerHost
-// serves requests to any host, and keeps their URLs:
+// Package failoverhttp adds retries, circuit breaking and failover to an http.Client. Use
+// [StandardClient] or [NewPerHost] to call any host, and [NewTransport] with [Transport.Only] to
+// call one service that has several endpoints.
+//
+// A [PerHost] keeps the URL of each request:
 //
 //	client := failoverhttp.StandardClient()
 //

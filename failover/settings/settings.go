@@ -1,4 +1,6 @@
-// Package settings reads the configuration of a failover.Group from a file or the environment.
+// Package settings reads the configuration of a failover.Group. [Load] reads a file, [Parse] reads
+// bytes and [FromEnv] reads the environment. [Settings.Config] applies the result to a
+// failover.Config.
 //
 //	s, err := settings.Load("payments.json")
 //	payments, err := failover.New("payments", s.Config(base))

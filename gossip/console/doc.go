@@ -1,6 +1,8 @@
-// Package console serves a status page that shows a cluster as one of its members sees
-// it: which endpoints are restricted, who decided that, on what evidence and how long ago.
-// The same data is available as JSON.
+// Package console serves a status page for a cluster. Mount [Handler] on an internal listener. It
+// is read-only unless its [Options] authorize operators, for example with [Bearer].
+//
+// The page shows the cluster as one member sees it: which endpoints are restricted, who decided
+// that, on what evidence and how long ago. The same data is available as JSON.
 //
 //	mux.Handle("/debug/murmuration/", console.Handler(cluster, console.Options{}))
 //

@@ -1,6 +1,7 @@
-// Package gossiptest provides a fake cluster for testing how a program handles throttling, outages
-// and outlier ejection. The cluster is in memory and has no other members. The test sets the state
-// of each endpoint, which takes effect immediately.
+// Package gossiptest provides a fake cluster for tests. Create one with [For], throttle an endpoint
+// with [Cluster.Dim], eject it with [Cluster.Avoid], and restore it with [Cluster.Well].
+//
+// The cluster is in memory and has no other members. Each change takes effect immediately.
 //
 //	cluster := gossiptest.For(t)
 //	payments, err := failover.New("payments", failover.Config{Cluster: cluster, Endpoints: ...})

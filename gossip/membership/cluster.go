@@ -1,7 +1,9 @@
-// Package membership defines Cluster, the handle that gossip.Join returns, and the types in which a
-// member reports its state. Package gossip has an alias for each type, so programs need not import
-// this package. Config, Join and the override kinds that the comments mention are in package
-// gossip.
+// Package membership defines [Cluster], the handle that gossip.Join returns. [Cluster.Members]
+// lists the replicas, [Cluster.Health] reports the state of the coordination, and [Cluster.Leave]
+// begins a graceful shutdown.
+//
+// Package gossip has an alias for each type, so programs need not import this package. Config, Join
+// and the override kinds that the comments mention are in package gossip.
 //
 // This package contains no networking code. Package otel can therefore accept a Cluster, and a
 // program with telemetry but no cluster links neither package gossip nor memberlist.

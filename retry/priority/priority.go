@@ -1,5 +1,7 @@
-// Package priority assigns a criticality to calls, for load shedding. If an endpoint lacks the
-// capacity for all calls, the least critical ones are shed first:
+// Package priority assigns a criticality to calls, for load shedding. [With] gives the calls of a
+// context a [Class], such as [Sheddable], and [Of] reads it.
+//
+// If an endpoint lacks the capacity for all calls, the least critical ones are shed first:
 //
 //	ctx = priority.With(ctx, priority.Sheddable)
 //	resp, err := client.Do(req.WithContext(ctx))
