@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/base/chance"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 )
@@ -214,7 +215,7 @@ func (b *sharedBreaker) extendStreak(t *Pool, x *observation, stalled bool, r *c
 // streakThreshold returns the number of consecutive failures that chance does not explain at the
 // given failure rate.
 func streakThreshold(rate float64) float64 {
-	return min(max(math.Log(falseAlarmRate)/math.Log(min(rate, 0.99)), minFailedCalls), maxFailedCalls)
+	return chance.UnlikelyStreak(rate, falseAlarmRate, minFailedCalls, maxFailedCalls)
 }
 
 // acceptsLoneSuccess reports whether the outage is ended by a success that the pool ignored because

@@ -1,8 +1,9 @@
 package switchover
 
 import (
-	"math"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/chance"
 )
 
 // This file tracks the evidence from a member's own attempts.
@@ -88,8 +89,7 @@ func (r *streak) current(now time.Duration) bool { return r.weight > 0 && now-r.
 // not explain. Callers back off after a few failures, so under random errors many members have a
 // short streak at any time. Each member therefore raises the threshold.
 func (e *evidence) significant(members int) uint64 {
-	rate := min(max(e.failureRate, e.onsetRate), 0.99)
-	n := uint64(min(max(math.Log(falseAlarmRate)/math.Log(rate), minFailures), maxFailures))
+	n := uint64(chance.UnlikelyStreak(max(e.failureRate, e.onsetRate), falseAlarmRate, minFailures, maxFailures))
 	return failureWeight * (n + uint64(max(members-1, 0))*2*(n-minFailures))
 }
 

@@ -3,6 +3,8 @@ package waitqueue
 import (
 	"math"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/chance"
 )
 
 const (
@@ -84,11 +86,7 @@ func (h *health) markDown(now, forgetAfter time.Duration) {
 // unlikelyRow returns the length of a streak of failures that is unlikely at the given failure
 // rate.
 func unlikelyRow(rate float64) int {
-	if rate <= 0 {
-		return minOutageCalls
-	}
-	row := math.Ceil(math.Log(falseAlarmRate) / math.Log(min(rate, 0.99)))
-	return int(min(max(row, minOutageCalls), maxOutageCalls))
+	return int(math.Ceil(chance.UnlikelyStreak(rate, falseAlarmRate, minOutageCalls, maxOutageCalls)))
 }
 
 // confirmed reports whether enough calls have failed to queue new calls instead of sending them.
