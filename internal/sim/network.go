@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
@@ -106,14 +107,7 @@ func (c *broadcastQueue) queue(w *World, m *Member, key string, data []byte) {
 	w.sequence++
 	it := &broadcast{key: key, data: data, at: m.local(w.now), n: w.sequence}
 	it.age, _ = wire.Age(data)
-	keep := c.queued[:0]
-	for _, q := range c.queued {
-		if q.key != key {
-			keep = append(keep, q)
-		}
-	}
-	keep = append(keep, it)
-	c.queued = keep
+	c.queued = append(slices.DeleteFunc(c.queued, func(q *broadcast) bool { return q.key == key }), it)
 	if len(c.queued) > maxBroadcasts {
 		w.messages.Pruned++
 		c.queued = c.queued[1:]
@@ -156,7 +150,7 @@ func (c *broadcastQueue) packet(w *World, m, to *Member, limit int) {
 	for remaining > 0 {
 		var best *broadcast
 		for _, q := range c.queued {
-			if q.sent < limit && len(q.data)+broadcastOverhead <= remaining && !in(fill, q) && (best == nil || q.before(best)) {
+			if q.sent < limit && len(q.data)+broadcastOverhead <= remaining && !slices.Contains(fill, q) && (best == nil || q.before(best)) {
 				best = q
 			}
 		}
@@ -183,14 +177,7 @@ func (c *broadcastQueue) packet(w *World, m, to *Member, limit int) {
 		wire.SetAge(data, q.age+m.local(w.now)-q.at)
 		w.after(late, &delivery{to, data})
 	}
-	keep := c.queued[:0]
-	for _, q := range c.queued {
-		if q.sent < limit {
-			keep = append(keep, q)
-		}
-	}
-	clear(c.queued[len(keep):])
-	c.queued = keep
+	c.queued = slices.DeleteFunc(c.queued, func(q *broadcast) bool { return q.sent >= limit })
 }
 
 func (q *broadcast) before(p *broadcast) bool {
@@ -201,13 +188,4 @@ func (q *broadcast) before(p *broadcast) bool {
 		return len(q.data) > len(p.data)
 	}
 	return q.n > p.n
-}
-
-func in(l []*broadcast, c *broadcast) bool {
-	for _, x := range l {
-		if x == c {
-			return true
-		}
-	}
-	return false
 }
