@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/internal/testserver"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
@@ -519,7 +519,7 @@ func TestActivePassiveIsValidated(t *testing.T) {
 // switch.
 func TestEntriesMayBeDNSNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dns := testserver.Piped()
+		dns := dnstest.Piped()
 		dns.Set("eu.test.", "127.0.0.1", "127.0.0.2")
 		dns.Set("us.test.", "127.0.1.1", "127.0.1.2")
 		var down sync.Map

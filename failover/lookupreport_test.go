@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/internal/testserver"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/gossiptest"
+	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
 )
 
 // discoveryLog collects the log lines about endpoint discovery.
@@ -136,7 +136,7 @@ func TestDiscoveryReportsHungResolver(t *testing.T) {
 
 func TestDiscoveryLogsDNSOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dns, log := testserver.Piped(), new(discoveryLog)
+		dns, log := dnstest.Piped(), new(discoveryLog)
 		dns.Set("a.test.", "127.0.0.1", "127.0.0.2")
 		g := group(t, failover.Config{Logger: log.logger(), DNS: dns.Resolver(), Endpoints: []failover.Endpoint{{URL: "dns+http://a.test."}}})
 		defer g.Close()

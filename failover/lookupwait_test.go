@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/internal/testserver"
+	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
 )
 
 // A call right after startup waits for the first lookup, but not indefinitely.
@@ -42,7 +42,7 @@ func TestFirstCall(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				dns := testserver.Piped()
+				dns := dnstest.Piped()
 				dns.Set("a.test.", "127.0.0.1")
 				dns.Set("_http._tcp.b.test.", &net.SRV{Target: "a.test.", Port: 81})
 				dns.Late(tc.late)
@@ -78,7 +78,7 @@ func TestFirstCall(t *testing.T) {
 // A call that waits for the first lookup ends when the group is closed, and follows an Update.
 func TestFirstCallAndChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dns := testserver.Piped()
+		dns := dnstest.Piped()
 		dns.Late(time.Second)
 		for want, change := range map[string]func(*failover.Group) error{
 			"":  (*failover.Group).Close,
@@ -119,7 +119,7 @@ func TestOneFamily(t *testing.T) {
 	for _, addrs := range [][]string{{"127.0.0.1", "::1"}, {"127.0.0.1", "127.0.0.2", "::1"}, {"127.0.0.1", "::1", "::2"}} {
 		for _, open := range []string{"[", "1"} {
 			synctest.Test(t, func(t *testing.T) {
-				dns := testserver.Piped()
+				dns := dnstest.Piped()
 				dns.Set("a.test.", addrs[0], addrs[1], addrs[len(addrs)-1])
 				dns.Late(10 * time.Millisecond)
 				g := group(t, failover.Config{DNS: dns.Resolver(), Endpoints: []failover.Endpoint{{URL: "dns+http://a.test."}}})
@@ -185,7 +185,7 @@ func TestAllReplaced(t *testing.T) {
 }
 
 func testAllReplaced(t *testing.T, route bool) {
-	dns := testserver.Piped()
+	dns := dnstest.Piped()
 	dns.Set("a.test.", "127.0.0.1", "127.0.0.2")
 	dns.Late(time.Millisecond)
 	g := group(t, failover.Config{DNS: dns.Resolver(), Endpoints: []failover.Endpoint{{URL: "dns+http://a.test."}}})

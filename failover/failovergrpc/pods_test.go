@@ -19,6 +19,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/internal/testserver"
+	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
@@ -60,7 +61,7 @@ func TestPods(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			dns := testserver.NewDNS(t)
+			dns := dnstest.Listen(t)
 			listeners, ips, port := testserver.Listen(t, 3)
 			var all []*pod
 			var servers []*grpc.Server

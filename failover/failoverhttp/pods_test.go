@@ -17,15 +17,16 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/testserver"
+	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 // pods starts a server at each of n addresses, all behind the name payments.test. With a
 // certificate they speak TLS, and HTTP/2 if h2 is set.
-func pods(t *testing.T, n int, cert *tls.Certificate, h2 bool, h http.Handler) (dns *testserver.DNS, servers []*httptest.Server, ips []string, port int) {
+func pods(t *testing.T, n int, cert *tls.Certificate, h2 bool, h http.Handler) (dns *dnstest.Zone, servers []*httptest.Server, ips []string, port int) {
 	t.Helper()
-	dns = testserver.NewDNS(t)
+	dns = dnstest.Listen(t)
 	listeners, ips, port := testserver.Listen(t, n)
 	for _, l := range listeners {
 		s := httptest.NewUnstartedServer(h)
@@ -44,7 +45,7 @@ func pods(t *testing.T, n int, cert *tls.Certificate, h2 bool, h http.Handler) (
 	return dns, servers, ips, port
 }
 
-func set(dns *testserver.DNS, ips ...string) {
+func set(dns *dnstest.Zone, ips ...string) {
 	records := make([]any, len(ips))
 	for i, ip := range ips {
 		records[i] = ip

@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
 )
 
 // NameServer is a DNS server for the names given to Set. Like the DNS of Kubernetes, it shuffles
 // the addresses in each response.
 type NameServer struct {
-	server *dns.Server
+	stop func()
 
 	mu       sync.Mutex
 	names    map[string][]record // by lower-case FQDN; oldest record first
@@ -34,17 +36,14 @@ func (s *NameServer) Serve(h *Host) error {
 	if err != nil {
 		return err
 	}
-	started := make(chan struct{})
-	s.server = &dns.Server{PacketConn: c, Handler: s, NotifyStartedFunc: func() { close(started) }}
-	go func() { _ = s.server.ActivateAndServe() }() // until Close
-	<-started
-	return nil
+	s.stop, err = dnstest.Handler(s.reply).Serve(c)
+	return err
 }
 
 // Close stops the server.
 func (s *NameServer) Close() {
-	if s.server != nil {
-		_ = s.server.Shutdown()
+	if s.stop != nil {
+		s.stop()
 	}
 }
 
@@ -96,26 +95,14 @@ func (s *NameServer) find(name string) (addrs []netip.Addr, known, ok bool) {
 
 func key(name, domain string) string { return strings.ToLower(name + "." + domain + ".") }
 
-// ServeDNS implements dns.Handler.
-func (s *NameServer) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
-	reply := new(dns.Msg).SetReply(query)
-	reply.Authoritative, reply.Compress = true, true
-	q := query.Question[0] // Package dns rejects messages without exactly one question.
-	addrs, known, ok := s.find(strings.ToLower(q.Name))
-	if !ok {
-		return
-	}
+func (s *NameServer) reply(q dnstest.Question) dnstest.Reply {
+	addrs, known, ok := s.find(q.Name)
+	reply := dnstest.Reply{Silent: !ok}
 	if !known {
-		reply.Rcode = dns.RcodeNameError
+		reply.Code = dns.RcodeNameError
 	}
-	head := dns.RR_Header{Name: q.Name, Rrtype: q.Qtype, Class: dns.ClassINET, Ttl: 1}
 	for _, a := range addrs {
-		switch {
-		case q.Qtype == dns.TypeA && a.Is4():
-			reply.Answer = append(reply.Answer, &dns.A{Hdr: head, A: a.AsSlice()})
-		case q.Qtype == dns.TypeAAAA && a.Is6():
-			reply.Answer = append(reply.Answer, &dns.AAAA{Hdr: head, AAAA: a.AsSlice()})
-		}
+		reply.Records = append(reply.Records, a.String())
 	}
-	_ = w.WriteMsg(reply) // The client retries if the response is lost.
+	return reply
 }

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/failover/internal/testserver"
+	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
 )
 
 // TestForms checks how names are understood in the forms that people write.
@@ -256,7 +256,7 @@ func TestSRV(t *testing.T) {
 
 // TestNetResolver checks that a net.Resolver behaves as this package expects.
 func TestNetResolver(t *testing.T) {
-	dns := testserver.NewDNS(t)
+	dns := dnstest.Listen(t)
 	dns.Set("payments.test.", "127.0.0.3", "127.0.0.2", "::1")
 	dns.Set("_http._tcp.payments.test.", &net.SRV{Target: "a.payments.test.", Port: 8080, Weight: 1})
 	dns.Set("a.payments.test.", "127.0.0.4")

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/net/dns/dnsmessage"
+	"github.com/miekg/dns"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health"
@@ -27,6 +27,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/failover/internal/testserver"
+	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
@@ -34,66 +35,66 @@ import (
 // in a domain. The domains are "shop", "corp" and "", in the order in which they are asked.
 var names = []struct {
 	name   string
-	answer func(server int, domain string, q testserver.Question) testserver.Reply
+	answer func(server int, domain string, q dnstest.Question) dnstest.Reply
 }{
 	{"all is well", in("", pods)},
 	{"the first search domain has it", in("shop", pods)},
 	{"the second search domain has it", in("corp", pods)},
-	{"the first search domain fails", func(_ int, domain string, _ testserver.Question) testserver.Reply {
-		return map[string]testserver.Reply{"shop": servfail, "corp": pods, "": unknown}[domain]
+	{"the first search domain fails", func(_ int, domain string, _ dnstest.Question) dnstest.Reply {
+		return map[string]dnstest.Reply{"shop": servfail, "corp": pods, "": unknown}[domain]
 	}},
-	{"the first search domain is silent", func(_ int, domain string, _ testserver.Question) testserver.Reply {
-		return map[string]testserver.Reply{"shop": silence, "corp": pods, "": unknown}[domain]
+	{"the first search domain is silent", func(_ int, domain string, _ dnstest.Question) dnstest.Reply {
+		return map[string]dnstest.Reply{"shop": silence, "corp": pods, "": unknown}[domain]
 	}},
-	{"the first search domain has the name without addresses", func(_ int, domain string, _ testserver.Question) testserver.Reply {
-		return map[string]testserver.Reply{"shop": {}, "corp": pods, "": unknown}[domain]
+	{"the first search domain has the name without addresses", func(_ int, domain string, _ dnstest.Question) dnstest.Reply {
+		return map[string]dnstest.Reply{"shop": {}, "corp": pods, "": unknown}[domain]
 	}},
 	{"the first server fails", in("", by(servfail, pods))},
-	{"the first server refuses", in("", by(testserver.Reply{Code: dnsmessage.RCodeRefused}, pods))},
+	{"the first server refuses", in("", by(dnstest.Reply{Code: dns.RcodeRefused}, pods))},
 	{"the first server is dead", in("", by(silence, pods))},
-	{"the first server is dead for all domains", func(server int, domain string, q testserver.Question) testserver.Reply {
+	{"the first server is dead for all domains", func(server int, domain string, q dnstest.Question) dnstest.Reply {
 		if server == 0 {
 			return silence
 		}
 		return in("", pods)(server, domain, q)
 	}},
-	{"slow", in("", testserver.Reply{Records: pods.Records, Late: 800 * time.Millisecond})},
-	{"truncated", in("", testserver.Reply{Records: pods.Records, Truncated: true})},
-	{"duplicates", in("", testserver.Reply{Records: slices.Concat(pods.Records, pods.Records)})},
+	{"slow", in("", dnstest.Reply{Records: pods.Records, Late: 800 * time.Millisecond})},
+	{"truncated", in("", dnstest.Reply{Records: pods.Records, Truncated: true})},
+	{"duplicates", in("", dnstest.Reply{Records: slices.Concat(pods.Records, pods.Records)})},
 	{"IPv4 alone", in("", four)},
 	{"IPv6 alone", in("", six)},
 	{"IPv4 alone, failures for IPv6", in("", of(four, servfail))},
 	{"IPv6 alone, failures for IPv4", in("", of(servfail, six))},
 	{"IPv4 alone, silence for IPv6", in("", of(four, silence))},
 	{"IPv4 alone, and IPv6 is said not to exist", in("", of(four, unknown))},
-	{"nobody listens on IPv6", in("", testserver.Reply{Records: []any{"127.0.0.5", "fd00::66", "fd00::67"}})},
-	{"nobody listens on IPv4", in("", testserver.Reply{Records: []any{"127.0.0.66", "127.0.0.67", "fd00::5"}})},
-	{"IPv6 leads nowhere", in("", testserver.Reply{Records: []any{"127.0.0.5", "fd01::5", "fd01::6"}})},
-	{"one of three is closed", in("", testserver.Reply{Records: []any{"127.0.0.5", "127.0.0.6", "127.0.0.66"}})},
-	{"one of three leads nowhere", in("", testserver.Reply{Records: []any{"127.0.0.5", "127.0.0.6", "10.1.1.1"}})},
-	{"nonsense among the addresses", in("", testserver.Reply{Records: []any{"127.0.0.5", "0.0.0.0"}})},
+	{"nobody listens on IPv6", in("", dnstest.Reply{Records: []any{"127.0.0.5", "fd00::66", "fd00::67"}})},
+	{"nobody listens on IPv4", in("", dnstest.Reply{Records: []any{"127.0.0.66", "127.0.0.67", "fd00::5"}})},
+	{"IPv6 leads nowhere", in("", dnstest.Reply{Records: []any{"127.0.0.5", "fd01::5", "fd01::6"}})},
+	{"one of three is closed", in("", dnstest.Reply{Records: []any{"127.0.0.5", "127.0.0.6", "127.0.0.66"}})},
+	{"one of three leads nowhere", in("", dnstest.Reply{Records: []any{"127.0.0.5", "127.0.0.6", "10.1.1.1"}})},
+	{"nonsense among the addresses", in("", dnstest.Reply{Records: []any{"127.0.0.5", "0.0.0.0"}})},
 }
 
 var (
-	pods     = testserver.Reply{Records: []any{"127.0.0.5", "127.0.0.6", "fd00::5", "fd00::6"}}
-	four     = testserver.Reply{Records: pods.Records[:2]}
-	six      = testserver.Reply{Records: pods.Records[2:]}
-	unknown  = testserver.Reply{Code: dnsmessage.RCodeNameError}
-	servfail = testserver.Reply{Code: dnsmessage.RCodeServerFailure}
-	silence  = testserver.Reply{Silent: true}
+	pods     = dnstest.Reply{Records: []any{"127.0.0.5", "127.0.0.6", "fd00::5", "fd00::6"}}
+	four     = dnstest.Reply{Records: pods.Records[:2]}
+	six      = dnstest.Reply{Records: pods.Records[2:]}
+	unknown  = dnstest.Reply{Code: dns.RcodeNameError}
+	servfail = dnstest.Reply{Code: dns.RcodeServerFailure}
+	silence  = dnstest.Reply{Silent: true}
 )
 
-type answer = func(server int, domain string, q testserver.Question) testserver.Reply
+type answer = func(server int, domain string, q dnstest.Question) dnstest.Reply
 
 // in has a name in one domain only.
 func in(domain string, r any) answer {
-	return func(server int, d string, q testserver.Question) testserver.Reply {
+	return func(server int, d string, q dnstest.Question) dnstest.Reply {
 		switch r := r.(type) {
 		case answer:
 			if d == domain {
 				return r(server, d, q)
 			}
-		case testserver.Reply:
+		case dnstest.Reply:
 			if d == domain {
 				return r
 			}
@@ -103,16 +104,16 @@ func in(domain string, r any) answer {
 }
 
 // by has the two servers respond differently.
-func by(first, second testserver.Reply) answer {
-	return func(server int, _ string, _ testserver.Question) testserver.Reply {
-		return []testserver.Reply{first, second}[server]
+func by(first, second dnstest.Reply) answer {
+	return func(server int, _ string, _ dnstest.Question) dnstest.Reply {
+		return []dnstest.Reply{first, second}[server]
 	}
 }
 
 // of responds differently for IPv4 and IPv6.
-func of(four, six testserver.Reply) answer {
-	return func(_ int, _ string, q testserver.Question) testserver.Reply {
-		if q.Type == dnsmessage.TypeA {
+func of(four, six dnstest.Reply) answer {
+	return func(_ int, _ string, q dnstest.Question) dnstest.Reply {
+		if q.Type == dns.TypeA {
 			return four
 		}
 		return six
@@ -156,7 +157,7 @@ func TestOrdinaryNames(t *testing.T) {
 		return
 	}
 	for i, addr := range []string{"127.0.0.53:53", "127.0.0.54:53"} {
-		testserver.Script(t, addr, func(q testserver.Question) testserver.Reply {
+		dnstest.Script(t, addr, func(q dnstest.Question) dnstest.Reply {
 			var n int
 			host, rest, _ := strings.Cut(q.Name, ".pay.")
 			if _, err := fmt.Sscanf(host, "n%d", &n); err != nil {
@@ -249,9 +250,9 @@ func TestChangingNames(t *testing.T) {
 	cert, pool := testserver.Certificate(t, "*.pay")
 	var answers sync.Map // by host
 	for _, addr := range []string{"127.0.0.53:53", "127.0.0.54:53"} {
-		testserver.Script(t, addr, func(q testserver.Question) testserver.Reply {
+		dnstest.Script(t, addr, func(q dnstest.Question) dnstest.Reply {
 			if r, ok := answers.Load(strings.TrimSuffix(q.Name, ".")); ok {
-				return r.(testserver.Reply)
+				return r.(dnstest.Reply)
 			}
 			return unknown
 		})
@@ -260,7 +261,7 @@ func TestChangingNames(t *testing.T) {
 		name          string
 		before, after string // the servers that are listed
 		end           string // those that end
-		instead       *testserver.Reply
+		instead       *dnstest.Reply
 	}{
 		{name: "the only server is replaced", before: "1", after: "2", end: "1"},
 		{name: "all servers are replaced", before: "12", after: "34", end: "12"},
@@ -272,7 +273,7 @@ func TestChangingNames(t *testing.T) {
 		{name: "lookups fail", before: "12", instead: &servfail},
 		{name: "lookups have no answer", before: "12", instead: &silence},
 		{name: "the name is gone", before: "12", instead: &unknown},
-		{name: "the name has no addresses", before: "12", instead: new(testserver.Reply)},
+		{name: "the name has no addresses", before: "12", instead: new(dnstest.Reply)},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -283,7 +284,7 @@ func TestChangingNames(t *testing.T) {
 					t.Parallel()
 					testenv.Timed(t, func(t testing.TB) {
 						at := func(server rune) string { return fmt.Sprintf("127.%d.%d.%d", i+1, j, server) }
-						list := func(servers string) (r testserver.Reply) {
+						list := func(servers string) (r dnstest.Reply) {
 							for _, s := range servers {
 								r.Records = append(r.Records, at(s))
 							}

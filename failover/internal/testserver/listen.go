@@ -1,3 +1,5 @@
+// Package testserver provides fake servers for tests: HTTP/2 servers that refuse streams, and
+// listeners and certificates for fake pods.
 package testserver
 
 import (
