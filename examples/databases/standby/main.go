@@ -7,15 +7,12 @@ import (
 	"errors"
 	"flag"
 	"log/slog"
-	"os"
-	"os/signal"
-	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/murmuration-go/murmuration/examples/databases/internal/replica"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/retry"
@@ -24,41 +21,12 @@ import (
 var (
 	primary  = flag.String("primary", "", "`host:port` of the primary Redis server")
 	standby  = flag.String("standby", "", "`host:port` of the standby Redis server")
-	bind     = flag.String("bind", "127.0.0.1:0", "`host:port` on which this replica gossips")
-	seeds    = flag.String("seeds", "", "gossip `addresses` of other replicas, separated by commas")
 	failback = flag.Duration("failback-after", 30*time.Second, "how long the primary must be healthy before a failback")
-	interval = flag.Duration("interval", 500*time.Millisecond, "time between two reads")
 )
 
-func main() {
-	if flag.Parse(); *primary == "" || *standby == "" || *interval <= 0 {
-		flag.Usage()
-		os.Exit(2)
-	}
-	slog.SetDefault(slog.New(slog.NewJSONHandler(os.Stdout, nil)))
-	if err := run(); err != nil {
-		slog.Error("cannot start", "error", err)
-		os.Exit(1)
-	}
-}
+func main() { replica.Main("standby-example", run, primary, standby) }
 
-func run() error {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-
-	config := gossip.Config{Cluster: "standby-example", Bind: *bind}
-	if *seeds != "" {
-		config.Seeds = strings.Split(*seeds, ",")
-	}
-	if err := config.FromEnvironment(); err != nil { // Beyond loopback, set GOSSIP_KEY_FILE.
-		return err
-	}
-	cluster, err := gossip.Join(ctx, config)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = cluster.Close() }()
-
+func run(ctx context.Context, cluster *gossip.Cluster) error {
 	clients := &pools{byName: map[string]*redis.Client{}}
 	group, err := failover.New("redis", failover.Config{
 		Cluster:   cluster,
@@ -81,19 +49,11 @@ func run() error {
 	defer func() { _ = group.Close() }()
 	slog.Info("started", "address", cluster.Addr())
 
-	var calls sync.WaitGroup
-	defer calls.Wait()
-	for tick := time.Tick(*interval); ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick:
-			calls.Go(func() {
-				value, err := read(group, clients, "greeting")
-				slog.Info("call", "value", value, "error", err, "replicas", len(cluster.Members()))
-			})
-		}
-	}
+	replica.Repeat(ctx, func() {
+		value, err := read(group, clients, "greeting")
+		slog.Info("call", "value", value, "error", err, "replicas", len(cluster.Members()))
+	})
+	return nil
 }
 
 // read returns the value of a key at the active server, or "" if the key does not exist.
