@@ -10,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/strategy"
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
+	"github.com/murmuration-go/murmuration/benchmarks/internal/proxy"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
@@ -17,7 +18,7 @@ import (
 type trial struct {
 	strategy strategy.Strategy
 	servers  []*world.Server
-	path     *world.Path  // the first member's proxy, in scenarios that break it
+	path     *proxy.Proxy // the first member's proxy, in scenarios that break it
 	env      strategy.Env // common to all members
 	mu       sync.Mutex
 	fleet    *testbed.Fleet    // empty unless the strategy gossips
@@ -103,9 +104,10 @@ func (e *trial) prepare(ctx context.Context, p *world.Plan, overGRPC bool) error
 	}
 	if p.Path {
 		var err error
-		if e.path, err = world.NewPath(e.env.Endpoints[0].Addr, e.servers[0].InFault); err != nil {
+		if e.path, err = proxy.New(e.env.Endpoints[0].Addr, p.Seed); err != nil {
 			return err
 		}
+		e.path.Set(proxy.Fault{Stall: e.servers[0].InFault})
 	}
 	return e.start(ctx, p)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/strategy"
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
+	"github.com/murmuration-go/murmuration/benchmarks/internal/proxy"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
@@ -24,7 +25,7 @@ func TestBlackholedConnection(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Cleanup(s.Close)
-			path, err := world.NewPath(s.Addr, func() bool { return false })
+			path, err := proxy.New(s.Addr, 0)
 			if err != nil {
 				t.Fatal(err)
 			}

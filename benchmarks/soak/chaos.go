@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/murmuration-go/murmuration/benchmarks/internal/proxy"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
@@ -27,16 +28,16 @@ type kind struct {
 }
 
 var kinds = []kind{
-	{"latency", toProxies(func(rng *rand.Rand) (proxyFault, string) {
+	{"latency", toProxies(func(rng *rand.Rand) (proxy.Fault, string) {
 		d := time.Duration(20+rng.IntN(680)) * time.Millisecond
-		return proxyFault{delay: d}, fmt.Sprintf("delayed by %v", d)
+		return proxy.Fault{Delay: d}, fmt.Sprintf("delayed by %v", d)
 	})},
-	{"resets", toProxies(func(rng *rand.Rand) (proxyFault, string) {
+	{"resets", toProxies(func(rng *rand.Rand) (proxy.Fault, string) {
 		share := .02 + .5*rng.Float64()
-		return proxyFault{reset: share}, fmt.Sprintf("%.0f %% of chunks reset", 100*share)
+		return proxy.Fault{Reset: share}, fmt.Sprintf("%.0f %% of chunks reset", 100*share)
 	})},
-	{"stall", toProxies(func(*rand.Rand) (proxyFault, string) { return proxyFault{stall: true}, "stalled" })},
-	{"refusals", toProxies(func(*rand.Rand) (proxyFault, string) { return proxyFault{refuse: true}, "connections refused" })},
+	{"stall", toProxies(func(*rand.Rand) (proxy.Fault, string) { return proxy.Fault{Stall: proxy.Always}, "stalled" })},
+	{"refusals", toProxies(func(*rand.Rand) (proxy.Fault, string) { return proxy.Fault{Refuse: true}, "connections refused" })},
 	{"errors", func(f *fleet, rng *rand.Rand) (string, func(context.Context) (func(), error)) {
 		failing, name := f.zones, "all zones fail" // Without a healthy zone, only retries can help.
 		if rng.IntN(2) == 0 {
@@ -152,7 +153,7 @@ func (f *fleet) ports(slots []*slot) (l []int) {
 }
 
 // toProxies returns a fault of the connections to one or all services of a zone.
-func toProxies(what func(*rand.Rand) (proxyFault, string)) func(*fleet, *rand.Rand) (string, func(context.Context) (func(), error)) {
+func toProxies(what func(*rand.Rand) (proxy.Fault, string)) func(*fleet, *rand.Rand) (string, func(context.Context) (func(), error)) {
 	return func(f *fleet, rng *rand.Rand) (string, func(context.Context) (func(), error)) {
 		z, at := pick(rng, f.zones), rng.IntN(len(services)+1)
 		affected := services
@@ -160,14 +161,14 @@ func toProxies(what func(*rand.Rand) (proxyFault, string)) func(*fleet, *rand.Ra
 			affected = services[at : at+1]
 		}
 		t, name := what(rng)
-		set := func(t proxyFault) {
+		set := func(t proxy.Fault) {
 			for _, s := range affected {
-				z.proxies[s].set(t)
+				z.proxies[s].Set(t)
 			}
 		}
 		return fmt.Sprintf("%s in zone %s %s", strings.Join(affected, ", "), z.name, name), func(context.Context) (func(), error) {
 			set(t)
-			return func() { set(proxyFault{}) }, nil
+			return func() { set(proxy.Fault{}) }, nil
 		}
 	}
 }

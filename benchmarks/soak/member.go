@@ -73,7 +73,7 @@ func (f *fleet) newMember(ctx context.Context, bind, zone string) (_ *member, er
 			}},
 		}
 		for _, z := range f.zones {
-			url := z.proxies[service].addr()
+			url := z.proxies[service].Addr
 			if service == "web" {
 				url = "http://" + url
 			}

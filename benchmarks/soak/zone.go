@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/murmuration-go/murmuration/benchmarks/internal/proxy"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
@@ -20,14 +21,14 @@ type zone struct {
 	name    string
 	backend testbed.Backend
 	arrived atomic.Uint64
-	proxies map[string]*proxy // by service
+	proxies map[string]*proxy.Proxy // by service
 	closers []func()
 }
 
 const serviceTime = 2 * time.Millisecond // latency of a request
 
 func newZone(name string, seed uint64) (_ *zone, err error) {
-	z := &zone{name: name, proxies: map[string]*proxy{}}
+	z := &zone{name: name, proxies: map[string]*proxy.Proxy{}}
 	z.setErrorRatio(0)
 	defer func() {
 		if err != nil {
@@ -45,7 +46,7 @@ func newZone(name string, seed uint64) (_ *zone, err error) {
 			return nil, err
 		}
 		z.closers = append(z.closers, s.Close)
-		p, err := newProxy(s.Addr, seed+uint64(i))
+		p, err := proxy.New(s.Addr, seed+uint64(i))
 		if err != nil {
 			return nil, err
 		}
@@ -65,7 +66,7 @@ func (z *zone) handle(ctx context.Context, path string) error {
 
 func (z *zone) close() {
 	for _, p := range z.proxies {
-		p.close()
+		p.Close()
 	}
 	for _, end := range z.closers {
 		end()

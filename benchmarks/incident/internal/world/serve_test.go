@@ -17,6 +17,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/murmuration-go/murmuration/benchmarks/internal/proxy"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
@@ -138,11 +139,12 @@ func TestPushback(t *testing.T) {
 func TestPath(t *testing.T) {
 	s := started(t, "S10", false, true)
 	var broken atomic.Bool
-	p, err := NewPath(s.Addr, broken.Load)
+	p, err := proxy.New(s.Addr, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer p.Close()
+	p.Set(proxy.Fault{Stall: broken.Load})
 	url := "http://" + p.Addr
 	if got := get(t, url); got != http.StatusOK {
 		t.Errorf("status %d through a whole path", got)
