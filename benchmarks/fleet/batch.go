@@ -13,18 +13,18 @@ const membersPerCore = 30
 
 // A row is a trial with its result.
 type row struct {
-	trial
+	setup
 	result
 }
 
 // trials returns every combination of the options, in ascending order of fleet size.
-func (o options) trials() []trial {
-	var all []trial
+func (o options) trials() []setup {
+	var all []setup
 	for _, n := range o.sizes {
 		for _, p := range o.protocols {
 			for _, f := range o.faults {
 				for _, c := range o.clients {
-					all = append(all, trial{protocol: p, fault: f, client: c, replicas: n, rate: o.rate, seed: o.seed})
+					all = append(all, setup{protocol: p, fault: f, client: c, replicas: n, rate: o.rate, seed: o.seed})
 				}
 			}
 		}
@@ -34,8 +34,8 @@ func (o options) trials() []trial {
 
 // batches groups consecutive trials of one fleet size to run concurrently. A cluster with more than
 // maxMembers members has a batch to itself.
-func batches(trials []trial, maxTrials, maxMembers int) [][]trial {
-	var all [][]trial
+func batches(trials []setup, maxTrials, maxMembers int) [][]setup {
+	var all [][]setup
 	batchMembers := 0 // in the last batch
 	for _, t := range trials {
 		members := 0
@@ -47,14 +47,14 @@ func batches(trials []trial, maxTrials, maxMembers int) [][]trial {
 			batchMembers+members <= maxMembers {
 			all[last], batchMembers = append(all[last], t), batchMembers+members
 		} else {
-			all, batchMembers = append(all, []trial{t}), members
+			all, batchMembers = append(all, []setup{t}), members
 		}
 	}
 	return all
 }
 
 // runBatch runs the trials concurrently. The first one that cannot be carried out cancels the rest.
-func runBatch(ctx context.Context, batch []trial) ([]row, error) {
+func runBatch(ctx context.Context, batch []setup) ([]row, error) {
 	batchCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var running sync.WaitGroup

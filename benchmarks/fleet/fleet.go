@@ -2,11 +2,8 @@ package main
 
 import (
 	"context"
-	"net"
-	"net/http"
 
-	"google.golang.org/grpc"
-
+	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
@@ -17,7 +14,7 @@ type client struct {
 	gossips bool // whether each replica is a gossip member
 
 	// open adds n replicas that call s to the fleet.
-	open func(ctx context.Context, f *fleet, s *server, n int) error
+	open func(ctx context.Context, f *fleet, s *trial.Server, n int) error
 }
 
 func (c client) String() string { return c.name }
@@ -29,18 +26,16 @@ var clients = []client{
 	{"distributed", false, openDistributed},
 }
 
-// A caller makes the call whose ID is in the context. It is safe for concurrent use.
-type caller func(context.Context) error
-
 // A fleet is the replicas of one trial and the resources that they hold.
 type fleet struct {
-	replicas []caller
-	clients  []*testbed.Client
+	protocol protocol
+	replicas []trial.Caller
+	closers  []func()
 	cluster  testbed.Fleet // empty unless the client gossips
 }
 
-func openFleet(ctx context.Context, c client, s *server, n int) (*fleet, error) {
-	f := new(fleet)
+func openFleet(ctx context.Context, c client, p protocol, s *trial.Server, n int) (*fleet, error) {
+	f := &fleet{protocol: p}
 	if err := c.open(ctx, f, s, n); err != nil {
 		f.close()
 		return nil, err
@@ -51,25 +46,18 @@ func openFleet(ctx context.Context, c client, s *server, n int) (*fleet, error) 
 // connect returns a caller with its own connections, whose calls go through a group. Without a
 // group, each call is a single attempt. gRPC's reconnection backoff is left at the default of
 // grpc-go or of failovergrpc.
-func (f *fleet) connect(s *server, group *failover.Config) (caller, error) {
-	// The context of an HTTP dial has the values of the request that caused it.
-	dialHTTP := func(ctx context.Context, _, _ string) (net.Conn, error) { return s.dial(ctx, callIDFrom(ctx)) }
-	dialGRPC := func(ctx context.Context, _ string) (net.Conn, error) { return s.dial(ctx, noCall) }
-	c, err := testbed.NewClient(testbed.ClientConfig{
-		Service: "payments", Group: group, URL: s.URL(), GRPC: s.GRPC,
-		Transport:   &http.Transport{DialContext: dialHTTP, MaxIdleConnsPerHost: 100},
-		GRPCOptions: []grpc.DialOption{grpc.WithContextDialer(dialGRPC)},
-	})
+func (f *fleet) connect(s *trial.Server, group *failover.Config) (trial.Caller, error) {
+	call, closeClient, err := s.Connect(testbed.ClientConfig{Service: "payments", Group: group})
 	if err != nil {
 		return nil, err
 	}
-	f.clients = append(f.clients, c)
-	return func(ctx context.Context) error { return c.Call(ctx, callIDFrom(ctx).String()) }, nil
+	f.closers = append(f.closers, closeClient)
+	return call, nil
 }
 
 func (f *fleet) close() {
-	for _, c := range f.clients {
-		c.Close()
+	for _, closeClient := range f.closers {
+		closeClient()
 	}
 	_ = f.cluster.Close()
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/cenkalti/backoff/v5"
 	"github.com/sony/gobreaker/v2"
+
+	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
 )
 
 const (
@@ -23,7 +25,7 @@ type breaker interface {
 	Execute(func() (any, error)) (any, error)
 }
 
-func openGobreaker(_ context.Context, f *fleet, s *server, n int) error {
+func openGobreaker(_ context.Context, f *fleet, s *trial.Server, n int) error {
 	for range n {
 		if err := addBreaker(f, s, gobreaker.NewCircuitBreaker[any](breakerSettings)); err != nil {
 			return err
@@ -35,7 +37,7 @@ func openGobreaker(_ context.Context, f *fleet, s *server, n int) error {
 // openDistributed adds replicas that share one breaker. In gobreaker v2.4.0, Execute holds the
 // store's lock across the request, so the whole fleet has at most one request in flight. It also
 // reads the state before it takes the lock, so concurrent calls overwrite each other's updates.
-func openDistributed(_ context.Context, f *fleet, s *server, n int) error {
+func openDistributed(_ context.Context, f *fleet, s *trial.Server, n int) error {
 	store := new(memoryStore)
 	for range n {
 		b, err := gobreaker.NewDistributedCircuitBreaker[any](store, breakerSettings)
@@ -51,7 +53,7 @@ func openDistributed(_ context.Context, f *fleet, s *server, n int) error {
 
 // addBreaker adds a replica that sends each attempt through b. The retry loop has a jittered
 // exponential backoff, and stops when b rejects an attempt.
-func addBreaker(f *fleet, s *server, b breaker) error {
+func addBreaker(f *fleet, s *trial.Server, b breaker) error {
 	send, err := f.connect(s, nil)
 	if err != nil {
 		return err
@@ -65,7 +67,7 @@ func addBreaker(f *fleet, s *server, b breaker) error {
 				return nil, send(ctx)
 			})
 			rejected := errors.Is(err, gobreaker.ErrOpenState) || errors.Is(err, gobreaker.ErrTooManyRequests)
-			if err != nil && (rejected || !s.protocol.retryable(err)) {
+			if err != nil && (rejected || !f.protocol.retryable(err)) {
 				err = backoff.Permanent(err)
 			}
 			return nil, err

@@ -41,7 +41,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"runtime"
 	"time"
 
@@ -77,7 +76,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		return err
 	}
 	if o.svg != "" {
-		if err := os.WriteFile(o.svg, []byte(chart(all[0])), 0o644); err != nil {
+		if err := writeChart(o.svg, all[0]); err != nil {
 			return fmt.Errorf("-svg: %w", err)
 		}
 	}

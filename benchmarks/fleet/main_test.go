@@ -5,14 +5,16 @@ import (
 	"encoding/xml"
 	"errors"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/sony/gobreaker/v2"
+
+	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
 )
 
 func mustParse(t *testing.T, args string) options {
@@ -24,9 +26,9 @@ func mustParse(t *testing.T, args string) options {
 	return o
 }
 
-func faultNamed(t *testing.T, name string) fault {
+func faultNamed(t *testing.T, name string) trial.Fault {
 	t.Helper()
-	return mustParse(t, "-fault "+name).faults[0]
+	return mustParse(t, "-fault "+name).faults[0].Fault
 }
 
 func TestArrivals(t *testing.T) {
@@ -48,16 +50,16 @@ func TestArrivals(t *testing.T) {
 }
 
 func TestTally(t *testing.T) {
-	requests := []request{
-		{1, faultStart - 2}, {1, faultStart - 1}, // These precede the fault.
-		{1, faultStart}, {2, faultStart}, {noCall, faultStart}, {noCall, faultStart + onset - 1},
-		{2, faultStart + onset}, {3, faultEnd - 1},
-		{3, faultEnd}, // This follows the fault.
+	requests := []trial.Request{
+		{Call: 1, At: faultStart - 2}, {Call: 1, At: faultStart - 1}, // These precede the fault.
+		{Call: 1, At: faultStart}, {Call: 2, At: faultStart}, {Call: trial.NoCall, At: faultStart}, {Call: trial.NoCall, At: faultStart + onset - 1},
+		{Call: 2, At: faultStart + onset}, {Call: 3, At: faultEnd - 1},
+		{Call: 3, At: faultEnd}, // This follows the fault.
 	}
-	outcomes := []outcome{
-		{at: faultStart - 1, lag: time.Millisecond, failed: true},
-		{at: faultStart, failed: true},
-		{at: faultEnd},
+	outcomes := []trial.Outcome{
+		{At: faultStart - 1, Lag: time.Millisecond, Failed: true},
+		{At: faultStart, Failed: true},
+		{At: faultEnd},
 	}
 	want := result{onsetRequests: 4, laterRequests: 2, retries: 2, calls: 2, succeeded: 1, maxLag: time.Millisecond}
 	if got := tally(outcomes, requests); got != want {
@@ -67,18 +69,18 @@ func TestTally(t *testing.T) {
 
 func TestRecovery(t *testing.T) {
 	const second = time.Second
-	good := outcome{at: trialEnd - 1, latency: maxLatency}
+	good := trial.Outcome{At: trialEnd - 1, Latency: maxLatency}
 	for _, test := range []struct {
 		name     string
-		outcomes []outcome
+		outcomes []trial.Outcome
 		want     string
 	}{
 		{"no calls", nil, "0"},
-		{"call from the fault", []outcome{{at: faultEnd - 1, latency: deadline, failed: true}, good}, "0"},
-		{"failed", []outcome{{at: faultEnd + second}, {at: faultEnd + 2*second, failed: true}, good}, "2.0"},
-		{"delayed", []outcome{{at: faultEnd + 3*second, latency: maxLatency + 1}, good}, "3.0"},
-		{"last second", []outcome{{at: trialEnd - second, failed: true}, good}, "not yet"},
-		{"last call", []outcome{{at: faultEnd + second, failed: true}}, "not yet"},
+		{"call from the fault", []trial.Outcome{{At: faultEnd - 1, Latency: trial.Deadline, Failed: true}, good}, "0"},
+		{"failed", []trial.Outcome{{At: faultEnd + second}, {At: faultEnd + 2*second, Failed: true}, good}, "2.0"},
+		{"delayed", []trial.Outcome{{At: faultEnd + 3*second, Latency: maxLatency + 1}, good}, "3.0"},
+		{"last second", []trial.Outcome{{At: trialEnd - second, Failed: true}, good}, "not yet"},
+		{"last call", []trial.Outcome{{At: faultEnd + second, Failed: true}}, "not yet"},
 	} {
 		if got := recoveryCell(tally(test.outcomes, nil)); got != test.want {
 			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
@@ -103,8 +105,8 @@ func sampleSections(t *testing.T, args string, results ...result) []section {
 	t.Helper()
 	o := mustParse(t, args)
 	var rows []row
-	for i, trial := range o.trials() {
-		rows = append(rows, row{trial, results[i%len(results)]})
+	for i, setup := range o.trials() {
+		rows = append(rows, row{setup, results[i%len(results)]})
 	}
 	return sections(o, rows)
 }
@@ -134,19 +136,28 @@ func TestChartIsWellFormed(t *testing.T) {
 	for args, r := range map[string]result{"-n 3,10,100": {onsetRequests: 730, laterRequests: 9}, "-n 1": {}} {
 		s := sampleSections(t, args, r)[0]
 		s.title += " <&>"
-		text := chart(s)
-		var svg struct {
-			XMLName xml.Name   `xml:"http://www.w3.org/2000/svg svg"`
-			Lines   []struct{} `xml:"polyline"`
+		file := filepath.Join(t.TempDir(), "chart.svg")
+		if err := writeChart(file, s); err != nil {
+			t.Fatal(err)
 		}
-		if err := xml.Unmarshal([]byte(text), &svg); err != nil {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var svg struct {
+			XMLName xml.Name `xml:"http://www.w3.org/2000/svg svg"`
+			Labels  []string `xml:"g>text"`
+		}
+		if err := xml.Unmarshal(text, &svg); err != nil {
 			t.Fatalf("%s: %v", args, err)
 		}
-		if got, want := len(svg.Lines), 3*len(clients); got != want { // two panels and the legend
-			t.Errorf("%s: got %d lines, want %d", args, got, want)
+		for _, c := range clients {
+			if !slices.Contains(svg.Labels, c.name) {
+				t.Errorf("%s: the legend lacks %s", args, c)
+			}
 		}
 		for _, invalid := range []string{"NaN", "Inf", "%!", `=""`} {
-			if strings.Contains(text, invalid) {
+			if strings.Contains(string(text), invalid) {
 				t.Errorf("%s: the chart contains %q", args, invalid)
 			}
 		}
@@ -185,14 +196,14 @@ func TestInterruptedRunPrintsNothing(t *testing.T) {
 }
 
 // start starts a server and a fleet of two replicas, and closes both when the test ends.
-func start(t *testing.T, p protocol, c client) (*server, *fleet) {
+func start(t *testing.T, p protocol, c client) (*trial.Server, *fleet) {
 	t.Helper()
-	s, err := newServer(t.Context(), p, 1)
+	s, err := trial.NewServer(t.Context(), p.grpc, serviceTime, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Close)
-	f, err := openFleet(t.Context(), c, s, 2)
+	f, err := openFleet(t.Context(), c, p, s, 2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -200,10 +211,10 @@ func start(t *testing.T, p protocol, c client) (*server, *fleet) {
 	return s, f
 }
 
-func loggedCalls(s *server) []callID {
-	var ids []callID
-	for _, r := range s.log.since(time.Now()) {
-		ids = append(ids, r.call)
+func loggedCalls(s *trial.Server) []trial.CallID {
+	var ids []trial.CallID
+	for _, r := range s.Requests(time.Now()) {
+		ids = append(ids, r.Call)
 	}
 	return ids
 }
@@ -214,11 +225,11 @@ func TestClientsCompleteACall(t *testing.T) {
 			t.Run(p.name+"/"+c.name, func(t *testing.T) {
 				s, f := start(t, p, c)
 				for i, call := range f.replicas {
-					if err := call(withCallID(t.Context(), callID(i+1))); err != nil {
+					if err := call(trial.WithCallID(t.Context(), trial.CallID(i+1))); err != nil {
 						t.Fatal(err)
 					}
 				}
-				if got := slices.Compact(loggedCalls(s)); !slices.Equal(got, []callID{1, 2}) {
+				if got := slices.Compact(loggedCalls(s)); !slices.Equal(got, []trial.CallID{1, 2}) {
 					t.Errorf("the server recorded the calls %v, want 1 and 2", got)
 				}
 			})
@@ -230,7 +241,7 @@ func TestGobreakerRetriesUnavailableButNotInternal(t *testing.T) {
 	for _, p := range protocols {
 		for name, want := range map[string]int{"500": 1, "503": maxAttempts} {
 			s, f := start(t, p, client{open: openGobreaker})
-			s.inject(faultNamed(t, name))
+			s.Inject(faultNamed(t, name))
 			err := f.replicas[0](t.Context())
 			if got := len(loggedCalls(s)); err == nil || got != want {
 				t.Errorf("%s, %s: got %v after %d requests, want an error after %d", p, name, err, got, want)
@@ -241,7 +252,7 @@ func TestGobreakerRetriesUnavailableButNotInternal(t *testing.T) {
 
 func TestDistributedBreakerOpensForAllReplicas(t *testing.T) {
 	s, f := start(t, protocols[0], client{open: openDistributed})
-	s.inject(faultNamed(t, "503"))
+	s.Inject(faultNamed(t, "503"))
 	_, _ = f.replicas[0](t.Context()), f.replicas[0](t.Context()) // These make six attempts.
 	if err := f.replicas[1](t.Context()); !errors.Is(err, gobreaker.ErrOpenState) {
 		t.Errorf("the other replica got %v, want an open breaker", err)
@@ -251,36 +262,17 @@ func TestDistributedBreakerOpensForAllReplicas(t *testing.T) {
 func TestRefusedDialsAreRecorded(t *testing.T) {
 	for _, p := range protocols {
 		s, f := start(t, p, client{open: openGobreaker})
-		s.inject(faultNamed(t, "refused"))
-		err := f.replicas[0](withCallID(t.Context(), 7))
-		want := map[string]callID{"http": 7, "grpc": noCall}[p.name]
+		s.Inject(faultNamed(t, "refused"))
+		err := f.replicas[0](trial.WithCallID(t.Context(), 7))
+		want := map[string]trial.CallID{"http": 7, "grpc": trial.NoCall}[p.name]
 		if got := loggedCalls(s); err == nil || !slices.Contains(got, want) {
 			t.Errorf("%s: got %v and the calls %v, want an error and call %v", p, err, got, want)
 		}
-		if err := s.restore(t.Context()); err != nil {
+		if err := s.Restore(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if err := f.replicas[1](t.Context()); err != nil {
 			t.Errorf("%s: a call failed after the fault: %v", p, err)
 		}
 	}
-}
-
-func TestHangHoldsRequestsUntilRestored(t *testing.T) {
-	s, _ := start(t, protocols[0], client{open: openGobreaker})
-	hang := faultNamed(t, "hang")
-	synctest.Test(t, func(t *testing.T) {
-		s.inject(hang)
-		responses := make(chan error, 1)
-		go func() { responses <- s.handle(t.Context(), "1") }()
-		ctx, cancel := context.WithTimeout(t.Context(), attemptTimeout)
-		defer cancel()
-		if s.handle(ctx, "2") == nil || len(responses) > 0 {
-			t.Error("a request completed during the fault")
-		}
-		s.restore(t.Context())
-		if err := <-responses; err != nil {
-			t.Errorf("got %v after the fault, want success", err)
-		}
-	})
 }

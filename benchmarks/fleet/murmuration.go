@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/retry"
@@ -15,7 +16,7 @@ import (
 // the gossip about a join learns of it only from the next exchange of full member lists.
 const formationTimeout = 5 * time.Minute
 
-func openAlone(_ context.Context, f *fleet, s *server, n int) error {
+func openAlone(_ context.Context, f *fleet, s *trial.Server, n int) error {
 	for range n {
 		if err := addGroup(f, s, nil); err != nil {
 			return err
@@ -24,7 +25,7 @@ func openAlone(_ context.Context, f *fleet, s *server, n int) error {
 	return nil
 }
 
-func openCluster(ctx context.Context, f *fleet, s *server, n int) error {
+func openCluster(ctx context.Context, f *fleet, s *trial.Server, n int) error {
 	// The random name and key keep concurrent fleets apart, even if one reuses another's port.
 	key := make([]byte, 32)
 	_, _ = rand.Read(key) // It never returns an error.
@@ -46,7 +47,7 @@ func openCluster(ctx context.Context, f *fleet, s *server, n int) error {
 }
 
 // addGroup adds a replica with the configuration of the project's README. The cluster may be nil.
-func addGroup(f *fleet, s *server, cluster failover.Cluster) error {
+func addGroup(f *fleet, s *trial.Server, cluster failover.Cluster) error {
 	call, err := f.connect(s, &failover.Config{
 		Cluster:   cluster,
 		Endpoints: []failover.Endpoint{{URL: s.URL()}},

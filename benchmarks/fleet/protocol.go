@@ -14,6 +14,7 @@ import (
 type protocol struct {
 	name  string
 	title string // for tables and charts
+	grpc  bool
 
 	// retryable reports whether Murmuration's defaults would retry an attempt that failed with err.
 	retryable func(err error) bool
@@ -22,8 +23,8 @@ type protocol struct {
 func (p protocol) String() string { return p.name }
 
 var protocols = []protocol{
-	{"http", "HTTP", retryableHTTP},
-	{"grpc", "gRPC", retryableGRPC},
+	{"http", "HTTP", false, retryableHTTP},
+	{"grpc", "gRPC", true, retryableGRPC},
 }
 
 func retryableHTTP(err error) bool {

@@ -1,6 +1,10 @@
 package main
 
-import "time"
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
+)
 
 const (
 	onset      = 5 * time.Second        // first part of the fault, in which clients detect it
@@ -10,13 +14,6 @@ const (
 	// proves little, because it may go to one of the replicas that have already recovered.
 	minRecovered = time.Second
 )
-
-// An outcome records one call. Its lag and latency both count from the scheduled arrival.
-type outcome struct {
-	at           time.Duration // scheduled arrival, since the start of the trial
-	lag, latency time.Duration
-	failed       bool
-}
 
 // A result summarizes one trial.
 type result struct {
@@ -35,16 +32,16 @@ func (r result) laterRate() float64 {
 }
 
 // tally summarizes a trial. The outcomes and the requests must both be in order of time.
-func tally(outcomes []outcome, requests []request) result {
+func tally(outcomes []trial.Outcome, requests []trial.Request) result {
 	var r result
-	seen := make(map[callID]bool)
+	seen := make(map[trial.CallID]bool)
 	for _, req := range requests {
-		isRetry := req.call != noCall && seen[req.call]
-		seen[req.call] = true
-		if req.at < faultStart || req.at >= faultEnd {
+		isRetry := req.Call != trial.NoCall && seen[req.Call]
+		seen[req.Call] = true
+		if req.At < faultStart || req.At >= faultEnd {
 			continue
 		}
-		if req.at < faultStart+onset {
+		if req.At < faultStart+onset {
 			r.onsetRequests++
 		} else {
 			r.laterRequests++
@@ -54,17 +51,17 @@ func tally(outcomes []outcome, requests []request) result {
 		}
 	}
 	for i, o := range outcomes {
-		r.maxLag = max(r.maxLag, o.lag)
-		if o.at < faultStart {
+		r.maxLag = max(r.maxLag, o.Lag)
+		if o.At < faultStart {
 			continue
 		}
 		r.calls++
-		if !o.failed {
+		if !o.Failed {
 			r.succeeded++
 		}
-		if o.at >= faultEnd && (o.failed || o.latency > maxLatency) {
-			r.recovery = o.at - faultEnd
-			r.unrecovered = o.at >= trialEnd-minRecovered || i == len(outcomes)-1
+		if o.At >= faultEnd && (o.Failed || o.Latency > maxLatency) {
+			r.recovery = o.At - faultEnd
+			r.unrecovered = o.At >= trialEnd-minRecovered || i == len(outcomes)-1
 		}
 	}
 	return r

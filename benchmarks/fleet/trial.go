@@ -5,12 +5,12 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 const (
-	deadline       = 10 * time.Second // of each call, from its arrival
-	attemptTimeout = time.Second      // of each attempt, with every client
+	attemptTimeout = time.Second // of each attempt, with every client
 
 	// These times count from the start of a trial.
 	faultStart = 8 * time.Second
@@ -18,8 +18,8 @@ const (
 	trialEnd   = faultEnd + 6*time.Second
 )
 
-// A trial is one fleet that calls one server through one fault.
-type trial struct {
+// A setup describes a trial: one fleet that calls one server through one fault.
+type setup struct {
 	protocol protocol
 	fault    fault
 	client   client
@@ -41,31 +41,20 @@ func arrivals(seed uint64, rate float64, size int, length time.Duration) (times 
 }
 
 // run starts each call on schedule, whether or not earlier calls have returned.
-func (t trial) run(ctx context.Context) (result, error) {
-	s, err := newServer(ctx, t.protocol, t.seed)
+func (t setup) run(ctx context.Context) (result, error) {
+	s, err := trial.NewServer(ctx, t.protocol.grpc, serviceTime, t.seed)
 	if err != nil {
 		return result{}, err
 	}
 	defer s.Close()
-	f, err := openFleet(ctx, t.client, s, t.replicas)
+	f, err := openFleet(ctx, t.client, t.protocol, s, t.replicas)
 	if err != nil {
 		return result{}, err
 	}
 	defer f.close()
 
 	times, replicas := arrivals(t.seed, t.rate, t.replicas, trialEnd)
-	outcomes := make([]outcome, len(times))
-	start := time.Now()
-	call := func(i int) {
-		due, o := start.Add(times[i]), &outcomes[i]
-		ctx, cancel := context.WithDeadline(withCallID(ctx, callID(i+1)), due.Add(deadline))
-		defer cancel()
-		o.at, o.lag = times[i], time.Since(due)
-		o.failed = f.replicas[replicas[i]](ctx) != nil
-		o.latency = time.Since(due)
-	}
-	testbed.Drive(ctx, start, times, call,
-		testbed.Event{At: faultStart, Do: func() { s.inject(t.fault) }},
-		testbed.Event{At: faultEnd, Do: func() { err = s.restore(ctx) }})
-	return tally(outcomes, s.log.since(start)), err
+	schedule := trial.Schedule{Arrivals: times, Fault: t.fault.Fault, From: faultStart, To: faultEnd}
+	outcomes, requests, err := schedule.Run(ctx, s, func(i int) trial.Caller { return f.replicas[replicas[i]] })
+	return tally(outcomes, requests), err
 }

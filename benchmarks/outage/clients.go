@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"math"
-	"net"
 	"net/http"
 	"time"
 
@@ -14,16 +13,22 @@ import (
 	"google.golang.org/grpc"
 	grpcbackoff "google.golang.org/grpc/backoff"
 
+	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// A caller makes one call, including its retries. It is safe for concurrent use.
-type caller func(context.Context, phase) error
+// A protocol selects HTTP or gRPC.
+type protocol int
+
+const (
+	overHTTP protocol = iota
+	overGRPC
+)
 
 // An opener creates a client of the server, and a function that releases the client's resources.
-type opener func(*server) (caller, func(), error)
+type opener func(*trial.Server) (trial.Caller, func(), error)
 
 // A client is a library in one configuration. benchmarks/README.md lists the configurations.
 type client struct {
@@ -64,23 +69,12 @@ var grpcRetries = []grpc.DialOption{
 	}),
 }
 
-// openClient creates a client with its own connections, whose dials the server counts.
-func openClient(s *server, config testbed.ClientConfig) (caller, func(), error) {
-	dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return s.dial(ctx, addr) }
-	config.URL, config.GRPC = s.URL(), s.GRPC
-	config.Transport = &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 100}
-	config.GRPCOptions = append([]grpc.DialOption{grpc.WithContextDialer(s.dial)}, config.GRPCOptions...)
-	c, err := testbed.NewClient(config)
-	if err != nil {
-		return nil, nil, err
-	}
-	return func(ctx context.Context, p phase) error { return c.Call(ctx, string(p)) }, c.Close, nil
+func openPlain(s *trial.Server) (trial.Caller, func(), error) {
+	return s.Connect(testbed.ClientConfig{})
 }
 
-func openPlain(s *server) (caller, func(), error) { return openClient(s, testbed.ClientConfig{}) }
-
-func openRetryableHTTP(s *server) (caller, func(), error) {
-	return openClient(s, testbed.ClientConfig{Middleware: func(base http.RoundTripper) http.RoundTripper {
+func openRetryableHTTP(s *trial.Server) (trial.Caller, func(), error) {
+	return s.Connect(testbed.ClientConfig{Middleware: func(base http.RoundTripper) http.RoundTripper {
 		c := retryablehttp.NewClient()
 		c.HTTPClient, c.Logger = &http.Client{Transport: base}, nil
 		c.RetryMax, c.RetryWaitMax = math.MaxInt, maxBackoff
@@ -88,34 +82,34 @@ func openRetryableHTTP(s *server) (caller, func(), error) {
 	}})
 }
 
-func openFailsafe(s *server) (caller, func(), error) {
+func openFailsafe(s *trial.Server) (trial.Caller, func(), error) {
 	attempt, closeClient, err := openPlain(s)
 	policy := retrypolicy.NewBuilder[any]().WithMaxRetries(-1).
 		WithBackoff(500*time.Millisecond, maxBackoff).WithJitterFactor(0.25).Build()
-	return func(ctx context.Context, p phase) error {
-		return failsafe.With(policy).WithContext(ctx).Run(func() error { return attempt(ctx, p) })
+	return func(ctx context.Context) error {
+		return failsafe.With(policy).WithContext(ctx).Run(func() error { return attempt(ctx) })
 	}, closeClient, err
 }
 
-func openBackoff(s *server) (caller, func(), error) {
+func openBackoff(s *trial.Server) (trial.Caller, func(), error) {
 	attempt, closeClient, err := openPlain(s)
-	return func(ctx context.Context, p phase) error {
+	return func(ctx context.Context) error {
 		b := backoff.NewExponentialBackOff()
 		b.MaxInterval = maxBackoff
-		operation := func() (any, error) { return nil, attempt(ctx, p) }
+		operation := func() (any, error) { return nil, attempt(ctx) }
 		_, err := backoff.Retry(ctx, operation, backoff.WithBackOff(b))
 		return err
 	}, closeClient, err
 }
 
-func openGRPCRetries(s *server) (caller, func(), error) {
-	return openClient(s, testbed.ClientConfig{GRPCOptions: grpcRetries})
+func openGRPCRetries(s *trial.Server) (trial.Caller, func(), error) {
+	return s.Connect(testbed.ClientConfig{GRPCOptions: grpcRetries})
 }
 
 // murmuration returns an opener of groups with the configuration of the project's README.
 func murmuration(await time.Duration) opener {
-	return func(s *server) (caller, func(), error) {
-		return openClient(s, testbed.ClientConfig{Service: "payments", Group: &failover.Config{
+	return func(s *trial.Server) (trial.Caller, func(), error) {
+		return s.Connect(testbed.ClientConfig{Service: "payments", Group: &failover.Config{
 			Endpoints: []failover.Endpoint{{URL: s.URL()}},
 			Retry:     retry.Policy{AttemptTimeout: time.Second},
 			Await:     await,

@@ -12,6 +12,7 @@ import (
 	"github.com/failsafe-go/failsafe-go/retrypolicy"
 	"github.com/hashicorp/go-retryablehttp"
 
+	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
@@ -71,7 +72,7 @@ func failsafeGetter(t target) (getter, error) {
 		retrypolicy.NewBuilder[any]().WithMaxRetries(-1).WithBackoff(minBackoff, maxBackoff).WithJitterFactor(jitter).Build(),
 	}
 	if t.limit > 0 {
-		policies = append(policies, bulkhead.NewBuilder[any](uint(t.limit)).WithMaxWaitTime(deadline).Build())
+		policies = append(policies, bulkhead.NewBuilder[any](uint(t.limit)).WithMaxWaitTime(trial.Deadline).Build())
 	}
 	attempt := t.via(t.base)
 	return func(ctx context.Context) error {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
@@ -48,7 +49,7 @@ func generateLoad(ctx context.Context, j job, out *json.Encoder) error {
 	stopWatching := watchMemory(ctx)
 	testbed.Drive(ctx, j.Start, times, func(i int) {
 		arrival := j.Start.Add(times[i])
-		ctx, cancel := context.WithDeadline(ctx, arrival.Add(deadline))
+		ctx, cancel := context.WithDeadline(ctx, arrival.Add(trial.Deadline))
 		defer cancel()
 		lag := time.Since(arrival)
 		err := get(ctx)

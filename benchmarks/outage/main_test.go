@@ -5,28 +5,31 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
 )
 
 func TestTally(t *testing.T) {
-	outcomes := []outcome{
-		{phase: before, latency: time.Hour, failed: true},
-		{phase: after, latency: time.Hour, failed: true},
-		{phase: after, lag: time.Millisecond},
+	outcomes := []trial.Outcome{
+		{At: 0, Latency: time.Hour, Failed: true},
+		{At: time.Hour, Latency: time.Hour, Failed: true},
+		{At: time.Hour, Lag: time.Millisecond},
 	}
 	for i := 200; i > 0; i-- {
 		latency := time.Duration(i) * time.Second
-		outcomes = append(outcomes, outcome{phase: during, latency: latency, failed: i <= 3})
+		outcomes = append(outcomes, trial.Outcome{At: warmUp, Latency: latency, Failed: i <= 3})
 	}
 	want := result{
 		failed: 5, failedAfter: 1, maxLag: time.Millisecond,
-		calls: 200, requests: 300, failedDuring: 3, p99: 198 * time.Second, timeToFailure: 6 * time.Second,
+		calls: 200, requests: 3, failedDuring: 3, p99: 198 * time.Second, timeToFailure: 6 * time.Second,
 	}
-	if got := tally(outcomes, 300); got != want {
+	// Only refused dials and the requests of call 4, which arrived during the fault, count.
+	requests := []trial.Request{{Call: 1}, {Call: 2}, {Call: 4}, {Call: 4}, {Refused: true}}
+	if got := tally(faults[0], outcomes, requests); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	if got := tally(nil, 0); got != (result{}) {
+	if got := tally(faults[0], nil, nil); got != (result{}) {
 		t.Errorf("got %+v without calls, want the zero result", got)
 	}
 }
@@ -66,9 +69,9 @@ func TestTables(t *testing.T) {
 }
 
 // connect starts a server and a client of it, and closes both when the test ends.
-func connect(t *testing.T, c client) (*server, caller) {
+func connect(t *testing.T, c client) (*trial.Server, trial.Caller) {
 	t.Helper()
-	s, err := newServer(t.Context(), c.protocol)
+	s, err := trial.NewServer(t.Context(), c.protocol == overGRPC, serviceTime, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,10 +90,10 @@ func TestClientsCompleteACall(t *testing.T) {
 			s, call := connect(t, c)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			if err := call(ctx, during); err != nil {
+			if err := call(ctx); err != nil {
 				t.Fatal(err)
 			}
-			if s.requests.Load() == 0 {
+			if len(s.Requests(time.Now())) == 0 {
 				t.Error("the server counted no request")
 			}
 		})
@@ -99,19 +102,19 @@ func TestClientsCompleteACall(t *testing.T) {
 
 func TestFaultsFailCallsUntilRestored(t *testing.T) {
 	plain := []client{{"HTTP", overHTTP, openPlain}, {"gRPC", overGRPC, openPlain}}
-	injections := map[string]func(*server){"stop": (*server).Stop, "reject": (*server).reject}
+	injections := map[string]trial.Fault{"stop": stop, "reject": reject}
 	for _, c := range plain {
-		for name, inject := range injections {
+		for name, f := range injections {
 			t.Run(c.name+"/"+name, func(t *testing.T) {
 				s, call := connect(t, c)
-				inject(s)
-				if call(t.Context(), during) == nil {
+				s.Inject(f)
+				if call(t.Context()) == nil {
 					t.Error("a call succeeded during the fault")
 				}
-				if s.requests.Load() == 0 {
+				if len(s.Requests(time.Now())) == 0 {
 					t.Error("the failed attempt was not counted")
 				}
-				if err := s.restore(t.Context()); err != nil {
+				if err := s.Restore(t.Context()); err != nil {
 					t.Fatal(err)
 				}
 				// A new client has no reconnection backoff to wait for.
@@ -120,28 +123,12 @@ func TestFaultsFailCallsUntilRestored(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer closeClient()
-				if err := call(t.Context(), after); err != nil {
+				if err := call(t.Context()); err != nil {
 					t.Errorf("a call failed after the fault: %v", err)
 				}
 			})
 		}
 	}
-}
-
-func TestPauseHoldsRequests(t *testing.T) {
-	s, _ := connect(t, clients[0])
-	synctest.Test(t, func(t *testing.T) {
-		s.pause()
-		time.AfterFunc(3*time.Second, func() { s.restore(t.Context()) })
-		start := time.Now()
-		err := s.handle(t.Context(), string(before))
-		if got, want := time.Since(start), 3*time.Second+serviceTime; err != nil || got != want {
-			t.Errorf("handle returned %v after %v, want nil after %v", err, got, want)
-		}
-		if n := s.requests.Load(); n != 0 {
-			t.Errorf("counted %d requests of a call that arrived before the fault", n)
-		}
-	})
 }
 
 func TestInvalidArguments(t *testing.T) {

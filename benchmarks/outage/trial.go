@@ -2,44 +2,49 @@ package main
 
 import (
 	"context"
+	"net/http"
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
+	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
 )
 
 const (
-	deadline = 10 * time.Second // of each call, from its arrival
-	warmUp   = 5 * time.Second  // healthy traffic before the fault
-	coolDown = 15 * time.Second // healthy traffic after the fault
+	serviceTime = 20 * time.Millisecond // of each successful request
+	warmUp      = 5 * time.Second       // healthy traffic before the fault
+	coolDown    = 15 * time.Second      // healthy traffic after the fault
 )
 
 // A fault is a period in which the server misbehaves.
 type fault struct {
 	name     string
 	duration time.Duration
-	inject   func(*server)
+	trial.Fault
 }
+
+var (
+	stop   = trial.Fault{Refuses: true}
+	reject = trial.Fault{ErrorRatio: 1, Status: http.StatusBadGateway}
+)
 
 // faults are the columns of the tables. The last one is the long outage.
 var faults = []fault{
-	{"restart, 2 s", 2 * time.Second, (*server).Stop},
-	{"restart, 5 s", 5 * time.Second, (*server).Stop},
-	{"502 or UNAVAILABLE, 3 s", 3 * time.Second, (*server).reject},
-	{"pause, 3 s", 3 * time.Second, (*server).pause},
-	{"outage, 30 s", 30 * time.Second, (*server).Stop},
+	{"restart, 2 s", 2 * time.Second, stop},
+	{"restart, 5 s", 5 * time.Second, stop},
+	{"502 or UNAVAILABLE, 3 s", 3 * time.Second, reject},
+	{"pause, 3 s", 3 * time.Second, trial.Fault{Hangs: true}},
+	{"outage, 30 s", 30 * time.Second, stop},
 }
 
 func (f fault) trialLength() time.Duration { return warmUp + f.duration + coolDown }
 
-// A phase says when a call arrived, relative to the fault. Requests carry their call's phase, so
-// that the server can attribute retries to it.
-type phase string
+// A phase says when a call arrived, relative to the fault.
+type phase int
 
 const (
-	before phase = "before"
-	during phase = "during"
-	after  phase = "after"
+	before phase = iota
+	during
+	after
 )
 
 func (f fault) phaseAt(t time.Duration) phase {
@@ -52,17 +57,10 @@ func (f fault) phaseAt(t time.Duration) phase {
 	return after
 }
 
-// An outcome records one call. Its lag and latency both count from the scheduled arrival.
-type outcome struct {
-	phase        phase
-	lag, latency time.Duration
-	failed       bool
-}
-
 // runTrial makes a call at each of the given times, whether or not earlier calls have returned,
 // against a new server that suffers the fault.
 func runTrial(ctx context.Context, c client, f fault, times []time.Duration) (result, error) {
-	s, err := newServer(ctx, c.protocol)
+	s, err := trial.NewServer(ctx, c.protocol == overGRPC, serviceTime, 0)
 	if err != nil {
 		return result{}, err
 	}
@@ -73,20 +71,9 @@ func runTrial(ctx context.Context, c client, f fault, times []time.Duration) (re
 	}
 	defer closeClient()
 
-	outcomes := make([]outcome, len(times))
-	start := time.Now()
-	makeCall := func(i int) {
-		arrival, o := start.Add(times[i]), &outcomes[i]
-		ctx, cancel := context.WithDeadline(ctx, arrival.Add(deadline))
-		defer cancel()
-		o.phase, o.lag = f.phaseAt(times[i]), time.Since(arrival)
-		o.failed = call(ctx, o.phase) != nil
-		o.latency = time.Since(arrival)
-	}
-	testbed.Drive(ctx, start, times, makeCall,
-		testbed.Event{At: warmUp, Do: func() { f.inject(s) }},
-		testbed.Event{At: warmUp + f.duration, Do: func() { err = s.restore(ctx) }})
-	return tally(outcomes, int(s.requests.Load())), err
+	schedule := trial.Schedule{Arrivals: times, Fault: f.Fault, From: warmUp, To: warmUp + f.duration}
+	outcomes, requests, err := schedule.Run(ctx, s, func(int) trial.Caller { return call })
+	return tally(f, outcomes, requests), err
 }
 
 // A result summarizes one trial.
@@ -101,23 +88,28 @@ type result struct {
 	timeToFailure                 time.Duration // sum over the failed calls
 }
 
-func tally(outcomes []outcome, requests int) result {
-	r := result{requests: requests}
+func tally(f fault, outcomes []trial.Outcome, requests []trial.Request) result {
+	var r result
+	for _, req := range requests {
+		if req.Refused || req.Call != trial.NoCall && f.phaseAt(outcomes[req.Call-1].At) == during {
+			r.requests++
+		}
+	}
 	var latencies []time.Duration
 	for _, o := range outcomes {
-		r.maxLag = max(r.maxLag, o.lag)
-		if o.phase == during {
-			latencies = append(latencies, o.latency)
+		r.maxLag = max(r.maxLag, o.Lag)
+		if f.phaseAt(o.At) == during {
+			latencies = append(latencies, o.Latency)
 		}
-		if !o.failed {
+		if !o.Failed {
 			continue
 		}
 		r.failed++
-		switch o.phase {
+		switch f.phaseAt(o.At) {
 		case before:
 		case during:
 			r.failedDuring++
-			r.timeToFailure += o.latency
+			r.timeToFailure += o.Latency
 		case after:
 			r.failedAfter++
 		}
