@@ -5,13 +5,13 @@ import (
 	"errors"
 	"math"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -49,7 +49,7 @@ func TestThrottlingAdmitsAFraction(t *testing.T) {
 }
 
 func TestRefusalHasSourceAndEvidence(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		evidence := breaker.Evidence{Steward: "m3", State: "dim", Failures: 9, Outcomes: 10, Reporters: 4}
 		for _, early := range []bool{false, true} { // early: the advice is published before the breaker exists
 			c := newAdvisor()
@@ -126,7 +126,7 @@ func TestClusterDoesNotDelayLocalTrip(t *testing.T) {
 // TestClusterHandlesPartialFailures checks that a coordinated cluster handles partial failures, and
 // that the local breaker opens only if almost no call succeeds.
 func TestClusterHandlesPartialFailures(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		for _, tc := range []struct {
 			lately   bool
 			failures int // of ten calls

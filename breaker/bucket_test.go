@@ -3,13 +3,14 @@ package breaker
 import (
 	"context"
 	"testing"
-	"testing/synctest"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestShardedBucketLosesNoSuccess checks that a busy bucket switches to a sharded counter without
 // losing a count.
 func TestShardedBucketLosesNoSuccess(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := New("e", Config{FailureRatio: .5, ConsecutiveFailures: -1})
 		const successes = shardThreshold + 100
 		for range successes {

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/attempts/middleware"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestCancelledCalls checks that a cancelled call counts as a timeout only if it is overdue, at an
@@ -40,7 +40,7 @@ func TestCancelledCalls(t *testing.T) {
 		"a stream that nobody has opened":         {after: second, mark: stream(false), counts: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				cl := newCluster()
 				tc.config.Service, tc.config.Cluster, tc.config.AttemptTimeout = "svc", cl, tc.timeout
 				b := breaker.New("a", tc.config)
@@ -88,7 +88,7 @@ func TestClientChosenDeadline(t *testing.T) {
 		"and nobody is answered in it": {own: true, hangs: true, counts: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				cl := newCluster()
 				b := breaker.New("a", breaker.Config{Service: "svc", Cluster: cl, AttemptTimeout: tc.timeout})
 				for range 200 {
@@ -126,7 +126,7 @@ func TestClientChosenDeadline(t *testing.T) {
 // TestSimultaneousCancellationsCountOnce checks that a user who leaves a page with a dozen slow
 // charts counts as one cancellation.
 func TestSimultaneousCancellationsCountOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := breaker.New("a", breaker.Config{})
 		for range 200 {
 			_, _ = ask(t, b, time.Minute, usual)
@@ -159,7 +159,7 @@ func TestSimultaneousCancellationsCountOnce(t *testing.T) {
 // sending and cancelling a dozen slow requests between two requests of other clients.
 func TestUntrustedClientAtQuietServer(t *testing.T) {
 	for _, gap := range []time.Duration{400 * time.Millisecond, 5 * time.Second} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			b := breaker.New("a", breaker.Config{})
 			for range 100 {
 				time.Sleep(gap)
@@ -185,7 +185,7 @@ func TestUntrustedClientAtQuietServer(t *testing.T) {
 // TestMostlyAbandonedCalls checks that calls which most users abandon, such as suggestions that
 // take a language model two seconds, do not open the breaker.
 func TestMostlyAbandonedCalls(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := breaker.New("a", breaker.Config{})
 		call := func(leaves time.Duration) error {
 			ctx, cancel := context.WithCancel(t.Context())
@@ -215,7 +215,7 @@ func TestMostlyAbandonedCalls(t *testing.T) {
 // TestLongPollsDoNotAffectTiming checks that long polls that get a response just before their end
 // affect neither the timeout diagnosis nor the latency estimate.
 func TestLongPollsDoNotAffectTiming(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		cl := newCluster()
 		c := in(cl)
 		c.AttemptTimeout = 30 * time.Second

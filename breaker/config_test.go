@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // fields returns the names of the fields that a joined error reports as invalid.
@@ -112,7 +112,7 @@ func TestLocalRules(t *testing.T) {
 // TestStreakIsWithinRollingWindow checks that consecutive failures count only within the rolling
 // window.
 func TestStreakIsWithinRollingWindow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := breaker.New("a", breaker.Config{Window: 10 * time.Second, ConsecutiveFailures: 10})
 		for range 40 {
 			times(1, b, errDown)

@@ -3,11 +3,11 @@ package breaker_test
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // ask makes a call with a deadline to an endpoint that responds with the latency takes. It returns
@@ -42,7 +42,7 @@ func TestShortDeadlinesAreNeutral(t *testing.T) {
 		"in a cluster":                      usual + usual/10,
 		"in a cluster that knows no better": 25 * time.Millisecond, // a threshold below the usual latency
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			c := breaker.Config{}
 			if thr > 0 {
 				cl := newCluster()
@@ -79,7 +79,7 @@ func TestDeadlinesDetectUnresponsiveEndpoint(t *testing.T) {
 		"impatient in a cluster": {usual + usual/2, 2 * usual, true, 20 + 6},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				c := breaker.Config{ConsecutiveFailures: row} // so that it has no concurrency limit
 				if tc.thr > 0 {
 					cl := newCluster()
@@ -106,7 +106,7 @@ func TestDeadlinesDetectUnresponsiveEndpoint(t *testing.T) {
 // TestImpossibleDeadlinesAreNeutral checks that deadlines too short for any response are never
 // evidence, however many are missed.
 func TestImpossibleDeadlinesAreNeutral(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := breaker.New("a", breaker.Config{})
 		for range 1000 {
 			if refused, _ := ask(t, b, time.Millisecond, usual); refused {
@@ -119,7 +119,7 @@ func TestImpossibleDeadlinesAreNeutral(t *testing.T) {
 // TestLongPolls checks that long polls that end without an event do not open the breaker, and do
 // not block other probes.
 func TestLongPolls(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := breaker.New("a", breaker.Config{})
 		poll := func() {
 			ctx, cancel := context.WithTimeout(breaker.WithLongPoll(t.Context()), 30*time.Second)

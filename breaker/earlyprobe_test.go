@@ -4,19 +4,19 @@ import (
 	"context"
 	"net"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestHasten checks that Hasten lets one probe through after half a second, and that the breaker
 // follows its OpenTimeout again if that probe fails.
 func TestHasten(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := breaker.New("a", breaker.Config{OpenTimeout: 10 * time.Second})
 		if b.Hasten() {
 			t.Error("a closed breaker has a probe to hasten")
@@ -53,7 +53,7 @@ func TestHastenRespectsAdvice(t *testing.T) {
 		"retries are off": {AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster},
 		"frozen":          {AdmitRatio: model.AdmitAll, Frozen: true},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			cl := newCluster()
 			b := breaker.New("a", in(cl))
 			times(row, b, errDown)
@@ -73,7 +73,7 @@ func TestOnlyEndpointIsProbedEarly(t *testing.T) {
 		"nobody is heard":      {AdmitRatio: model.AdmitAll},
 		"the cluster is quiet": {AdmitRatio: model.AdmitAll, FreshVerdicts: 3, RecentlyCoordinated: true},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			cl := newCluster()
 			b := breaker.New("a", in(cl))
 			breaker.RecordOf(b).OnlyEndpoint.Store(true)
@@ -97,7 +97,7 @@ func TestRestart(t *testing.T) {
 	for gone, late := range map[time.Duration]time.Duration{
 		15 * time.Millisecond: 20 * time.Millisecond, 200 * time.Millisecond: 160 * time.Millisecond, time.Minute: 500 * time.Millisecond,
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			b := breaker.New("a", breaker.Config{})
 			breaker.RecordOf(b).OnlyEndpoint.Store(true)
 			began := time.Now()
@@ -129,7 +129,7 @@ func TestOnlyADefaultBreakerProbesEarly(t *testing.T) {
 		{breaker.Config{OpenTimeout: 10 * time.Second}, unreached, time.Second},
 		{breaker.Config{ConsecutiveFailures: 10}, errDown, 10 * time.Second},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			b := breaker.New("a", test.config)
 			times(10, b, test.err)
 			time.Sleep(test.openFor)

@@ -7,14 +7,14 @@ import (
 	"net"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 func TestOpenErrorOfTheLocalMachine(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := breaker.New("eu", breaker.Config{Service: "payments", OpenTimeout: time.Minute})
 		times(row, b, errDown)
 		time.Sleep(6 * time.Second)
@@ -50,7 +50,7 @@ func TestOpenErrorNamesTheRule(t *testing.T) {
 		"the share of failures": {ok: 12, failed: 9, again: 1, config: breaker.Config{ConsecutiveFailures: 10, Window: 10 * time.Second, MinRequests: 25, FailureRatio: .5}, want: "13 of 26 attempts failed within 10 s"},
 		"a share without rows":  {config: breaker.Config{ConsecutiveFailures: -1, MinRequests: 20}, want: "the last 20 attempts failed"},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			b := breaker.New("a", tc.config)
 			times(tc.ok, b, nil)
 			times(tc.failed, b, errDown)

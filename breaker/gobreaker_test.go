@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -75,7 +76,7 @@ type twins struct {
 func checkProperty(t *testing.T, prop func(*rapid.T)) {
 	property.Check(t, func(r *rapid.T) {
 		var failure any
-		synctest.Test(t, func(*testing.T) {
+		virtualtime.Test(t, func(*testing.T) {
 			defer func() { failure = recover() }()
 			prop(r)
 		})
@@ -289,7 +290,7 @@ func TestRareTraces(t *testing.T) {
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				b := New("a", tc.config)
 				g := gobreaker.NewTwoStepCircuitBreaker[any](settings(*b.config.Load(), b.current.Load().openFor()))
 				tc.trace(func() func(error) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -21,7 +22,7 @@ import (
 func TestHooksMayCallTheBreaker(t *testing.T) {
 	for _, way := range []string{"Do", "Allow"} {
 		t.Run(way, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				var b *breaker.Breaker
 				var told []string
 				c := breaker.Config{Service: "svc", Hooks: breaker.Hooks{
@@ -77,7 +78,7 @@ func TestRefusedHookGetsTheErrorReturned(t *testing.T) {
 // TestClusterReadsLocalState checks that the cluster can read the state of the local breaker
 // without changing it.
 func TestClusterReadsLocalState(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c, changes := newCluster(), 0
 		config := in(c)
 		config.ConsecutiveFailures = 1

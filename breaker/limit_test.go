@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -60,7 +61,7 @@ func begin(t *testing.T, b *breaker.Breaker, n int) (end func()) {
 // TestConcurrencyLimit checks that in-flight requests are limited while latency is above the
 // target, that the error reports the limit, and that the limit is lifted once latency recovers.
 func TestConcurrencyLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := strained(t)
 		fits := b.Status().Window
 		if fits < 2 || fits > 9 {
@@ -96,7 +97,7 @@ func TestConcurrencyLimit(t *testing.T) {
 // TestLimitEvidenceWithoutOutcomes checks that refusals carry evidence even while all the attempts
 // behind it are still in flight.
 func TestLimitEvidenceWithoutOutcomes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := newAdvisor()
 		c.publish(upstream.Standalone)
 		config := in(c)
@@ -124,7 +125,7 @@ func TestLimitEvidenceWithoutOutcomes(t *testing.T) {
 // TestRetriesUseHalfTheLimit checks that retries leave half of the concurrency limit to first
 // attempts.
 func TestRetriesUseHalfTheLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := strained(t)
 		end := begin(t, b, b.Status().Window/2)
 		defer end()
@@ -142,7 +143,7 @@ func TestRetriesUseHalfTheLimit(t *testing.T) {
 // TestLongPollsAreExemptFromLimit checks that long polls are admitted at the concurrency limit, and
 // take no slot from other calls.
 func TestLongPollsAreExemptFromLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := strained(t)
 		news, over := make(chan struct{}), make(chan error)
 		for range 50 {
@@ -179,7 +180,7 @@ func TestWhenTimeoutsOpenTheBreaker(t *testing.T) {
 		{"one after the other", breaker.Config{}, 1, true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				c := newAdvisor()
 				c.publish(upstream.Standalone)
 				tc.config.Service, tc.config.Cluster, tc.config.AttemptTimeout = "svc", c, 200*time.Millisecond

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -97,7 +97,7 @@ func TestOutcomes(t *testing.T) {
 		{name: "end of the goroutine", fn: func(context.Context) error { runtime.Goexit(); return nil }, want: counts{fast: 1}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				cl := newCluster()
 				tc.config.Service, tc.config.Cluster = "svc", cl
 				b := breaker.New("a", tc.config)
@@ -138,7 +138,7 @@ var errNotFound = retry.Permanent(breaker.Neutral(errors.New("no such token")))
 // TestNotFoundCountsAsSuccess checks that a few failures do not open the breaker of a service that
 // mostly responds "not found", and that the breaker closes again after an outage.
 func TestNotFoundCountsAsSuccess(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := breaker.New("a", breaker.Config{})
 		for range 100 {
 			if times(49, b, errNotFound)+times(1, b, errDown) != 50 {

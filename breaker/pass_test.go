@@ -4,17 +4,17 @@ import (
 	"math"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestConcurrentSuccessesAreCounted checks that the failure ratio includes every success in the
 // rolling window, although most of them take no lock.
 func TestConcurrentSuccessesAreCounted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := breaker.New("a", breaker.Config{Window: 10 * time.Second, ConsecutiveFailures: -1, FailureRatio: .5})
 		succeed := func() {
 			var all sync.WaitGroup
@@ -51,7 +51,7 @@ func TestDoAndAllowShareTheirState(t *testing.T) {
 // second while the cluster sees others succeed all the time. Otherwise it waits for the
 // OpenTimeout.
 func TestOwnPathIsProbedEachSecond(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := newAdvisor()
 		config := in(c)
 		config.OpenTimeout = 10 * time.Second

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -38,7 +38,7 @@ func TestPushbackIsRecorded(t *testing.T) {
 		"own, beside a nested call's":     {retry.After(nested, 3*time.Second), 3 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				for way, call := range map[string]func(*breaker.Breaker){
 					"Do": func(b *breaker.Breaker) {
 						_ = b.Do(t.Context(), func(context.Context) error { return tc.err })
@@ -69,7 +69,7 @@ func TestPushbackIsRecorded(t *testing.T) {
 // TestPushbackRefusesNoCall checks that a shared pause is only informational: it refuses no call,
 // and the local state machine keeps working.
 func TestPushbackRefusesNoCall(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := newAdvisor()
 		b := breaker.New("a", in(c))
 		c.publish(model.Advice{AdmitRatio: model.AdmitAll, PushbackUntil: clock.Now() + 9*time.Second, FailingMembers: 32})

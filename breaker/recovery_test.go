@@ -6,18 +6,18 @@ import (
 	"net"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestLostConnectionIsOneEvent checks that all attempts on a lost connection count as one
 // failure, and that each connection lost after that counts again.
 func TestLostConnectionIsOneEvent(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := breaker.New("a", breaker.Config{})
 		lose := func(began time.Duration) {
 			_ = b.Do(t.Context(), func(context.Context) error { return attempts.Mark{LostConnAt: began}.On(errDown) })
@@ -46,7 +46,7 @@ func TestLostConnectionIsOneEvent(t *testing.T) {
 // TestIdleOpenBreakerExpires checks that a breaker that opened long ago refuses no call, and starts
 // like a new one.
 func TestIdleOpenBreakerExpires(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := breaker.New("a", breaker.Config{})
 		times(20, b, errDown)
 		time.Sleep(time.Hour)
@@ -65,7 +65,7 @@ func TestIdleOpenBreakerExpires(t *testing.T) {
 // forever if calls to it ended while the breaker was open, as at a spare endpoint. The next call
 // finds it closed.
 func TestExpiredBreakerIsShownAsClosed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := newCluster()
 		b := breaker.New("a", in(c))
 		times(20, b, errDown)
@@ -88,7 +88,7 @@ func TestUnreachableEndpointIsProbedEarly(t *testing.T) {
 		"a failure":       errors.New("down"),
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				b, probes := breaker.New("a", breaker.Config{OpenTimeout: 10 * time.Second}), 0
 				times(1, b, nil) // the endpoint was reachable
 				times(row, b, err)

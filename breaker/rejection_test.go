@@ -6,19 +6,19 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 func TestRejectionsNameTheLastError(t *testing.T) {
 	outage := &model.Advice{Outage: model.Outage{State: model.Failing}}
 	for cause, hopeless := range map[error]bool{x509.UnknownAuthorityError{}: true, attempts.Permanent(errors.New("disk full")): false} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			b := breaker.New("a", breaker.Config{})
 			times(10, b, cause)
 			r, ctx := breaker.RecordOf(b), t.Context()

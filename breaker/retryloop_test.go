@@ -3,10 +3,10 @@ package breaker_test
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -25,7 +25,7 @@ func TestTimeoutsOfTheRetryLoop(t *testing.T) {
 		"mostly used elsewhere":  {before: usual},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				cl := newCluster()
 				c := in(cl)
 				c.AttemptTimeout = tc.told
@@ -63,7 +63,7 @@ func TestTimeoutsOfTheRetryLoop(t *testing.T) {
 // TestJobTimeoutIsNotCallTimeout checks that the timeout of a job is not taken for that of the
 // calls that it makes.
 func TestJobTimeoutIsNotCallTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		cl := newCluster()
 		b := breaker.New("a", in(cl))
 		_ = retry.Do(t.Context(), retry.Policy{MaxAttempts: 1, AttemptTimeout: time.Hour}, func(ctx context.Context) error {

@@ -5,16 +5,16 @@ import (
 	"fmt"
 	"io"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestStaleConnections checks that a breaker stays closed while calls use up connections to a
 // server that has been replaced, and that it opens if new connections break too.
 func TestStaleConnections(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := breaker.New("db", breaker.Config{})
 		call := func(err error) error {
 			time.Sleep(10 * time.Millisecond)

@@ -5,11 +5,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -27,7 +27,7 @@ func withManyTimers(t *testing.T, f func(*testing.T)) {
 	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble can crash the race detector")
 	}
-	synctest.Test(t, f)
+	virtualtime.Test(t, f)
 }
 
 // TestStaleConnectionsDoNotOpenTheBreaker has 40 pooled connections lead to a server that is gone. Each

@@ -11,6 +11,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // opened returns a breaker whose open time has just passed, so that the next call is the
@@ -46,7 +47,7 @@ func TestStuckProbeIsGivenUp(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				b := opened(t, breaker.Config{})
 				probe(b)
 				synctest.Wait()
@@ -85,7 +86,7 @@ func TestStuckProbeIsGivenUp(t *testing.T) {
 // Classify does not return.
 func TestProbeThatDoesNotReturn(t *testing.T) {
 	for name, how := range map[string]func(){"goexit": runtime.Goexit, "classify": nil} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			asked := false
 			b := opened(t, breaker.Config{Classify: func(error) breaker.Outcome {
 				if asked {
@@ -124,7 +125,7 @@ func TestIdleStreamAsProbe(t *testing.T) {
 		"failed":   {errDown, breaker.Open},
 		"given up": {breaker.Neutral(errDown), breaker.HalfOpen},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			b := opened(t, breaker.Config{})
 			w := attempts.NewStopwatch(t.Context(), false)
 			end, ended := make(chan error), make(chan struct{})
@@ -163,7 +164,7 @@ func TestIdleStreamAsProbe(t *testing.T) {
 // TestProbationEndsWithASuccess checks that after a stuck probe, one success restores the
 // usual rule.
 func TestProbationEndsWithASuccess(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := opened(t, breaker.Config{})
 		_, _ = b.Allow()
 		time.Sleep(11*time.Second + 1)
@@ -178,7 +179,7 @@ func TestProbationEndsWithASuccess(t *testing.T) {
 // TestIdleHalfOpenIsNotStuck checks that a half-open breaker without a probe is not replaced before it
 // expires, although that takes longer than a probe may.
 func TestIdleHalfOpenIsNotStuck(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var changes []string
 		c := breaker.Config{Hooks: breaker.Hooks{StateChange: func(_, _ string, from, to breaker.State) {
 			changes = append(changes, fmt.Sprint(from, "-", to))
@@ -209,7 +210,7 @@ func TestSharedByTests(t *testing.T) {
 	if times(row, b, errDown); b.State() != breaker.Open {
 		t.Fatal(b.State())
 	}
-	synctest.Test(t, func(*testing.T) {
+	virtualtime.Test(t, func(*testing.T) {
 		if times(1, b, nil) != 1 {
 			t.Error("refused")
 		}

@@ -7,21 +7,21 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -62,7 +62,7 @@ func inPairFleet(t *testing.T, n int, f *pairFleet, test func(*testing.T, *pairF
 	if testenv.RaceDetector && !f.alone {
 		t.Skip("the race detector does not cope with so many timers in virtual time")
 	}
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		f.t, f.net, f.checkers, f.requests = t, nettest.NewVirtual(1), map[*pairReplica]bool{}, map[string]int{}
 		f.faults, f.operator = map[string]func(context.Context) error{}, ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 		defer func() {
@@ -136,7 +136,7 @@ func (f *pairFleet) start() *pairReplica {
 		for f.rate == 0 && answerIn(ctx, 50*time.Millisecond, nil) == nil {
 			call()
 		}
-		for f.rate > 0 && answerIn(ctx, time.Duration(rand.ExpFloat64()/f.rate*float64(time.Second)), nil) == nil {
+		for f.rate > 0 && answerIn(ctx, time.Duration(random.ExpFloat64()/f.rate*float64(time.Second)), nil) == nil {
 			f.work.Go(call)
 		}
 	})
@@ -295,7 +295,7 @@ func TestRandomErrorsRarelySwitch(t *testing.T) {
 			config := failover.ActivePassive{HealthCheck: withChecks, FailbackAfter: time.Minute}
 			inPairFleet(t, n, &pairFleet{rate: rate, alone: n == 1, config: config}, func(t *testing.T, f *pairFleet) {
 				f.fail("primary", func(ctx context.Context) error {
-					if rand.Float64() < 0.3 {
+					if random.Float64() < 0.3 {
 						return serverFaults["503"](ctx)
 					}
 					return nil
@@ -518,7 +518,7 @@ func TestActivePassiveIsValidated(t *testing.T) {
 // The pods behind the active name share the calls, and the loss of one of them is no reason to
 // switch.
 func TestEntriesMayBeDNSNames(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		dns := dnstest.Piped()
 		dns.Set("eu.test.", "127.0.0.1", "127.0.0.2")
 		dns.Set("us.test.", "127.0.1.1", "127.0.1.2")
@@ -615,7 +615,7 @@ func TestCheckThatMissesTheOutageDelaysTheFailback(t *testing.T) {
 }
 
 func TestSwitchAddsNoAttempt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		g := group(t, failover.Config{
 			Endpoints: named("primary", "standby"), ActivePassive: &failover.ActivePassive{}, Retry: retry.Policy{MaxAttempts: 2, AttemptTimeout: time.Minute},
 		})

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
@@ -17,6 +16,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -31,7 +31,7 @@ func inCluster(names ...string) (failover.Config, *upstream.Service) {
 // A call that the cluster throttles is refused at once if no other endpoint has capacity. The error
 // reports the source and the age of the decision.
 func TestThrottledCallIsRefusedAtOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c, s := inCluster("a", "b")
 		g := group(t, c)
 		a := dimmedOut
@@ -73,7 +73,7 @@ func TestRetryAvoidsEndpointsWithRetriesOff(t *testing.T) {
 
 // The same holds if the advice arrives while the retry waits.
 func TestRetriesTurnedOffDuringTheWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c, s := inCluster("a", "b", "c")
 		siblings(&c)
 		c.Retry.Hooks.Wait = func(context.Context, retry.Attempt, error, time.Duration) { advise(s, "b", retriesOff) }
@@ -154,7 +154,7 @@ func TestNothingIsEarnedWhileRetriesAreOff(t *testing.T) {
 }
 
 func TestExplain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c, s := inCluster("a", "b", "c", "d")
 		c.Endpoints[0].Capacity = 50
 		g := group(t, c)

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -34,7 +34,7 @@ func TestAwait(t *testing.T) {
 		{"without Await", []string{"a"}, 0, forever, 30 * time.Second, nil, false, 5 * time.Second},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				c := failover.Config{Await: tc.await, Budget: retry.BudgetConfig{Burst: -1, Ratio: -1}}
 				for _, name := range tc.endpoints {
 					c.Endpoints = append(c.Endpoints, failover.Endpoint{Name: name})
@@ -71,7 +71,7 @@ func TestAwait(t *testing.T) {
 // TestAwaitIgnoresOtherRefusals checks that calls which a breaker refuses for other reasons do not
 // wait.
 func TestAwaitIgnoresOtherRefusals(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		g := group(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Await: time.Minute})
 		defer g.Close()
 		began := time.Now()

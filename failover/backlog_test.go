@@ -11,6 +11,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -41,7 +42,7 @@ func (s *pooledServer) serve(ctx context.Context, _ failover.Endpoint) error {
 	select {
 	case s.workers <- struct{}{}:
 		defer func() { <-s.workers }()
-		return answerIn(ctx, s.latency*3/4+rand.N(s.latency/2), nil)
+		return answerIn(ctx, s.latency*3/4+random.N(s.latency/2), nil)
 	case <-ctx.Done():
 		return ctx.Err()
 	}

@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestSlowPodGetsFewerCalls follows ten pods with 1,000 calls a second. After two seconds one of
 // them becomes ten times slower, and after four more it recovers.
 func TestSlowPodGetsFewerCalls(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := quick("a", "b", "c", "d", "e", "f", "g", "h", "i", "j")
 		for i := range c.Endpoints {
 			c.Endpoints[i].Priority = 0
@@ -65,7 +66,7 @@ func TestSlowPodGetsFewerCalls(t *testing.T) {
 // TestRefusingPodAttractsNoCalls checks that an endpoint which fails at once, and so never has
 // calls in flight, gets no more than its share.
 func TestRefusingPodAttractsNoCalls(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := quick("a", "b", "c", "d")
 		for i := range c.Endpoints {
 			c.Endpoints[i].Priority = 0

@@ -2,7 +2,6 @@ package failover
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/balancer/probing"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
 )
@@ -92,7 +92,7 @@ func (t *target) bypass(ctx context.Context, terms *attempts.Terms, timeout time
 	kind, shared := t.kindOf(terms), t.Shared.InOutage(now, a)
 	var admitted, unresponsive bool
 	t.withSchedule(func(s *probing.Schedule) {
-		s.Follow(now, a, shared, rand.Float64)
+		s.Follow(now, a, shared, random.Float64)
 		admitted, unresponsive = s.Admits(now, kind, a.FleetSize), s.Unresponsive()
 	})
 	switch {

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -92,7 +92,7 @@ func TestValueIsTheLastAttempts(t *testing.T) {
 
 // Pushback from one endpoint does not delay a retry at another.
 func TestRetryAfterElsewhere(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		for _, names := range [][]string{{"a", "b"}, {"a"}} {
 			c := quick(names...)
 			c.Retry.MaxRetryAfter = 10 * time.Second
@@ -114,7 +114,7 @@ func TestRetryAfterElsewhere(t *testing.T) {
 
 // A retry that is refused after its wait goes to the next endpoint at once.
 func TestEndpointOpensDuringTheWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var g *failover.Group
 		c := quick("a", "b", "c")
 		siblings(&c)
@@ -136,7 +136,7 @@ func TestEndpointOpensDuringTheWait(t *testing.T) {
 
 // An endpoint that was skipped before the wait may be asked again after it.
 func TestEndpointRecoversDuringTheWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := quick("a", "b", "c")
 		c.Breaker.OpenTimeout = time.Second
 		var g *failover.Group
@@ -162,7 +162,7 @@ func TestEndpointRecoversDuringTheWait(t *testing.T) {
 // The same without another endpoint: the token is given back, and the call returns the value and
 // the error of the attempt that was sent.
 func TestOnlyEndpointOpensDuringTheWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := quick("a")
 		c.Budget = retry.BudgetConfig{Burst: 2, Ratio: -1}
 		c.Breaker.OpenTimeout = 10 * time.Second // or else there is a probe half a second later
@@ -182,7 +182,7 @@ func TestOnlyEndpointOpensDuringTheWait(t *testing.T) {
 }
 
 func TestCallersContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := quick("a", "b")
 		c.Retry.AttemptTimeout = time.Second
 		c.Breaker.OpenTimeout, c.Breaker.Window = time.Hour, time.Hour

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -44,7 +44,7 @@ func TestEarlyCancellation(t *testing.T) {
 	} {
 		for _, pods := range []int{1, 3} {
 			t.Run(fmt.Sprintf("%s, %d pods", name, pods), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
+				virtualtime.Test(t, func(t *testing.T) {
 					cfg, servers := failover.Config{Retry: retry.Policy{AttemptTimeout: tc.timeout}}, map[string]*backlog{}
 					for i := range pods {
 						cfg.Endpoints = append(cfg.Endpoints, failover.Endpoint{Name: fmt.Sprint(i)})
@@ -92,7 +92,7 @@ func TestUntrustedClientCancels(t *testing.T) {
 	for _, every := range []time.Duration{20 * time.Millisecond, 200 * time.Millisecond, time.Second} {
 		for _, timeout := range []time.Duration{0, time.Second} {
 			t.Run(fmt.Sprintf("every %v, AttemptTimeout %v", every, timeout), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
+				virtualtime.Test(t, func(t *testing.T) {
 					g, err := failover.New("payments", failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Retry: retry.Policy{AttemptTimeout: timeout}})
 					if err != nil {
 						t.Fatal(err)

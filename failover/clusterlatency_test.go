@@ -6,12 +6,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // seldomDay simulates three low-traffic replicas. Each makes 1.8 calls a second, so they follow the
@@ -25,7 +25,7 @@ type seldomDay struct {
 // share returns the success ratio of the calls.
 func (s seldomDay) share(t *testing.T, together bool) float64 {
 	var ok, calls atomic.Int64
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var fleet []*gossip.Cluster
 		if together {
 			fleet = fleetOfThree(t)

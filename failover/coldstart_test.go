@@ -5,10 +5,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -17,7 +17,7 @@ import (
 // requests, so if all kept retrying, none would succeed.
 func TestAllStartAtOnce(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		places := make(chan struct{}, 6)
 		read := func(ctx context.Context, _ failover.Endpoint) error {
 			answer := make(chan struct{})

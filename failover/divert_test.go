@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -99,7 +100,7 @@ func TestDiverted(t *testing.T) {
 		"the cluster dims the nearest room":    {well, dimmed, well, none, a, []string{"a", "c"}, "c", true, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { d.check(t, func(c *failover.Config) { c.Await = -1 }) })
+			virtualtime.Test(t, func(t *testing.T) { d.check(t, func(c *failover.Config) { c.Await = -1 }) })
 		})
 	}
 }
@@ -125,7 +126,7 @@ func TestSiblingsTakeOver(t *testing.T) {
 		"in trouble, all the others": {off, dimmed, dimmed, none, a, a, "", false, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { d.check(t, siblings) })
+			virtualtime.Test(t, func(t *testing.T) { d.check(t, siblings) })
 		})
 	}
 }
@@ -164,7 +165,7 @@ func TestDivertedIsNoDemand(t *testing.T) {
 
 // A call is not diverted if it may not be sent again, or if it has no time left.
 func TestNotDiverted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c, s := inCluster("a", "b")
 		g := group(t, c)
 		advise(s, "a", allWell)
@@ -195,7 +196,7 @@ func TestNotDiverted(t *testing.T) {
 // Its network path is reported as broken only once two aggregators have seen other members succeed
 // both before and after the breaker opened. The mere absence of a verdict is not enough.
 func TestBrokenLocalPath(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		time.Sleep(time.Minute)
 		c, s := inCluster("a", "b")
 		g := group(t, c)
@@ -248,7 +249,7 @@ func TestDivertedCallIsRefusedByAHalfOpenBreaker(t *testing.T) {
 		"fails at home, c refuses": {allWell, dimmed, false, []string{"a", "a", "a"}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				c, s := inCluster("a", "b", "c")
 				c.Breaker.OpenTimeout = time.Second
 				var to []string

@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -16,7 +17,7 @@ import (
 // goes down. Calls must find that out although the first one's breaker is still open.
 func TestRollingRestart(t *testing.T) {
 	for name, cluster := range map[string]failover.Cluster{"alone": nil, "hearing nobody": clustertest.Of(upstream.NewService("svc"))} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			c := quick("a", "b")
 			c.Cluster = cluster
 			for i := range c.Endpoints {
@@ -48,7 +49,7 @@ func TestRollingRestart(t *testing.T) {
 // together at most four times a second.
 func TestEarlyProbesAreRateLimited(t *testing.T) {
 	for _, names := range [][]string{{"a", "b"}, {"a", "b", "c", "d", "e", "f", "g", "h", "i", "j"}} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			g := group(t, quick(names...))
 			for _, n := range names {
 				trip(g, n)
@@ -76,7 +77,7 @@ func TestEarlyProbesAreRateLimited(t *testing.T) {
 // TestLoneEndpointIsProbed checks that a single endpoint that refuses everything is found to be
 // back within a second.
 func TestLoneEndpointIsProbed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		g := group(t, quick("a"))
 		trip(g, "a")
 		down := []string{"a"}
@@ -95,7 +96,7 @@ func TestLoneEndpointIsProbed(t *testing.T) {
 
 // A group with one endpoint sends no early probes if OpenTimeout is set.
 func TestNoEarlyProbeWithOpenTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := quick("a")
 		c.Breaker.OpenTimeout = 10 * time.Second
 		g := group(t, c)
@@ -109,7 +110,7 @@ func TestNoEarlyProbeWithOpenTimeout(t *testing.T) {
 
 // A call that arrives while the probe is in flight is refused, and does not wait for its result.
 func TestOneEarlyProbeAtATime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		g := group(t, quick("a", "b"))
 		trip(g, "a")
 		time.Sleep(2 * time.Second)

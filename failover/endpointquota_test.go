@@ -8,10 +8,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
@@ -44,7 +44,7 @@ func accounts(t *testing.T, refusals *atomic.Int64, names ...string) (*failover.
 func TestEndpointQuotas(t *testing.T) {
 	for _, tc := range []struct{ wanted, least int }{{15, 900}, {30, 1800}, {60, 2300}} {
 		t.Run(fmt.Sprint(tc.wanted), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				var all sync.WaitGroup
 				var good, refusals atomic.Int64
 				g, limits := accounts(t, &refusals, "a", "b")
@@ -84,7 +84,7 @@ func TestEndpointQuotas(t *testing.T) {
 // TestEndpointQuotasExhausted checks that a call which no quota can admit in time fails with the
 // error of the quota that would be available first.
 func TestEndpointQuotasExhausted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		g, limits := accounts(t, new(atomic.Int64), "a", "b")
 		for name, wait := range map[string]time.Duration{"a": time.Hour, "b": time.Minute} {
 			limits[name].Heard(quota.Status{Refused: true, RetryAfter: wait})

@@ -3,12 +3,12 @@ package failover
 import (
 	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 
 	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/balancer/outlier"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -171,7 +171,7 @@ func (g *Group) tableDuringDrain(r *endpointTable) *endpointTable {
 		g.table.CompareAndSwap(r, &done)
 		return r
 	}
-	for threshold := rand.Float64() * float64(over); r.beforeDrain != nil && threshold >= float64(now-r.drainStart); {
+	for threshold := random.Float64() * float64(over); r.beforeDrain != nil && threshold >= float64(now-r.drainStart); {
 		r = r.beforeDrain
 	}
 	return r

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
@@ -14,6 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -39,7 +39,7 @@ func TestDivertedErrorSaysWhy(t *testing.T) {
 		"dimmed at home":          {cluster(dimmedOut), breaker.SourceCluster, "aggregator m", time.Second, 0, why},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				c, s := inCluster("a", "b")
 				if c.Retry.MaxAttempts = 2; test.phi == 0 { // no retry at the preferred endpoint
 					c.Retry.MaxAttempts = 1
@@ -100,7 +100,7 @@ func TestDivertedErrorAfterCancellation(t *testing.T) {
 // failing dependency, as the log does, whatever the source of the refusal.
 func TestRefusalNamesTheFailingDependency(t *testing.T) {
 	for name, full := range map[string]bool{"by this process": true, "by the cluster": false} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			c, s := inCluster("a")
 			c.Await = -1
 			g := group(t, c)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
@@ -15,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -23,7 +23,7 @@ import (
 // those of the cluster if there is one.
 func TestExplainReportsDecisions(t *testing.T) {
 	for _, clustered := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			c := failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}}
 			c.Breaker.ConsecutiveFailures, c.Breaker.OpenTimeout = 3, time.Second
 			c.Retry.MaxAttempts = 1

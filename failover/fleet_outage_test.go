@@ -17,6 +17,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
@@ -196,7 +197,7 @@ func TestFleetRetriesRandomFailures(t *testing.T) {
 // half returns a fault that affects half of the attempts, at random.
 func half(fault func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		if rand.N(2) == 0 {
+		if random.N(2) == 0 {
 			return fault(ctx)
 		}
 		return nil

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
@@ -15,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -32,8 +32,8 @@ func TestMostPodsHang(t *testing.T) {
 			var alone, together float64
 			runs := int(gap/(50*time.Millisecond)) + 1 // for over a thousand calls: in a hundred, chance decides
 			for range runs {
-				synctest.Test(t, func(t *testing.T) { alone += whileMostHang(t, false, gap) / float64(runs) })
-				synctest.Test(t, func(t *testing.T) { together += whileMostHang(t, true, gap) / float64(runs) })
+				virtualtime.Test(t, func(t *testing.T) { alone += whileMostHang(t, false, gap) / float64(runs) })
+				virtualtime.Test(t, func(t *testing.T) { together += whileMostHang(t, true, gap) / float64(runs) })
 			}
 			t.Logf("%.3f of the calls succeed alone, %.3f in a cluster", alone, together)
 			if together < alone-.03 || alone < .95 {

@@ -20,6 +20,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // checkedPair is a primary and a standby whose health checks can fail while calls succeed.
@@ -234,7 +235,7 @@ func TestFleetSharesHealthChecks(t *testing.T) {
 }
 
 func testSharedChecks(t *testing.T, n int) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's goroutines end when they time out
 		p, net := new(checkedPair), nettest.NewVirtual(1)
 		var addrs []string

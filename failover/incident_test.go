@@ -5,18 +5,18 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -29,7 +29,7 @@ func TestOneOfManyPodsIsUnresponsive(t *testing.T) {
 	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const members, found, leave, replaced = 40, 160, 5, 10
 		names := pods(found + replaced)
 		s := openShop(t, members, 20, names[:found])
@@ -156,7 +156,7 @@ func openShop(t *testing.T, members int, rate float64, pods []string) *shop {
 // drive makes a member's calls at random times, whether or not earlier ones have ended.
 func (s *shop) drive(ctx context.Context, c *caller, rate float64) {
 	for {
-		time.Sleep(time.Duration(rand.ExpFloat64() / rate * float64(time.Second)))
+		time.Sleep(time.Duration(random.ExpFloat64() / rate * float64(time.Second)))
 		if ctx.Err() != nil {
 			return
 		}
@@ -182,7 +182,7 @@ func (s *shop) serve(ctx context.Context, pod failover.Endpoint) error {
 		<-ctx.Done()
 		return ctx.Err()
 	}
-	time.Sleep(5*time.Millisecond + time.Duration(rand.ExpFloat64()*float64(10*time.Millisecond)))
+	time.Sleep(5*time.Millisecond + time.Duration(random.ExpFloat64()*float64(10*time.Millisecond)))
 	return nil
 }
 

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 func TestEveryErrorInAnOutageNamesTheCause(t *testing.T) {
@@ -21,7 +21,7 @@ func TestEveryErrorInAnOutageNamesTheCause(t *testing.T) {
 		x509.UnknownAuthorityError{}:                                       500 * time.Millisecond,
 	} {
 		for _, endpoints := range [][]failover.Endpoint{named("a"), named("a", "b"), {{Name: "a"}, {Name: "b", Priority: 1, Capacity: 1}}} {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				g := group(t, failover.Config{Endpoints: endpoints})
 				var calls sync.WaitGroup
 				for range 60 {
@@ -43,7 +43,7 @@ func TestEveryErrorInAnOutageNamesTheCause(t *testing.T) {
 }
 
 func TestBypassNamesTheCause(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c, rejections := quick("a", "b"), 0
 		c.Breaker.Hooks.Refused = func(_ context.Context, err *breaker.OpenError) {
 			if rejections++; !strings.HasSuffix(err.Error(), errDown.Error()) {

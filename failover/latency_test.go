@@ -7,10 +7,10 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -67,7 +67,7 @@ func answerIn(ctx context.Context, d time.Duration, err error) error {
 
 // wants fails unless at least this share of the calls succeeds.
 func (s day) wants(t *testing.T, least float64) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		cfg, pods := failover.Config{Retry: retry.Policy{AttemptTimeout: s.timeout}}, map[string]*backlog{}
 		for i := range max(s.pods, 1) {
 			cfg.Endpoints = append(cfg.Endpoints, failover.Endpoint{Name: fmt.Sprint(i)})
@@ -209,7 +209,7 @@ func TestSomeRequestsAlwaysTimeOut(t *testing.T) {
 // server has recovered before the next.
 func TestBatchAfterAnOutage(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		g, err := failover.New("payments", failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
 		if err != nil {
 			t.Fatal(err)

@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -52,7 +52,7 @@ func (w *witness) says(t *testing.T, times int, what string) {
 // TestNoTimeoutWarningAfterASuccess checks that the log does not blame the timeout when a service
 // that used to respond within it becomes unresponsive, however long that lasts.
 func TestNoTimeoutWarningAfterASuccess(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const ms, slow = time.Millisecond, 2 * time.Second
 		var w witness
 		run := w.pods(t, 100*ms)
@@ -71,7 +71,7 @@ func TestNoTimeoutWarningAfterASuccess(t *testing.T) {
 // TestTimeoutCutsOffResponses checks that a standalone process logs a suitable timeout, and does
 // not repeat that after an idle period.
 func TestTimeoutCutsOffResponses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const takes = 900 * time.Millisecond
 		var w witness
 		run := w.pods(t, 100*time.Millisecond)
@@ -85,7 +85,7 @@ func TestTimeoutCutsOffResponses(t *testing.T) {
 // TestFirstPodIsBack checks that the log says that calls succeed again, how many pods that leaves
 // out, and when those are back.
 func TestFirstPodIsBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const ms = time.Millisecond
 		var w witness
 		run := w.pods(t, 10*ms)
@@ -105,7 +105,7 @@ func TestFirstPodIsBack(t *testing.T) {
 // three refuse counts once, and the log reports recovery when calls succeed, although breakers are
 // still open then.
 func TestLogCountsCalls(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var w witness
 		g := group(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "0"}, {Name: "1"}, {Name: "2"}}, Logger: slog.New(slog.NewTextHandler(&w, nil))})
 		failed := 0

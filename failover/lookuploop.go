@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover/internal/discovery"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 )
 
 // This file has the goroutine of a source, which runs its lookups and applies their results.
@@ -106,7 +106,7 @@ func (g *Group) handleLookup(s *source, began time.Duration, list []Endpoint, er
 	}
 	if err != nil {
 		st.fail(began, err)
-		s.pods.Failed(began, rand.Float64())
+		s.pods.Failed(began, random.Float64())
 		if s.shouldStopWaiting(now, err) {
 			waiting = s.takeFirstLookup()
 		}
@@ -172,7 +172,7 @@ func (s *source) updatePods(now time.Duration, result []*pod) {
 		}
 		names[i], next[p.Name] = p.Name, p
 	}
-	s.pods.Update(now, rand.Float64(), names)
+	s.pods.Update(now, random.Float64(), names)
 	for _, p := range s.pods.InUse(now) {
 		if next[p.Name] == nil { // missing from the result, but still in use
 			next[p.Name] = s.known[p.Name]

@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/gossiptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // discoveryLog collects the log lines about endpoint discovery.
@@ -64,7 +65,7 @@ func TestDiscoveryLogsEachOutageOnce(t *testing.T) {
 		"cluster without a logger": func() failover.Cluster { return gossiptest.New() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				r, log := new(registry), new(discoveryLog)
 				r.set(errors.New("403 Forbidden"))
 				g := discovered(t, r, failover.Config{Cluster: cluster(), Logger: log.logger()})
@@ -86,7 +87,7 @@ func TestDiscoveryLogsEachOutageOnce(t *testing.T) {
 }
 
 func TestDiscoveryIgnoresShortOutages(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		log, lookups := new(discoveryLog), 0
 		g := group(t, failover.Config{Logger: log.logger(), Discover: failover.ResolverFunc(func(context.Context) ([]failover.Endpoint, error) {
 			if lookups++; lookups%4 != 0 {
@@ -108,7 +109,7 @@ func TestDiscoveryReportsHungResolver(t *testing.T) {
 		{"ignores its context", "the lookup has not returned", false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				log, back := new(discoveryLog), make(chan struct{})
 				g := group(t, failover.Config{Logger: log.logger(), Discover: failover.ResolverFunc(func(ctx context.Context) ([]failover.Endpoint, error) {
 					if !tc.obeysContext {
@@ -135,7 +136,7 @@ func TestDiscoveryReportsHungResolver(t *testing.T) {
 }
 
 func TestDiscoveryLogsDNSOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		dns, log := dnstest.Piped(), new(discoveryLog)
 		dns.Set("a.test.", "127.0.0.1", "127.0.0.2")
 		g := group(t, failover.Config{Logger: log.logger(), DNS: dns.Resolver(), Endpoints: []failover.Endpoint{{URL: "dns+http://a.test."}}})
@@ -150,7 +151,7 @@ func TestDiscoveryLogsDNSOutage(t *testing.T) {
 }
 
 func TestAuthoritativeResolver(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const nextLookup = 6 * time.Second
 		r, log := new(registry), new(discoveryLog)
 		r.set(nil, strings.Fields("a b c d e f g h")...)

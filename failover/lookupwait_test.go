@@ -12,6 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // A call right after startup waits for the first lookup, but not indefinitely.
@@ -41,7 +42,7 @@ func TestFirstCall(t *testing.T) {
 		{name: "another endpoint", url: srv, others: []failover.Endpoint{near}, late: 3 * time.Second, went: "static", from: time.Second, to: time.Second},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				dns := dnstest.Piped()
 				dns.Set("a.test.", "127.0.0.1")
 				dns.Set("_http._tcp.b.test.", &net.SRV{Target: "a.test.", Port: 81})
@@ -77,7 +78,7 @@ func TestFirstCall(t *testing.T) {
 
 // A call that waits for the first lookup ends when the group is closed, and follows an Update.
 func TestFirstCallAndChanges(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		dns := dnstest.Piped()
 		dns.Late(time.Second)
 		for want, change := range map[string]func(*failover.Group) error{
@@ -118,7 +119,7 @@ func TestOneFamily(t *testing.T) {
 	_ = c.Close()
 	for _, addrs := range [][]string{{"127.0.0.1", "::1"}, {"127.0.0.1", "127.0.0.2", "::1"}, {"127.0.0.1", "::1", "::2"}} {
 		for _, open := range []string{"[", "1"} {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				dns := dnstest.Piped()
 				dns.Set("a.test.", addrs[0], addrs[1], addrs[len(addrs)-1])
 				dns.Late(10 * time.Millisecond)
@@ -155,7 +156,7 @@ func TestFirstCallWithDiscover(t *testing.T) {
 		{500 * time.Millisecond, false, "a", 500 * time.Millisecond},
 		{time.Minute, false, "", 3 * time.Second},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			r := &registry{delay: tc.registry}
 			r.set(nil, "a")
 			g := discovered(t, r, failover.Config{})
@@ -180,7 +181,7 @@ func TestFirstCallWithDiscover(t *testing.T) {
 // If all servers stay unreachable, the name is not looked up for each call.
 func TestAllReplaced(t *testing.T) {
 	for _, route := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) { testAllReplaced(t, route) })
+		virtualtime.Test(t, func(t *testing.T) { testAllReplaced(t, route) })
 	}
 }
 

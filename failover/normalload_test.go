@@ -12,6 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -110,7 +111,7 @@ func TestBehindAProxy(t *testing.T) {
 	t.Run("the 504 is the server's own, and other answers take longer", func(t *testing.T) {
 		day{rate: 30, timeout: 5 * time.Second, to: 2 * time.Minute, serve: func(ctx context.Context, r request) error {
 			switch {
-			case rand.N(10) == 0:
+			case random.N(10) == 0:
 				return answerIn(ctx, 150*time.Millisecond, &failoverhttp.StatusError{StatusCode: http.StatusGatewayTimeout})
 			case r.luck < .6:
 				return answerIn(ctx, 30*time.Millisecond, nil)

@@ -3,11 +3,11 @@ package failover_test
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -16,7 +16,7 @@ import (
 func TestSingleAttemptRunsOnce(t *testing.T) {
 	for name, fails := range map[string]error{"failed": errDown, "no connection": errClosedPort} {
 		for _, byContext := range []bool{false, true} {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				c, s := inCluster("a", "b")
 				ctx := t.Context()
 				if byContext {
@@ -62,7 +62,7 @@ func TestTakeoverIsNoRetry(t *testing.T) {
 // the call's limit.
 func TestAllEndpointsBrieflyUnreachable(t *testing.T) {
 	for _, names := range [][]string{{"a"}, {"a", "b"}, {"a", "b", "c", "d", "e"}} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			g := group(t, failover.Config{Endpoints: named(names...), Retry: retry.Policy{BaseDelay: 100 * time.Millisecond}})
 			defer g.Close()
 			back := time.Now().Add(time.Microsecond)

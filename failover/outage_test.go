@@ -20,6 +20,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/priority"
 )
@@ -164,7 +165,7 @@ func TestWhichCallsWaitOutAnOutage(t *testing.T) {
 		"opt-in, empty budget": {config: failover.Config{Queue: optIn, Budget: retry.BudgetConfig{Ratio: -1, Burst: -1}}, within: time.Second, attempts: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				g, s, ctx := group(t, tc.config), downFor(3*time.Second, resetsConnections), t.Context()
 				if tc.fault != nil {
 					s.fault = tc.fault
@@ -186,7 +187,7 @@ func TestWhichCallsWaitOutAnOutage(t *testing.T) {
 }
 
 func TestErrorsAndHooksReportTheWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var queued, ended retry.QueueWait
 		var c failover.Config
 		c.Retry.Hooks.CallEnd = func(_ context.Context, info retry.CallInfo) { ended = info.Waited }

@@ -3,12 +3,10 @@ package failover_test
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
@@ -16,7 +14,9 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -25,7 +25,7 @@ import (
 // some of them have failed. Explain reports that, and the pod gets its share back after it
 // recovers.
 func TestOutlierIsEjectedWithoutCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := quick("a", "b", "c", "d", "e", "f", "g", "h", "i", "j")
 		for i := range c.Endpoints {
 			c.Endpoints[i].Priority = 0
@@ -116,7 +116,7 @@ func alike(c *failover.Config) {
 // TestLastPodIsNotEjected ejects one of three pods, and then removes the other two. With no better
 // pod left, the ejection must end.
 func TestLastPodIsNotEjected(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := quick("a", "b", "c")
 		alike(&c)
 		g := group(t, c)
@@ -146,7 +146,7 @@ func TestLastPodIsNotEjected(t *testing.T) {
 // TestLocalEjectionInTheDecisionLog checks that the decision log records a local ejection only
 // while the cluster has not ejected the same pod.
 func TestLocalEjectionInTheDecisionLog(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c, s := inCluster("a", "b", "c")
 		alike(&c)
 		g := group(t, c)
@@ -183,7 +183,7 @@ func TestLocalEjectionInTheDecisionLog(t *testing.T) {
 func TestDrainOfEjectedPod(t *testing.T) {
 	for _, led := range []bool{false, true} {
 		t.Run(fmt.Sprint("found by the cluster: ", led), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				c, s := inCluster("a", "b", "c", "d")
 				alike(&c)
 				c.DrainOver = 10 * time.Second
@@ -219,7 +219,7 @@ func TestDrainOfEjectedPod(t *testing.T) {
 // TestOverrideOutranksLocalEjection checks that an endpoint which an operator forces closed gets
 // its calls, although this process finds it to be an outlier.
 func TestOverrideOutranksLocalEjection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c, s := inCluster("a", "b", "c")
 		alike(&c)
 		g := group(t, c)
@@ -248,7 +248,7 @@ func TestOverrideOutranksLocalEjection(t *testing.T) {
 // TestProbesOfEjectedPodsAreShort checks that the few calls that probe a hanging pod lose little
 // time, unless they cannot be repeated.
 func TestProbesOfEjectedPodsAreShort(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := quick("a", "b", "c")
 		for i := range c.Endpoints {
 			c.Endpoints[i].Priority = 0
@@ -265,7 +265,7 @@ func TestProbesOfEjectedPodsAreShort(t *testing.T) {
 				calls.Go(func() {
 					ctx, began, counts := t.Context(), time.Now(), counts.Load()
 					var single bool
-					if rand.IntN(4) == 0 {
+					if random.N(4) == 0 {
 						ctx, single = attempts.Unrepeatable(ctx), true
 					}
 					_ = g.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
@@ -307,7 +307,7 @@ func TestProbesOfEjectedPodsAreShort(t *testing.T) {
 // other one. These streams are idle after their first response, which must not make that pod look
 // unresponsive.
 func TestSubscribersMoveTogether(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := quick("a", "b")
 		c.Endpoints[0].Priority, c.Endpoints[1].Priority = 0, 0
 		g := group(t, c)
@@ -339,7 +339,7 @@ func TestDependencyFailsForOneOfTwo(t *testing.T) {
 		bad  []string
 		most int // failures of the 2,000 calls
 	}{{"one", []string{"b"}, 200}, {"both", []string{"a", "b"}, 2000}} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			c := quick("a", "b")
 			for i := range c.Endpoints {
 				c.Endpoints[i].Priority = 0
@@ -381,7 +381,7 @@ func TestDependencyFailsForOneOfTwo(t *testing.T) {
 // at once, as in a restart, keeps its calls.
 func TestResponsesFailMidway(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			c := quick("a", "b")
 			for i := range c.Endpoints {
 				c.Endpoints[i].Priority = 0

@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -90,7 +90,7 @@ func TestOperatorDrainsAll(t *testing.T) {
 // TestOverrideBeforeTheGroup checks that a new group follows an existing override from its first
 // call.
 func TestOverrideBeforeTheGroup(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		svc := upstream.NewService("svc")
 		svc.BeginWith(func(e *upstream.Endpoint) model.Advice {
 			var o model.Overrides
@@ -188,7 +188,7 @@ func TestFreeze(t *testing.T) {
 // TestOperatorDrainIsGradual checks that a drain override moves calls away over some seconds, and
 // that they return as gradually.
 func TestOperatorDrainIsGradual(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		svc := upstream.NewService("svc")
 		c := quick("a", "b")
 		c.Cluster, c.DrainOver = clustertest.Of(svc), 10*time.Second

@@ -3,10 +3,10 @@ package failover_test
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -14,7 +14,7 @@ import (
 // have a timeout.
 func TestFailedProbes(t *testing.T) {
 	for _, timeout := range []time.Duration{0, time.Second} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			g, err := failover.New("payments", failover.Config{
 				Endpoints: []failover.Endpoint{{Name: "a"}}, Retry: retry.Policy{AttemptTimeout: timeout, MaxAttempts: 1},
 			})
@@ -37,7 +37,7 @@ func TestFailedProbes(t *testing.T) {
 // TestProbeOfTheLastEndpoint checks that an open endpoint which becomes the only one gets the next
 // call, if it has been open for long enough.
 func TestProbeOfTheLastEndpoint(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		endpoints := []failover.Endpoint{{Name: "a"}, {Name: "b", Priority: 1}}
 		g, err := failover.New("payments", failover.Config{Endpoints: endpoints, Retry: retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}})
 		if err != nil {

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
@@ -15,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -79,9 +79,9 @@ func TestProgramsInOneCluster(t *testing.T) {
 				testenv.Sample(t, gap == 40*time.Millisecond)
 				t.Parallel()
 				var together, apart [2]float64
-				synctest.Test(t, func(t *testing.T) { copy(together[:], answered(t, gap, pair[:]...)) })
+				virtualtime.Test(t, func(t *testing.T) { copy(together[:], answered(t, gap, pair[:]...)) })
 				for i, f := range pair {
-					synctest.Test(t, func(t *testing.T) { apart[i] = answered(t, gap, f)[0] })
+					virtualtime.Test(t, func(t *testing.T) { apart[i] = answered(t, gap, f)[0] })
 				}
 				t.Logf("%.3f in one cluster, %.3f in clusters of their own", together, apart)
 				chance := .03

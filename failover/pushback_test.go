@@ -5,12 +5,12 @@ import (
 	"errors"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -39,7 +39,7 @@ func TestPushbackDelaysRetriesOnly(t *testing.T) {
 		"beyond the deadline, all others": {[]time.Duration{9 * s, 9 * s}, 3 * s, []string{"a"}, 0, 0, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				names := []string{"a", "b", "c"}[:len(tc.alone)]
 				c, svc := inCluster(names...)
 				siblings(&c)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -79,10 +79,10 @@ func TestQueueLeavesCapacityForDeadlines(t *testing.T) {
 		g, places := group(t, failover.Config{}), make(chan struct{}, 10)
 		var all sync.WaitGroup
 		var calls, ok atomic.Int64
-		for start := time.Now(); time.Since(start) < 90*time.Second; time.Sleep(time.Duration(rand.ExpFloat64() * float64(5*time.Millisecond))) {
+		for start := time.Now(); time.Since(start) < 90*time.Second; time.Sleep(time.Duration(random.ExpFloat64() * float64(5*time.Millisecond))) {
 			counts := time.Since(start) > 40*time.Second
 			all.Go(func() {
-				ctx, hasty := t.Context(), rand.N(2) == 0
+				ctx, hasty := t.Context(), random.N(2) == 0
 				if hasty {
 					var cancel context.CancelFunc
 					ctx, cancel = context.WithTimeout(ctx, 10*time.Second)
@@ -95,7 +95,7 @@ func TestQueueLeavesCapacityForDeadlines(t *testing.T) {
 						return ctx.Err()
 					}
 					defer func() { <-places }()
-					time.Sleep(50*time.Millisecond + rand.N(100*time.Millisecond))
+					time.Sleep(50*time.Millisecond + random.N(100*time.Millisecond))
 					return nil
 				})
 				if hasty && counts {

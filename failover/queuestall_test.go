@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/priority"
 )
@@ -52,7 +53,7 @@ func inBubble(t *testing.T, f func(*testing.T)) {
 	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
-	synctest.Test(t, f)
+	virtualtime.Test(t, f)
 }
 
 // TestCallsWaitOutAStall checks that as many calls succeed as without a group, while the server

@@ -4,11 +4,11 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -16,7 +16,7 @@ import (
 // TestWaitingCallsAreVisible checks that Explain describes the queue of its own group, and that the
 // shared service describes the queues of all open groups.
 func TestWaitingCallsAreVisible(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		s := upstream.NewService("svc")
 		config := failover.Config{Cluster: clustertest.Of(s)}
 		first, second := group(t, config), group(t, config)

@@ -6,11 +6,11 @@ import (
 	"net"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
@@ -44,7 +44,7 @@ func spent(l *quota.Limiter) float64 { return l.Explain().Sums.Used }
 // TestQuota checks that each attempt uses quota, and that the wait for it counts neither as latency
 // nor towards the attempt's timeout.
 func TestQuota(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := quick("a", "b")
 		c.Retry.AttemptTimeout = 100 * time.Millisecond
 		g, l := limited(t, c, quota.Config{Limit: quota.Limit{Count: 1, Per: time.Second}})
@@ -64,7 +64,7 @@ func TestQuota(t *testing.T) {
 }
 
 func TestQuotaRefuses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var refused error
 		c := quick("a", "b")
 		c.Hooks.Refused = func(_ context.Context, _ string, err error) { refused = err }
@@ -99,7 +99,7 @@ func TestQuotaRefuses(t *testing.T) {
 
 // TestQuotaIsRefunded checks that an attempt that was never sent uses no quota.
 func TestQuotaIsRefunded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := quick("a")
 		c.Retry.MaxAttempts = 1
 		c.Breaker.ConsecutiveFailures = 2
@@ -137,7 +137,7 @@ func TestConcurrencyQuota(t *testing.T) {
 // TestQuotaOfHedges checks that a hedge uses quota too, and is not sent if it would have to wait.
 func TestQuotaOfHedges(t *testing.T) {
 	for _, count := range []float64{1, 2} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			c := quick("a", "b")
 			c.Retry.Hedge = &retry.Hedge{Delay: 50 * time.Millisecond}
 			g, l := limited(t, c, quota.Config{Limit: quota.Limit{Count: count, Per: time.Hour, Burst: count}})

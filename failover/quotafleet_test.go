@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -19,6 +18,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
@@ -153,7 +153,7 @@ func TestReplicasShareQuota(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			testenv.Sample(t, tc.replicas < many && tc.name != "a minute's limit held by a bucket" && tc.name != "a cut network")
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				defer time.Sleep(time.Minute) // memberlist's goroutines end when they time out
 				c := &customer{T: t, net: nettest.NewVirtual(1), limit: tc.limit, accepts: tc.vendor(), wanted: 200 / float64(tc.replicas)}
 				for range tc.replicas {

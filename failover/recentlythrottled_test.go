@@ -4,18 +4,18 @@ import (
 	"errors"
 	"slices"
 	"testing"
-	"testing/synctest"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestRecentlyThrottledPods checks that a pod which the cluster has recently throttled takes
 // neither its sibling's calls nor retries, and that the error gives the evidence.
 func TestRecentlyThrottledPods(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c, s := inCluster("a", "b")
 		c.Endpoints[1].Priority, c.Endpoints[1].Zone = c.Endpoints[0].Priority, c.Endpoints[0].Zone
 		g := group(t, c)

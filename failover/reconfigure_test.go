@@ -19,6 +19,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -32,14 +33,14 @@ func reconfigure(t *testing.T, g *failover.Group, c failover.Config) {
 
 // aloneAndInCluster runs a test in a synctest bubble, without a cluster and with one.
 func aloneAndInCluster(t *testing.T, test func(*testing.T, failover.Cluster)) {
-	t.Run("alone", func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, nil) }) })
+	t.Run("alone", func(t *testing.T) { virtualtime.Test(t, func(t *testing.T) { test(t, nil) }) })
 	t.Run("cluster", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) { test(t, clustertest.Of(upstream.NewService("svc"))) })
+		virtualtime.Test(t, func(t *testing.T) { test(t, clustertest.Of(upstream.NewService("svc"))) })
 	})
 }
 
 func TestReconfigureChangesAttemptsAndTimeouts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := quick("a")
 		g := group(t, c)
 		defer g.Close()

@@ -7,12 +7,12 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -151,7 +151,7 @@ func TestEveryPatternOfCallsRecovers(t *testing.T) {
 	}
 	for seed := range seeds {
 		h := drawRecoveryHistory(seed)
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { synctest.Test(t, h.run) })
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { virtualtime.Test(t, h.run) })
 	}
 }
 

@@ -12,11 +12,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
@@ -41,7 +41,7 @@ func entryPoints(t *testing.T, p retry.Policy) map[string]guard {
 }
 
 func TestHangingDependencyIsSparedIfCallersHangUpFirst(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		for name, do := range entryPoints(t, retry.Policy{AttemptTimeout: 500 * time.Millisecond}) {
 			var sent atomic.Int32
 			call := func(takes time.Duration) {
@@ -75,7 +75,7 @@ func TestHangingDependencyIsSparedIfCallersHangUpFirst(t *testing.T) {
 // Workers go on to their next item when a call fails, so a call that returns at once raises the
 // load.
 func TestEmptyBudgetKeepsRequestedPauses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const workers, lasts, pause = 64, 40 * time.Second, 2 * time.Second
 		for name, do := range entryPoints(t, withTimeout) {
 			var sent atomic.Int64
@@ -117,7 +117,7 @@ func TestLoggerThatWasSetGetsTheRecords(t *testing.T) {
 	var out bytes.Buffer
 	defer log.SetOutput(log.Writer())
 	log.SetOutput(&out)
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		g := group(t, failover.Config{Endpoints: named("a"), Retry: retry.Policy{BaseDelay: -1}, Logger: slog.Default()})
 		for i := range 2000 {
 			_ = g.Do(t.Context(), func(context.Context, failover.Endpoint) error {

@@ -5,11 +5,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -41,7 +41,7 @@ func (p *pool) query(ctx context.Context, replaced bool) error {
 // TestRenew checks that a program which closes its idle connections when Renew says so loses hardly
 // any calls when its database is replaced, and that Renew is not set otherwise.
 func TestRenew(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		g, err := failover.New("db", failover.Config{Endpoints: []failover.Endpoint{{Name: "db"}}, Retry: retry.Policy{AttemptTimeout: time.Second}})
 		if err != nil {
 			t.Fatal(err)

@@ -4,16 +4,16 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestLoneEndpointRestarts checks that the only endpoint is found to be back within a second if
 // nothing listened there.
 func TestLoneEndpointRestarts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		g := group(t, quick("a"))
 		for i := range 1100 {
 			_ = g.Do(t.Context(), func(context.Context, failover.Endpoint) error {
@@ -39,7 +39,7 @@ func TestReplicasRestart(t *testing.T) {
 			for _, gap := range []time.Duration{0, 20 * ms, 100 * ms, 300 * ms, time.Second} {
 				for _, every := range []time.Duration{5 * ms, 100 * ms} {
 					t.Run(fmt.Sprintf("%d, %v each, %v apart, a call every %v", replicas, down, gap, every), func(t *testing.T) {
-						synctest.Test(t, func(t *testing.T) {
+						virtualtime.Test(t, func(t *testing.T) {
 							g := group(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b"}, {Name: "c"}}[:replicas]})
 							began := time.Now()
 							end := 3*time.Second + time.Duration(replicas)*(down+gap)

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -46,7 +46,7 @@ func TestRouteFailureIsIsolated(t *testing.T) {
 // TestRouteSettings checks that a route has the timeout and the attempts that the configuration
 // gives it.
 func TestRouteSettings(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := quick("a", "b", "c")
 		c.Retry.AttemptTimeout = time.Second
 		c.Retry.Hedge = &retry.Hedge{Delay: time.Millisecond}

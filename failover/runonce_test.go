@@ -7,7 +7,6 @@ import (
 	"net"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
@@ -16,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
@@ -74,7 +74,7 @@ func TestRunsAreLimitedWhateverTheError(t *testing.T) {
 		policy.KeepTrying = most == 1 && rapid.Bool().Draw(r, "keep trying")
 		var err error
 		runs := 0
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			fn := func(context.Context) error { runs++; return failure }
@@ -102,7 +102,7 @@ func TestRunsAreLimitedWhateverTheError(t *testing.T) {
 }
 
 func TestReasonSurvivesTheDeadline(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		locked, runs := errors.New("the table is locked"), 0
 		fn := func(ctx context.Context) error {
 			if runs++; runs == 1 {

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
@@ -21,6 +20,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -33,7 +33,7 @@ func TestShadowActsStandalone(t *testing.T) {
 	property.Check(t, func(r *rapid.T) {
 		seed := rapid.Uint64().Draw(r, "seed")
 		steps := rapid.IntRange(1, 150).Draw(r, "steps")
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
 			config := func() failover.Config {
 				return failover.Config{
@@ -87,7 +87,7 @@ func TestShadowActsStandalone(t *testing.T) {
 func TestShadowPredictsFailures(t *testing.T) {
 	for name, spare := range map[string]coord.Mode{"another endpoint takes calls": coord.RetryAll, "no other endpoint takes calls": coord.RetryNone} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				lost := func(shadow bool) (n int, told model.Tally) {
 					s := upstream.NewService("svc")
 					s.Shadow(upstream.ShadowByOverride, shadow)
@@ -168,7 +168,7 @@ func (x *shaded) run(t *testing.T, lasts time.Duration) (last error) {
 // evidence, as without a cluster, and reports that. Its reports to the cluster must not depend on
 // the mode, and no state may remain when shadow mode ends.
 func TestShadowThrottlesLocally(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		x := newShaded(t)
 		e := x.service.Endpoint("a")
 		x.service.Shadow(upstream.ShadowByOverride, true)
@@ -213,7 +213,7 @@ func TestShadowThrottlesLocally(t *testing.T) {
 // TestShadowUnderLoad turns shadow mode on and off while calls are in flight, and checks that each
 // attempt is counted once, and that in the end the process follows the cluster.
 func TestShadowUnderLoad(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		x := newShaded(t)
 		e := x.service.Endpoint("a")
 		var done sync.WaitGroup

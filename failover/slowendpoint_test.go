@@ -5,17 +5,17 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestHighBaselineLatency checks that no call is refused at an endpoint whose baseline latency is
 // one to three seconds, if callers wait that long, with or without a timeout.
 func TestHighBaselineLatency(t *testing.T) {
 	for _, deadline := range []time.Duration{0, 10 * time.Second} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			g := group(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
 			r := rand.New(rand.NewPCG(1, 2))
 			var refused atomic.Int32

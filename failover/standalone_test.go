@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
@@ -13,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -25,7 +25,7 @@ import (
 func TestIsolatedMemberActsStandalone(t *testing.T) {
 	property.Check(t, func(r *rapid.T) {
 		var failure any
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			defer func() { failure = recover() }()
 			names := []string{"a", "b", "c"}
 			c := quick(names...)
@@ -93,7 +93,7 @@ func TestIsolatedMemberActsStandalone(t *testing.T) {
 // does in production: few calls are lost at an endpoint that fails 30 % of its attempts with normal
 // latency.
 func TestStandaloneInVirtualTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		g := group(t, failover.Config{})
 		random := rand.New(rand.NewPCG(1, 2))
 		const calls = 3000

@@ -9,13 +9,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -77,7 +77,7 @@ func (w *witness) alone(t *testing.T, c failover.Config, hangs *atomic.Bool) (g 
 // not change that if the program has failed to join its cluster.
 func TestIncidentWithoutCluster(t *testing.T) {
 	for _, shadow := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			var w witness
 			var hangs atomic.Bool
 			g, run := w.alone(t, failover.Config{Zone: "eu-1a", Shadow: shadow, Cluster: (*gossip.Cluster)(nil)}, &hangs)
@@ -117,7 +117,7 @@ func TestIncidentWithoutCluster(t *testing.T) {
 // no more calls, or closes the group.
 func TestIncidentEndsWithTheCalls(t *testing.T) {
 	for _, closes := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			var w witness
 			var hangs atomic.Bool
 			g, run := w.alone(t, failover.Config{}, &hangs)
@@ -150,7 +150,7 @@ func TestIncidentEndsWithTheCalls(t *testing.T) {
 
 // TestIncidentHookMayUseTheGroup checks that the hook may call the service and close the group.
 func TestIncidentHookMayUseTheGroup(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var g *failover.Group
 		after := make(chan error, 1)
 		c := failover.Config{Endpoints: []failover.Endpoint{{Name: "eu"}}}
@@ -173,7 +173,7 @@ func TestIncidentHookMayUseTheGroup(t *testing.T) {
 }
 
 func TestShadowWithoutClusterOnlyWatches(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var w witness
 		var hangs atomic.Bool
 		g, run := w.alone(t, failover.Config{Shadow: true, Breaker: breaker.Config{MinRequests: 1e6, ConsecutiveFailures: 1e6}}, &hangs)

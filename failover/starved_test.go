@@ -3,17 +3,17 @@ package failover_test
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestCallsWithoutTime has a process that notices events late, as one that is starved of CPU does.
 // Some calls have a deadline of one millisecond, which no server can meet, and must not count
 // against the endpoint.
 func TestCallsWithoutTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		g, err := failover.New("payments", failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
 		if err != nil {
 			t.Fatal(err)

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -32,7 +32,7 @@ func TestStatusCountsFailedCalls(t *testing.T) {
 		"a cancellation":                {fn: func(ctx context.Context, cancel context.CancelFunc) error { cancel(); return ctx.Err() }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				g, err := failover.New("svc", failover.Config{
 					Endpoints: []failover.Endpoint{{Name: "a"}}, Retry: retry.Policy{MaxAttempts: 2},
 					Breaker: breaker.Config{Classify: func(err error) breaker.Outcome {
@@ -66,7 +66,7 @@ func TestStatusCountsFailedCalls(t *testing.T) {
 
 // TestStatusCountsBrokenResponses checks that a call whose response body breaks is no success.
 func TestStatusCountsBrokenResponses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		g, err := failover.New("svc", failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
 		if err != nil {
 			t.Fatal(err)
@@ -92,7 +92,7 @@ func TestStatusCountsBrokenResponses(t *testing.T) {
 
 // TestCauseExpires checks that an endpoint which is no longer called does not stay unhealthy.
 func TestCauseExpires(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		g, err := failover.New("svc", failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Retry: retry.Policy{MaxAttempts: 1, AttemptTimeout: time.Second}})
 		if err != nil {
 			t.Fatal(err)

@@ -3,9 +3,9 @@ package failover
 import (
 	"cmp"
 	"fmt"
-	"math/rand/v2"
 
 	"github.com/murmuration-go/murmuration/internal/balancer/subset"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
@@ -22,7 +22,7 @@ func newSubsetter(size int, c Cluster) *subsetter {
 			return &subsetter{rule, cmp.Or(size, defaultSubset)}
 		}
 	}
-	return &subsetter{subset.Standalone(fmt.Sprintf("%016x", rand.Uint64())), size}
+	return &subsetter{subset.Standalone(fmt.Sprintf("%016x", random.Uint64())), size}
 }
 
 // chooseSubset returns the discovered endpoints that this process uses, at most limit of them.

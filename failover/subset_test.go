@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/balancer/subset"
 	"github.com/murmuration-go/murmuration/internal/balancer/subset/assign"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -63,7 +64,7 @@ func used(g *failover.Group) []string { return strings.Fields(endpoints(g)) }
 // The members of a cluster divide the discovered endpoints evenly, and few assignments change when
 // a member or an endpoint comes or goes.
 func TestSubsetsAreBalanced(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const members, found = 50, 100
 		f := new(fleet)
 		f.set(members)
@@ -117,7 +118,7 @@ func TestSubsetsAreBalanced(t *testing.T) {
 
 // An endpoint that leaves the subset gets no new calls, and in-flight calls finish there.
 func TestEndpointLeavesTheSubset(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		f := new(fleet)
 		f.set(1)
 		r := new(registry)
@@ -186,7 +187,7 @@ func TestSizeOfTheSubset(t *testing.T) {
 		{"no cluster, no subsets", nil, -1, 200, 64},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				r := new(registry)
 				r.set(nil, pods(tt.found)...)
 				c := failover.Config{Cluster: tt.cluster, Subset: tt.subset}
@@ -206,7 +207,7 @@ func TestSizeOfTheSubset(t *testing.T) {
 // TestDrainOutlastsSubset checks that an endpoint which was drained is still drained when it comes
 // back into the subset, until Update ends that.
 func TestDrainOutlastsSubset(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		f := new(fleet)
 		r := new(registry)
 		f.set(100)

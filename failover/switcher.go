@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"math/rand/v2"
 	"net/url"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 	"github.com/murmuration-go/murmuration/internal/cluster/switchover"
 	"github.com/murmuration-go/murmuration/internal/cluster/switchover/peerlink"
@@ -200,7 +200,7 @@ func (g *Group) hangingCalls() (n int) {
 
 // view returns the state of the breakers, and the overrides that are in force.
 func (s *switcher) view() switchover.View {
-	v := switchover.View{Random: rand.Uint64(), Checks: s.group.current().healthCheck().Check != nil, Called: s.called.Load()}
+	v := switchover.View{Random: random.Uint64(), Checks: s.group.current().healthCheck().Check != nil, Called: s.called.Load()}
 	v.Down = !slices.ContainsFunc(s.group.table.Load().targets, func(t *target) bool {
 		return !t.Advice().Advised().Outage.Down() && t.State() == "closed"
 	})

@@ -3,10 +3,10 @@ package failover
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck"
 	"github.com/murmuration-go/murmuration/internal/cluster/switchover"
 )
@@ -75,6 +75,6 @@ func (s *switcher) serversOf(name string) (servers []Endpoint) {
 			}
 		}
 	}
-	rand.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
+	random.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
 	return servers[:min(len(servers), checkedServers)]
 }

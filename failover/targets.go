@@ -1,7 +1,6 @@
 package failover
 
 import (
-	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/balancer/outlier"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/quantile"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -83,7 +83,7 @@ func newEndpointTable(zone string, targets []*target) *endpointTable {
 	r := &endpointTable{Table: balancer.NewTable(zone, places), targets: targets}
 	if len(targets) > 1 {
 		r.roundRobin = new(paddedCounter)
-		r.roundRobin.Store(rand.Uint32()) // so that replicas do not all begin with the same endpoint
+		r.roundRobin.Store(random.Uint32()) // so that replicas do not all begin with the same endpoint
 	}
 	return r
 }
@@ -136,7 +136,7 @@ func (r *endpointTable) siblings() []outlier.Sibling {
 
 // The methods below implement balancer.View.
 
-func (r *endpointTable) Rand() float64            { return rand.Float64() }
+func (r *endpointTable) Rand() float64            { return random.Float64() }
 func (r *endpointTable) RoundRobin() uint32       { return r.roundRobin.Add(1) }
 func (r *endpointTable) RetriesPaused(i int) bool { return r.targets[i].breaker.Pushback() > 0 }
 func (r *endpointTable) InFlight(i int) int       { return r.targets[i].inFlight.Read() }

@@ -8,12 +8,12 @@ import (
 	"slices"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -111,7 +111,7 @@ func TestUnrepeatableCallDoesNotFailOver(t *testing.T) {
 func TestAnyRateFailsOver(t *testing.T) {
 	for _, every := range []time.Duration{time.Hour, time.Minute, 3 * time.Second, time.Second, 300 * time.Millisecond, 20 * time.Millisecond} {
 		for _, priority := range []int{0, 1} {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				c := failover.Config{Endpoints: []failover.Endpoint{{Name: "down"}, {Name: "well", Priority: priority}}}
 				g, failed := group(t, c), 0
 				const calls = 500
@@ -242,7 +242,7 @@ func TestDivertedPastUnreachable(t *testing.T) {
 // it is back, and does not skip it forever.
 func TestUnreachableEndpointIsTriedLater(t *testing.T) {
 	for _, every := range []time.Duration{time.Hour, time.Minute, time.Second, 20 * time.Millisecond} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			g := group(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b", Priority: 1}, {Name: "c", Priority: 2}}})
 			defer g.Close()
 			lost := []string{"a", "b"}

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -22,6 +21,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
@@ -125,7 +125,7 @@ func TestUntrustedClients(t *testing.T) {
 			for _, timeout := range []time.Duration{0, time.Second} {
 				t.Run(fmt.Sprintf("%s, AttemptTimeout %v, %v", name, timeout, s), func(t *testing.T) {
 					testenv.Sample(t, timeout > 0)
-					synctest.Test(t, func(t *testing.T) {
+					virtualtime.Test(t, func(t *testing.T) {
 						if failed := besideAStranger(t, tc.serve, s, timeout, 5*time.Millisecond); failed > 10 {
 							t.Errorf("%d of 2700 requests of others fail", failed)
 						}
@@ -162,7 +162,7 @@ func TestUntrustedClientsInACluster(t *testing.T) {
 				testenv.Sample(t, gap == 5*time.Millisecond)
 				t.Parallel()
 				beside := func(s said) (failed int) {
-					synctest.Test(t, func(t *testing.T) { failed = besideAStranger(t, tc.serve, s, time.Second, gap, fleetOfThree(t)...) })
+					virtualtime.Test(t, func(t *testing.T) { failed = besideAStranger(t, tc.serve, s, time.Second, gap, fleetOfThree(t)...) })
 					return failed
 				}
 				silent := beside(nil)
@@ -258,7 +258,7 @@ func TestUntrustedClientsAfterAnOutage(t *testing.T) {
 		{retryhttp.Priority: {"critical-plus; turn=1"}, retryhttp.Timeout: {"20"}},
 	} {
 		t.Run(fmt.Sprint(s), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				if failed := afterAnOutage(t, s); failed > 500 {
 					t.Errorf("%d of 3510 requests of others fail after it", failed)
 				}
@@ -314,7 +314,7 @@ func TestUntrustedClientsInAnOverload(t *testing.T) {
 	t.Parallel()
 	for _, s := range []said{nil, {retryhttp.Timeout: {"200"}}, {retryhttp.Timeout: {"900"}}, {retryhttp.Timeout: {"86400000"}}} {
 		t.Run(fmt.Sprint(s), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				if failed := afterAnOverload(t, s); failed > 0 {
 					t.Errorf("%d requests of others fail over ten seconds after it", failed)
 				}

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -18,6 +17,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -209,7 +209,7 @@ func TestConcurrentUse(t *testing.T) {
 
 // An endpoint that is being drained loses its calls gradually, by default over DefaultDrainOver.
 func TestDrainIsGradual(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := quick("a", "b")
 		c.DrainOver = 0
 		g := group(t, c)
@@ -248,7 +248,7 @@ func TestDrainIsGradual(t *testing.T) {
 // Each endpoint is drained at its own pace. It does not lose its calls any sooner if it is
 // drained again, or if another endpoint is being drained too.
 func TestDrainsDoNotDisturbEachOther(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := quick("a", "b", "c")
 		c.DrainOver = 10 * time.Second
 		g := group(t, c)

@@ -5,10 +5,10 @@ import (
 	"runtime"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 	"weak"
 
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -16,7 +16,7 @@ import (
 // timers have ended that memberlist starts for members that it suspects. The other members forget the
 // closed member as well.
 func TestClosedMemberIsReleased(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		f := launch(t, 5, 3)
 		f.until(t, "complete lists", time.Minute, f.complete(5))
 		var gone []weak.Pointer[cluster]

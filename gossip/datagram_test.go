@@ -6,13 +6,13 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -21,7 +21,7 @@ import (
 func TestDatagramsFit(t *testing.T) {
 	testenv.ParallelCPUBound(t)
 	for _, name := range []string{"shop", strings.Repeat("x", MaxClusterName)} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			net := nettest.NewVirtual(4)
 			var eps []*upstream.Endpoint
 			for i := range 4 {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -17,6 +16,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestNotifyMsgNeverBlocks checks that a full queue drops and counts messages, and never blocks the
@@ -44,7 +44,7 @@ func TestNotifyMsgNeverBlocks(t *testing.T) {
 // TestAgesGrowWhileWaiting checks that every transmission of a broadcast carries its current age,
 // and that the time in the inbox is added to a message's age.
 func TestAgesGrowWhileWaiting(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		data := verdictsBy(t, "a", 1, wire.VerdictRow{Service: "s", Endpoint: "e"})
 		wire.SetAge(data, time.Second)
 		c := newBroadcast("k", data, clock.Now())

@@ -1,7 +1,6 @@
 package gossip
 
 import (
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/container"
 	"github.com/murmuration-go/murmuration/internal/base/procpause"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
@@ -125,7 +125,7 @@ func (d *driver) run(stop <-chan struct{}) {
 	defer func() { d.c.switchovers.setMembers(clock.Now(), nil) }() // active/passive groups continue standalone
 	defer d.c.checkLinks.setMembers(nil)
 	d.c.roster.SetContactCheck(d.c.transport.Paths.Has)
-	due := clock.Now() + rand.N(tick)
+	due := clock.Now() + random.N(tick)
 	timer := time.NewTimer(due - clock.Now())
 	defer timer.Stop()
 	d.updateMembers(clock.Now())

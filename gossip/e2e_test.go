@@ -1,11 +1,11 @@
 package gossip
 
 import (
-	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -14,7 +14,7 @@ import (
 // call makes a first attempt that succeeds or times out.
 func call(e *upstream.Endpoint, ok bool) {
 	const timeout = 100 * time.Millisecond
-	spread := rand.Uint32()
+	spread := random.Uint32()
 	e.CountDemand(spread)
 	at := e.Send(e.Advice(), timeout, false, spread)
 	if ok {

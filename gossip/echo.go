@@ -2,12 +2,12 @@ package gossip
 
 import (
 	"context"
-	"math/rand/v2"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 )
 
@@ -64,7 +64,7 @@ type echoResponse struct {
 // arrives in time.
 func (c *cluster) echo(ctx context.Context, m Member, request wire.Echo, bytes int) *echoResponse {
 	e := &request
-	e.Member, e.Nonce, e.Clock = c.name, rand.Uint64(), time.Now()
+	e.Member, e.Nonce, e.Clock = c.name, random.Uint64(), time.Now()
 	data, err := wire.AppendEcho(nil, e, bytes-c.echoOverhead())
 	if err != nil {
 		return nil

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
@@ -13,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -29,7 +29,7 @@ func pods(round, n int) (all []failover.Endpoint) {
 // the others.
 func TestEndpointsComeAndGo(t *testing.T) {
 	testenv.ParallelCPUBound(t)
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const members, n, rounds = 3, 2, 300
 		f := launch(t, members, 7)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(members))
@@ -86,7 +86,7 @@ func TestEndpointsComeAndGo(t *testing.T) {
 // TestTooManyEndpoints opens two groups of a service that together exceed the endpoint limit, which
 // is logged once. When one group releases its endpoints, those of the other are accepted.
 func TestTooManyEndpoints(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		log := &lines{}
 		m := single(t, log)
 		first, second := open(t, m, "svc"), open(t, m, "svc")
@@ -123,7 +123,7 @@ func TestTooManyEndpoints(t *testing.T) {
 // TestEndpointIsKeptForAWhile checks that an endpoint that comes back within ten seconds is still
 // the same one, and that it is a new one after that.
 func TestEndpointIsKeptForAWhile(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		m := single(t, &lines{})
 		g := open(t, m, "svc")
 		s, done := m.HoldService("svc")
@@ -150,7 +150,7 @@ func TestEndpointIsKeptForAWhile(t *testing.T) {
 // TestConcurrencyLimitIsReported checks the reported concurrency limit and its reason while an
 // endpoint is healthy, unresponsive, recovered, and under an override.
 func TestConcurrencyLimitIsReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		m := single(t, &lines{})
 		b := breaker.New("a", breaker.Config{Service: "svc", Cluster: m, AttemptTimeout: time.Second})
 		var hangs atomic.Bool

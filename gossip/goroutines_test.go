@@ -11,9 +11,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -60,7 +60,7 @@ func TestCloseWaitsForProbes(t *testing.T) {
 // TestCloseNamesStuckGoroutines checks that what Close says about goroutines that do not end leads to
 // them.
 func TestCloseNamesStuckGoroutines(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		end := make(chan struct{})
 		defer close(end)
 		labelled("stuck", func() { go func() { <-end }() })

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"reflect"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
@@ -18,6 +17,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -27,7 +27,7 @@ func TestNewcomerFollowsAtOnce(t *testing.T) {
 	if testenv.RaceDetector {
 		t.Skip("see size")
 	}
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		f := launch(t, 6, 4)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(6))
 		f.until(t, "dimmed", 20*time.Second, func() bool {

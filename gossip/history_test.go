@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 func TestHistoryKeepsTheLast(t *testing.T) {
@@ -54,7 +54,7 @@ func TestHistoryIsBounded(t *testing.T) {
 // TestHistoryOfAnOpenBreaker checks that Phi is 0 while this process's own breaker is open,
 // whatever the cluster allows.
 func TestHistoryOfAnOpenBreaker(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		m := single(t, &lines{})
 		b := breaker.New("a", breaker.Config{Service: "svc", Cluster: m, ConsecutiveFailures: 1})
 		m.History("", time.Time{})
@@ -76,7 +76,7 @@ func TestHistoryOfAnOpenBreaker(t *testing.T) {
 // TestHistory checks that recording begins with the first call, that there is a point for each
 // second, and that the points contain the load of this member and of the whole cluster.
 func TestHistory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const n = 3
 		f := launch(t, n, 7)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(n))

@@ -22,6 +22,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip/membership"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -241,7 +242,7 @@ func TestHostileMessages(t *testing.T) {
 	}
 	was := *ep.Advice()
 
-	seed := rand.Uint64()
+	seed := random.Uint64()
 	t.Logf("seed %d", seed)
 	f := &forger{
 		rng:   rand.New(rand.NewPCG(seed, 0)),
@@ -341,7 +342,7 @@ func TestHostileDatagrams(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		seed := rand.Uint64()
+		seed := random.Uint64()
 		t.Logf("seed %d", seed)
 		f := &forger{rng: rand.New(rand.NewPCG(seed, 0)), valid: slices.Concat(
 			lies(t, "a-stranger", 1), lies(t, b.name, 1),

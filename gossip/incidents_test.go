@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
@@ -17,6 +16,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestFleetRecordsIncident lets a fleet go through a stall, during which one member runs in shadow
@@ -25,7 +25,7 @@ import (
 func TestFleetRecordsIncident(t *testing.T) {
 	testenv.ParallelCPUBound(t)
 	n := min(size(t), 8)
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		f := launch(t, n, 6)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(n))
 		watcher := n - 1

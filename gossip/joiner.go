@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"sync"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip/internal/keychain"
 	"github.com/murmuration-go/murmuration/gossip/internal/memberlistlog"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 )
 
 const (
@@ -128,7 +128,7 @@ func (j *joiner) round(ctx context.Context, lookup time.Duration) (r round) {
 		addrs = ofFamily(addrs, j.ipv4())
 	}
 	addrs = slices.DeleteFunc(addrs, j.known)
-	rand.Shuffle(len(addrs), func(a, b int) { addrs[a], addrs[b] = addrs[b], addrs[a] })
+	random.Shuffle(len(addrs), func(a, b int) { addrs[a], addrs[b] = addrs[b], addrs[a] })
 	addrs, r.untried = j.pick(addrs)
 	r.tried = len(addrs)
 	defer func() { j.keys.Tried(j.alone()) }()
@@ -204,4 +204,4 @@ func seedTimeoutError(seed netip.AddrPort) error {
 	return fmt.Errorf("%v does not respond within %v", seed, seedTimeout)
 }
 
-func randomBetween(a, b time.Duration) time.Duration { return a + rand.N(max(b-a, 1)) }
+func randomBetween(a, b time.Duration) time.Duration { return a + random.N(max(b-a, 1)) }

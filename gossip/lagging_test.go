@@ -5,12 +5,12 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestNewcomerSparesLaggard starts a member with only the new key while another still lacks it.
@@ -20,7 +20,7 @@ func TestNewcomerSparesLaggard(t *testing.T) {
 	testenv.ParallelCPUBound(t)
 	for _, size := range []int{2, 3, 6} {
 		t.Run(fmt.Sprint(size, " members"), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				f := &fleet{net: nettest.NewVirtual(1)}
 				t.Cleanup(func() { f.close(t) })
 				start := func(keys [][]byte) *opened {

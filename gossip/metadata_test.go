@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestLastMetadataWins changes a member's metadata faster than memberlist accepts it, until the
@@ -48,7 +49,7 @@ func TestCloseAfterMetadataChange(t *testing.T) {
 	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		f := &fleet{net: nettest.NewVirtual(1)}
 		defer f.close(t)
 		for _, addr := range []string{"10.0.0.1:7960", "10.0.0.2:7960"} {

@@ -3,17 +3,17 @@ package gossip
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // TestTwoEnvironments checks that staging and production are distinguished if they share a cluster:
 // a stall in staging throttles nothing in production, and both report the misconfiguration.
 func TestTwoEnvironments(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const n, production = 7, 4
 		f := launch(t, n, 3)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(n))

@@ -3,14 +3,15 @@ package gossip
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestMTUBlackHole drops one member's large datagrams, as some tunnels do. The member must report
 // the fault and its end.
 func TestMTUBlackHole(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		f := launch(t, 5, 1)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(5))
 		f.net.Narrow(f.members[0].Addr(), 1000)

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -27,6 +26,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -312,7 +312,7 @@ func TestForgedState(t *testing.T) {
 func TestOverridesDuringFlood(t *testing.T) {
 	testenv.ParallelCPUBound(t)
 	n := min(size(t), 5)
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		k, operators := operator(1)
 		f := launch(t, n, 6)
 		for _, m := range f.members {

@@ -4,13 +4,13 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"strconv"
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
@@ -93,7 +93,7 @@ func (s *survivors) place(t *testing.T, n int) (took []time.Duration) {
 		}
 		began := time.Now()
 		var err error
-		if last, err = s.members[rand.N(len(s.members))].PlaceOverride(signed(t, s.key, o)); err != nil {
+		if last, err = s.members[random.N(len(s.members))].PlaceOverride(signed(t, s.key, o)); err != nil {
 			t.Fatal(err)
 		}
 		clustertest.Poll(t, fmt.Sprintf("order %d to be in force", i), func() bool {

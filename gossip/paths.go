@@ -2,7 +2,6 @@ package gossip
 
 import (
 	"context"
-	"math/rand/v2"
 	"net/netip"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/internal/clockskew"
 	"github.com/murmuration-go/murmuration/gossip/internal/reachability"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 )
 
 // pings implements memberlist.PingDelegate, which observes UDP probes.
@@ -59,7 +59,7 @@ func (c *cluster) probeMTU(ctx context.Context) {
 	var m Member
 	for lost := 0; sleep(ctx, randomBetween(minMTUProbeInterval, maxMTUProbeInterval)); {
 		if all := c.members(); lost == 0 {
-			m = all[rand.IntN(len(all))]
+			m = all[random.N(len(all))]
 		}
 		if m.Self {
 			continue

@@ -2,14 +2,15 @@ package gossip
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestTranslatedAddresses checks that no member is reported as unreachable if its packets come from
 // another address than the one at which it is reached, and that it is if they do not arrive at all.
 func TestTranslatedAddresses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		f := launch(t, 3, 1)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(3))
 		f.net.Translate(f.members[0].Addr(), "192.0.2.1:40000")

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/memberlistlog"
@@ -16,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -29,7 +29,7 @@ func use(c *opened, services int, ratio float64) {
 // TestProbe checks that Probe finds no fault in a healthy cluster, reports differing policies even
 // if they need several datagrams, and finds a path that carries only small datagrams.
 func TestProbe(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		f := launch(t, 4, 1)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(4))
 		observer, odd := f.members[0], f.members[2]
@@ -84,7 +84,7 @@ func TestProbe(t *testing.T) {
 // TestProbeSameHost checks that members on other hosts are asked whether they reach the other member on this
 // host, by TCP and by UDP, and that members on this host are not.
 func TestProbeSameHost(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		f := launch(t, 3, 1)
 		beside := f.members[0]
 		observer, err := joinOpen(network.With(t.Context(), f.net.Open), Config{
@@ -123,7 +123,7 @@ func TestProbeSameHost(t *testing.T) {
 // TestProbeCompares checks that Probe distinguishes a member that only this one cannot reach from
 // one that no member can reach.
 func TestProbeCompares(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		f := launch(t, 4, 1)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(4))
 		observer, other := f.members[0], f.members[3]
@@ -153,7 +153,7 @@ func TestProbeCompares(t *testing.T) {
 // datagram of gossip, and no fault if it takes just that. The members must not log an error about it.
 func TestProbeFillsDatagrams(t *testing.T) {
 	for _, name := range []string{"shop", strings.Repeat("x", MaxClusterName)} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			paths, log := nettest.NewVirtual(1), &lines{}
 			var all []*opened
 			for i := range 2 {

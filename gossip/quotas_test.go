@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -15,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 	"github.com/murmuration-go/murmuration/internal/quota/quotaqueue"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 func aHundred() limits.Quota {
@@ -26,7 +26,7 @@ func aHundred() limits.Quota {
 func TestFleetSharesQuota(t *testing.T) {
 	testenv.ParallelCPUBound(t)
 	n := size(t)
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		f := launch(t, n, 3)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(n))
 		var parts []*quotaqueue.Quota
@@ -86,7 +86,7 @@ func TestFleetSharesQuota(t *testing.T) {
 
 // TestHoldQuota checks which share each caller of HoldQuota gets.
 func TestHoldQuota(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		f := launch(t, 2, 4)
 		f.until(t, "complete lists", time.Minute, f.complete(2))
 		m := f.members[0]

@@ -2,11 +2,11 @@ package gossip
 
 import (
 	"context"
-	"math/rand/v2"
 	"net/netip"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 )
 
 const (
@@ -42,7 +42,7 @@ func (c *cluster) rejoin(ctx context.Context) {
 				break
 			}
 			all := c.roster.Members()
-			if m := all[rand.IntN(len(all))]; !m.Self {
+			if m := all[random.N(len(all))]; !m.Self {
 				_ = c.exchange(m.Addr) // an error does not matter: memberlist's probes find dead members
 			}
 		}

@@ -4,18 +4,18 @@ import (
 	"fmt"
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestPausedMemberRejoins pauses a member until the others have declared it dead, which it cannot
 // detect itself. They must notify it within seconds of its return, without relying on the periodic
 // push/pull, which is rare in a large cluster and off here.
 func TestPausedMemberRejoins(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const n = 6
 		f := &fleet{net: nettest.NewVirtual(5)}
 		defer f.close(t)

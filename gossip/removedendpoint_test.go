@@ -2,17 +2,17 @@ package gossip
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // TestRemovedEndpointIsLogged checks that the log reports the removal of an unhealthy endpoint,
 // such as an ejected pod that was replaced.
 func TestRemovedEndpointIsLogged(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		log := &lines{}
 		m := single(t, log)
 		s := upstream.Resolve(m, "payments")

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 func TestParseSeed(t *testing.T) {
@@ -226,7 +226,7 @@ func TestAdvertisedOnAllInterfaces(t *testing.T) {
 		{"no answer", []string{"hang"}, byDefault, chosen},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				defer cancel()
 				c := Config{resolver: names{a: map[string][]string{"shop": test.known}}}.withDefaults()

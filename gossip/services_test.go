@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
@@ -12,6 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -46,7 +46,7 @@ func open(t *testing.T, m *opened, service string) *failover.Group {
 // its groups. If too many stay open, the further ones do not take part in the cluster, and that is
 // logged once.
 func TestServicesComeAndGo(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		log := &lines{}
 		m := single(t, log)
 		m.History("", time.Time{})
@@ -116,7 +116,7 @@ func TestServiceIsKeptWhileInUse(t *testing.T) {
 		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				m := single(t, &lines{})
 				known := func() *upstream.Service {
 					s, done := m.HoldService("svc")
@@ -145,7 +145,7 @@ func TestServiceIsKeptWhileInUse(t *testing.T) {
 // member must learn that the endpoint is still down, and the aggregators must accept its reports
 // when the endpoint has recovered.
 func TestServiceBeginsAfresh(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const n = 5
 		f := launch(t, n, 6)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(n))

@@ -2,16 +2,16 @@ package gossip
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // TestFirstBeginsStandalone checks that a member counts as a lone client only until it first meets
 // another member, and not again when all its peers have gone.
 func TestFirstBeginsStandalone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		f := launch(t, 2, 4)
 		first := upstream.Resolve(f.members[0], "payments")
 		if !first.ClusterSize().Standalone() {

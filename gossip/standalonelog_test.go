@@ -5,12 +5,12 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -29,7 +29,7 @@ func TestStandaloneLogsFailures(t *testing.T) {
 		"no answer, seldom": {2 * time.Second, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }, "if the endpoint is up, the timeout is too short\" service=payments endpoint=eu timeout=1s"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				f := &fleet{net: nettest.NewVirtual(1)}
 				t.Cleanup(func() { f.close(t) })
 				log := &lines{}

@@ -9,11 +9,11 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestRequiredSeedsAreWaitedFor checks that a member with RequireSeeds waits until DNS knows the
@@ -37,7 +37,7 @@ func TestRequiredSeedsAreWaitedFor(t *testing.T) {
 func TestSeedsBehindDeadNameServer(t *testing.T) {
 	for _, s := range []string{"dns+shop:7960", "dnssrv+_g._udp.shop"} {
 		t.Run(s, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				ctx := network.With(t.Context(), nettest.NewVirtual(1).Open)
 				c := Config{Cluster: "test", AllowPlaintext: true, Logger: slog.New(slog.DiscardHandler)}
 				f := &fleet{}
@@ -83,7 +83,7 @@ func (s secondServer) LookupSRV(ctx context.Context, service, proto, name string
 func TestFleetStartsAtOnce(t *testing.T) {
 	for _, required := range []bool{true, false} {
 		t.Run(fmt.Sprintf("required=%v", required), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				const n = 8
 				f := &fleet{net: nettest.NewVirtual(1)}
 				c := Config{Cluster: "test", AllowPlaintext: true, RequireSeeds: required, Logger: slog.New(slog.DiscardHandler)}
@@ -136,7 +136,7 @@ func TestPaceOfRounds(t *testing.T) {
 		{"in company, only at Join", true, -1, 1, [2]time.Duration{}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				began := time.Now()
 				var at []time.Duration
 				j := &joiner{
@@ -204,7 +204,7 @@ func TestJoinTimeoutHoldsForLookups(t *testing.T) {
 		{timeout: -1, want: 0},
 	} {
 		t.Run(fmt.Sprintf("%+v", test), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				log := &lines{}
 				ctx := network.With(t.Context(), nettest.NewVirtual(1).Open)
 				if test.deadline > 0 {

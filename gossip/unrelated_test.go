@@ -5,11 +5,11 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -17,7 +17,7 @@ import (
 // with the rest. Each side reports the other until that program begins to call one of their
 // services.
 func TestUnrelatedPrograms(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		f := &fleet{net: nettest.NewVirtual(1)}
 		t.Cleanup(func() { f.close(t) })
 		calls := map[string][]string{"checkout": {"payments", "payments/reports"}, "nightly": {"payments"}, "search": {"index"}}

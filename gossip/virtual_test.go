@@ -3,12 +3,12 @@ package gossip
 import (
 	"math/rand/v2"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -32,7 +32,7 @@ func size(t *testing.T) int {
 func TestFleetThrottlesAndRecovers(t *testing.T) {
 	testenv.ParallelCPUBound(t)
 	n := size(t)
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const seed = 1
 		f := launch(t, n, seed)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(n))
@@ -128,7 +128,7 @@ func TestFleetThrottlesAndRecovers(t *testing.T) {
 func TestSplitHeals(t *testing.T) {
 	testenv.ParallelCPUBound(t)
 	n := size(t)
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		f := launch(t, n, 2)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(n))
 		time.Sleep(time.Minute) // a member that has just arrived could count as a replacement for a missing one
@@ -158,7 +158,7 @@ func TestSplitHeals(t *testing.T) {
 // report that, while its last advice is held, fades and ends. It must come back by itself.
 func TestLostMemberFadesToLocalRules(t *testing.T) {
 	n := min(size(t), 6)
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		f := launch(t, n, 3)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(n))
 		// An aggregator keeps deciding for itself. The few calls that it still sees may all be sent
@@ -207,7 +207,7 @@ func TestLostMemberFadesToLocalRules(t *testing.T) {
 func TestAggregatorsCrash(t *testing.T) {
 	testenv.ParallelCPUBound(t)
 	n := size(t)
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		f := launch(t, n, 4)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(n))
 		var alive []*upstream.Endpoint

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -18,6 +17,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -63,7 +63,7 @@ func (l *lab) wantDecision(kind, endpoint string, positive ...string) {
 }
 
 func TestPlainBreakerAddsRejectionToCallersSpan(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l, cluster := newLab(t), gossiptest.For(t)
 		b := breaker.New("a", breaker.Config{Service: "svc", Cluster: cluster, Hooks: l.Breaker()})
 		rejected := 0
@@ -87,7 +87,7 @@ func TestPlainBreakerAddsRejectionToCallersSpan(t *testing.T) {
 }
 
 func TestEjectionIsAnEvent(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l, cluster := newLab(t), gossiptest.For(t)
 		g := l.group(func(c *failover.Config) {
 			c.Cluster, c.Endpoints = cluster, []failover.Endpoint{{Name: "a"}, {Name: "b"}, {Name: "c"}}

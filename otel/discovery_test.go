@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
@@ -15,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/otel"
 )
 
@@ -68,7 +68,7 @@ func (l *lab) discoveryOutage(log *lockedLog, configure func(*failover.Config)) 
 }
 
 func TestDiscoveryOutageStandalone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		log := new(lockedLog)
 		newLabWith(t, otel.WithFewMetrics()).discoveryOutage(log, func(c *failover.Config) {
 			c.Logger = slog.New(slog.NewTextHandler(log, nil))

@@ -4,11 +4,11 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -30,7 +30,7 @@ func (l *lab) hedged(a, b time.Duration, cut error) error {
 // Both attempts are children of the call span, which names the endpoint that responded. The
 // superseded attempt is not a failure.
 func TestSpansOfAHedgedCall(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const ms = time.Millisecond
 		for _, tc := range []struct {
 			a, b time.Duration
@@ -77,7 +77,7 @@ func TestSpansOfAHedgedCall(t *testing.T) {
 }
 
 func TestMetricsOfAHedgedCall(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		if err := l.hedged(time.Minute, 5*time.Millisecond, context.Canceled); err != nil {
 			t.Fatal(err)
@@ -99,7 +99,7 @@ func TestMetricsOfAHedgedCall(t *testing.T) {
 
 // If an attempt is superseded, so are the calls that it has made.
 func TestNestedCallOfASupersededAttempt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		p := retry.Policy{Hooks: l.Retry(), Hedge: &retry.Hedge{Delay: 10 * time.Millisecond}}
 		_ = retry.Do(t.Context(), p, func(ctx context.Context) error {

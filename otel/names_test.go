@@ -4,18 +4,18 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/otel"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 // TestDescriptiveSpanNames checks the names, and that backoff is in no attempt's span.
 func TestDescriptiveSpanNames(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := newLabWith(t, otel.WithDescriptiveSpanNames())
 		g := l.group(func(c *failover.Config) { c.Retry.BaseDelay = time.Second }, "https://user:secret@eu.example/v1")
 		answer := inSequence(errDown)

@@ -7,7 +7,6 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
@@ -20,6 +19,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -135,7 +135,7 @@ func TestObservedRestrictionsAtFullAdmitRatio(t *testing.T) {
 
 // The metrics show the concurrency limit and the in-flight requests of an unresponsive endpoint.
 func TestObservedConcurrencyLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		g := l.group(func(c *failover.Config) { c.Retry.AttemptTimeout, c.Retry.MaxAttempts = time.Second, 1 }, "a")
 		calls := func(d time.Duration) {
@@ -246,7 +246,7 @@ func TestObservedBudgets(t *testing.T) {
 // However many services a process has, each instrument stays within its cardinality limit and
 // aggregates the rest. The cluster counts the services that it does not coordinate.
 func TestTenThousandServices(t *testing.T) {
-	synctest.Test(t, tenThousandServices) // in virtual time, so that no group does background work while the others are created
+	virtualtime.Test(t, tenThousandServices) // in virtual time, so that no group does background work while the others are created
 }
 
 func tenThousandServices(t *testing.T) {

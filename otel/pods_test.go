@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
@@ -16,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/otel"
 )
@@ -35,7 +35,7 @@ func find(c *failover.Config, after time.Duration) {
 // TestMetricsOfPods checks that metrics name discovered endpoints only with WithPods. Spans always
 // name them, and metrics always name statically configured endpoints.
 func TestMetricsOfPods(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		for _, named := range []bool{false, true} {
 			var option otel.Option
 			if named {

@@ -9,11 +9,11 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -42,7 +42,7 @@ func (l *lab) wantMetric(name, want string) {
 // TestCallThatWaited checks the spans and metrics of a call that waits twice, and that the
 // program's own hook is still called.
 func TestCallThatWaited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		var c failover.Config
 		var events []string
@@ -77,7 +77,7 @@ func TestCallThatWaited(t *testing.T) {
 }
 
 func TestCallThatDidNotWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		if err := l.waitingGroup(failover.Config{}).Do(t.Context(), inSequence()); err != nil {
 			t.Fatal(err)
@@ -91,7 +91,7 @@ func TestCallThatDidNotWait(t *testing.T) {
 // TestAttemptSpansHaveTheRealWait checks that murmuration.wait is the time since the previous
 // attempt or the start of the call, although the Wait hook gets only a lower bound for the queue.
 func TestAttemptSpansHaveTheRealWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		g, up := l.waitingGroup(failover.Config{}), time.Now().Add(4*time.Second)
 		var calls sync.WaitGroup

@@ -7,16 +7,16 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
 func TestMetricsOfQuotas(t *testing.T) {
 	l := newLab(t)
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		q, err := quota.New("api", quota.Config{Limit: quota.Limit{Count: 2, Per: time.Second}, Hooks: l.Quota()})
 		if err != nil {
 			t.Fatal(err)

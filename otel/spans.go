@@ -2,7 +2,6 @@ package otel
 
 import (
 	"context"
-	"math/rand/v2"
 	"reflect"
 	"sync/atomic"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 )
 
 // spans starts spans. It stops calling a no-op tracer, because even a no-op tracer would allocate
@@ -33,7 +33,7 @@ const tracerRecheckCalls = 1024
 // idle reports whether begin would create no span.
 func (s *spans) idle() bool {
 	p := s.idleUnder.Load()
-	return p != nil && *p == api.GetTracerProvider() && rand.Uint32()%tracerRecheckCalls != 0
+	return p != nil && *p == api.GetTracerProvider() && random.Uint32()%tracerRecheckCalls != 0
 }
 
 // begin starts a span. If the tracer is a no-op, it returns the unchanged context and nil. An

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
@@ -21,6 +20,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/priority"
@@ -75,7 +75,7 @@ func TestSpansWithoutAParent(t *testing.T) {
 }
 
 func TestWaitIsRecordedOnNextAttempt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		start := time.Now()
 		_ = l.group(nil, "a").Do(t.Context(), inSequence(retry.After(errDown, 1500*time.Millisecond)))
@@ -88,7 +88,7 @@ func TestWaitIsRecordedOnNextAttempt(t *testing.T) {
 }
 
 func TestSpanOfARefusedCall(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		for _, by := range []breaker.Source{breaker.SourceCluster, breaker.SourceOperator} {
 			l := newLab(t)
 			cluster := advised{clustertest.Of(upstream.NewService("svc"))}
@@ -126,7 +126,7 @@ func TestSpanOfARefusedCall(t *testing.T) {
 // The span of a call that is rejected late in an incident has the initial evidence, as the error
 // does, and not only that of the last probe.
 func TestSpanHasInitialEvidence(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		cluster := advised{clustertest.Of(upstream.NewService("svc"))}
 		g := l.group(func(c *failover.Config) { c.Cluster = cluster }, "a")
@@ -145,7 +145,7 @@ func TestSpanHasInitialEvidence(t *testing.T) {
 
 // The span and the metrics of a rejected call have its criticality, if that caused the rejection.
 func TestRefusedForItsClass(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		cluster := advised{clustertest.Of(upstream.NewService("svc"))}
 		g := l.group(func(c *failover.Config) { c.Cluster = cluster }, "a")
@@ -167,7 +167,7 @@ func TestRefusedForItsClass(t *testing.T) {
 
 // The span of a call that went to another endpoint says why, and has no error.
 func TestSpanOfADivertedCall(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		g := l.group(nil, "a", "b")
 		for range 10 {
@@ -196,7 +196,7 @@ func TestSpanOfADivertedCall(t *testing.T) {
 
 // The retry loop counts a rejection by a breaker inside it as an attempt.
 func TestSpanOfARefusedAttempt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		b := breaker.New("a", breaker.Config{ConsecutiveFailures: 1, Hooks: l.Breaker()})
 		p := retry.Policy{BaseDelay: -1, Hooks: l.Retry()}
@@ -309,7 +309,7 @@ func TestErrorTypeOfACallThatWasDeniedARetry(t *testing.T) {
 		}
 	})
 	t.Run("cluster", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			l := newLab(t)
 			cluster := advised{clustertest.Of(upstream.NewService("svc"))}
 			g := l.group(func(c *failover.Config) { c.Cluster = cluster }, "a")
@@ -322,7 +322,7 @@ func TestErrorTypeOfACallThatWasDeniedARetry(t *testing.T) {
 		})
 	})
 	t.Run("deadline", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			l := newLab(t)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
@@ -348,7 +348,7 @@ func TestErrorTypeOfACallThatWasDeniedARetry(t *testing.T) {
 			"  murmuration.attempt error.type=canceled attempt=1 endpoint=a service=svc Error")
 	})
 	t.Run("attempt timeout", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			l := newLab(t)
 			g := l.group(func(c *failover.Config) { c.Retry.AttemptTimeout, c.Retry.MaxAttempts = time.Second, 1 }, "a")
 			_ = g.Do(t.Context(), func(ctx context.Context, _ failover.Endpoint) error {

@@ -8,17 +8,17 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 // TestStandaloneProcess checks that a process without a cluster records the same spans and metrics
 // as a member: for rejected calls, current restrictions and incidents. Their source is local.
 func TestStandaloneProcess(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		var hangs atomic.Bool
 		g := l.group(func(c *failover.Config) {

@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
@@ -14,6 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -129,7 +129,7 @@ func TestRefusalsAreFreeAndEarnNothing(t *testing.T) {
 }
 
 func TestTokenComesBackWhenTheWaitIsCancelled(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := retry.NewBudget(retry.BudgetConfig{Ratio: -1, Burst: 2})
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, func() {
@@ -159,7 +159,7 @@ func TestBaseRate(t *testing.T) {
 		{name: "none", cluster: true, config: retry.BudgetConfig{Stipend: -1}, want: 0},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				c := tc.config
 				c.Ratio, c.Burst = -1, 100
 				if tc.cluster {
@@ -186,7 +186,7 @@ func TestBaseRate(t *testing.T) {
 // TestVerdictEmptiesTheBudget checks that a verdict empties the bucket, and that the base rate adds
 // nothing while retries are off.
 func TestVerdictEmptiesTheBudget(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		cl := newCluster()
 		e := cl.Service.Endpoint("a")
 		b := retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl, Ratio: 1, Burst: 50, MaxMembers: 1})

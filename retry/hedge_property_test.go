@@ -3,12 +3,12 @@ package retry_test
 import (
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
 
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -34,7 +34,7 @@ func TestHedgedCallAccounting(t *testing.T) {
 		p.MaxAttempts = rapid.IntRange(1, 4).Draw(rt, "max")
 		p.AttemptTimeout = rapid.SampledFrom([]time.Duration{0, 15*ms + 7}).Draw(rt, "timeout")
 		var got played
-		synctest.Test(t, func(t *testing.T) { got = play(t.Context(), p, steps...) })
+		virtualtime.Test(t, func(t *testing.T) { got = play(t.Context(), p, steps...) })
 		checkBooks(rt, p, steps, got)
 	})
 }

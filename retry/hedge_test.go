@@ -6,11 +6,11 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -142,7 +142,7 @@ func TestHedgeTimelines(t *testing.T) {
 			began: at(0), took: 8, value: 1, sent: 1, is: context.DeadlineExceeded},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				p := hedged()
 				p.MaxAttempts, p.AttemptTimeout = tc.max, millis(tc.timeout)
 				ctx := t.Context()
@@ -173,7 +173,7 @@ func TestHedgeTimelines(t *testing.T) {
 // TestLoserIsCancelled checks that the attempt that loses is cancelled with ErrSuperseded
 // as the cause, and that one that fails by itself is not.
 func TestLoserIsCancelled(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		for _, tc := range []struct {
 			steps []step
 			lost  int // number of the attempt cancelled; 0 none
@@ -201,7 +201,7 @@ func TestLoserIsCancelled(t *testing.T) {
 }
 
 func TestHedgedCallIsCancelled(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		for _, when := range []time.Duration{5 * ms, 15 * ms} {
 			p := hedged()
 			ctx, cancel := context.WithCancel(t.Context())
@@ -250,7 +250,7 @@ func TestNoHedge(t *testing.T) {
 		{name: "marked", ctx: retry.WithoutHedge},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				p, ctx := hedged(), t.Context()
 				if tc.change != nil {
 					tc.change(&p)
@@ -275,7 +275,7 @@ func TestNoHedge(t *testing.T) {
 // and the hedge two.
 func TestHedgeWithinARetryCostsDouble(t *testing.T) {
 	for previous, want := range []float64{3, 1} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			b := retry.NewBudget(retry.BudgetConfig{Ratio: -1, Burst: 4})
 			p := retry.Policy{Budget: b, Hedge: &retry.Hedge{Delay: 10 * time.Millisecond}}
 			err := retry.Do(retry.WithPrevious(t.Context(), previous), p, func(ctx context.Context) error {

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/quantile"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -62,7 +62,7 @@ func ends(t *testing.T, attempt int, how func()) (recovered any, wentOn bool) {
 // TestPanics checks that a panic of either attempt reaches the caller's goroutine once the
 // other attempt has ended, and so does runtime.Goexit.
 func TestPanics(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		boom := errors.New("boom")
 		got, wentOn := ends(t, 1, func() { panic(boom) })
 		if got != boom || wentOn {
@@ -97,7 +97,7 @@ func drive(ctx context.Context, p *retry.Policy, to func() retry.Route) retry.Ca
 // TestHedgeIsNotSent checks that a hedge costs nothing if it is not sent: because the first
 // attempt ended meanwhile, or because too little time is left.
 func TestHedgeIsNotSent(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		p := hedged()
 		slow := func() retry.Route { time.Sleep(time.Second); return retry.Route{} }
 		if c := drive(t.Context(), &p, slow); c.Number() != 1 || c.Sent() != 0 {
@@ -122,7 +122,7 @@ func TestHedgeIsNotSent(t *testing.T) {
 // TestHedgesAreBoundedByTheBudget checks that hedges have the same limit as retries: with
 // less than a token, chance decides, and the debt is repaid first.
 func TestHedgesAreBoundedByTheBudget(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		p := hedged()
 		p.Budget = retry.NewBudget(retry.BudgetConfig{Ratio: .1, Burst: 2})
 		hedges := 0
@@ -139,7 +139,7 @@ func TestHedgesAreBoundedByTheBudget(t *testing.T) {
 // 95th percentile of the latency of first attempts. That includes attempts that succeeded,
 // and those that a hedge cut off, which would have taken even longer.
 func TestHedgeAfterTheObservedTail(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		p := hedged()
 		p.Hedge = &retry.Hedge{}
 		p.Budget = retry.NewBudget(retry.BudgetConfig{Ratio: 1, Burst: 1e6})
@@ -171,7 +171,7 @@ func TestHedgeAfterTheObservedTail(t *testing.T) {
 }
 
 func TestShortestObservedDelay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		p := hedged()
 		p.Hedge = &retry.Hedge{}
 		for range quantile.Warmup {
@@ -195,7 +195,7 @@ func (c *closer) Close() error { c.closed++; return nil }
 // TestLosingValueIsClosed checks that the value of a successful attempt is closed if the
 // caller does not get it. A value that came with an error is not closed.
 func TestLosingValueIsClosed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		for _, tc := range []struct {
 			first error
 			want  [2]int
@@ -226,7 +226,7 @@ func TestReturnedValueIsNotClosed(t *testing.T) {
 		panics bool
 		closed int
 	}{{"the same", &made, false, 0}, {"nil", nil, false, 0}, {"a panic", nil, true, 1}} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			made = closer{}
 			defer func() {
 				if v := recover(); (v != nil) != tc.panics || made.closed != tc.closed {
@@ -250,7 +250,7 @@ func TestReturnedValueIsNotClosed(t *testing.T) {
 // TestHooksOfAHedge checks that hooks are called for both attempts, and that a hedge is
 // recognised by HedgedAfter.
 func TestHooksOfAHedge(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		var told []string
 		tell := func(format string, args ...any) {

@@ -7,15 +7,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 func TestHooksInOrder(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var told []string
 		tell := func(format string, args ...any) { told = append(told, fmt.Sprintf(format, args...)) }
 		type key string
@@ -112,7 +112,7 @@ func TestCallByHand(t *testing.T) {
 // TestNoTimeForATypicalResponse checks that there is no retry if the deadline leaves less time than
 // the endpoint's median latency.
 func TestNoTimeForATypicalResponse(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		p := retry.Policy{BaseDelay: -1}
@@ -129,7 +129,7 @@ func TestNoTimeForATypicalResponse(t *testing.T) {
 // TestBackoffKnowsTheLatency checks that, with a budget, the base of the backoff is at
 // least the median latency.
 func TestBackoffKnowsTheLatency(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := retry.NewBudget(retry.BudgetConfig{Burst: 1e6})
 		var most time.Duration
 		p := retry.Policy{Budget: b, MaxAttempts: 2, Hooks: retry.Hooks{
@@ -153,7 +153,7 @@ func TestBackoffKnowsTheLatency(t *testing.T) {
 // TestNoTimeErrorMentionsNoPause checks the error of a call that has less time left than the median
 // latency. It must not claim that an endpoint requested a pause.
 func TestNoTimeErrorMentionsNoPause(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := retry.NewBudget(retry.BudgetConfig{Burst: 100})
 		p := retry.Policy{Budget: b}
 		for range 10 {

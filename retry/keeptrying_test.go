@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip/gossiptest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -35,7 +35,7 @@ func TestKeepTrying(t *testing.T) {
 		"a short pause":     {err: retry.After(errOutage, 8*time.Second), succeeds: true, from: outage, to: 32 * time.Second, attempts: 4},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				b, ctx := breaker.New("a", tc.breaker), t.Context()
 				for b.State() == breaker.Closed {
 					b.Report(errOutage)
@@ -69,7 +69,7 @@ func TestKeepTrying(t *testing.T) {
 }
 
 func TestKeepTryingEndsWhenCancelled(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Hour, cancel)
 		began := time.Now()
@@ -81,7 +81,7 @@ func TestKeepTryingEndsWhenCancelled(t *testing.T) {
 }
 
 func TestKeepTryingSendsNothingWhileRetriesAreOff(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		cluster := gossiptest.New()
 		b := breaker.New("a", breaker.Config{Service: "svc", Cluster: cluster})
 		policy := retry.Policy{KeepTrying: true, Budget: retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cluster})}

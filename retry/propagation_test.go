@@ -5,12 +5,12 @@ import (
 	"errors"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts/middleware"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -128,7 +128,7 @@ func TestRetryClaimOfUntrustedClient(t *testing.T) {
 // TestLongLivedRetryExpires checks that calls have their usual cost once a reconnected consumer or
 // a reopened stream has lasted for a while.
 func TestLongLivedRetryExpires(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		b := retry.NewBudget(retry.BudgetConfig{Burst: 5, Ratio: -1})
 		call := func(ctx context.Context) error {
 			return retry.Do(ctx, retry.Policy{Budget: b}, func(context.Context) error { return nil })
@@ -225,7 +225,7 @@ func TestTimedOutCall(t *testing.T) {
 		attempts, before int
 		want             bool
 	}{{1, 0, false}, {1, 1, true}, {2, 0, true}} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			ctx := retry.WithPrevious(t.Context(), tc.before)
 			err := retry.Do(ctx, retry.Policy{MaxAttempts: tc.attempts, AttemptTimeout: time.Second}, func(ctx context.Context) error {
 				<-ctx.Done()
@@ -257,7 +257,7 @@ func TestRouteThatIsOff(t *testing.T) {
 // TestDiscouragementExpires checks that the client of a stream may reopen it when it ends, whatever
 // happened to the calls that were made for it long before.
 func TestDiscouragementExpires(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		ctx := retry.WithPrevious(t.Context(), 0)
 		retry.Discourage(ctx)
 		if !retry.Discouraged(ctx) {

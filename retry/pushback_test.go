@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -36,7 +36,7 @@ func TestSharedPushback(t *testing.T) {
 		"many failing, little time": {retry.Route{Failing: 1024}, errDown, 20 * ms, 0, 20 * ms, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				var longest time.Duration
 				for range 50 { // the waits are random
 					ctx, cancel := t.Context(), context.CancelFunc(func() {})
@@ -67,7 +67,7 @@ func TestSharedPushback(t *testing.T) {
 // TestDoObeysThePushback checks that Do waits for the pause of the endpoint that accepts retries
 // soonest, and that first attempts do not wait.
 func TestDoObeysThePushback(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		cl := newCluster()
 		p := retry.Policy{Budget: retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl, Burst: 50})}
 		cl.Service.Endpoint("a").Publish(model.Advice{AdmitRatio: model.AdmitAll, PushbackUntil: clock.Now() + 20*time.Second})

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/retry/backoff"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -101,7 +101,7 @@ func TestTimelines(t *testing.T) {
 			begun: 2, min: ms, max: ms, sent: 1, is: is(errDown, refusal{})},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				for range 20 { // the waits are random
 					ctx, cancel := t.Context(), context.CancelFunc(func() {})
 					if tc.deadline > 0 {
@@ -135,7 +135,7 @@ func TestTimelines(t *testing.T) {
 // TestFullJitter checks that waits are uniform within [0, min(MaxDelay, BaseDelay * 2^(n-1))],
 // with the defaults of both.
 func TestFullJitter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const attempts, calls = 12, 400
 		var sum, most [attempts]time.Duration
 		p := retry.Policy{MaxAttempts: attempts}
@@ -157,7 +157,7 @@ func TestFullJitter(t *testing.T) {
 
 // TestLongBaseDelay checks that a BaseDelay above the default of MaxDelay is not cut.
 func TestLongBaseDelay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const base = 2 * backoff.DefaultMaxDelay
 		var most time.Duration
 		p := retry.Policy{BaseDelay: base}
@@ -172,7 +172,7 @@ func TestLongBaseDelay(t *testing.T) {
 }
 
 func TestExtremeDelays(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const forever = time.Duration(1<<63 - 1)
 		for _, p := range []retry.Policy{
 			{MaxAttempts: 2, BaseDelay: forever, MaxDelay: forever},
@@ -192,7 +192,7 @@ func TestExtremeDelays(t *testing.T) {
 // TestCancelWhileWaiting checks that a cancellation by the caller ends a wait at once, and
 // that the error matches both context.Canceled and the cause.
 func TestCancelWhileWaiting(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		why := errors.New("user left")
 		ctx, cancel := context.WithCancelCause(t.Context())
 		time.AfterFunc(3*time.Second, func() { cancel(why) })
@@ -212,7 +212,7 @@ func TestCancelWhileWaiting(t *testing.T) {
 // timeout, but not if the caller's context has ended, although both may return the same
 // error.
 func TestAttemptTimeoutIsNotTheCallers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		p := retry.Policy{MaxAttempts: 3, AttemptTimeout: time.Second, BaseDelay: -1}
 		ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
 		defer cancel()
@@ -241,7 +241,7 @@ func TestAttemptTimeoutIsNotTheCallers(t *testing.T) {
 // without waits.
 func TestNothingAfterTheEnd(t *testing.T) {
 	for _, delay := range []time.Duration{-1, time.Minute} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			end, stop := context.WithCancel(t.Context())
 			ran := 0
 			_ = retry.Do(new(attempts.Until).Begin(t.Context(), end, nil), retry.Policy{MaxAttempts: 5, BaseDelay: delay}, func(context.Context) error {

@@ -3,12 +3,12 @@ package main
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestManyEndpoints measures the cost of a member with many endpoints. Three members, each an
@@ -28,7 +28,7 @@ func TestManyEndpoints(t *testing.T) {
 	t.Log("| endpoints in use | calls a second | | CPU of a member | the calls' own | broadcasts dropped |")
 	t.Log("|---|---|---|---|---|---|")
 	for _, load := range loads {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			f := &fleet{lab: lab{
 				settings: settings{pods: failover.MaxEndpoints, rate: load.rate, measureFor: 10 * time.Second},
 				open:     nettest.NewVirtual(1).Open, cpu: cpuTime,

@@ -7,8 +7,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestMain lets the test binary serve as the child process of a trial.
@@ -43,7 +44,7 @@ func TestLoadTrial(t *testing.T) {
 }
 
 func TestWorkerPool(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		pool, start := workerPool{workers: make(chan struct{}, 2)}, time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), 5*serviceTime/2)
 		defer cancel()

@@ -5,8 +5,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 var seeds = flag.Int("seeds", 0, "print the whole table, with means of so many seeds")
@@ -26,7 +27,7 @@ func compare(t *testing.T, f fault, limits timeouts, seeds int, others ...client
 		var without []*call
 		for _, c := range append([]client{plain}, others...) {
 			var calls []*call
-			synctest.Test(t, func(t *testing.T) { calls = run(t, f, limits, c, seed+1) })
+			virtualtime.Test(t, func(t *testing.T) { calls = run(t, f, limits, c, seed+1) })
 			if c == plain {
 				without = calls
 			}

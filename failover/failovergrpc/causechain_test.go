@@ -12,7 +12,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -29,6 +28,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts/middleware"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
@@ -214,7 +214,7 @@ func TestCauseChain(t *testing.T) {
 			run++
 			t.Run(tc.fault+" over "+strings.Join(p[:], ", "), func(t *testing.T) {
 				testenv.Sample(t, column == row%4) // each fault once, and the protocols in turn
-				synctest.Test(t, func(t *testing.T) {
+				virtualtime.Test(t, func(t *testing.T) {
 					var broken atomic.Bool
 					var n atomic.Int64
 					or := func(fault serves, usually serves) serves {
@@ -331,7 +331,7 @@ func TestDownstreamStreamBreaks(t *testing.T) {
 // but without a name. If the server is doing something else at that moment, the fault is its own.
 func TestDownstreamStreamStalls(t *testing.T) {
 	for _, busy := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			s := inMemory(t, failover.Config{})
 			ctx, cancel := context.WithTimeout(retry.WithPrevious(t.Context(), 0), time.Second)
 			defer cancel()
@@ -359,7 +359,7 @@ func TestDownstreamStreamStalls(t *testing.T) {
 // TestStreamThatBreaksAtOnce breaks a stream before another goroutine has counted its first
 // response as a success. The inbound request must still record the failure last.
 func TestStreamThatBreaksAtOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := failover.Config{}
 		c.Retry.Hooks.AttemptEnd = func(context.Context, retry.Attempt, error) { time.Sleep(time.Second) }
 		s := inMemory(t, c)

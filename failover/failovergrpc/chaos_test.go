@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -42,7 +42,7 @@ func TestEverythingAtOnce(t *testing.T) {
 	var ok, bad atomic.Int64
 	ended := make(chan struct{}) // signals the end of a call while a receiver waits
 	pause := func(calls int) {
-		for range rand.IntN(calls) {
+		for range random.N(calls) {
 			select {
 			case <-ended:
 			case <-ctx.Done():

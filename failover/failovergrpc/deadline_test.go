@@ -3,7 +3,6 @@ package failovergrpc_test
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -11,6 +10,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // expiring is a context whose deadline expires when over is closed.
@@ -66,7 +66,7 @@ func TestCloseAfterStreamOfInterceptor(t *testing.T) {
 		return madeUp{ctx: ctx}, nil
 	})
 	for _, givenUp := range []bool{true, false} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			s := newSetup(t, failover.Config{}, []grpc.DialOption{own}, "passthrough:///unused")
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()

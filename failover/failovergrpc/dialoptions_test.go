@@ -25,6 +25,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/internal/outcometest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // memoryNetwork holds in-memory servers by name. It refuses connections to all other names.
@@ -127,7 +128,7 @@ func forEachShape(t *testing.T, test func(t *testing.T, call shapedCall)) {
 			return err
 		},
 	} {
-		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, call) }) })
+		t.Run(name, func(t *testing.T) { virtualtime.Test(t, func(t *testing.T) { test(t, call) }) })
 	}
 }
 
@@ -303,7 +304,7 @@ func TestRedirectedCallsKeepTheirCallOptions(t *testing.T) {
 }
 
 func TestConnStaysConnectedAfterDialOptions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		conn := newMemoryNetwork(t, says(codes.OK, 0), "a").conn(t, memoryGroup(t, failover.Config{}, "a"))
 		conn.Connect()
 		synctest.Wait()

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -17,6 +16,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -65,7 +65,7 @@ func checkEachEntryPoint(t *testing.T, maxFailed int64, newDelay func() func()) 
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				g, err := failover.New("svc", failover.Config{Endpoints: []failover.Endpoint{{URL: target}}, Retry: retry.Policy{AttemptTimeout: time.Second}})
 				if err != nil {
 					t.Fatal(err)
@@ -132,7 +132,7 @@ func TestProbeUsesItsRedial(t *testing.T) {
 		t.Skip("the race detector does not cope with virtual time")
 	}
 	for range 20 {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			g, err := failover.New("svc", failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
 			if err != nil {
 				t.Fatal(err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -84,7 +84,7 @@ func TestHedgeHasItsOwnReply(t *testing.T) {
 // one.
 func TestNoHedgeWithoutAReply(t *testing.T) {
 	for _, reply := range []any{&holder{}, &struct{ *testpb.SimpleResponse }{new(testpb.SimpleResponse)}, map[string]int{}, nil} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			attempts := 0
 			answers := grpc.WithUnaryInterceptor(func(context.Context, string, any, any, *grpc.ClientConn, grpc.UnaryInvoker, ...grpc.CallOption) error {
 				attempts++

@@ -5,7 +5,6 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestRareCalls has a load balancer drop connections after four idle minutes. Infrequent calls use
@@ -27,7 +27,7 @@ func TestRareCalls(t *testing.T) {
 		"as they choose": {[]grpc.DialOption{grpc.WithIdleTimeout(time.Hour)}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				l, s := bufconn.Listen(1<<20), grpc.NewServer()
 				testpb.RegisterTestServiceServer(s, &pod{names: map[string]int{}})
 				go s.Serve(l)

@@ -17,7 +17,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -33,6 +32,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
@@ -442,7 +442,7 @@ func TestGatewayLogNamesTheBrokenService(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, gRPC %v", tc.name, grpc), func(t *testing.T) {
 				testenv.Sample(t, grpc && tc.name == "the bank hangs" || !grpc && tc.name == "payments restart")
 				t.Parallel()
-				synctest.Test(t, func(t *testing.T) { play(t, newEvening(t, grpc), tc.fault, tc.says) })
+				virtualtime.Test(t, func(t *testing.T) { play(t, newEvening(t, grpc), tc.fault, tc.says) })
 			})
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // stalling stops responding at some point.
@@ -40,7 +41,7 @@ func TestQueuedCallsAreCancelled(t *testing.T) {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	for _, closes := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			l, s := bufconn.Listen(1<<20), grpc.NewServer()
 			testpb.RegisterTestServiceServer(s, &stalling{from: time.Now().Add(5 * time.Second)})
 			go func() { _ = s.Serve(l) }()

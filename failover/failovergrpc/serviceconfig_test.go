@@ -20,6 +20,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 )
@@ -146,7 +147,7 @@ func forEachClient(t *testing.T, kinds []string, test func(t *testing.T, kind st
 	for _, kind := range kinds {
 		for shape, call := range callShapes {
 			t.Run(kind+"/"+shape, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { test(t, kind, call) })
+				virtualtime.Test(t, func(t *testing.T) { test(t, kind, call) })
 			})
 		}
 	}
@@ -295,7 +296,7 @@ func TestServiceConfigFollowsResolverUpdates(t *testing.T) {
 
 func TestServiceConfigTimeoutEndsAnsweredStream(t *testing.T) {
 	for _, kind := range []string{plainGRPC, viaConn, viaDialOptions, viaInterceptors} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			b := newConfigBed(t, nil)
 			b.fallback = methodConfig(defaultForAll, `"timeout": "20s"`)
 			client := b.client(t, kind, retry.Policy{AttemptTimeout: time.Second})

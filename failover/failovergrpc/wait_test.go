@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -19,6 +18,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -27,7 +27,7 @@ func inBusyBubble(t *testing.T, name string, f func(*testing.T)) {
 		if testenv.RaceDetector {
 			t.Skip("many timers in one bubble can crash the race detector")
 		}
-		synctest.Test(t, f)
+		virtualtime.Test(t, f)
 	})
 }
 

@@ -12,10 +12,10 @@ import (
 	"net/http/httptrace"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -110,7 +110,7 @@ func TestDialLeavesTimeForAnotherPod(t *testing.T) {
 		"the only one left": {1, 0, 0, 10 * time.Second, 1500 * time.Millisecond, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				c := free()
 				for i := range tc.gone + tc.well {
 					host := "gone"
@@ -157,7 +157,7 @@ func TestDialLeavesTimeForAnotherPod(t *testing.T) {
 // TestPodsThatAcceptLate makes connecting take over half of a call's time. The first call may fail,
 // but it leaves a connection for the next one.
 func TestPodsThatAcceptLate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := free()
 		for _, name := range []string{"a", "b"} {
 			c.Endpoints = append(c.Endpoints, failover.Endpoint{Name: name, URL: "http://" + name, Host: "payments"})

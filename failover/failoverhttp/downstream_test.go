@@ -8,12 +8,12 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
@@ -37,7 +37,7 @@ func TestDownstreamWaitIsNotLatency(t *testing.T) {
 		{"without a timeout nobody asks", true, 0, itself + below},
 		{"a stranger is not believed", false, time.Second, itself + below},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			database := breaker.New("database", breaker.Config{})
 			handler := retryhttp.Handler(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 				time.Sleep(itself)
@@ -102,7 +102,7 @@ func TestDownstreamResponseBreaks(t *testing.T) {
 // its own.
 func TestDownstreamResponseStalls(t *testing.T) {
 	for _, busy := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			payments := newSetup(t, failover.Config{}, stub(func(r *http.Request) (*http.Response, error) {
 				resp := respond(200)
 				resp.Body = io.NopCloser(readFunc(func([]byte) (int, error) {

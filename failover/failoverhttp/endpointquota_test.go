@@ -10,11 +10,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/quota"
 	"github.com/murmuration-go/murmuration/retry/quota/quotahttp"
@@ -141,7 +141,7 @@ func TestBaseQuotaAfterFailure(t *testing.T) {
 // TestCostKnownOnlyInBase checks that a waiting request is charged the cost that a layer in the
 // base expects.
 func TestCostKnownOnlyInBase(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		a := newAccounts(quota.Limit{Count: 20, Per: time.Second})
 		next := a.below(func(*http.Request) (*http.Response, error) { return respond(200), nil })
 		s := newSetup(t, failover.Config{}, stub(func(r *http.Request) (*http.Response, error) {

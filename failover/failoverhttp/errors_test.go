@@ -9,10 +9,10 @@ import (
 	"reflect"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -67,7 +67,7 @@ func TestCallersCancellationCause(t *testing.T) {
 	mine := errors.New("mine")
 	for _, limit := range []time.Duration{0, time.Hour} {
 		for _, method := range []string{"GET", "POST"} {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: limit}}, stub(func(r *http.Request) (*http.Response, error) {
 					<-r.Context().Done()
 					return nil, context.Cause(r.Context())
@@ -128,7 +128,7 @@ func TestClientTimeoutIsNamed(t *testing.T) {
 		return nil, r.Context().Err()
 	})
 	for _, path := range []string{"/", "/away", "/body"} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			for range 50 {
 				s := newSetup(t, failover.Config{}, base, "http://a")
 				s.client.Timeout = time.Second

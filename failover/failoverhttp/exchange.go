@@ -3,7 +3,6 @@ package failoverhttp
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"reflect"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/features"
 	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -118,7 +118,7 @@ func (x *exchange) attempt(loop context.Context, e failover.Endpoint) (*http.Res
 			return resp, err
 		}
 		// Exponential backoff, because many requests compete for the streams.
-		await(loop.Done(), rand.N(time.Millisecond<<nth))
+		await(loop.Done(), random.N(time.Millisecond<<nth))
 		if loop.Err() != nil {
 			return resp, err
 		}

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 )
 
 // told counts the results of the calls of some members.
@@ -74,7 +74,7 @@ func calls(ctx context.Context, client *http.Client, rate float64, o *told) {
 	var under sync.WaitGroup
 	defer under.Wait()
 	for {
-		timer := time.NewTimer(time.Duration(rand.ExpFloat64() / rate * float64(time.Second)))
+		timer := time.NewTimer(time.Duration(random.ExpFloat64() / rate * float64(time.Second)))
 		select {
 		case <-ctx.Done():
 			timer.Stop()

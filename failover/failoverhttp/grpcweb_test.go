@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
-	"testing/synctest"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
@@ -34,7 +34,7 @@ func packed(text string) string {
 // inBubble runs a subtest in virtual time.
 func inBubble(t *testing.T, name string, f func(*testing.T)) {
 	t.Helper()
-	t.Run(name, func(t *testing.T) { synctest.Test(t, f) })
+	t.Run(name, func(t *testing.T) { virtualtime.Test(t, f) })
 }
 
 // TestGRPCWeb checks that gRPC-Web responses are classified by the grpc-status in their bodies, and

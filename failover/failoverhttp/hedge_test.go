@@ -13,6 +13,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -103,7 +104,7 @@ func TestHedgedResponses(t *testing.T) {
 		{"hedge fails for good", reply{takes: time.Minute}, reply{takes: 5 * ms, code: 404}, 404, "b", 15 * ms, nil, is(neutral)},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				base := &replies{by: map[string]reply{"a": tc.a, "b": tc.b}}
 				s := newSetup(t, hedging(), base, "http://a", "http://b")
 				start := time.Now()
@@ -135,7 +136,7 @@ func is(list ...breaker.Outcome) []breaker.Outcome { return list }
 
 // An attempt that follows a first attempt and its hedge discards both of their responses.
 func TestRetryAfterAHedge(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		base := &replies{by: map[string]reply{
 			"a": {takes: 15 * ms, code: 503}, "b": {takes: 10 * ms, code: 503}, "c": {takes: ms, code: 200},
 		}}
@@ -171,7 +172,7 @@ func TestWhatIsHedged(t *testing.T) {
 		{name: "trailer", method: "GET", body: "b", change: func(r *http.Request) { r.Trailer = http.Header{"X-Sum": nil} }},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				base := &replies{by: map[string]reply{"a": {takes: 50 * ms, code: 200}, "b": {takes: 5 * ms, code: 200}}}
 				s := newSetup(t, hedging(), base, "http://a", "http://b")
 				req := request(t, tc.method, "http://svc/", tc.body)
@@ -190,7 +191,7 @@ func TestWhatIsHedged(t *testing.T) {
 // Each of two attempts that run at the same time gets its own request body, and all bodies are
 // closed.
 func TestBodiesOfAHedgedRequest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		got := map[string]string{}
 		s := newSetup(t, hedging(), stub(func(r *http.Request) (*http.Response, error) {

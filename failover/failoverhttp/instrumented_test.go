@@ -16,6 +16,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -72,7 +73,7 @@ func (b spanBody) Close() error { b.end(); return b.ReadCloser.Close() }
 
 func TestClientSpanExcludesBackoff(t *testing.T) {
 	for _, length := range []int64{4, -1} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			var recorder spanRecorder
 			base := recorder.around(stub(func(*http.Request) (*http.Response, error) {
 				time.Sleep(30 * time.Millisecond)
@@ -93,7 +94,7 @@ func TestClientSpanExcludesBackoff(t *testing.T) {
 
 // The caller gets the whole last response, although no more than DrainBytes are buffered.
 func TestPrefetchIsBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		want := strings.Repeat("0123456789", 1000)
 		source := strings.NewReader(want)
 		s := newSetup(t, failover.Config{Retry: retry.Policy{MaxAttempts: 1}}, stub(func(*http.Request) (*http.Response, error) {
@@ -116,7 +117,7 @@ func TestPrefetchIsBounded(t *testing.T) {
 // A slow last response reaches the caller part by part, for longer than DrainTimeout, and with its
 // error.
 func TestPrefetchedBodyStreams(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		pr, pw := io.Pipe()
 		s := newSetup(t, failover.Config{Retry: retry.Policy{MaxAttempts: 1}}, stub(func(*http.Request) (*http.Response, error) {
 			resp := respond(503)
@@ -209,7 +210,7 @@ func TestBaseSeesAttemptTimeout(t *testing.T) {
 }
 
 func TestBaseSeesCallersCancellation(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		cause := errors.New("the user left")
 		ctx, cancel := context.WithCancelCause(t.Context())
 		s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: time.Minute}}, stub(func(r *http.Request) (*http.Response, error) {
@@ -249,7 +250,7 @@ func (b *watchedBody) Close() error {
 }
 
 func TestCloseDoesNotOverlapPrefetch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		body := new(watchedBody)
 		base := stub(func(*http.Request) (*http.Response, error) {
 			resp := respond(http.StatusServiceUnavailable)

@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -60,7 +61,7 @@ func TestWaitForFreeConnection(t *testing.T) {
 // TestLimitOfConnections checks that MaxConnsPerHost still holds after slow requests have made the
 // Transport abandon old connections. Each request that the server holds occupies one connection.
 func TestLimitOfConnections(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const most = 3
 		held := 0
 		var mu sync.Mutex

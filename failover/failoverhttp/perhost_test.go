@@ -8,12 +8,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -70,7 +70,7 @@ func statusOf(t testing.TB, rt http.RoundTripper, url string) int {
 }
 
 func TestDeadHostCostsTheOthersNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		p, n := perHost(t, failoverhttp.PerHostConfig{MaxHosts: 50})
 		for i := range 2000 {
 			time.Sleep(5 * time.Millisecond)
@@ -89,7 +89,7 @@ func TestDeadHostCostsTheOthersNothing(t *testing.T) {
 }
 
 func TestRedirectToAnotherHostIsRetriedThere(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		p, n := perHost(t, failoverhttp.PerHostConfig{Default: failover.Config{Retry: retry.Policy{MaxAttempts: 2}}})
 		if got := statusOf(t, p, "https://a.test/?redirect=https://dead.test/"); got != http.StatusServiceUnavailable || n.requests["https://dead.test/"] != 2 {
 			t.Errorf("status %d after %v", got, n.requests)
@@ -98,7 +98,7 @@ func TestRedirectToAnotherHostIsRetriedThere(t *testing.T) {
 }
 
 func TestIdleHostsAreEvicted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		p, _ := perHost(t, failoverhttp.PerHostConfig{IdleTimeout: time.Minute})
 		statusOf(t, p, "https://idle.test/")
 		statusOf(t, p, "https://BUSY.test.:443/")
@@ -161,7 +161,7 @@ func TestFewHostsAreServicesOfTheCluster(t *testing.T) {
 }
 
 func TestHostsWithSettingsOfTheirOwn(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		p, n := perHost(t, failoverhttp.PerHostConfig{
 			Hosts: map[string]failover.Config{
 				"Dead.test":      {Retry: retry.Policy{MaxAttempts: 1}},
@@ -269,7 +269,7 @@ func TestLongHostNameWithRoutes(t *testing.T) {
 }
 
 func TestListedHostIsRetriedAfterRedirectToHTTPS(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		p, n := perHost(t, failoverhttp.PerHostConfig{Hosts: map[string]failover.Config{"dead.invalid": {Retry: retry.Policy{MaxAttempts: 2}}}})
 		statusOf(t, p, "http://dead.invalid/?redirect=https://dead.invalid/")
 		if got := n.requests["https://dead.invalid/"]; got != 2 {

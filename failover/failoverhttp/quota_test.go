@@ -5,11 +5,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/quota"
 	"github.com/murmuration-go/murmuration/retry/quota/quotahttp"
@@ -85,7 +85,7 @@ func TestQuotaUntilBodyEnds(t *testing.T) {
 // prevent failover.
 func TestQuotaWithStalledBody(t *testing.T) {
 	for _, below := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			l, _ := quota.New("vendor", quota.Config{})
 			c := failover.Config{Quotas: []*quota.Limiter{l}}
 			base := http.RoundTripper(stub(func(r *http.Request) (*http.Response, error) {

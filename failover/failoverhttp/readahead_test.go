@@ -14,13 +14,13 @@ import (
 	"syscall"
 	"testing"
 	"testing/iotest"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
@@ -120,7 +120,7 @@ func TestProxyDeliversOnlyForClientsThatStay(t *testing.T) {
 }
 
 func TestClientLeavesDuringTheWaitForAQuota(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l, err := quota.New("vendor", quota.Config{Limit: quota.Limit{Count: 1, Per: 5 * time.Second}})
 		if err != nil {
 			t.Fatal(err)
@@ -201,7 +201,7 @@ func TestReadAhead(t *testing.T) {
 }
 
 func TestReadAheadIsBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const calls = 400
 		backend, content := newRestartingBackend(), strings.Repeat("x", 200<<10)
 		_, via := waitingClient(t, backend.RoundTrip)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -116,7 +117,7 @@ func TestDrainIsBounded(t *testing.T) {
 // can be used again.
 func TestDrainIsOffTheCriticalPath(t *testing.T) {
 	for _, endpoints := range [][]string{{"http://a"}, {"http://a", "http://b"}} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			var closed []time.Duration
 			start := time.Now()
 			n := 0

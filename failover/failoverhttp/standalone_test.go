@@ -3,7 +3,6 @@ package failoverhttp_test
 import (
 	"context"
 	"log/slog"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"sync"
@@ -14,6 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -38,7 +38,7 @@ func noWorseThanAlone(t testing.TB) {
 				panic(http.ErrAbortHandler)
 			}
 			takes := 5 * time.Millisecond
-			if rand.IntN(4) == 0 {
+			if random.N(4) == 0 {
 				takes = 150 * time.Millisecond
 			}
 			select {

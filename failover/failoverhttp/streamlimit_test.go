@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/test/bufconn"
@@ -16,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -28,7 +28,7 @@ func TestBurstAtStreamLimit(t *testing.T) {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	for name, dial := range map[string]time.Duration{"near": 0, "far": 20 * time.Millisecond} {
-		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { burstAtNarrowServer(t, dial) }) })
+		t.Run(name, func(t *testing.T) { virtualtime.Test(t, func(t *testing.T) { burstAtNarrowServer(t, dial) }) })
 	}
 }
 

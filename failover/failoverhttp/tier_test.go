@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/priority"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
@@ -152,7 +152,7 @@ func TestTimeLeftGoesToInternalEndpoints(t *testing.T) {
 		"of a request with a body": {internal: true, attempt: time.Second, body: strings.NewReader("{}"), want: "950"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				got := ""
 				base := stub(func(r *http.Request) (*http.Response, error) {
 					got = strings.Join(r.Header[retryhttp.Timeout], " ")
@@ -246,7 +246,7 @@ func served(t *testing.T, h http.HandlerFunc) stub {
 // deadline. If the caller allowed less than the server's usual latency, that is no more the
 // server's fault than a missed deadline.
 func TestServerTimeoutWithShortCallerDeadline(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const usual = 60 * time.Millisecond
 		base := served(t, func(w http.ResponseWriter, r *http.Request) {
 			select {
@@ -283,7 +283,7 @@ func TestServerTimeoutWithShortCallerDeadline(t *testing.T) {
 // TestServerTimeoutIsRetried checks that an attempt whose server gives up just before the
 // AttemptTimeout is retried like a timeout, whatever status the server returns.
 func TestServerTimeoutIsRetried(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		base := served(t, func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Host == "b" {
 				return

@@ -3,18 +3,18 @@ package failoverhttp_test
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
@@ -34,14 +34,14 @@ func TestUpstreamTiersDuringOutage(t *testing.T) {
 	}{
 		{"refuses", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }, 0, 0.6, 1}, // with the probes of four wait queues
 		{"refuses half", func(w http.ResponseWriter, _ *http.Request) {
-			if rand.IntN(2) == 0 {
+			if random.N(2) == 0 {
 				w.WriteHeader(http.StatusServiceUnavailable)
 			}
 		}, .99, 2.25, 1},
 		{"hangs", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, 0, .5, .8},
 	} {
 		t.Run(tc.fault, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				start := time.Now()
 				var arrived atomic.Int64
 				serve := func(w http.ResponseWriter, r *http.Request) {

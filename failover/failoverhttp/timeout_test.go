@@ -7,12 +7,12 @@ import (
 	"net/http"
 	"net/url"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -51,7 +51,7 @@ func hangs(r *http.Request) (*http.Response, error) {
 
 // The response body may take longer than AttemptTimeout, which ends with the headers.
 func TestAttemptTimeoutSparesBody(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var ctx context.Context
 		c := failover.Config{Retry: retry.Policy{AttemptTimeout: time.Second}}
 		s := newSetup(t, c, stub(func(r *http.Request) (*http.Response, error) {
@@ -150,7 +150,7 @@ func TestCallerCancels(t *testing.T) {
 	} {
 		for _, how := range []string{"context", "Cancel"} {
 			t.Run(tc.name+" by "+how, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
+				virtualtime.Test(t, func(t *testing.T) {
 					c := failover.Config{Retry: retry.Policy{BaseDelay: tc.wait, MaxDelay: time.Minute}}
 					s := newSetup(t, c, tc.base, "http://a")
 					ctx, cancel := context.WithCancel(t.Context())
@@ -184,7 +184,7 @@ func TestCallerCancels(t *testing.T) {
 // The Timeout of an http.Client is the caller's deadline, and counts against the endpoint.
 // Otherwise a network that drops all packets would leave no evidence.
 func TestClientTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := failover.Config{Breaker: breaker.Config{ConsecutiveFailures: 1}}
 		s := newSetup(t, c, stub(hangs), "http://a")
 		s.client.Timeout = time.Second
@@ -206,7 +206,7 @@ func TestClientTimeout(t *testing.T) {
 // If a request is marked as a long poll, a deadline that ends it does not count against the
 // endpoint.
 func TestLongPoll(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		s := newSetup(t, failover.Config{}, stub(hangs), "http://a")
 		get := func(ctx context.Context) {
 			t.Helper()
@@ -247,7 +247,7 @@ func TestClientTimeoutReal(t *testing.T) {
 // TestResponseAfterAttemptTimeout covers bases that ignore the request's context, and return a
 // response after the attempt has timed out.
 func TestResponseAfterAttemptTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var body closeCounter
 		c := failover.Config{Retry: retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}}
 		s := newSetup(t, c, stub(func(r *http.Request) (*http.Response, error) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // behindProxy returns a transport whose proxy responds to every CONNECT with status, or refuses
@@ -58,7 +59,7 @@ func TestOnlyOutagesAtAForwardProxyAreWaitedOut(t *testing.T) {
 		"": true, "502 Bad Gateway": true, "503 Service Unavailable": true, "504 Gateway Time-out": true, "500 Unable to connect": true, "503": true,
 		"403 Forbidden": false, "403 Filtered": false, "407 Proxy Authentication Required": false, "407": false,
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			began := time.Now()
 			err := errorOfPost(t.Context(), behindProxy(t, status), "api.test")
 			if took := time.Since(began); err == nil || waits && took < 5*time.Second || !waits && took > 100*time.Millisecond {
@@ -69,7 +70,7 @@ func TestOnlyOutagesAtAForwardProxyAreWaitedOut(t *testing.T) {
 }
 
 func TestPerHostCloseEndsWaitsButEvictionDoesNot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		p, errs, began := behindProxy(t, ""), make(chan error, 2), time.Now()
 		for _, host := range []string{"evicted.test", "cached.test"} {
 			go func() { errs <- errorOfPost(t.Context(), p, host) }()

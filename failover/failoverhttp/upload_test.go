@@ -17,6 +17,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -79,7 +80,7 @@ func TestStalledUpload(t *testing.T) {
 // TestSlowLink uploads 400 KiB per second. The kernel accepts more than a megabyte at once, and
 // then nothing for seconds.
 func TestSlowLink(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: time.Second}}, stub(func(r *http.Request) (*http.Response, error) {
 			for range 4 {
 				_, _ = io.CopyN(io.Discard, r.Body, 1440<<10)
@@ -118,7 +119,7 @@ func TestUploadIsNotTimed(t *testing.T) {
 		{name: "the caller's deadline, later", deadline: 5900 * ms, answer: hang, took: 5900 * ms, slow: 1},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				base := stub(func(r *http.Request) (*http.Response, error) {
 					sent := make(chan struct{})
 					go func() {
@@ -169,7 +170,7 @@ func TestUploadIsNotTimed(t *testing.T) {
 // If the first attempt is still reading the body when the next one runs, that does not stop the
 // next one's clock.
 func TestLateReaderIsNotTimed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		tries := 0
 		s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 2}}, stub(func(r *http.Request) (*http.Response, error) {
 			if tries++; tries == 2 {
@@ -200,7 +201,7 @@ func TestLateReaderIsNotTimed(t *testing.T) {
 // A base may read the request body to sign it, and then get credentials. Only its own request has
 // more time for a long body.
 func TestCallWithinAnUpload(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		s := newSetup(t, failover.Config{}, stub(func(r *http.Request) (*http.Response, error) {
 			_, _ = io.Copy(io.Discard, r.Body)
 			_ = r.Body.Close()

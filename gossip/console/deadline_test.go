@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip/console"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestViewersThatStopReading fills all slots for large responses with stalled clients. Another
 // client waits until they are dropped.
 func TestViewersThatStopReading(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		h := console.Handler(nil, quiet)
 		ask := func(w http.ResponseWriter) {
 			h.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/api/v1/history", nil))

@@ -7,7 +7,6 @@ import (
 	"flag"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -96,9 +96,9 @@ type history struct {
 
 // fail makes a call, which times out if the endpoint's advice admits it.
 func fail(ep *upstream.Endpoint) {
-	a, spread := ep.Advice(), rand.Uint32()
+	a, spread := ep.Advice(), random.Uint32()
 	ep.CountDemand(spread)
-	if ep.Admit(a.AdmitRatio, rand.Uint32N(65536)) {
+	if ep.Admit(a.AdmitRatio, random.N[uint32](65536)) {
 		ep.Send(a, 200*time.Millisecond, false, spread).End(model.Slow, 200*time.Millisecond)
 	}
 }

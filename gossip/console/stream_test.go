@@ -15,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestStream checks that a viewer gets a snapshot each second, even if the server's timeouts
@@ -113,7 +114,7 @@ func buildSnapshot(ctx context.Context, h http.Handler, v *viewer) <-chan struct
 // TestViewersShareSnapshots checks that all viewers see the same snapshots, which are built only on
 // demand. A stalled viewer is dropped and does not delay the others.
 func TestViewersShareSnapshots(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		h := console.Handler(nil, quiet)
 		ctx, leave := context.WithCancel(t.Context())
 		var first, late viewer
@@ -147,7 +148,7 @@ func TestViewersShareSnapshots(t *testing.T) {
 }
 
 func TestViewersAreLimited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		h := console.Handler(nil, quiet)
 		ctx, leave := context.WithCancel(t.Context())
 		var all []<-chan struct{}

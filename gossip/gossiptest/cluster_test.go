@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip/gossiptest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/priority"
 )
@@ -41,7 +41,7 @@ func calls(t *testing.T, g *failover.Group, n int, fail string) (ok, refused int
 
 // TestCluster checks that groups follow the cluster's advice, and go back to normal.
 func TestCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		cluster := gossiptest.New()
 		group := func(endpoints ...failover.Endpoint) *failover.Group {
 			g, err := failover.New("payments", failover.Config{Cluster: cluster, Zone: "eu", Endpoints: endpoints, Retry: retry.Policy{BaseDelay: time.Millisecond}})

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestBounded checks that the context behaves like that of context.WithTimeoutCause, for any order
@@ -24,7 +24,7 @@ func TestBounded(t *testing.T) {
 	} {
 		for _, end := range []string{"its time", "the caller's time", "the caller", "End"} {
 			t.Run(name+", ended by "+end, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
+				virtualtime.Test(t, func(t *testing.T) {
 					parent, cancel := context.WithTimeout(context.WithValue(t.Context(), key{}, 7), time.Minute)
 					defer cancel()
 					d := time.Second

@@ -1,11 +1,11 @@
 package attempts
 
 import (
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
@@ -78,7 +78,7 @@ func (r *Request) UserHash() criticality.UserHash {
 		return 0
 	}
 	if r.userHash.Load() == 0 {
-		r.userHash.CompareAndSwap(0, uint32(criticality.UserHashOf(rand.Uint32())))
+		r.userHash.CompareAndSwap(0, uint32(criticality.UserHashOf(random.Uint32())))
 	}
 	return criticality.UserHash(r.userHash.Load())
 }

@@ -3,11 +3,11 @@ package call
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
@@ -71,7 +71,7 @@ func (b *Budget) claimProbe(now time.Duration) bool {
 func (b *Budget) borrow(ctx context.Context, want budget.Retry, limit time.Duration) (t budget.Token, ok, timedOut bool) {
 	var timeout <-chan time.Time
 	for {
-		if t, ok = b.Take(clock.Now(), want, rand.Float64()); ok {
+		if t, ok = b.Take(clock.Now(), want, random.Float64()); ok {
 			return t, true, false
 		}
 		responded := b.Request(clock.Now(), want)
@@ -113,7 +113,7 @@ func (s *State) Pay(now time.Duration, b *budget.Budget, want budget.Retry, rand
 
 func (l *Loop) payLocally(v *View) bool {
 	b := l.Policy.Budget
-	return b == nil || l.Sent == 0 || l.Pay(clock.Now(), b.Budget, l.Wanted(v, l.Terms.InRetry()), rand.Float64())
+	return b == nil || l.Sent == 0 || l.Pay(clock.Now(), b.Budget, l.Wanted(v, l.Terms.InRetry()), random.Float64())
 }
 
 // payFromFleet asks the fleet for a token if the local bucket had none, and reports whether the retry

@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
@@ -121,7 +121,7 @@ func (l *Loop) Next(ctx context.Context, look func() View, onJoin func()) Action
 // view completes the View of the driver.
 func (l *Loop) view(ctx context.Context, look func() View) View {
 	v := look()
-	v.Now, v.Left, v.Random = clock.Now(), Forever, [2]float64{rand.Float64(), rand.Float64()}
+	v.Now, v.Left, v.Random = clock.Now(), Forever, [2]float64{random.Float64(), random.Float64()}
 	if deadline, ok := ctx.Deadline(); ok {
 		v.Left, v.ClientDeadline = min(time.Until(deadline), Forever-1), l.Terms.IsClientDeadline(deadline)
 	}

@@ -2,7 +2,6 @@ package monitor_test
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
@@ -10,6 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/monitor"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // own is a stub for the state of an endpoint's local breaker.
@@ -21,7 +21,7 @@ func (o *own) State() string { return o.state }
 // TestEjectionIsRecorded checks that an ejected pod leaves a record with the ejection and its
 // evidence, even if the few attempts that it still receives later make the cluster limit retries.
 func TestEjectionIsRecorded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var records []*incident.Record
 		w := member(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Record: func(r *incident.Record) { records = append(records, r) }})
 		e := endpoint("10.0.0.7:80")
@@ -73,7 +73,7 @@ func TestEjectionIsRecorded(t *testing.T) {
 // TestUnobservedGap checks that an incident does not include time in which the endpoint was not
 // observed.
 func TestUnobservedGap(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var records []*incident.Record
 		w := monitor.New(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Record: func(r *incident.Record) { records = append(records, r) }})
 		e, b := endpoint("eu"), &own{"open"}

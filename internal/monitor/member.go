@@ -3,10 +3,11 @@ package monitor
 import (
 	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"strings"
 	"sync/atomic"
+
+	"github.com/murmuration-go/murmuration/internal/base/random"
 )
 
 // Member identifies the process in its incident records.
@@ -25,5 +26,5 @@ func NewName() string {
 		}
 		return '-'
 	}, host)
-	return fmt.Sprintf("%.64s-%016x", cmp.Or(host, "member"), rand.Uint64())
+	return fmt.Sprintf("%.64s-%016x", cmp.Or(host, "member"), random.Uint64())
 }

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"regexp"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
@@ -13,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/monitor"
 	"github.com/murmuration-go/murmuration/internal/monitor/clusterlog"
 	"github.com/murmuration-go/murmuration/internal/monitor/labels"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -86,7 +86,7 @@ const at = `\d\d:\d\d:\d\d`
 // TestOutageIsLoggedOncePerService checks that a service with three pods gets one log line when it
 // becomes unresponsive, and one when it recovers.
 func TestOutageIsLoggedOncePerService(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
 		v.run(time.Minute, 5, 0, 0)
 		v.wants()
@@ -109,7 +109,7 @@ func TestOutageIsLoggedOncePerService(t *testing.T) {
 // TestPodByPod checks that the log has a line when the first pod recovers while calls still fail,
 // another if all pods fail again, and the closing line within two seconds of the recovery.
 func TestPodByPod(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
 		first := func(e *monitor.Endpoint) {
 			if e == v.pods[0] {
@@ -137,7 +137,7 @@ func TestPodByPod(t *testing.T) {
 // TestFieldsAgree checks that the fields of a line have the numbers of its sentence, also when half of the attempts that failed were
 // followed by others.
 func TestFieldsAgree(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
 		v.run(time.Minute, 5, 0, 0)
 		v.run(10*time.Second, 0, 1, 0, func(e *monitor.Endpoint) {
@@ -151,7 +151,7 @@ func TestFieldsAgree(t *testing.T) {
 // unresponsive because it waits for a dependency, and names that dependency as soon as a response
 // does.
 func TestIntermediateServiceIsNotBlamed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		v := newEvening(t, "orders")
 		v.run(time.Minute, 5, 0, 0)
 		v.run(time.Second, 0, 3, 0)
@@ -206,7 +206,7 @@ func TestIntermediateServiceIsNotBlamed(t *testing.T) {
 // TestOneBadPod checks that the log names an ejected pod once the ejection has lasted, and until
 // the pod recovers.
 func TestOneBadPod(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
 		v.w.Cluster = clusterlog.Cluster(func(address string) (string, string) {
 			return map[string]string{"10.0.0.1:80": "payments-1"}[address], ""
@@ -231,7 +231,7 @@ func TestOneBadPod(t *testing.T) {
 
 // Successes from before an ejection must not count as the pod's recovery.
 func TestPodEjectedBeforeItFailsHere(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
 		v.run(time.Minute, 5, 0, 0)
 		v.pods[0].Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(.99), Fault: model.FaultFails})
@@ -247,7 +247,7 @@ func TestPodEjectedBeforeItFailsHere(t *testing.T) {
 // TestBadPodAfterAnOutage checks that the log names an ejected pod even if the previous episode
 // affected the whole service.
 func TestBadPodAfterAnOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
 		v.run(time.Minute, 5, 0, 0)
 		v.run(10*time.Second, 0, 0, 2)
@@ -262,7 +262,7 @@ func TestBadPodAfterAnOutage(t *testing.T) {
 // TestOldVerdict checks that the log ignores a recovered pod that the cluster still ejects, and
 // closes the episode of the other pods even if they are no longer called.
 func TestOldVerdict(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
 		v.run(time.Minute, 5, 0, 0)
 		v.pods[0].Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(.99), Fault: model.FaultFails})
@@ -278,7 +278,7 @@ func TestOldVerdict(t *testing.T) {
 
 // TestPodsComeAndGo checks that the replacement of pods is logged once.
 func TestPodsComeAndGo(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
 		users := map[*monitor.Endpoint]*upstream.User{}
 		join := func(e *monitor.Endpoint) { users[e] = e.Join(nil) }
@@ -305,7 +305,7 @@ func TestPodsComeAndGo(t *testing.T) {
 // TestProblemStateIsDropped checks that a healthy service and its endpoints hold no problem state,
 // and that the service drops it again after an episode.
 func TestProblemStateIsDropped(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
 		if v.run(time.Minute, 5, 0, 0); v.service.HasProblem() || v.pods[0].HasHistory() {
 			t.Error("a healthy service has notes of trouble")

@@ -3,7 +3,6 @@ package monitor_test
 import (
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
@@ -12,13 +11,14 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/monitor"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // TestShadowIsLogged checks that a member in shadow mode logs both its own decisions, worded as for
 // a standalone process, and what the cluster would have done, and that the incident covers both.
 func TestShadowIsLogged(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var records []*incident.Record
 		log := new(lines)
 		w := member(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Record: func(r *incident.Record) { records = append(records, r) }})
@@ -74,7 +74,7 @@ func TestShadowIsLogged(t *testing.T) {
 
 // TestLocalLimitIsLogged checks that a member that follows the cluster also logs throttling that is
 // due only to its own concurrency limit.
-func TestLocalLimitIsLogged(t *testing.T) { synctest.Test(t, testLocalLimitIsLogged) }
+func TestLocalLimitIsLogged(t *testing.T) { virtualtime.Test(t, testLocalLimitIsLogged) }
 
 func testLocalLimitIsLogged(t *testing.T) {
 	var records []*incident.Record

@@ -3,12 +3,12 @@ package upstream
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 func names(s *Service) (all []string) {
@@ -21,7 +21,7 @@ func names(s *Service) (all []string) {
 // TestEndpointsAreHeld checks that an endpoint is kept while it has a holder, and afterwards until
 // Forget.
 func TestEndpointsAreHeld(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		s := NewService("svc")
 		kept := s.Endpoint("kept")
 		first, done := s.Hold("a")
@@ -57,7 +57,7 @@ func TestEndpointsAreHeld(t *testing.T) {
 // TestUnusedEndpointIsEvicted checks that a full table evicts the endpoint that has had no holder
 // for longest. If all are held, the function set by WhenFull is called.
 func TestUnusedEndpointIsEvicted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		s := NewService("svc")
 		var refused []string
 		s.WhenFull(func(e string) { refused = append(refused, e) })

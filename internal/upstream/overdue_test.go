@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestOverdue checks that overdue attempts are counted, with ten attempts per second for three
@@ -31,7 +32,7 @@ func TestOverdue(t *testing.T) {
 		"they wait for news by their nature": {takes: never, longLived: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				e := NewService("svc").Endpoint("a")
 				e.SetUntimed(tc.untimed)
 				for range 100 {

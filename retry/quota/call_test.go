@@ -9,12 +9,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
 // TestBegin checks that a call that one quota rejects uses none of the others.
 func TestBegin(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		requests := limiter(t, quota.Config{Limit: ten})
 		tokens, err := quota.New("tokens", quota.Config{Limit: quota.Limit{Count: 1000, Per: time.Second}, MaxWait: -1})
 		if err != nil {
@@ -87,7 +88,7 @@ func TestKeep(t *testing.T) {
 // TestSettleNothing checks that settling a call that was not sent or was rejected refunds nothing,
 // because it has already cost nothing.
 func TestSettleNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := limiter(t, quota.Config{Limit: quota.Limit{Count: 1000, Per: time.Second}})
 		ctx, cost := l.Expect(t.Context(), 600)
 		begin := func() *quota.Call {
@@ -123,7 +124,7 @@ func TestSettleNothing(t *testing.T) {
 // fails at once, so that it wastes no quota.
 func TestTimeIsReservedForTheResponse(t *testing.T) {
 	for _, answers := range []time.Duration{300 * time.Millisecond, 900 * time.Millisecond} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			l := limiter(t, quota.Config{Limit: ten})
 			var all sync.WaitGroup
 			var sent, late atomic.Int64
@@ -157,7 +158,7 @@ func TestTimeIsReservedForTheResponse(t *testing.T) {
 // TestConcurrencyLimitsLast checks that a call holds no slot while it waits for another quota,
 // whatever the order of its limiters.
 func TestConcurrencyLimitsLast(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		places, scarce := limiter(t, quota.Config{Limit: quota.Limit{Count: 1}}), limiter(t, quota.Config{Limit: quota.Limit{Count: 1, Per: time.Minute}})
 		use(t, scarce, 1)
 		waits := make(chan error)

@@ -3,12 +3,12 @@ package quota_test
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"golang.org/x/time/rate"
 
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
@@ -77,7 +77,7 @@ func BenchmarkAllow(b *testing.B) {
 // TestLessThanOne checks that half a call per minute means one call in two minutes.
 func TestLessThanOne(t *testing.T) {
 	for _, per := range []time.Duration{time.Second, time.Minute, time.Hour} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			l, began := limiter(t, quota.Config{Limit: quota.Limit{Count: .5, Per: per}, MaxWait: 3 * per}), time.Now()
 			for range 6 {
 				if err := l.Wait(t.Context()); err != nil {

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
@@ -36,7 +37,7 @@ func use(t *testing.T, l *quota.Limiter, n int) {
 }
 
 func TestAllow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := limiter(t, quota.Config{Limit: ten})
 		use(t, l, 10)
 		if l.Allow() {
@@ -52,7 +53,7 @@ func TestAllow(t *testing.T) {
 // TestWait checks that calls are admitted in the order of their arrival, one every tenth of a
 // second.
 func TestWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := limiter(t, quota.Config{Limit: ten})
 		use(t, l, 10)
 		began := time.Now()
@@ -78,7 +79,7 @@ func TestWait(t *testing.T) {
 }
 
 func TestRefusedByDeadline(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var told *quota.Error
 		l := limiter(t, quota.Config{Limit: ten, Hooks: quota.Hooks{Refused: func(_ context.Context, err *quota.Error) { told = err }}})
 		use(t, l, 10)
@@ -102,7 +103,7 @@ func TestRefusedByDeadline(t *testing.T) {
 // TestTooExpensive checks that a call that costs more than the whole limit fails at once with a
 // clear error, and uses no quota.
 func TestTooExpensive(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		minute := quota.Limit{Count: 30000, Per: time.Minute}
 		l, learns := limiter(t, quota.Config{Limit: minute, Unit: "tokens"}), limiter(t, quota.Config{Unit: "tokens"})
 		answer(t, learns, false, "X-RateLimit-Limit-Tokens", "30000", "X-RateLimit-Remaining-Tokens", "29000", "X-RateLimit-Reset-Tokens", "2s")
@@ -127,7 +128,7 @@ func TestTooExpensive(t *testing.T) {
 // TestCanceledCallLeavesTheQueue checks that a canceled call leaves the queue, and that later calls
 // move up.
 func TestCanceledCallLeavesTheQueue(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := limiter(t, quota.Config{Limit: ten})
 		use(t, l, 10)
 		gone := errors.New("the user has gone")
@@ -153,7 +154,7 @@ func TestCanceledCallLeavesTheQueue(t *testing.T) {
 }
 
 func TestMaxWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := limiter(t, quota.Config{Limit: ten, MaxWait: 200 * time.Millisecond})
 		use(t, l, 10)
 		if err := l.WaitN(t.Context(), 2); err != nil {
@@ -179,7 +180,7 @@ func TestMaxWait(t *testing.T) {
 }
 
 func TestReserve(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := limiter(t, quota.Config{Limit: ten})
 		use(t, l, 10)
 		a, b := l.ReserveN(5), l.Reserve()
@@ -202,7 +203,7 @@ func TestReserve(t *testing.T) {
 
 // TestBulkhead checks a concurrency limit.
 func TestBulkhead(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := limiter(t, quota.Config{Limit: quota.Limit{Count: 2}})
 		use(t, l, 2)
 		if l.Allow() {
@@ -234,7 +235,7 @@ func TestBulkhead(t *testing.T) {
 
 // TestSetLimit checks that waiting calls are admitted when the limit is raised.
 func TestSetLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := limiter(t, quota.Config{Limit: quota.Limit{Count: 1, Per: time.Hour}})
 		use(t, l, 1)
 		began := time.Now()
@@ -269,7 +270,7 @@ func TestSetLimitAndBack(t *testing.T) {
 }
 
 func TestShadow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		for _, limit := range []quota.Limit{ten, {Count: 10}} {
 			l := limiter(t, quota.Config{Limit: limit, Shadow: true})
 			began := time.Now()
@@ -296,7 +297,7 @@ func TestShadow(t *testing.T) {
 
 // TestShadowOverload checks that the simulated queue is bounded, although it delays no call.
 func TestShadowOverload(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := limiter(t, quota.Config{Limit: ten, Shadow: true})
 		for range 10 * 60 * 20 { // ten minutes with twice the limit
 			if err := l.Wait(t.Context()); err != nil {

@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
@@ -82,7 +82,7 @@ func TestStandaloneWithProvider(t *testing.T) {
 		{"a bucket that only refuses", &vendor{count: 100, per: time.Second, size: 100}, quota.Limit{}, .02, .97},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				const lasts = 5 * time.Minute
 				v := tc.vendor
 				v.at, v.left = time.Now(), max(v.size, v.count)

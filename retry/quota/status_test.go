@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"strconv"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
@@ -42,7 +42,7 @@ func TestLearnsLimit(t *testing.T) {
 		{"a large limit and a reset in whole seconds", "input-tokens", anthropic, quota.Limit{Count: 2e6, Per: time.Minute}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				l := limiter(t, quota.Config{Unit: tc.unit})
 				use(t, l, 1000) // nothing is known yet
 				answer(t, l, false, tc.headers...)
@@ -82,7 +82,7 @@ var anthropic = []string{
 // TestRetryAfter checks that a rejected call makes the others wait for as long as the provider
 // specifies.
 func TestRetryAfter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		for _, limit := range []quota.Limit{ten, {}, {Count: 10}} {
 			l := limiter(t, quota.Config{Limit: limit})
 			answer(t, l, true, "Retry-After", "7")
@@ -106,7 +106,7 @@ func TestRetryAfter(t *testing.T) {
 // TestAbsurdRetryAfter checks that an implausible Retry-After blocks calls for a few minutes, and
 // not for years.
 func TestAbsurdRetryAfter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		now := time.Now()
 		for _, tc := range []struct {
 			header, value string
@@ -142,7 +142,7 @@ func TestLongRetryAfter(t *testing.T) {
 		{"a day that nobody has stated", ten, wait, wait, int(wait / (5 * time.Minute))},
 		{"a day", quota.Limit{Count: 1e6, Per: 24 * time.Hour}, wait, wait, 1},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			l, began, refused := limiter(t, quota.Config{Limit: tc.limit}), time.Now(), 0
 			for ; l.Wait(t.Context()) == nil && time.Since(began) < tc.lasts; refused++ {
 				l.Heard(quota.Status{Refused: true, RetryAfter: wait - time.Since(began)})
@@ -157,7 +157,7 @@ func TestLongRetryAfter(t *testing.T) {
 // TestRejectedForAnotherQuota has a provider reject a call for its tokens while requests remain.
 // Only a token limiter can absorb that rejection; without one it counts for the request limiter.
 func TestRejectedForAnotherQuota(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		says := http.Header{
 			"X-Ratelimit-Remaining-Requests": {"9"}, "X-Ratelimit-Limit-Requests": {"10"},
 			"X-Ratelimit-Remaining-Tokens": {"0"}, "X-Ratelimit-Limit-Tokens": {"1000"}, "Retry-After": {"60"},
@@ -219,7 +219,7 @@ func TestUnrelatedRejections(t *testing.T) {
 		{"a quota for searches", quota.Limit{Count: 30, Per: time.Minute}, core, github("search", "30", "0"), true},
 		{"a secondary limit", hourly, core, append(github("search", "30", "20"), "Retry-After", "50"), true},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			l := limiter(t, quota.Config{Limit: tc.limit})
 			for range 20 {
 				answer(t, l, false, tc.accepted...)
@@ -236,7 +236,7 @@ func TestUnrelatedRejections(t *testing.T) {
 
 // TestHeard covers callers without HTTP, which report the status themselves.
 func TestHeard(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l := limiter(t, quota.Config{Limit: ten})
 		use(t, l, 1)
 		l.Heard(quota.Status{Refused: true, RetryAfter: 5 * time.Second})

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -18,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 )
@@ -179,7 +179,7 @@ func TestPushback(t *testing.T) {
 		{[]string{""}, never},
 		{[]string{"1", "1"}, never},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			n, start := 0, time.Now()
 			_ = retry.Do(t.Context(), retry.Policy{MaxAttempts: 2, BaseDelay: -1, MaxRetryAfter: math.MaxInt64}, func(context.Context) error {
 				n++

@@ -10,16 +10,16 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
 // within has fn serve a request with the given values of the header Timeout. allowed is the limit
 // that the request has anyway; 0 means none.
 func within(t *testing.T, allowed time.Duration, fn func(w http.ResponseWriter, ctx context.Context), values ...string) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		if allowed > 0 {
 			var cancel context.CancelFunc
@@ -109,7 +109,7 @@ func TestResponsesMayTakeLonger(t *testing.T) {
 // TestClientsThatGoAway checks that a client that disconnects is distinguished from one whose
 // timeout has expired.
 func TestClientsThatGoAway(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		ctx, leave := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second/2, leave)
 		r := httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
@@ -151,7 +151,7 @@ func TestSetSendsTheTimeLeft(t *testing.T) {
 		time.Microsecond:       "1",
 		-time.Second:           "1",
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			ctx := t.Context()
 			if left != 0 {
 				var cancel context.CancelFunc

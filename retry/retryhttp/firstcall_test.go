@@ -6,11 +6,11 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
@@ -21,8 +21,8 @@ import (
 // budget pays the double price.
 func TestFirstCalls(t *testing.T) {
 	for range 50 {
-		synctest.Test(t, func(t *testing.T) { firstCalls(t, false) })
-		synctest.Test(t, func(t *testing.T) { firstCalls(t, true) })
+		virtualtime.Test(t, func(t *testing.T) { firstCalls(t, false) })
+		virtualtime.Test(t, func(t *testing.T) { firstCalls(t, true) })
 	}
 }
 

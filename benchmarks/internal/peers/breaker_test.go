@@ -4,12 +4,12 @@ import (
 	"errors"
 	"math/rand/v2"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	upstream "github.com/sony/gobreaker/v2"
 
 	"github.com/murmuration-go/murmuration/internal/sim"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // goes reports whether an attempt is admitted. If so, it ends the attempt with the outcome o.
@@ -87,7 +87,7 @@ func TestGobreakerIsGobreaker(t *testing.T) {
 		seeds = 50
 	}
 	for seed := range seeds {
-		synctest.Test(t, func(t *testing.T) { opened += twins(t, seed) })
+		virtualtime.Test(t, func(t *testing.T) { opened += twins(t, seed) })
 	}
 	if opened < int(seeds) {
 		t.Errorf("%d openings in %d traces: they do not test much", opened, seeds)

@@ -3,7 +3,6 @@ package peers
 import (
 	"math/rand/v2"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/failsafe-go/failsafe-go/budget"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/sim"
 	"github.com/murmuration-go/murmuration/internal/sim/simbreaker"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // middle is a random source that produces no jitter.
@@ -25,7 +25,7 @@ func TestFailsafeIsFailsafe(t *testing.T) {
 	}
 	changes := 0
 	for seed := range uint64(300) {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			r, begin := rand.New(rand.NewPCG(seed, 0)), time.Now()
 			pauses := []time.Duration{0, 0, 0, time.Millisecond, 300 * time.Millisecond, time.Second, failsafeOpen, 10 * time.Second}
 			var ours failsafeBreaker

@@ -3,8 +3,9 @@ package trial
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 func TestHangHoldsRequestsUntilRestored(t *testing.T) {
@@ -14,7 +15,7 @@ func TestHangHoldsRequestsUntilRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		s.Inject(Fault{Hangs: true})
 		time.AfterFunc(3*time.Second, func() { s.Restore(t.Context()) })
 		start := time.Now()

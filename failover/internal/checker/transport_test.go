@@ -25,6 +25,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/failover/internal/testserver"
 	"github.com/murmuration-go/murmuration/failover/settings"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -149,7 +150,7 @@ func TestHTTPCheck(t *testing.T) {
 		{"https://pay.example", "", "https://other.example/", "/call", "without a scheme"},
 	} {
 		t.Run(c.url+" "+c.path, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				s := newServer(t)
 				base := s.serveHTTP(t)
 				g := newGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a", URL: c.url, Host: c.host}}, HealthCheck: failoverhttp.HealthCheck(c.path)})
@@ -176,7 +177,7 @@ func (a authorized) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func TestHTTPCheckUsesTheBase(t *testing.T) {
 	for _, maxConns := range []int{0, 1} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			s := newServer(t)
 			base := s.serveHTTP(t)
 			base.MaxConnsPerHost = maxConns
@@ -193,7 +194,7 @@ func TestHTTPCheckUsesTheBase(t *testing.T) {
 func TestGRPCCheck(t *testing.T) {
 	fromFile := must(settings.Parse([]byte(`{"health_check": {"grpc_service": "pay.v1"}}`))).Config(failover.Config{})
 	for _, check := range []failover.HealthCheck{failovergrpc.HealthCheck("pay.v1"), fromFile.HealthCheck} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			s := newServer(t)
 			status, opts := s.serveGRPC(t)
 			g := newGroup(t, failover.Config{Endpoints: []failover.Endpoint{{URL: "passthrough:///pod", Host: host}}, HealthCheck: check})
@@ -219,7 +220,7 @@ func TestGRPCCheck(t *testing.T) {
 func TestCheckThroughTheGuardedClientIsPinned(t *testing.T) {
 	for _, scheme := range []string{"https://", "passthrough:///"} {
 		for _, hedge := range []*retry.Hedge{nil, {}} {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				s := newServer(t)
 				c := failover.Config{
 					Endpoints: []failover.Endpoint{{URL: scheme + "up", Host: host}, {URL: scheme + "down", Priority: 1}},
@@ -248,7 +249,7 @@ func TestCheckThroughTheGuardedClientIsPinned(t *testing.T) {
 }
 
 func TestSettingsChangeTheCheck(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		base, c := newServer(t).serveHTTP(t), failover.Config{Endpoints: []failover.Endpoint{{URL: "https://" + host}}}
 		g := newGroup(t, c)
 		failoverhttp.NewTransport(g, base)

@@ -6,10 +6,10 @@ import (
 	"net"
 	"net/http/httptrace"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestTimeoutExcludesDNS checks that the dial timeout does not include name resolution.
@@ -24,7 +24,7 @@ func TestTimeoutExcludesDNS(t *testing.T) {
 		"slow and away": {10 * time.Second, time.Minute, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				wait := func(ctx context.Context, d time.Duration) error {
 					select {
 					case <-time.After(d):

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestForms checks how names are understood in the forms that people write.
@@ -212,7 +212,7 @@ func TestUnreachedFamily(t *testing.T) {
 // TestSRV checks priorities, weights and ports, that targets are not looked up each time, and that
 // one which cannot be looked up stays where it was.
 func TestSRV(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		n, err := Parse("dnssrv+http://_http._tcp.payments/v1")
 		if err != nil {
 			t.Fatal(err)

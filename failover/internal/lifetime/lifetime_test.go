@@ -10,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 type key struct{}
@@ -29,7 +30,7 @@ var loops = map[string]func(ctx context.Context) (context.Context, func()){
 
 func TestLife(t *testing.T) {
 	for name, loop := range loops {
-		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { testLife(t, loop) }) })
+		t.Run(name, func(t *testing.T) { virtualtime.Test(t, func(t *testing.T) { testLife(t, loop) }) })
 	}
 }
 
@@ -111,7 +112,7 @@ func TestCancellableLife(t *testing.T) {
 // TestCause checks that the context reports the cause of the caller's context, long after the retry
 // loop has ended.
 func TestCause(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		caller, leave := context.WithTimeout(t.Context(), time.Minute)
 		defer leave()
 		loop, end := context.WithCancel(caller)

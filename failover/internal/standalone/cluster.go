@@ -6,13 +6,13 @@
 package standalone
 
 import (
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/procpause"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -65,7 +65,7 @@ func (c *Cluster) startTicking() {
 	if c.activityAt = clock.Now(); c.reporter != nil {
 		c.reporter.Next()
 	}
-	after(rand.N(tickInterval), c.tick)
+	after(random.N(tickInterval), c.tick)
 }
 
 // after calls f after d. It records how late the timer fires, to detect process pauses.

@@ -2,13 +2,13 @@ package standalone
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/limiter"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -40,7 +40,7 @@ func run(c *Cluster, lasts time.Duration, well bool) {
 // local concurrency limit, that it is not enforced a second time, and that it ends soon after the
 // endpoint has recovered.
 func TestAdviceReportsLocalAdmitRatio(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := New("svc", Listeners{})
 		defer c.Close()
 		e := upstream.Resolve(c, "").Endpoint("a")
@@ -62,7 +62,7 @@ func TestAdviceReportsLocalAdmitRatio(t *testing.T) {
 // TestStopsTickingWhenIdle checks that nothing runs without calls, and that the next call finds no
 // stale restriction.
 func TestStopsTickingWhenIdle(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := New("svc", Listeners{})
 		defer c.Close()
 		e := upstream.Resolve(c, "").Endpoint("a")

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io"
 	"log"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -21,6 +20,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -111,7 +111,7 @@ func runReplica(r role) error {
 	var calls []*call
 	var inFlight sync.WaitGroup
 	members := 0
-	for ; !stopped.Load(); time.Sleep(r.Every/2 + rand.N(r.Every)) {
+	for ; !stopped.Load(); time.Sleep(r.Every/2 + random.N(r.Every)) {
 		c := &call{Method: r.Methods[len(calls)%len(r.Methods)], Began: time.Now()}
 		calls, members = append(calls, c), max(members, len(cluster.Members()))
 		inFlight.Go(func() {

@@ -3,7 +3,6 @@ package standbytest
 import (
 	"encoding/json"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
@@ -44,7 +44,7 @@ func TestFailoverToAHealthyStandby(t *testing.T) {
 // runOutage returns the calls of all replicas, in the order in which they began.
 func runOutage(t *testing.T, fault string, r role) (all []call) {
 	standby := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		time.Sleep(150*time.Millisecond + rand.N(300*time.Millisecond))
+		time.Sleep(150*time.Millisecond + random.N(300*time.Millisecond))
 		_, _ = io.WriteString(w, "standby")
 	}))
 	t.Cleanup(standby.Close)

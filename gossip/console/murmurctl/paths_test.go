@@ -4,10 +4,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestDiagnoseLocalReplica checks the messages about the replica on this host, which occupies the
@@ -112,7 +112,7 @@ func TestWithoutExited(t *testing.T) {
 		"runs":  {time.Hour, 2, failureDetectionTime},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				began := time.Now()
 				got, err := withoutExited(t.Context(), slices.Clone(refused), func() []gossip.Member {
 					if time.Since(began) >= test.ends {

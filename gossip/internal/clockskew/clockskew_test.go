@@ -4,16 +4,17 @@ import (
 	"encoding/binary"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestBehind checks that one wrong clock among several does not affect the result, and that half
 // the round trip is accounted for.
 func TestBehind(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var b Tracker
 		hear := func(name string, ahead time.Duration) {
 			sent := time.Now().Add(ahead - 50*time.Millisecond).UnixMilli()

@@ -6,10 +6,10 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 func TestLevels(t *testing.T) {
@@ -79,7 +79,7 @@ func TestLimit(t *testing.T) {
 // TestRepeats checks that the line about a peer with another key, which is logged on each of its
 // attempts, is passed on only once in each Pause.
 func TestRepeats(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		l := New(slog.New(slog.NewTextHandler(&out, nil))).Logger()
 		const line = "[ERR] memberlist: Decrypt packet failed: no installed keys could decrypt the message from=10.0.0.%d:%d"

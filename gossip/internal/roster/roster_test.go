@@ -6,12 +6,12 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 func TestRoster(t *testing.T) {
@@ -72,7 +72,7 @@ func TestRoster(t *testing.T) {
 // TestMissing checks that a member which died without leaving is missing for a while, and that one
 // which announced that it was leaving is not.
 func TestMissing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		r := New("self")
 		node := func(name string, port uint16, m Meta) *memberlist.Node {
 			return &memberlist.Node{Name: name, Addr: net.IPv4(10, 0, 0, 1).To4(), Port: port, Meta: m.Encode()}
@@ -111,7 +111,7 @@ func TestMissing(t *testing.T) {
 // TestReplaced checks that a new member replaces one that has died, whether it arrives before or
 // after the death is noticed. Members that are cut off together are missing all the same.
 func TestReplaced(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		r := New("self")
 		node := func(i int, leaving bool) *memberlist.Node {
 			return &memberlist.Node{Name: fmt.Sprint("m", i), Addr: net.IPv4(10, 0, 0, byte(i)).To4(), Port: 1, Meta: Meta{Leaving: leaving}.Encode()}
@@ -168,7 +168,7 @@ func TestReplaced(t *testing.T) {
 // before its start as missing, however many there are. Dead members that it has received packets
 // from do count.
 func TestDeadOnArrival(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		r := New("self")
 		node := func(i int) *memberlist.Node {
 			return &memberlist.Node{Name: fmt.Sprint("m", i), Addr: net.IPv4(10, 0, 0, byte(i)).To4(), Port: 1}

@@ -5,13 +5,13 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/procpause"
 	"github.com/murmuration-go/murmuration/internal/model/causechain"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // request returns the context in which a request is served.
@@ -61,7 +61,7 @@ func TestAttribution(t *testing.T) {
 // server fails them all. The responses must not blame recommendations. An hour later, the
 // dependency no longer counts as optional.
 func TestOptionalDependency(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		dependencies = dependencyTracker{}
 		blamed := func(requests int, fails bool) (n int) {
 			for range requests {
@@ -197,7 +197,7 @@ func TestCallsThatSucceedCostNothing(t *testing.T) {
 }
 
 // TestCauseInTheResponse checks which dependencies a response names, and when it must name none.
-func TestCauseInTheResponse(t *testing.T) { synctest.Test(t, whatAnAnswerSays) }
+func TestCauseInTheResponse(t *testing.T) { virtualtime.Test(t, whatAnAnswerSays) }
 
 func whatAnAnswerSays(t *testing.T) {
 	const timeout = 300 * time.Millisecond

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"reflect"
 	"strings"
 	"testing"
@@ -16,6 +15,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
@@ -156,7 +156,7 @@ func TestEveryByteIsSigned(t *testing.T) {
 	signed := sign(t, key(1), order())
 	for i := range signed {
 		x := bytes.Clone(signed)
-		x[i] ^= 1 << rand.N(8)
+		x[i] ^= 1 << random.N(8)
 		if _, _, err := b.Take(now, x); err == nil {
 			t.Fatalf("byte %d of %d may be altered", i, len(signed))
 		}

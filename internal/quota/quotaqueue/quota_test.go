@@ -4,7 +4,6 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
@@ -12,13 +11,14 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota/client"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 	"github.com/murmuration-go/murmuration/internal/quota/quotaqueue"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestAccounting checks that no more is admitted than the limit allows, that every admitted call is
 // woken, and that no quota is lost.
 func TestAccounting(t *testing.T) {
 	for seed := range uint64(50) {
-		synctest.Test(t, func(t *testing.T) { books(t, seed) })
+		virtualtime.Test(t, func(t *testing.T) { books(t, seed) })
 	}
 }
 
@@ -71,7 +71,7 @@ func books(t *testing.T, seed uint64) {
 // TestUrgentReport checks that a queued call in a fleet makes the driver ask the aggregators, and
 // is admitted as soon as they respond.
 func TestUrgentReport(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		q := quotaqueue.New(clock.Now(), "fleet", client.Config{Limit: limits.Limit{Count: 10, Per: time.Second}})
 		asked := make(chan struct{}, 100)
 		q.OnUrgent(func() { asked <- struct{}{} })

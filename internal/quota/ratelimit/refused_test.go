@@ -7,8 +7,9 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
-	"testing/synctest"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 func TestRefused(t *testing.T) {
@@ -78,7 +79,7 @@ func TestRefusedWithoutBody(t *testing.T) {
 func TestRefusedWithStalledBody(t *testing.T) {
 	for _, length := range []int64{-1, 10} {
 		for _, closed := range []bool{false, true} {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				r, w := io.Pipe()
 				body, began := io.ReadCloser(r), time.Now()
 				defer func() { _ = body.Close() }()

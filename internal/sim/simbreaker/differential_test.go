@@ -3,7 +3,6 @@ package simbreaker
 import (
 	"math/rand/v2"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
@@ -13,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -95,7 +95,7 @@ type machine interface {
 // difference. wrong, if not nil, replaces the stand-in by a faulty one.
 func play(t *testing.T, s subject, tr trace, wrong func(*Breaker) machine) (difference error) {
 	t.Helper()
-	synctest.Test(t, func(*testing.T) {
+	virtualtime.Test(t, func(*testing.T) {
 		w := &twins{jitter: s.jitter, began: time.Now(), born: tr.Born}
 		c := breaker.Config{
 			Service: "svc", Window: tr.Config.Window, OpenTimeout: tr.Config.OpenTimeout, MinRequests: tr.Config.MinRequests,

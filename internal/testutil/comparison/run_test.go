@@ -5,8 +5,9 @@ import (
 	"math"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // A fleet starts the servers of a world, and returns a client for each replica.
@@ -32,7 +33,7 @@ func (r result) meanLatency() time.Duration {
 
 // run runs a world in virtual time.
 func run(t *testing.T, w world, start fleet) (r result) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(5 * time.Minute) }) // memberlist's goroutines end when they time out
 		r = drive(w, start(t, w))
 	})

@@ -14,13 +14,13 @@ import (
 	"log"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // InBubble runs a test in virtual time. Members that join with the test's context gossip over a
@@ -38,7 +38,7 @@ func InBubble(t *testing.T, test func(t testing.TB)) {
 // InVirtualTime is like InBubble, but always uses virtual time.
 func InVirtualTime(t *testing.T, test func(t testing.TB)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's goroutines end when they time out
 		net := NewVirtual(1)
 		var ports atomic.Int64

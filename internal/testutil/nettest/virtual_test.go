@@ -4,18 +4,18 @@ import (
 	"fmt"
 	"io"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestVirtual checks that most packets arrive, with some latency, that a split blocks them, and
 // that the address of a closed transport is free again.
 func TestVirtual(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		n := nettest.NewVirtual(1)
 		open := func(port int) memberlist.Transport {
 			tr, _, err := n.Open("10.0.0.1", port, nil)

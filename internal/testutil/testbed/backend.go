@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/random"
 )
 
 // Behavior determines how a Backend responds. The zero value responds at once with success.
@@ -88,7 +90,7 @@ func (b *Backend) drawResponse() (time.Duration, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.Rand == nil {
-		b.Rand = rand.New(rand.NewPCG(rand.Uint64(), 0))
+		b.Rand = rand.New(rand.NewPCG(random.Uint64(), 0))
 	}
 	switch v, random := b.behavior, b.Rand.Float64(); {
 	case random < v.ErrorRatio:

@@ -5,11 +5,13 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/random"
 )
 
 // Gap draws the time between two events of a Poisson process with the given rate per second.
 func Gap(rate float64) time.Duration {
-	return time.Duration(rand.ExpFloat64() / rate * float64(time.Second))
+	return time.Duration(random.ExpFloat64() / rate * float64(time.Second))
 }
 
 // Arrivals returns the times of a Poisson process with the given rate per second, up to length. The

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/random"
 )
 
 // State is the condition of a Queue at one moment. The zero value is a stall.
@@ -122,7 +124,7 @@ func (q *Queue) Enqueue(now time.Duration) (time.Duration, error) {
 // injectedError draws the error of a request that arrives in a state, or nil.
 func (q *Queue) injectedError(s State) error {
 	if q.Rand == nil {
-		q.Rand = rand.New(rand.NewPCG(rand.Uint64(), 0))
+		q.Rand = rand.New(rand.NewPCG(random.Uint64(), 0))
 	}
 	switch random := q.Rand.Float64(); {
 	case s.Refuses && random < s.Pushback:

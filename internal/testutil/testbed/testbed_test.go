@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -18,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -62,7 +62,7 @@ func TestQueue(t *testing.T) {
 }
 
 func TestDroppedRequestGetsNoResponse(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		q := &Queue{Capacity: 10, StateAt: during(State{Share: 1, Loses: 1})}
 		q.Begin(time.Now().Add(-time.Second))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -174,7 +174,7 @@ func TestDrainCompletesInFlightRequests(t *testing.T) {
 }
 
 func TestBackend(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var b Backend
 		want := func(what string, latency time.Duration, status error) {
 			t.Helper()
@@ -201,7 +201,7 @@ func TestBackend(t *testing.T) {
 }
 
 func TestDrive(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		start, log := time.Now(), make(chan string, 10)
 		record := func(what string) { log <- fmt.Sprint(what, " at ", time.Since(start)) }
 		ctx, cancel := context.WithCancel(t.Context())
@@ -221,7 +221,7 @@ func TestDrive(t *testing.T) {
 }
 
 func TestDriveAtRate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Second)
 		defer cancel()
 		var calls atomic.Int64

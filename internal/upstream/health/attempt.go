@@ -2,12 +2,12 @@ package health
 
 import (
 	"context"
-	"math/rand/v2"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/procpause"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/limiter"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
@@ -184,7 +184,7 @@ func (at *Attempt) admit() error {
 	var ok bool
 	at.shared, ok = ApplyAdvice(clock.Now(), r.Shared, a, upstream.Request{
 		Class: at.class(), UserHash: at.terms.UserHash(), Retry: n > First, Diverted: n == Diverted, Queued: at.Queued, Resent: at.Resent,
-		Renews: at.terms.ByTransport() || r.stalled.Load(), Spread: rand.Uint32(),
+		Renews: at.terms.ByTransport() || r.stalled.Load(), Spread: random.Uint32(),
 	})
 	if ok {
 		return nil

@@ -6,10 +6,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
@@ -34,7 +34,7 @@ func TestHowAWaitEnds(t *testing.T) {
 		{"the queue is flushed", 0, time.Hour, func(q *waitqueue.Queue, _ context.CancelFunc) { q.Flush() }, waitqueue.Released, time.Second},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				q, now := newQueue(), clock.Now()
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()

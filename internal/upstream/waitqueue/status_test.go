@@ -2,14 +2,14 @@ package waitqueue
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 func TestStatusDescribesWaitingCalls(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		check := func(s Status, waiting int, reason Reason, longest time.Duration) {
 			t.Helper()
 			if s.Waiting != waiting || s.Reason() != reason || s.Longest != longest {
