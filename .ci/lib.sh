@@ -10,6 +10,9 @@ other_modules='benchmarks benchmarks/clients examples/databases examples/kuberne
 # Each script decides which of its steps include the slow tests.
 unset SLOW
 
+# Both scripts test larger samples than a plain go test does.
+export THOROUGH=1
+
 # Go's default of ten minutes per package can expire on a busy machine.
 GOFLAGS="$(go env GOFLAGS) -timeout=30m"
 export GOFLAGS

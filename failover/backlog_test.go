@@ -66,7 +66,7 @@ func failuresOf(n int, interval time.Duration, call func(i int) error) int {
 
 // TestBacklogIsBounded checks the guarantee on the release of a backlog in random fleets.
 func TestBacklogIsBounded(t *testing.T) {
-	histories := uint64(12)
+	histories := testenv.Size[uint64](3, 12)
 	if testenv.Slow() {
 		histories = 300
 	}

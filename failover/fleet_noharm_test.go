@@ -127,6 +127,7 @@ func TestClusterAgainstSeparateReplicas(t *testing.T) {
 		{"breaker", "hang", breakerClient, recoveryCost},
 	} {
 		t.Run(test.name+"/"+test.fault, func(t *testing.T) {
+			testenv.QuickSample(t, test.name == "group" && test.fault == "hang" || test.name == "retry.Do" && test.fault == "error")
 			inVirtualFleet(t, 5, func(t testing.TB, members []*gossip.Cluster) {
 				cluster := meanLoss(t, members, test.client, test.fault, outages)
 				separate := meanLoss(t, make([]*gossip.Cluster, len(members)), test.client, test.fault, outages)

@@ -154,7 +154,7 @@ func fleetSizes() []int {
 	if testenv.Slow() {
 		return []int{3, 10, 30, 100}
 	}
-	return []int{3, 16}
+	return testenv.Size([]int{3}, []int{3, 16})
 }
 
 func TestFleetSharesOutage(t *testing.T) {
@@ -219,6 +219,7 @@ func TestFleetKeepsHardLimits(t *testing.T) {
 	for layout, endpoints := range layouts {
 		for name, limit := range limits {
 			t.Run(name+"/"+layout, func(t *testing.T) {
+				testenv.QuickSample(t, layout == "siblings")
 				inVirtualFleet(t, 12, func(t testing.TB, members []*gossip.Cluster) {
 					l := newFleetLoad(t, members, failover.Config{Endpoints: endpoints, Budget: limit.budget})
 					l.run(fleetWarmUp)

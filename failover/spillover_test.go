@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // The replicas want 150 calls a second in all, and the standby can take 40. The first 5 s may
@@ -16,6 +17,7 @@ func TestCapacityLimitsSpillover(t *testing.T) {
 	for _, n := range []int{1, 3, 12} {
 		for _, fault := range []string{"refused", "hang", "503", "error"} {
 			t.Run(fmt.Sprint(fault, "/", n), func(t *testing.T) {
+				testenv.QuickSample(t, n <= 3)
 				inPairFleet(t, n, &pairFleet{rate: 150 / float64(n), alone: n == 1, spillover: endpoints}, func(t *testing.T, f *pairFleet) {
 					f.fail("primary", serverFaults[fault])
 					for i, period := range []time.Duration{5 * time.Second, 10 * time.Second, 20 * time.Second} {

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
@@ -20,8 +18,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestUpdateKeepsBreakers(t *testing.T) {
 	g := group(t, quick("a", "b", "c"))

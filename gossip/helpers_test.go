@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/murmuration-go/murmuration/gossip/membership"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestMain checks that no goroutine is left when all tests have ended. It allows some time for
@@ -21,6 +22,7 @@ import (
 func TestMain(m *testing.M) {
 	flag.Parse()
 	_ = flag.Set("test.parallel", "64") // parallel tests wait for members, and use little CPU
+	testenv.ReduceGC()
 	goleak.VerifyTestMain(m)
 }
 

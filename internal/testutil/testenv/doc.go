@@ -2,9 +2,10 @@
 // tests beside timing-sensitive ones, repeats tests that fail on an overloaded machine, and reports
 // whether the race detector is on.
 //
-//	go test ./...                        # some minutes on two cores
-//	SLOW=1 go test -timeout 30m ./...    # all tests
+//	go test ./...                        # a small sample of each expensive table
+//	THOROUGH=1 go test ./...             # the larger samples of .ci/run
+//	SLOW=1 go test -timeout 30m ./...    # all tests, as in .ci/soak
 //
 // SLOW=1 adds clusters in real time, long histories of the simulator, mutants, and all cases of the
-// tables of which a sample runs by default. The script .ci/soak sets it.
+// sampled tables.
 package testenv

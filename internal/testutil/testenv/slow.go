@@ -6,7 +6,9 @@ import (
 )
 
 // Slow reports whether slow tests are enabled.
-func Slow() bool { return os.Getenv("SLOW") != "" && os.Getenv("SLOW") != "0" }
+func Slow() bool { return enabled("SLOW") }
+
+func enabled(variable string) bool { return os.Getenv(variable) != "" && os.Getenv(variable) != "0" }
 
 // SlowOnly skips a test unless slow tests are enabled. why says how long the test takes.
 func SlowOnly(t testing.TB, why string) {
@@ -16,7 +18,7 @@ func SlowOnly(t testing.TB, why string) {
 	}
 }
 
-// Sample skips a case of a table unless it is in the sample that runs by default, or slow tests are
+// Sample skips a case of a table unless it is in the sample that .ci/run tests, or slow tests are
 // enabled.
 func Sample(t testing.TB, in bool) {
 	t.Helper()
