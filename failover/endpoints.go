@@ -212,7 +212,7 @@ func (r *endpointTable) closeExcept(keep []*member) {
 // lookup results. With Config.Discover, Update replaces the endpoints that are used until the first
 // lookup succeeds.
 //
-// If endpoints is invalid, Update returns an error that lists every problem, and changes nothing.
+// If endpoints is invalid, Update returns an error that lists the problems, and changes nothing.
 // On a closed Group it does nothing.
 func (g *Group) Update(endpoints []Endpoint) error {
 	if g.parent != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover/internal/discovery"
+	"github.com/murmuration-go/murmuration/failover/internal/problems"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/random"
 )
@@ -139,7 +140,7 @@ func (g *Group) handleLookup(s *source, began time.Duration, list []Endpoint, er
 // others. A registry may list an endpoint twice while it moves it, or keep a broken entry
 // indefinitely, and neither invalidates the rest.
 func (s *source) usable(list []Endpoint) (good []Endpoint, invalid error) {
-	var faults []error
+	var faults problems.List
 	at := make(map[string]int, len(list)) // index in good, by name
 	from := make([]int, 0, len(list))     // index in list, for each element of good
 	for i, e := range list {
@@ -148,18 +149,18 @@ func (s *source) usable(list []Endpoint) (good []Endpoint, invalid error) {
 		j, dup := at[name]
 		switch {
 		case err != nil:
-			faults = append(faults, err)
+			faults.Add(err)
 		case !dup:
 			at[name] = len(good)
 			good, from = append(good, e), append(from, i)
 		case e != good[j]:
-			faults = append(faults, duplicateNameError(i, from[j], name))
+			faults.Add(duplicateNameError(i, from[j], name))
 			if was := s.known[name]; was != nil && was.Endpoint == e {
 				good[j] = e // keep the known variant, since the order of a result is arbitrary
 			}
 		}
 	}
-	return good, errors.Join(faults...)
+	return good, faults.Err()
 }
 
 // updatePods replaces the known pods with those of a result.

@@ -52,13 +52,14 @@ func (g *Group) current() *snapshot { return g.live.Load() }
 // If c is invalid or changes a field that cannot change, Reconfigure changes nothing and returns an
 // error that lists the problems, joined as by errors.Join. After Close it returns ErrClosed. Called
 // on a Route, it reconfigures the whole group. An endpoint is also invalid if the group's newest HTTP
-// or gRPC transport cannot use its URL.
+// or gRPC transport cannot use its URL, or if it has a variable such as ${HOST} and the present
+// endpoints have none.
 func (g *Group) Reconfigure(c Config) error {
 	g = cmp.Or(g.parent, g)
 	if err := c.validateFor(g.service); err != nil {
 		return err
 	}
-	if err := g.checkWithTransport(c.Endpoints); err != nil {
+	if err := cmp.Or(g.checkExpanded(c.Endpoints), g.checkWithTransport(c.Endpoints)); err != nil {
 		return err
 	}
 	g.mu.Lock()

@@ -1,13 +1,13 @@
 package failover
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/murmuration-go/murmuration/failover/internal/problems"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -170,14 +170,14 @@ func (g *Group) syncWithParent() {
 
 // checkRoutes checks the Routes of the configuration for a service.
 func (c Config) checkRoutes(service string) error {
-	var faults []error
+	var faults problems.List
 	if n := len(c.Routes); n > MaxRoutes {
-		faults = append(faults, &ConfigError{"Routes", fmt.Sprintf("has %d entries; the limit is %d", n, MaxRoutes)})
+		faults.Add(&ConfigError{"Routes", fmt.Sprintf("has %d entries; the limit is %d", n, MaxRoutes)})
 	}
-	for name := range c.Routes {
+	for _, name := range slices.Sorted(maps.Keys(c.Routes)) {
 		if err := coord.CheckName(service + "/" + name); name == "" || err != nil {
-			faults = append(faults, &ConfigError{"Routes", fmt.Sprintf("has an entry %q; a name needs 1 to %d bytes and must be valid UTF-8", name, coord.MaxName-len(service)-1)})
+			faults.Add(&ConfigError{"Routes", fmt.Sprintf("has an entry %q; a name needs 1 to %d bytes and must be valid UTF-8", name, coord.MaxName-len(service)-1)})
 		}
 	}
-	return errors.Join(faults...)
+	return faults.Err()
 }

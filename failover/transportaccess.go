@@ -3,7 +3,6 @@ package failover
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log"
 	"log/slog"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
 	"github.com/murmuration-go/murmuration/failover/internal/features"
 	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
+	"github.com/murmuration-go/murmuration/failover/internal/problems"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
@@ -72,9 +72,9 @@ func (g *Group) checkWithTransport(list []Endpoint) error {
 	if check == nil {
 		return nil
 	}
-	var faults []error
+	var faults problems.List
 	for _, e := range list {
-		faults = append(faults, (*check)(g.entry(e, nil).forTransport()))
+		faults.Add((*check)(g.entry(e, nil).forTransport()))
 	}
-	return errors.Join(faults...)
+	return faults.Err()
 }

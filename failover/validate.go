@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/murmuration-go/murmuration/failover/internal/dnslookup"
+	"github.com/murmuration-go/murmuration/failover/internal/problems"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
@@ -19,7 +20,8 @@ type ConfigError struct {
 
 func (e *ConfigError) Error() string { return "failover: " + e.Field + " " + e.Problem }
 
-// Validate checks the configuration. The error lists every problem, joined as by errors.Join.
+// Validate checks the configuration. The error wraps up to 1,000 problems, as errors.Join does.
+// Its text lists the first ten, and gives the total.
 func (c Config) Validate() error {
 	var zone error
 	if n := len(c.Zone); n > coord.MaxName {
@@ -33,7 +35,7 @@ func (c Config) Validate() error {
 	if i := slices.Index(c.Quotas, nil); i >= 0 {
 		quotas = &ConfigError{Field: fmt.Sprintf("Quotas[%d]", i), Problem: "is nil; make it with quota.New"}
 	}
-	return errors.Join(
+	return problems.Join(
 		c.checkEndpoints(c.Endpoints),
 		zone,
 		subset,
@@ -54,22 +56,22 @@ func (c Config) checkEndpoints(list []Endpoint) error {
 	if n := len(list); n == 0 || n > MaxEndpoints {
 		count = &ConfigError{"Endpoints", fmt.Sprintf("has %d entries; it needs 1 to %d, even if Discover or a DNS name finds more", n, MaxEndpoints)}
 	}
-	return errors.Join(count, checkEach(list, c.Discover == nil))
+	return problems.Join(count, checkEach(list, c.Discover == nil))
 }
 
 // checkEach checks each endpoint in a list. allowDNS says whether entries may stand for DNS names.
 func checkEach(list []Endpoint, allowDNS bool) error {
-	var problems []error
+	var faults problems.List
 	seen := map[string]int{}
 	for i, e := range list {
 		name, err := e.check(i, allowDNS)
 		if j, dup := seen[name]; dup && name != "" {
-			problems = append(problems, duplicateNameError(i, j, name))
+			faults.Add(duplicateNameError(i, j, name))
 		}
-		problems = append(problems, err)
+		faults.Add(err)
 		seen[name] = i
 	}
-	return errors.Join(problems...)
+	return faults.Err()
 }
 
 func duplicateNameError(i, j int, name string) error {
@@ -78,19 +80,19 @@ func duplicateNameError(i, j int, name string) error {
 
 // check checks the endpoint at index i of a list, and returns its name.
 func (e Endpoint) check(i int, allowDNS bool) (string, error) {
-	var problems []error
+	var faults problems.List
 	bad := func(field, format string, args ...any) {
-		problems = append(problems, &ConfigError{fmt.Sprintf("Endpoints[%d].%s", i, field), fmt.Sprintf(format, args...)})
+		faults.Add(&ConfigError{fmt.Sprintf("Endpoints[%d].%s", i, field), fmt.Sprintf(format, args...)})
 	}
 	if dnslookup.IsName(e.URL) {
 		n, err := dnslookup.Parse(e.URL)
 		switch {
 		case !allowDNS:
 			bad("URL", "%q is looked up in DNS only if Discover is not set; with Discover, give URLs without dns+ or dnssrv+", redact(e.URL))
-			return "", errors.Join(problems...)
+			return "", faults.Err()
 		case err != nil:
 			bad("URL", "%q %v", redact(e.URL), err)
-			return "", errors.Join(problems...)
+			return "", faults.Err()
 		}
 		e = e.unresolvedEndpoint(n)
 	}
@@ -123,7 +125,7 @@ func (e Endpoint) check(i int, allowDNS bool) (string, error) {
 	if !finiteNonNegative(e.Capacity) {
 		bad("Capacity", "is %v; it must be finite and not negative (0 means unknown)", e.Capacity)
 	}
-	return name, errors.Join(problems...)
+	return name, faults.Err()
 }
 
 func finiteNonNegative(f float64) bool { return f >= 0 && !math.IsInf(f, 1) }

@@ -1,6 +1,7 @@
 package failovergrpc
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -65,9 +66,12 @@ func checkTarget(cc *grpc.ClientConn) error {
 	if name == "" {
 		return errors.New("the target has no host; use host:port or dns:///host:port, with three slashes")
 	}
-	_, port, _ := net.SplitHostPort(name) // The port is optional, and may be the name of a service.
+	host, port, _ := net.SplitHostPort(name) // The port is optional, and may be the name of a service.
 	if _, err := strconv.ParseUint(port, 10, 16); errors.Is(err, strconv.ErrRange) {
 		return fmt.Errorf("the port is %s; the highest port is 65535", port)
+	}
+	if err := startup.CheckHost(cmp.Or(host, strings.Trim(name, "[]"))); err != nil {
+		return fmt.Errorf("the target %w", err)
 	}
 	return nil
 }

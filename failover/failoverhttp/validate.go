@@ -1,27 +1,40 @@
 package failoverhttp
 
 import (
-	"errors"
 	"fmt"
+	"strings"
 
+	"github.com/murmuration-go/murmuration/failover/internal/problems"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
 )
 
-// Validate returns an error for each current endpoint whose URL cannot be used for HTTP, joined as
-// by errors.Join. failover.New accepts such URLs, because a group may serve any protocol.
+// Validate returns an error that lists the current endpoints whose URLs cannot be used for HTTP, as
+// failover.Config.Validate does. failover.New accepts them, because a group may serve any protocol.
 // NewTransport only logs this error; call Validate to make a program fail at start-up instead.
 func (t *Transport) Validate() error {
-	var faults []error
+	var faults problems.List
 	for _, e := range startup.Endpoints(t.group) {
-		faults = append(faults, t.checkEndpoint(e))
+		faults.Add(t.checkEndpoint(e))
 	}
-	return errors.Join(faults...)
+	return faults.Err()
 }
 
 // checkEndpoint implements startup.Check.
 func (t *Transport) checkEndpoint(e startup.Endpoint) error {
-	if b := parseBase(e.URL); e.URL != "" && b.problem != "" {
+	if e.URL == "" {
+		return nil
+	}
+	b := parseBase(e.URL)
+	if b.problem != "" {
 		return t.urlError(e.Name, b)
+	}
+	if err := startup.CheckHost(b.hostname()); err != nil {
+		return t.urlError(e.Name, &baseURL{shown: redacted(e.URL), problem: err.Error()})
+	}
+	for _, second := range []string{";http://", ";https://", ",http://", ",https://"} {
+		if strings.Contains(b.escaped, second) {
+			return t.urlError(e.Name, &baseURL{shown: redacted(e.URL), problem: "is a list; give each endpoint one address"})
+		}
 	}
 	return nil
 }

@@ -1,8 +1,6 @@
 package settings
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"math"
 	"reflect"
@@ -11,10 +9,12 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/murmuration-go/murmuration/failover/internal/problems"
 )
 
-// Error describes one problem in the settings. Decoding reports all problems, joined as by
-// errors.Join.
+// Error describes one problem in the settings. Decoding joins the problems as
+// failover.Config.Validate does.
 type Error struct {
 	Key     string // as it was written: a path such as retry.max_attempts, or an environment variable
 	Value   string // as it was written, shortened if long; empty if it is not shown
@@ -35,20 +35,18 @@ func (s *Settings) UnmarshalYAML(unmarshal func(any) error) error {
 	if err := unmarshal(&tree); err != nil {
 		return err
 	}
-	return s.decode(tree)
+	return new(decoder).decode("", tree, Settings{}, s)
 }
 
-// decode replaces s by the settings in a tree of objects, lists and scalars. All formats are
-// converted to such a tree, so that one set of rules applies to them.
-func (s *Settings) decode(tree any) error {
-	var d decoder
-	var next Settings
-	d.value("", tree, reflect.ValueOf(&next).Elem(), "")
-	d.healthCheck("health_check.path", next.HealthCheck)
-	if len(d.faults) == 0 {
-		*s = next
+// decode applies a tree of objects, lists and scalars to defaults, and stores the result unless
+// there is an error. All formats are converted to such a tree, so that one set of rules applies.
+func (d *decoder) decode(path string, tree any, defaults Settings, result *Settings) error {
+	d.value(path, tree, reflect.ValueOf(&defaults).Elem(), "")
+	d.healthCheck(join(path, "health_check.path"), defaults.HealthCheck)
+	if d.faults.Len() == 0 {
+		*result = defaults
 	}
-	return errors.Join(d.faults...)
+	return d.faults.Err()
 }
 
 // object is a mapping that keeps duplicate keys, so that they can be reported.
@@ -75,14 +73,29 @@ func asObject(tree any) (o object, ok bool) {
 	return o, true
 }
 
+// asList converts a slice of any type, such as the []string of a flag.
+func asList(tree any) (list []any, ok bool) {
+	v := reflect.ValueOf(tree)
+	if _, isObject := tree.(object); isObject || v.Kind() != reflect.Slice {
+		return nil, false
+	}
+	for _, item := range v.Seq2() {
+		list = append(list, item.Interface())
+	}
+	return list, true
+}
+
 // decoder stores a tree in Settings, and collects the errors.
-type decoder struct{ faults []error }
+type decoder struct {
+	faults        problems.List
+	fromVariables bool // strings may be the values of environment variables
+}
 
 func (d *decoder) fail(key string, tree any, format string, args ...any) {
 	if key == "" {
 		key = "the document"
 	}
-	d.faults = append(d.faults, &Error{Key: key, Value: show(tree), Problem: fmt.Sprintf(format, args...)})
+	d.faults.Add(&Error{Key: key, Value: show(tree), Problem: fmt.Sprintf(format, args...)})
 }
 
 // unknown reports an unknown key. It shows the value only if that is a number, a duration or a
@@ -99,6 +112,16 @@ func (d *decoder) unknown(key string, tree any, known []string) {
 
 // value stores tree in to. limits is the "range" tag of the field.
 func (d *decoder) value(key string, tree any, to reflect.Value, limits string) {
+	if text, ok := tree.(string); ok && d.fromVariables {
+		var err error
+		if tree, err = parseVariable(text, to.Kind()); err != nil {
+			d.fail(key, nil, "%v", err) // without the value, whose URLs may contain passwords
+			return
+		}
+		if tree == nil {
+			return
+		}
+	}
 	switch to := to.Addr().Interface().(type) {
 	case *[]Endpoint:
 		d.endpoints(key, tree, to)
@@ -126,6 +149,10 @@ func (d *decoder) value(key string, tree any, to reflect.Value, limits string) {
 }
 
 func (d *decoder) section(path string, tree any, to reflect.Value) {
+	if reflect.TypeOf(tree) == to.Type() { // a default that the program gave to its configuration library
+		to.Set(reflect.ValueOf(tree))
+		return
+	}
 	members, ok := asObject(tree)
 	names := keysOf(to.Type())
 	if !ok {
@@ -149,7 +176,8 @@ func (d *decoder) section(path string, tree any, to reflect.Value) {
 
 // endpoints accepts a list of objects and URLs, or a string of URLs separated by commas.
 func (d *decoder) endpoints(key string, tree any, to *[]Endpoint) {
-	list, _ := tree.([]any)
+	*to = nil
+	list, _ := asList(tree)
 	if text, ok := tree.(string); ok {
 		for url := range strings.SplitSeq(text, ",") {
 			list = append(list, url)
@@ -160,36 +188,49 @@ func (d *decoder) endpoints(key string, tree any, to *[]Endpoint) {
 	}
 	for i, item := range list {
 		var e Endpoint
-		key, before := fmt.Sprintf("%s[%d]", key, i), len(d.faults)
+		key, before := fmt.Sprintf("%s[%d]", key, i), d.faults.Len()
 		if url, ok := item.(string); ok {
 			e.URL = strings.TrimSpace(url)
 		} else {
 			d.section(key, item, reflect.ValueOf(&e).Elem())
 		}
-		if e.Name == "" && e.URL == "" && len(d.faults) == before {
+		if e.Name == "" && e.URL == "" && d.faults.Len() == before {
 			d.fail(key, item, "an endpoint needs a url or a name")
 		}
 		*to = append(*to, e)
 	}
 }
 
-// routes keeps the names as they are written, because Group.Route distinguishes letter case.
+// routes accepts an object with the names as keys, or a list of objects that have the key "name".
+// Group.Route distinguishes letter case, and only the list keeps a name intact in a library that
+// changes keys, as viper does.
 func (d *decoder) routes(path string, tree any, to *map[string]Route) {
-	members, ok := asObject(tree)
-	if !ok {
-		d.fail(path, tree, "it must be an object with the names of the routes as keys")
+	members, isObject := asObject(tree)
+	list, isList := asList(tree)
+	if !isObject && !isList {
+		d.fail(path, tree, "it must be an object with the names of the routes as keys, or a list")
 	}
-	if len(members) > 0 {
+	for i, item := range list {
+		fields, _ := asObject(item)
+		at := slices.IndexFunc(fields, func(m member) bool { return fold(m.key) == "name" })
+		if at < 0 || scalarText(fields[at].value) == "" {
+			d.fail(fmt.Sprintf("%s[%d]", path, i), item, "a route in a list must be an object with a name")
+			continue
+		}
+		members = append(members, member{fmt.Sprint(fields[at].value), slices.Concat(fields[:at], fields[at+1:])})
+	}
+	if len(members) > 0 && *to == nil {
 		*to = map[string]Route{}
 	}
+	seen := map[string]bool{}
 	for _, m := range members {
 		key := join(path, m.key)
-		if _, twice := (*to)[m.key]; twice {
+		if seen[m.key] {
 			d.fail(key, m.value, "the route is set already; remove one of them")
 		}
 		var r Route
 		d.section(key, m.value, reflect.ValueOf(&r).Elem())
-		(*to)[m.key] = r
+		(*to)[m.key], seen[m.key] = r, true
 	}
 }
 
@@ -198,6 +239,7 @@ func (d *decoder) boolean(key string, tree any, to reflect.Value) {
 	case "true", "yes", "on": // YAML libraries disagree on which of these are strings
 		to.SetBool(true)
 	case "false", "no", "off":
+		to.SetBool(false)
 	default:
 		d.fail(key, tree, "it must be true or false")
 	}
@@ -276,11 +318,10 @@ func join(path, key string) string {
 	return path + "." + key
 }
 
-// scalarText returns a string, number or Boolean as trimmed lower-case text, and "" for anything
-// else.
+// scalarText returns a string, number, duration or Boolean as trimmed lower-case text, and "" for
+// anything else.
 func scalarText(tree any) string {
-	switch tree.(type) {
-	case string, json.Number, bool, int, int64, uint64, float64:
+	if v := reflect.ValueOf(tree); v.Kind() == reflect.String || v.Kind() == reflect.Bool || v.CanInt() || v.CanUint() || v.CanFloat() {
 		return strings.ToLower(strings.TrimSpace(fmt.Sprint(tree)))
 	}
 	return ""
@@ -293,8 +334,9 @@ func show(tree any) string {
 		return ""
 	case string:
 		return strconv.Quote(shorten(v))
-	case []any:
-		if len(v) == 0 {
+	}
+	if list, ok := asList(tree); ok {
+		if len(list) == 0 {
 			return "an empty list"
 		}
 		return "a list"

@@ -1,11 +1,15 @@
 package settings
 
 import (
+	"encoding/json"
 	"errors"
+	"net/netip"
 	"os"
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
 // FromEnv reads the environment variables whose names begin with prefix and an underscore. The rest
@@ -15,9 +19,9 @@ import (
 //	PAYMENTS_RETRY_ATTEMPT_TIMEOUT=1s
 //	PAYMENTS_ROUTES={"reports": {"attempt_timeout": "30s"}}
 //
-// ENDPOINTS takes URLs separated by commas or a JSON list, and ROUTES takes a JSON object. An empty
-// variable is not set. Any other variable with the prefix is an error, except for those that
-// Kubernetes defines for Services, such as PAYMENTS_PORT and PAYMENTS_SERVICE_HOST.
+// ENDPOINTS takes URLs separated by commas or a JSON list, and ROUTES takes JSON. Quotes around a
+// value are removed, and an empty variable is not set. Any other variable with the prefix is an
+// error, except for those that Kubernetes defines for Services, such as PAYMENTS_PORT.
 func FromEnv(prefix string) (Settings, error) { return fromEnv(prefix, os.Environ()) }
 
 func fromEnv(prefix string, environment []string) (Settings, error) {
@@ -25,14 +29,14 @@ func fromEnv(prefix string, environment []string) (Settings, error) {
 		return Settings{}, errors.New("settings: FromEnv needs a prefix, such as the name of the service")
 	}
 	var s Settings
-	var d decoder
+	d := decoder{fromVariables: true}
 	known := variablesOf("", reflect.ValueOf(&s).Elem())
 	seen := map[int]string{}
 	for _, entry := range slices.Sorted(slices.Values(environment)) {
 		name, text, _ := strings.Cut(entry, "=")
 		name, text = strings.TrimPrefix(name, byteOrderMark), strings.TrimSpace(text)
 		rest, ok := strings.CutPrefix(canonicalVariable(name), prefix)
-		if !ok || text == "" {
+		if !ok || unquote(text) == "" {
 			continue
 		}
 		key := join("", name)
@@ -45,12 +49,12 @@ func fromEnv(prefix string, environment []string) (Settings, error) {
 			d.fail(key, text, "%s is set already; remove one of them", first)
 		default:
 			seen[i] = key
-			d.variable(key, text, known[i])
+			d.value(key, text, known[i].field, known[i].limits)
 		}
 	}
 	d.healthCheck(prefix+"HEALTH_CHECK_PATH", s.HealthCheck)
-	if len(d.faults) > 0 {
-		return Settings{}, errors.Join(d.faults...)
+	if d.faults.Len() > 0 {
+		return Settings{}, d.faults.Err()
 	}
 	return s, nil
 }
@@ -80,22 +84,38 @@ func variablesOf(path string, section reflect.Value) (all []variable) {
 	return all
 }
 
-func (d *decoder) variable(key, text string, v variable) {
-	var tree any = text
-	kind := v.field.Kind()
-	if kind == reflect.Map || kind == reflect.Slice && looksLikeJSON(text) {
-		var err error
-		if tree, err = parseJSON([]byte(text)); err != nil {
-			d.fail(key, nil, "%v", err) // without the value, whose URLs may contain passwords
-			return
-		}
+// parseVariable returns the tree of a value for a field of the given kind, or nil if it is empty.
+func parseVariable(text string, kind reflect.Kind) (tree any, err error) {
+	switch text = unquote(text); {
+	case text == "":
+	case kind == reflect.Map, kind == reflect.Slice && looksLikeJSON(text):
+		tree, err = parseJSON([]byte(text))
+	case kind == reflect.Slice && (strings.Contains(text, "${") || strings.Contains(text, "{{")):
+		err = errors.New("it has a variable that was not expanded")
+	case kind == reflect.Slice && (strings.Contains(text, `"`) || strings.Contains(text, "',")):
+		err = errors.New("it has stray quotes; put one pair around the whole list, or write a JSON list")
+	default:
+		tree = text
 	}
-	d.value(key, tree, v.field, v.limits)
+	return tree, err
+}
+
+// unquote removes the quotes that a shell would have removed, and that docker run --env-file keeps.
+// Double quotes may enclose escapes, as in JSON.
+func unquote(text string) string {
+	var inner string
+	if text = textutil.TrimSpace(text); strings.HasPrefix(text, `"`) && json.Unmarshal([]byte(text), &inner) == nil {
+		return strings.TrimSpace(inner)
+	}
+	return textutil.TrimVariable(text)
 }
 
 // looksLikeJSON tells JSON from a list of addresses, which may begin with one such as [::1]:8080.
 func looksLikeJSON(text string) bool {
-	return strings.ContainsAny(text, `{"`) || strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]")
+	rest, bracket := strings.CutPrefix(text, "[")
+	host, _, _ := strings.Cut(rest, "]")
+	_, notIP := netip.ParseAddr(host)
+	return bracket && notIP != nil || strings.HasPrefix(text, "{")
 }
 
 // suggestions returns the variables of the section that an unknown name belongs to, or else all.

@@ -65,7 +65,7 @@ func (s *Settings) UnmarshalJSON(data []byte) error {
 	if tree == nil { // null has no effect, by the convention of encoding/json
 		return nil
 	}
-	return s.decode(tree)
+	return new(decoder).decode("", tree, Settings{}, s)
 }
 
 // toUTF8 removes a byte order mark, and converts the text if that is the mark of UTF-16.

@@ -11,7 +11,8 @@
 // Settings also decodes with encoding/json, gopkg.in/yaml.v3, sigs.k8s.io/yaml and
 // github.com/goccy/go-yaml, alone or as a named field of a larger struct. Decoding is strict with
 // all of them: an unknown key, a duration without a unit or a value out of range is an *Error. Keys
-// are matched without regard to letter case, underscores and hyphens.
+// are matched without regard to letter case, underscores and hyphens. For viper and koanf, use
+// FromMap.
 //
 // The keys are listed in docs/settings.md.
 package settings

@@ -1,0 +1,56 @@
+package settings
+
+import (
+	"maps"
+	"strings"
+)
+
+// FromMap decodes one section of what a configuration library has loaded, with the checks of Parse.
+//
+//	s, err := settings.FromMap(v.AllSettings(), "services.payments") // viper
+//	s, err := settings.FromMap(k.Raw(), "services.payments")         // koanf
+//
+// path has the keys that lead to the section, joined by dots, or is empty for the whole map. Their
+// letter case does not matter, and they may contain dots themselves. A missing section is an error,
+// so that a file which is being rewritten cannot reset a running group. Strings are read as FromEnv
+// reads them, because they may come from the environment.
+func FromMap(all map[string]any, path string) (s Settings, err error) {
+	d := decoder{fromVariables: true}
+	switch found := sectionsAt(all, path); {
+	case len(all) == 0 || len(found) == 0:
+		d.fail(path, nil, "it is missing or empty; check the path, and that the file was read")
+	case len(found) > 1:
+		d.fail(path, nil, "%d sections have this path; write its letter case and its dots alike in all sources", len(found))
+	default:
+		err = d.decode(path, found[0], Settings{}, &s)
+		return s, err
+	}
+	return s, d.faults.Err()
+}
+
+// sectionsAt returns the values at a path. viper splits a key at its dots and koanf does not, so
+// each dot may separate two keys or belong to one.
+func sectionsAt(tree any, path string) (found []any) {
+	if path == "" && tree != nil {
+		return []any{tree}
+	}
+	members, _ := asObject(tree)
+	for _, m := range members {
+		if rest, ok := strings.CutPrefix(strings.ToLower(path)+".", strings.ToLower(m.key)+"."); ok {
+			found = append(found, sectionsAt(m.value, strings.TrimSuffix(rest, "."))...)
+		}
+	}
+	return found
+}
+
+// UnmarshalMapstructure gives the Unmarshal methods of viper and koanf the checks of FromMap. They
+// call it through github.com/go-viper/mapstructure/v2, from v2.5.0 on. As is usual there, a field
+// keeps its value if its key is left out. After an error s is unchanged.
+//
+// Struct tags were rejected: they would check nothing, and match only one spelling of each key.
+func (s *Settings) UnmarshalMapstructure(tree any) error {
+	defaults := *s
+	defaults.Routes = maps.Clone(s.Routes)
+	d := decoder{fromVariables: true}
+	return d.decode("", tree, defaults, s)
+}
