@@ -21,7 +21,7 @@ type ConfigError struct {
 func (e *ConfigError) Error() string { return "failover: " + e.Field + " " + e.Problem }
 
 // Validate checks the configuration. The error wraps up to 1,000 problems, as errors.Join does.
-// Its text lists the first ten, and gives the total.
+// Its text lists the first 20, and gives the total.
 func (c Config) Validate() error {
 	var zone error
 	if n := len(c.Zone); n > coord.MaxName {

@@ -90,7 +90,7 @@ func TestErrorsAreBounded(t *testing.T) {
 		wantError(t, err, parts...)
 	}
 	_, err := Parse([]byte(`{"endpoints": [` + strings.Repeat("[],", 4999) + "[]]}"))
-	check(err, "endpoints[9]", "first 10 of 5000 problems")
+	check(err, "endpoints[9]", "first 20 of 5000 problems")
 	if e, ok := errors.AsType[*Error](err); !ok || e.Key != "endpoints[0]" {
 		t.Errorf("the first problem is %v", e)
 	}

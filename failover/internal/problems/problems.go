@@ -9,7 +9,7 @@ import (
 
 const (
 	maxKept   = 1000 // problems that a program can unwrap
-	maxListed = 10   // problems that the text of an error describes
+	maxListed = 20   // problems that the text of an error describes
 	maxBytes  = 1500 // of one problem; enough for one that suggests every environment variable
 )
 
@@ -21,7 +21,7 @@ type List struct {
 
 // Add adds a problem, or each problem of a joined error. It ignores nil.
 func (l *List) Add(err error) {
-	switch e := err.(type) { //nolint:errorlint // A wrapped list is one problem.
+	switch e := err.(type) {
 	case nil:
 	case interface{ Unwrap() []error }:
 		for _, each := range e.Unwrap() {
