@@ -14,10 +14,14 @@ import (
 //	client, err := sdk.New(target, conn.DialOptions()...)
 //
 // The client's interceptors and call options still apply, as described for the function
-// DialOptions. Its connection carries no calls, however, so its target, transport credentials,
-// grpc.WithPerRPCCredentials, keepalive, stats handlers and service config have no effect. Pass
-// those that the calls need to NewClient. If the client keeps its credentials to itself, or dials
-// particular servers with the same options, use the function DialOptions instead.
+// DialOptions. Its connection reports the state of c, so grpc.WithBlock waits for any endpoint. Its
+// grpc.WithAuthority and grpc.WithUserAgent apply to all calls of c, unless NewClient or an earlier
+// client has set them.
+//
+// The client's connection carries no calls, so its target and its other options have no effect:
+// credentials, dialer, keepalive, stats handlers, service config and the rest that docs/grpc.md
+// lists. Pass those that the calls need to NewClient. If the client keeps its credentials to itself,
+// or dials particular servers with the same options, use the function DialOptions instead.
 //
 // Closing the client does not end its calls. Close c as well.
 func (c *Conn) DialOptions() []grpc.DialOption {
@@ -25,15 +29,18 @@ func (c *Conn) DialOptions() []grpc.DialOption {
 	// allocation for each call.
 	c.redirects.Do(func() {
 		c.links.addOptions(grpc.WithChainUnaryInterceptor(resumeUnary), grpc.WithChainStreamInterceptor(resumeStream))
+		c.registerMirror()
 	})
-	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(c.redirectUnary), grpc.WithChainStreamInterceptor(c.redirectStream)}
+	return append(c.mirrorOptions(), grpc.WithChainUnaryInterceptor(c.redirectUnary), grpc.WithChainStreamInterceptor(c.redirectStream))
 }
 
-func (c *Conn) redirectUnary(ctx context.Context, method string, args, reply any, _ *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+func (c *Conn) redirectUnary(ctx context.Context, method string, args, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	c.adopt(identityOf(cc))
 	return c.unary(ctx, method, args, reply, next, opts)
 }
 
-func (c *Conn) redirectStream(ctx context.Context, desc *grpc.StreamDesc, _ *grpc.ClientConn, method string, next grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+func (c *Conn) redirectStream(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, next grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	c.adopt(identityOf(cc))
 	return c.stream(ctx, desc, method, next, opts)
 }
 
