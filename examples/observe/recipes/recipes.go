@@ -49,6 +49,30 @@ func getJSON(ctx context.Context, client *http.Client, url string, into any) err
 	return json.NewDecoder(resp.Body).Decode(into)
 }
 
+// signer signs each attempt. Its function sign may set headers, and reads the body from GetBody.
+type signer struct {
+	next http.RoundTripper
+	sign func(*http.Request) error
+}
+
+func (s signer) RoundTrip(req *http.Request) (*http.Response, error) {
+	req = req.Clone(req.Context()) // a RoundTripper must not change the request that it gets
+	if err := s.sign(req); err != nil {
+		if req.Body != nil {
+			_ = req.Body.Close()
+		}
+		return nil, err
+	}
+	return s.next.RoundTrip(req)
+}
+
+func signedClient(group *failover.Group, sign func(*http.Request) error) *http.Client {
+	base := failoverhttp.Wrap(nil, func(next http.RoundTripper) http.RoundTripper { return signer{next, sign} })
+	transport := failoverhttp.NewTransport(group, base)
+	transport.Resend = func(r *http.Request) bool { return r.Method == http.MethodPut || r.Method == http.MethodDelete }
+	return &http.Client{Transport: transport}
+}
+
 func tracedGroup(telemetry *otel.Telemetry, url string) (*failover.Group, error) {
 	config := failover.Config{
 		Endpoints: []failover.Endpoint{{URL: url}},
