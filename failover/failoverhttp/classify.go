@@ -160,7 +160,7 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 	if a.trace.timedOutOnReusedConn(a.loop, gone) && a.health.recordTimeout(a.trace.connTime(), a.trace.multiplexes()) {
 		a.pools.renew(a.endpoint, a.via)
 		// Unless this request has already asked for one.
-		a.health.closeNext.Store(!a.pools.canCopy() && !sent.Close)
+		a.health.closeNext.Store(a.pools.needsClose(sent.URL) && !sent.Close)
 	}
 	var m attempts.Mark
 	kind := errorFromBase
@@ -184,7 +184,7 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 		return &attempts.UnsentError{Err: err}
 	case a.body.causedFailure(), unwritable(sent, err):
 		return retry.Permanent(breaker.Neutral(err))
-	case a.trace.neverAsked(a.t.untraced()):
+	case a.trace.neverAsked(a.pools.untraced()):
 		m.NoFault = true
 	case errors.Is(err, context.Canceled):
 		// net/http may close a connection for one request after handing it to the next.

@@ -35,6 +35,10 @@ type connPools struct {
 	base          http.RoundTripper
 	sharedBase    bool                   // the base also serves other hosts, whose connections must stay open
 	httpTransport *http.Transport        // the base, if it is an *http.Transport
+	original      *http.Transport        // the program's own transport: httpTransport, or what that is a copy of
+	older         *connPools             // see Transport.poolsOf
+	traces        atomic.Bool            // the base has reported a connection to httptrace
+	skipsTrace    atomic.Bool            // the base has returned a response without reporting one
 	singleUse     func() *http.Transport // returns a copy that makes a new connection for each request
 	reportsDials  atomic.Bool            // the base has been seen to report a dial, as net/http does
 	hasQuotas     atomic.Bool            // the base has been seen to contain a quotahttp.Transport
@@ -76,8 +80,42 @@ func (t *connHealth) recordTimeout(since time.Duration, shared bool) bool {
 // know about the copy.
 const defaultIdleConnTimeout = 90 * time.Second
 
-func newConnPools(g *failover.Group, base http.RoundTripper) *connPools {
-	c := &connPools{group: g, base: base}
+// maxBases limits for how many bases a Transport keeps pools. It has several only if
+// http.DefaultTransport is replaced, or if an opaque wrapper hides other transports of this package.
+const maxBases = 16
+
+// poolsOf returns the pools for an *http.Transport in t's base, or for an opaque base if bottom is
+// nil. They are kept in a list, which usually has one element.
+func (t *Transport) poolsOf(bottom *http.Transport) *connPools {
+	for {
+		head, n := t.pools.Load(), 0
+		for c := head; c != nil; c, n = c.older, n+1 {
+			if c.original == bottom {
+				return c
+			}
+		}
+		base := t.base
+		if bottom != nil {
+			base = bottom
+		}
+		c := newConnPools(t.group, base, bottom)
+		c.sharedBase = t.perHost
+		if n < maxBases {
+			c.older = head
+		}
+		t.pools.CompareAndSwap(head, c)
+	}
+}
+
+// closeCopies closes the idle connections of all copies that t has made.
+func (t *Transport) closeCopies() {
+	for c := t.pools.Load(); c != nil; c = c.older {
+		c.closeCopies()
+	}
+}
+
+func newConnPools(g *failover.Group, base http.RoundTripper, original *http.Transport) *connPools {
+	c := &connPools{group: g, base: base, original: original}
 	c.httpTransport, _ = base.(*http.Transport)
 	c.singleUse = sync.OnceValue(func() *http.Transport {
 		t := clone(c.httpTransport)
@@ -109,6 +147,12 @@ func clone(t *http.Transport) *http.Transport {
 // may also have to wait for a free connection.
 func (c *connPools) canCopy() bool {
 	return c.httpTransport != nil && c.httpTransport.MaxConnsPerHost <= 0
+}
+
+// needsClose reports whether only Request.Close can get a new connection for requests to a URL. A
+// registered protocol has its own connections, which no copy replaces.
+func (c *connPools) needsClose(to *url.URL) bool {
+	return !c.canCopy() || registeredProtocol(c.original, to.Scheme) != nil
 }
 
 // mayMultiplex reports whether requests to a URL may share an HTTP/2 connection and the base is an
@@ -182,20 +226,13 @@ func (c *connPools) unpooled() http.RoundTripper {
 	return c.singleUse()
 }
 
-// closeIdle closes the idle connections of the base and its copies.
-func (c *connPools) closeIdle() {
-	if b, ok := c.base.(interface{ CloseIdleConnections() }); ok {
-		b.CloseIdleConnections()
-	}
-	c.closeCopies()
-}
-
 // closeCopies closes the idle connections of the copies, but not those of the base.
 func (c *connPools) closeCopies() {
 	for _, t := range c.renewed.All() {
 		t.CloseIdleConnections()
 	}
 	for _, h := range c.hosts.All() {
-		h.closeIdle()
+		h.httpTransport.CloseIdleConnections()
+		h.closeCopies()
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"net/http"
 	"net/http/httptrace"
 	"strings"
 	"sync"
@@ -37,7 +36,6 @@ type connTrace struct {
 	context.Context
 	cut   context.CancelFunc // ends the context; set if the connection may use HTTP/2
 	pools *connPools
-	via   http.RoundTripper // sends the attempt if the base is a wrapper; see poolSelector
 
 	secure bool // the endpoint's URL is https
 
@@ -55,6 +53,8 @@ type connTrace struct {
 type progress struct {
 	trace *httptrace.ClientTrace // nil until the base has looked for a trace
 
+	arrived           bool // the attempt has passed all wrappers
+	nested            bool // the reports come from another call, which may make many attempts
 	asked             bool // the base has asked for a connection
 	got               bool // it has got the last one that it asked for
 	dials             bool // it has begun to dial that connection
@@ -86,8 +86,6 @@ func (s *connTrace) Value(key any) any {
 		return s.clientTrace()
 	case attempts.IsKey(key):
 		return attempts.Of(s.Context).Untimed()
-	case key == (poolKey{}) && s.via != nil:
-		return s.via
 	case dialtimeout.IsTimeoutKey(key):
 		return s.dialTimeout()
 	case key == (limits.AcquirerKey{}): // later attempts get a quotaContext
@@ -143,7 +141,7 @@ func (s *connTrace) getConn(addr string) {
 	if s.askedEndpointLast && !s.askedEndpoint {
 		s.askedEndpoint, s.got = true, false // any earlier connection was to another host
 	}
-	if !s.got || s.pools.httpTransport == nil {
+	if !s.got || s.nested || s.pools.httpTransport == nil {
 		return
 	}
 	// An *http.Transport asks for another connection only if the request is idempotent or the
@@ -176,7 +174,7 @@ func (s *connTrace) gotConn(c httptrace.GotConnInfo) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.conn == nil:
+	case s.conn == nil, s.nested:
 	case s.pools.httpTransport == nil:
 		// Without TLS the connection may use HTTP/2, but then the previous one is unlikely to have
 		// been idle.
@@ -224,6 +222,30 @@ func (s *connTrace) leaveQueue(now time.Duration) {
 
 // The methods below may be called on a nil connTrace, which has seen nothing.
 
+// beginNestedCall records that a Transport in the base guards a request with the attempt's context.
+// Its retries must not be taken for those of net/http.
+func (s *connTrace) beginNestedCall() {
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.nested = true
+}
+
+// arrive records that the attempt has reached the *http.Transport. Earlier reports were about the
+// wrappers' own requests, and are dropped.
+func (s *connTrace) arrive() {
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.arrived {
+		s.progress = progress{trace: s.trace, arrived: true}
+	}
+}
+
 // read returns what the base has reported so far.
 func (s *connTrace) read() progress {
 	if s == nil {
@@ -253,15 +275,17 @@ func (s *connTrace) connected() bool {
 
 // untraced reports whether the base never reports its connections. A base that has reported one is
 // assumed to do so for every request that it sends; it may serve others from a cache.
-func (t *Transport) untraced() bool { return t.skipsTrace.Load() && !t.traces.Load() && !t.wraps }
+func (c *connPools) untraced() bool {
+	return c.httpTransport == nil && c.skipsTrace.Load() && !c.traces.Load()
+}
 
 // recordResponse records what an attempt that got a response shows: whether the base reports its
 // connections, whether it reaches the endpoint without a proxy, and that a reused connection is
 // responsive. The checks before the writes spare most calls a write to shared memory.
-func (t *Transport) recordResponse(s *connTrace, health *connHealth) {
-	p, flag := s.read(), &t.skipsTrace
+func (c *connPools) recordResponse(s *connTrace, health *connHealth) {
+	p, flag := s.read(), &c.skipsTrace
 	if p.trace != nil {
-		flag = &t.traces
+		flag = &c.traces
 	}
 	if !flag.Load() {
 		flag.Store(true)

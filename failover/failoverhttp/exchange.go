@@ -51,8 +51,7 @@ type exchange struct {
 	mu        sync.Mutex
 	responses [2]heldResponse
 
-	// The flags are grouped so that an exchange, with the allocator's header of 8 bytes, fits the
-	// size class of 704 bytes.
+	// The flags are grouped to avoid padding.
 	idempotent     bool
 	noHeaders      bool         // the request had no headers
 	watched        bool         // Request.Cancel is being watched
@@ -82,9 +81,10 @@ type attempt struct {
 	quotas *quotaContext   // nil unless the base has quotas
 
 	endpoint  string
-	pools     *connPools        // of all endpoints with the same Host
-	health    *connHealth       // the pools for all endpoints with the same Host
-	via       http.RoundTripper // of the connections to the endpoint
+	pools     *connPools        // for all endpoints with the same Host
+	health    *connHealth       // of the connections to the endpoint
+	via       http.RoundTripper // the pool for this attempt
+	bare      bool              // the base is an *http.Transport without any wrapper
 	resend    bool              // the server refused the request unprocessed, so it can be resent
 	retryable bool              // the response allows another attempt
 }
@@ -148,7 +148,8 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 		return nil, false, &attempts.UnsentError{Err: err}
 	}
 	defer watched.detach()
-	a := attempt{exchange: x, loop: loop, body: watched, endpoint: e.Name, pools: x.t.pools.forHost(e.Host), health: &base.health}
+	bottom, bare := bottomOf(x.t.base)
+	a := attempt{exchange: x, loop: loop, body: watched, endpoint: e.Name, pools: x.t.poolsOf(bottom).forHost(e.Host), bare: bare, health: &base.health}
 	a.via = a.pools.base
 	fresh := false
 	if r != &x.first || a.pools.hasCopies() || attempts.IsProbe(loop, x.ctx) {
@@ -160,39 +161,37 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 	}
 
 	begin := lifetime.Begin
-	if x.t.StallTimeout > 0 || !x.t.untraced() && a.pools.mayMultiplex(to) {
+	if x.t.StallTimeout > 0 || !a.pools.untraced() && a.pools.mayMultiplex(to) {
 		begin = lifetime.BeginCancellable
 	}
 	life := begin(x.req.Context(), loop)
 	defer life.EndUnlessKept()
 	ctx := life.Context()
 	// A base that never looks for a trace does not use net/http, and is spared the allocation.
-	if life.CancelFunc() != nil && x.t.mayBeInstrumented() && !x.t.untraced() {
+	if life.CancelFunc() != nil && !bare && !a.pools.untraced() {
 		ctx = lifetime.ExposeTimeout(ctx, loop)
 	}
 	var out *http.Request
-	out, a.trace = r.copyFrom(ctx, life.CancelFunc(), x.req, to, a.pools, x.t.untraced())
+	out, a.trace = r.copyFrom(ctx, life.CancelFunc(), x.req, to, a.pools, a.pools.untraced())
 	if a.trace != nil && a.pools.httpTransport == nil && e.URL != "" {
 		a.trace.endpoint = base
 	}
 	out.URL, out.Host, out.Body = to, host, body
-	out.Header = x.header(loop, e.Internal, n)
+	out.Header = x.header(loop, e.Internal, n == 1 && (bare || x.noHeaders))
 	if watched != nil {
 		out.GetBody = x.getBody(watched)
 	}
 
-	if a.health.closeNext.Load() && a.health.closeNext.Swap(false) || fresh && !a.pools.canCopy() {
+	if a.health.closeNext.Load() && a.health.closeNext.Swap(false) || fresh && a.pools.needsClose(to) {
 		out.Close = true
 	}
 	if a.pools.hasQuotas.Load() {
 		a.withQuotas(out)
 	}
-	sender := a.via
-	if x.t.wraps {
-		a.trace.via, sender = a.via, x.t.base
-	}
-	resp, err := sender.RoundTrip(out)
+	resp, claimed, err := a.transmit(out, &r.handoff, e)
 	switch {
+	case err != nil && claimed && loop.Err() == nil:
+		return nil, false, retry.Permanent(breaker.Neutral(err))
 	case err != nil:
 		if resp != nil && resp.Body != nil { // a RoundTripper must not return both
 			_ = resp.Body.Close()
@@ -208,7 +207,7 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 		return nil, false, retry.Permanent(breaker.Neutral(err))
 	}
 	if a.trace != nil {
-		x.t.recordResponse(a.trace, a.health)
+		a.pools.recordResponse(a.trace, a.health)
 		r.body.trace = a.trace
 	}
 	if resp.Body == nil {
@@ -218,9 +217,13 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 		_ = resp.Body.Close()
 		return nil, false, a.classifyError(out, context.Cause(loop))
 	}
+	if claimed {
+		x.hold(resp, &r.body, &life, e.Name)
+		return resp, false, nil
+	}
 	has := x.t.scanHeaders(resp)
 	err = a.classifyResponse(resp, out.Header, e.Internal, has.reserved)
-	if resp.Request = x.req; has.references {
+	if resp.Request = x.callerRequest(resp); has.references {
 		x.translate(resp, e, to, host)
 	}
 	if err != nil {
@@ -233,6 +236,21 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 	}
 	x.hold(resp, &r.body, &life, e.Name)
 	return resp, false, err
+}
+
+// transmit gives the request to the base, with h as the storage for its context. claimed means that
+// a transport in the base has guarded the request, so that the result is final.
+func (a *attempt) transmit(out *http.Request, h *handoff, e *failover.Endpoint) (resp *http.Response, claimed bool, err error) {
+	if a.bare {
+		resp, err = sendVia(a.pools.original, a.via, out)
+		return resp, false, err
+	}
+	*h = handoff{from: a.t, pools: a.pools, via: a.via, trace: a.trace, host: e.Host, routed: e.URL != ""}
+	resp, err = h.send(out)
+	if claimed = h.claimed.Load(); claimed {
+		a.t.claims.CompareAndSwap(claimsNone, claimsAll)
+	}
+	return resp, claimed, err
 }
 
 // choosePool returns the RoundTripper for an attempt, and whether the attempt needs a new

@@ -11,15 +11,14 @@ import (
 
 // header returns the headers of an attempt whose context is loop. Only internal endpoints get the
 // headers that describe the attempt, and their values always come from loop. Headers that a proxy
-// has copied from its inbound request are removed.
-func (x *exchange) header(loop context.Context, internal bool, number int) http.Header {
+// has copied from its inbound request are removed. mayShare allows it to return the caller's own map.
+func (x *exchange) header(loop context.Context, internal, mayShare bool) http.Header {
 	describe := internal
 	if describe {
 		_, limited := loop.Deadline()
 		describe = limited || retry.Previous(loop) > 0 || attempts.Of(loop).PriorityHeader() != ""
 	}
-	// An *http.Transport changes no headers.
-	if number == 1 && !describe && (x.noHeaders || x.t.pools.httpTransport != nil && !x.t.wraps && !hasHeader(x.req, reservedHeaders...)) {
+	if mayShare && !describe && (x.noHeaders || !hasHeader(x.req, reservedHeaders...)) {
 		return x.req.Header
 	}
 	h := http.Header{}

@@ -108,22 +108,20 @@ func (t *Transport) checkRequest(e *failover.Endpoint, path string) (*http.Reque
 // roundTripCheck sends a check on the connections of the endpoint's calls. It replaces them after a
 // timeout on a reused one, so that one dead connection does not fail the next check too.
 func (t *Transport) roundTripCheck(ctx context.Context, e *failover.Endpoint, req *http.Request) (*http.Response, error) {
-	pools, health := t.pools.forHost(e.Host), &t.parsed(e).forRequest(req.URL).health
+	bottom, _ := bottomOf(t.base)
+	pools, health := t.poolsOf(bottom).forHost(e.Host), &t.parsed(e).forRequest(req.URL).health
 	pool := pools.forEndpoint(e.Name)
 	if pools.httpTransport != nil && !pools.canCopy() {
 		pool = pools.singleUse() // a check must not wait behind the calls for MaxConnsPerHost
 	}
-	via := pool
-	if t.wraps {
-		via, ctx = t.base, context.WithValue(ctx, poolKey{}, pool)
-	}
+	h := &handoff{from: t, pools: pools, via: pool, host: e.Host, routed: e.URL != ""}
 	var reused atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { reused.Store(c.Reused) }})
 	req.Close = health.closeNext.Swap(false)
-	resp, err := via.RoundTrip(req.WithContext(ctx))
+	resp, err := h.send(req.WithContext(ctx))
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) && reused.Load() {
 		pools.renew(e.Name, pool)
-		health.closeNext.Store(!pools.canCopy())
+		health.closeNext.Store(pools.needsClose(req.URL))
 	}
 	return resp, pools.explainHost(err, e)
 }

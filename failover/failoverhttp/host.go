@@ -25,7 +25,7 @@ func (c *connPools) forHost(host string) *connPools {
 	if h == nil {
 		c.hosts.Update(func(all map[string]*connPools) {
 			if h = all[host]; h == nil {
-				h = newConnPools(c.group, withServerName(c.httpTransport, host))
+				h = newConnPools(c.group, withServerName(c.httpTransport, host), c.original)
 				putBounded(all, host, h)
 			}
 		})

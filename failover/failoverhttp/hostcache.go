@@ -75,7 +75,7 @@ func (c *hostCache) release(h *cachedHost) {
 		delete(c.inUse, h)
 		c.mu.Unlock()
 		_ = h.transport.group.Close()
-		h.transport.pools.closeCopies()
+		h.transport.closeCopies()
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/base/httpstack"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -22,7 +23,7 @@ const (
 
 // PerHostConfig configures a PerHost. The zero value is valid.
 type PerHostConfig struct {
-	// Base sends the attempts. Nil means http.DefaultTransport.
+	// Base sends the attempts. Nil means the http.DefaultTransport of that moment.
 	Base http.RoundTripper
 
 	// Default has the settings of every host that is in neither Hosts nor Groups. Its Cluster,
@@ -78,9 +79,7 @@ func StandardClient() *http.Client {
 // NewPerHost returns a transport for any host. If the configuration is invalid, the error lists
 // every fault.
 func NewPerHost(c PerHostConfig) (*PerHost, error) {
-	if c.Base == nil {
-		c.Base = http.DefaultTransport
-	}
+	c.Base = withSelector(httpstack.OrDefault(c.Base))
 	p := &PerHost{base: c.Base, fixed: map[origin]*Transport{}}
 	faults := []error{c.check()}
 	for host, settings := range c.Hosts {
@@ -140,7 +139,7 @@ func (p *PerHost) add(c *PerHostConfig, field, host string, group func(origin) (
 	}
 	g, err := group(o)
 	if err == nil {
-		p.fixed[o] = c.newTransport(o, g)
+		p.fixed[o] = c.newTransport(o, g, false)
 		err = p.fixed[o].Validate()
 	}
 	if err != nil {
@@ -170,12 +169,15 @@ func (c *PerHostConfig) transportFor(o origin, named bool) (*Transport, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.newTransport(o, g), nil
+	return c.newTransport(o, g, true), nil
 }
 
-func (c *PerHostConfig) newTransport(o origin, g *failover.Group) *Transport {
-	t := NewTransport(g, c.Base)
-	t.perHost, t.pools.sharedBase = true, true
+func (c *PerHostConfig) newTransport(o origin, g *failover.Group, anyHost bool) *Transport {
+	t := newTransport(g, c.Base, true)
+	t.anyHost = anyHost
+	if !anyHost {
+		t.only = map[origin]bool{o: true}
+	}
 	if c.Configure != nil {
 		c.Configure(o.String(), t)
 	}
@@ -190,6 +192,9 @@ func (p *PerHost) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	if t, ok := lookUp(p.fixed, o); ok {
 		return t.RoundTrip(req)
+	}
+	if _, guarded := handoffOf(req); guarded || hasGroupFor(p.base, req, o) {
+		return p.base.RoundTrip(req)
 	}
 	h, err := p.cache.acquire(o)
 	if err != nil {
@@ -217,14 +222,12 @@ func (p *PerHost) Group(req *http.Request) *failover.Group {
 
 // CloseIdleConnections closes the idle connections of the base and of its copies.
 func (p *PerHost) CloseIdleConnections() {
-	if b, ok := p.base.(interface{ CloseIdleConnections() }); ok {
-		b.CloseIdleConnections()
-	}
+	httpstack.CloseIdle(p.base)
 	for _, t := range p.fixed {
-		t.CloseIdleConnections()
+		t.closeCopies()
 	}
 	for _, h := range p.cache.all() {
-		h.transport.pools.closeCopies()
+		h.transport.closeCopies()
 	}
 }
 

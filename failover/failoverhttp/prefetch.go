@@ -26,7 +26,7 @@ const (
 // would therefore include the backoff. A bare *http.Transport has no such span.
 func (a *attempt) prefetch(resp *http.Response) *http.Response {
 	limit := min(orDefault(a.t.DrainBytes, defaultDrainBytes), math.MaxInt64-1)
-	if !a.t.mayBeInstrumented() || resp.Body == http.NoBody || resp.ContentLength > limit ||
+	if a.bare || resp.Body == http.NoBody || resp.ContentLength > limit ||
 		limit == 0 || a.t.DrainTimeout < 0 {
 		return resp
 	}
@@ -47,9 +47,6 @@ func (a *attempt) prefetch(resp *http.Response) *http.Response {
 	}
 	return &copied
 }
-
-// mayBeInstrumented reports whether the base is anything other than a bare *http.Transport.
-func (t *Transport) mayBeInstrumented() bool { return t.wraps || t.pools.httpTransport == nil }
 
 // prefetchedBody is a response body whose beginning is buffered in the background. Read returns
 // data as it arrives, and continues with the source after the buffered part, so nothing is lost.

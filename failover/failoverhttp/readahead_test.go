@@ -100,7 +100,12 @@ func TestProxyDeliversOnlyForClientsThatStay(t *testing.T) {
 			backend := newRestartingBackend()
 			_, via := waitingClient(t, backend.RoundTrip)
 			if tc.nested {
-				via = newSetup(t, failover.Config{}, via, "http://svc.test").transport
+				inner := via // A wrapper that changes the host makes both transports guard the request.
+				via = newSetup(t, failover.Config{}, stub(func(r *http.Request) (*http.Response, error) {
+					r = r.Clone(r.Context())
+					r.URL.Host = "inner.test"
+					return inner.RoundTrip(r)
+				}), "http://svc.test").transport
 			}
 			postThroughProxy(t, via, fmt.Sprintf(tc.format, tc.size, body), timeout)
 			wantNoWaitMemory(t)

@@ -26,22 +26,42 @@ import (
 // group of a Transport.
 type outsideKey struct{ t *Transport }
 
+// markerKey is the context key of the Transport that has set the latest such mark.
+type markerKey struct{}
+
 // leftGroup reports whether a request follows a redirect out of the group, directly or after
 // others.
 func (t *Transport) leftGroup(req *http.Request) bool {
 	from := req.Response
-	return from != nil && from.Request != nil && from.Request.Context().Value(outsideKey{t}) != nil
+	if from == nil || from.Request == nil {
+		return false
+	}
+	// If a wrapper was applied twice, only the outer Transport has seen the redirect.
+	outer, _ := req.Context().Value(markerKey{}).(*Transport)
+	return outer != nil && outer.group.Service() == t.group.Service() && (t.only == nil || outer.only != nil) ||
+		from.Request.Context().Value(outsideKey{t}) != nil
 }
 
 func (t *Transport) markOutside(req *http.Request) *http.Request {
-	return req.WithContext(context.WithValue(req.Context(), outsideKey{t}, true))
+	return req.WithContext(context.WithValue(context.WithValue(req.Context(), outsideKey{t}, true), markerKey{}, t))
+}
+
+// callerRequest returns the value for Response.Request: the caller's request. After a redirect it
+// keeps the mark with which a Transport in the base has recorded that its group was left.
+func (x *exchange) callerRequest(resp *http.Response) *http.Request {
+	if x.req.Response != nil && resp.Request != nil {
+		if t, ok := resp.Request.Context().Value(markerKey{}).(*Transport); ok {
+			return t.markOutside(x.req)
+		}
+	}
+	return x.req
 }
 
 // sendOutside sends a request that has left the group.
 func (t *Transport) sendOutside(req *http.Request) (*http.Response, error) {
 	x := exchange{t: t, req: req}
-	out := req.WithContext(req.Context())
-	out.Header = x.header(req.Context(), false, 1) // without the number of earlier attempts
+	out := t.markOutside(req)
+	out.Header = x.header(req.Context(), false, false) // without the number of earlier attempts
 	resp, err := t.base.RoundTrip(out)
 	if err != nil {
 		awaitCancel(req)

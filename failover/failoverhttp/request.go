@@ -10,8 +10,9 @@ import (
 // only one allocation. The request of the first attempt is part of the exchange.
 type request struct {
 	http.Request
-	url  url.URL
-	body responseBody
+	url     url.URL
+	body    responseBody
+	handoff handoff
 }
 
 func (x *exchange) newRequest() *request {

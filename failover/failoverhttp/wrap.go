@@ -1,6 +1,11 @@
 package failoverhttp
 
-import "net/http"
+import (
+	"iter"
+	"net/http"
+
+	"github.com/murmuration-go/murmuration/internal/base/httpstack"
+)
 
 // Wrap returns a base for NewTransport that sends requests through around(base), for example to
 // create a span for each attempt. If you passed the result of around to NewTransport directly, the
@@ -14,9 +19,7 @@ import "net/http"
 // at most once, with a context derived from the request's. Wrap and NewTransport each call around
 // once.
 func Wrap(base http.RoundTripper, around func(next http.RoundTripper) http.RoundTripper) http.RoundTripper {
-	if base == nil {
-		base = http.DefaultTransport
-	}
+	base = httpstack.OrDefault(base)
 	return &wrapped{around(base), base, around}
 }
 
@@ -30,37 +33,92 @@ func (w *wrapped) Unwrap() http.RoundTripper                       { return w.ba
 func (w *wrapped) Rewrap(next http.RoundTripper) http.RoundTripper { return w.around(next) }
 
 // rewrapper is a wrapper that can be recreated around another RoundTripper. The wrappers of package
-// otel implement it.
+// otel and quotahttp.Transport implement it.
 type rewrapper interface {
 	Unwrap() http.RoundTripper
 	Rewrap(next http.RoundTripper) http.RoundTripper
 }
 
-// unwrap returns the *http.Transport in a wrapped base, and a function that puts the same wrappers
-// around another RoundTripper. inner is nil if the base is not wrapped, or wraps something else.
-func unwrap(base http.RoundTripper) (inner *http.Transport, around func(http.RoundTripper) http.RoundTripper) {
-	w, ok := base.(rewrapper)
-	if !ok {
-		return nil, nil
+// withSelector returns a base with a poolSelector in place of its *http.Transport, if that can be
+// reached. A Transport or PerHost in the base already has one.
+func withSelector(base http.RoundTripper) http.RoundTripper {
+	switch b := base.(type) {
+	case *http.Transport:
+		return poolSelector{b}
+	case *httpstack.Default:
+		return b.Adapted(withSelector)
+	case rewrapper:
+		next := withSelector(b.Unwrap())
+		return &rewrapped{b.Rewrap(next), next}
 	}
-	next := w.Unwrap()
-	if t, ok := next.(*http.Transport); ok {
-		return t, w.Rewrap
-	}
-	inner, within := unwrap(next)
-	return inner, func(next http.RoundTripper) http.RoundTripper { return w.Rewrap(within(next)) }
+	return base
 }
 
-// poolSelector replaces the *http.Transport inside a wrapped base. It sends each attempt through
-// the pool that was chosen for it, so one wrapper serves all copies. All other requests go to the
-// original *http.Transport.
-type poolSelector struct{ otherwise *http.Transport }
+// rewrapped is a wrapper that withSelector has recreated around next.
+type rewrapped struct {
+	http.RoundTripper
+	next http.RoundTripper
+}
 
-type poolKey struct{}
+func (w *rewrapped) CloseIdleConnections() { httpstack.CloseIdle(w.next) }
 
-func (c poolSelector) RoundTrip(r *http.Request) (*http.Response, error) {
-	if via, ok := r.Context().Value(poolKey{}).(http.RoundTripper); ok {
-		return via.RoundTrip(r)
+// maxLayers ends the walk through a base that leads back to itself by http.DefaultTransport.
+const maxLayers = 256
+
+// layers returns the RoundTrippers in a result of withSelector, down to the first opaque one.
+func layers(rt http.RoundTripper) iter.Seq[http.RoundTripper] {
+	return func(yield func(http.RoundTripper) bool) {
+		for n := 0; rt != nil && n < maxLayers && yield(rt); n++ {
+			rt = below(rt)
+		}
 	}
-	return c.otherwise.RoundTrip(r)
+}
+
+func below(rt http.RoundTripper) http.RoundTripper {
+	switch rt := rt.(type) {
+	case *httpstack.Default:
+		return rt.Current()
+	case *rewrapped:
+		return rt.next
+	case *Transport:
+		return rt.base
+	case *PerHost:
+		return rt.base
+	}
+	return nil
+}
+
+// bottomOf returns the *http.Transport in a result of withSelector, or nil if none is visible. bare
+// reports whether it has no wrapper.
+func bottomOf(base http.RoundTripper) (bottom *http.Transport, bare bool) {
+	bare = true
+	for rt := range layers(base) {
+		switch rt := rt.(type) {
+		case poolSelector:
+			return rt.Transport, bare
+		case *httpstack.Default:
+		default:
+			bare = false
+		}
+	}
+	return nil, false
+}
+
+// poolSelector replaces the *http.Transport inside a base. It sends each attempt through the pool
+// that was chosen for it, so one wrapper serves all copies. All other requests go to the original
+// *http.Transport.
+type poolSelector struct{ *http.Transport }
+
+func (s poolSelector) RoundTrip(r *http.Request) (*http.Response, error) {
+	h, same := handoffOf(r)
+	switch {
+	case h == nil || h.pools == nil || r.URL == nil,
+		h.host != "" && !httpstack.SameHost(h.sent, r): // the pool would verify the wrong name
+		return s.Transport.RoundTrip(r)
+	case h.pools.original != s.Transport: // an opaque wrapper hides s from the sender
+		return sendVia(s.Transport, h.from.poolsOf(s.Transport).forHost(h.host).base, r)
+	case same:
+		h.trace.arrive()
+	}
+	return sendVia(s.Transport, h.via, r)
 }

@@ -1,0 +1,102 @@
+package httpstack
+
+import (
+	"context"
+	"net/http"
+	"reflect"
+	"sync"
+	"sync/atomic"
+)
+
+// Default sends each request with the http.DefaultTransport of that moment, as an http.Client without
+// a Transport does.
+//
+// A program may install the owner of a Default as http.DefaultTransport, also inside wrappers. The
+// first request then comes back, and the Default returns to the transport that it began with.
+type Default struct {
+	adapt   func(http.RoundTripper) http.RoundTripper
+	initial choice
+	latest  atomic.Pointer[choice]
+	closing atomic.Bool // ends the recursion of CloseIdleConnections
+
+	adaptOnce sync.Once
+	adapted   *Default
+}
+
+// choice is the RoundTripper that is used while http.DefaultTransport has a certain value.
+type choice struct {
+	global, use http.RoundTripper
+	mayLoop     bool
+}
+
+// OrDefault returns base, or a *Default if base is nil.
+func OrDefault(base http.RoundTripper) http.RoundTripper {
+	if base != nil {
+		return base
+	}
+	return newDefault(http.DefaultTransport, func(rt http.RoundTripper) http.RoundTripper { return rt })
+}
+
+// Adapted returns a Default that sends with adapt(http.DefaultTransport). All calls return the
+// result of the first, so that a loop leads back to the same Default.
+func (d *Default) Adapted(adapt func(http.RoundTripper) http.RoundTripper) *Default {
+	d.adaptOnce.Do(func() { d.adapted = newDefault(d.initial.global, adapt) })
+	return d.adapted
+}
+
+func newDefault(global http.RoundTripper, adapt func(http.RoundTripper) http.RoundTripper) *Default {
+	d := &Default{adapt: adapt, initial: choice{global: global, use: adapt(global)}}
+	d.latest.Store(&d.initial)
+	return d
+}
+
+// Current returns the RoundTripper that d sends with at present.
+func (d *Default) Current() http.RoundTripper { return d.choose().use }
+
+func (d *Default) choose() *choice {
+	global, c := http.DefaultTransport, d.latest.Load()
+	// Comparing the interfaces would panic for a function type, which many mocks have.
+	if reflect.ValueOf(global) != reflect.ValueOf(c.global) { //nolint:govet // identity is what matters
+		c = &choice{global: global, use: d.adapt(global), mayLoop: true}
+		d.latest.Store(c)
+	}
+	return c
+}
+
+// visit records in a context that a request has passed a Default, which is the key.
+type visit struct {
+	sent  *http.Request
+	depth int
+}
+
+// maxVisits ends a loop through a wrapper that changes a request beyond recognition.
+const maxVisits = 8
+
+// RoundTrip implements http.RoundTripper.
+func (d *Default) RoundTrip(r *http.Request) (*http.Response, error) {
+	c, depth := d.choose(), 0
+	if v, ok := r.Context().Value(d).(*visit); ok {
+		if depth = v.depth + 1; Same(v.sent, r) || depth == maxVisits {
+			d.latest.CompareAndSwap(c, &choice{global: c.global, use: d.initial.use})
+			// The wrappers have now changed the request twice. Undo the second time.
+			r = r.WithContext(r.Context())
+			r.URL, r.Header = v.sent.URL, v.sent.Header
+			return d.initial.use.RoundTrip(r)
+		}
+	}
+	if c.mayLoop {
+		v := &visit{depth: depth}
+		r = r.WithContext(context.WithValue(r.Context(), d, v))
+		Tag(r, "murmuration default transport")
+		v.sent = r.Clone(r.Context())
+	}
+	return c.use.RoundTrip(r)
+}
+
+// CloseIdleConnections closes the idle connections of the current transport.
+func (d *Default) CloseIdleConnections() {
+	if !d.closing.Swap(true) {
+		defer d.closing.Store(false)
+		CloseIdle(d.Current())
+	}
+}

@@ -1,0 +1,49 @@
+package quotahttp
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/murmuration-go/murmuration/retry/quota"
+)
+
+// receipt is a context that tells the next Transport in a stack which limiters have admitted a
+// request. It is valid once, so a retry between the two Transports is charged again.
+type receipt struct {
+	context.Context
+	request http.Request
+	paid    []*quota.Limiter
+	used    atomic.Bool
+}
+
+type receiptKey struct{}
+
+// Value implements context.Context.
+func (r *receipt) Value(key any) any {
+	if key == (receiptKey{}) {
+		return r
+	}
+	return r.Context.Value(key)
+}
+
+// redeem reports whether the receipt is valid for req, and uses it up if so. A group between the
+// Transports may have changed the host, and put a prefix before the path.
+func (r *receipt) redeem(req *http.Request) bool {
+	return req.Method == r.request.Method && req.URL != nil && r.request.URL != nil &&
+		strings.HasSuffix(req.URL.Path, r.request.URL.Path) && !r.used.Swap(true)
+}
+
+// withReceipt returns a copy of req with a receipt for the limiters, and those of them that have yet
+// to admit it.
+func withReceipt(req *http.Request, limiters []*quota.Limiter) (_ *http.Request, due []*quota.Limiter) {
+	next, due := &receipt{Context: req.Context(), paid: limiters}, limiters
+	if r, ok := req.Context().Value(receiptKey{}).(*receipt); ok && r.redeem(req) {
+		due = slices.DeleteFunc(slices.Clone(limiters), func(l *quota.Limiter) bool { return slices.Contains(r.paid, l) })
+		next.paid = slices.Concat(r.paid, due)
+	}
+	next.request = *req.WithContext(next)
+	return &next.request, due
+}
