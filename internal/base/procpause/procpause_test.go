@@ -7,10 +7,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 const child = "AWAKE_CHILD"
@@ -125,7 +125,7 @@ func TestPauses(t *testing.T) {
 
 // TestVirtualTime checks that no pause is detected in a test's virtual time.
 func TestVirtualTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		began := clock.Now()
 		RecordCall(began)
 		time.Sleep(time.Minute)

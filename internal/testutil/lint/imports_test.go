@@ -31,7 +31,7 @@ var arrows = []struct {
 	},
 	{
 		from:   []string{"internal/cluster", "internal/balancer", "internal/base/container", "internal/model/quorum", "internal/retry/budget", "internal/retry/backoff", "internal/quota", "failover/internal/discovery"},
-		never:  []string{"math/rand", "math/rand/v2", "sync"},
+		never:  []string{"math/rand", "math/rand/v2", "internal/base/random", "sync"},
 		except: []string{"internal/balancer/outlier", "internal/quota/quotaqueue", "internal/quota/retryshare"},
 		reason: "decision code is deterministic: its caller supplies randomness and locking",
 	},
