@@ -32,9 +32,9 @@ func main() { command.Main("incident", run) }
 
 // options are the command's flags.
 type options struct {
-	scenario, strategy, protocol, html, svg string
-	timeouts                                string
-	all, json, markdown, quiet, list        bool
+	scenario, strategy, protocol, html, svg    string
+	timeouts                                   string
+	all, json, markdown, quiet, list, defaults bool
 
 	members, seeds int
 	seed           uint64
@@ -52,6 +52,7 @@ func (o *options) parse(args []string, stderr io.Writer) error {
 	f.StringVar(&o.scenario, "scenario", "S1", "scenarios: names, separated by commas, or all, pods for those of single pods, or chains for the call chains")
 	f.BoolVar(&o.all, "all", false, "every scenario; the same as -scenario all")
 	f.StringVar(&o.strategy, "strategy", "all", "strategies: names, separated by commas, or all")
+	f.BoolVar(&o.defaults, "defaults", false, "give Murmuration its default attempts, delays and wait, instead of the retry schedule of the other strategies")
 	f.StringVar(&o.protocol, "protocol", "http", "http or grpc")
 	f.IntVar(&o.members, "members", 30, "members per strategy; in a chain, the callers and each tier have a third of this number")
 	f.StringVar(&o.timeouts, "timeouts", "equal", "attempt timeouts in a chain: equal, shorter or longer at the first tier (a list runs each), or one per tier, as in 2s,1s,500ms")
@@ -218,6 +219,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if o.list {
 		list(stdout)
 		return nil
+	}
+	if o.defaults {
+		for i := range o.strategies {
+			o.strategies[i] = o.strategies[i].WithDefaults()
+		}
 	}
 	plans := o.plans()
 	var reports []Report

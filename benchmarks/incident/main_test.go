@@ -94,7 +94,7 @@ func notFarBehind(t *testing.T, us *Result, others []Result) { noneAhead(t, us, 
 func noneAhead(t *testing.T, us *Result, others []Result, unbroken float64) {
 	for _, x := range others {
 		spread := spreadGoodput
-		if x.Strategy != "gobreaker" && x.Strategy != "failsafe" && x.Strategy != strategy.OursAlone {
+		if x.Strategy != "gobreaker" && x.Strategy != "failsafe" && x.Strategy != "bulkhead" && x.Strategy != strategy.OursAlone {
 			spread = unbroken
 		}
 		if x.Goodput > us.Goodput+spread {

@@ -19,7 +19,7 @@ var assets embed.FS
 var colours = map[string]string{
 	"none": "#8a8a86", "backoff": "#d98200", "retryablehttp": "#a8672c", "failsafe": "#3d8bd9", "gobreaker": "#a45cc9",
 	"grpc-throttle": "#d6568c", strategy.Ours: "#1f9d55", strategy.OursRPC: "#1f9d55",
-	"pair": "#a45cc9", "round-robin": "#d98200", strategy.OursAlone: "#7fc29b", strategy.OursRPCAlone: "#7fc29b",
+	"bulkhead": "#1b4f8a", "pair": "#a45cc9", "round-robin": "#d98200", strategy.OursAlone: "#7fc29b", strategy.OursRPCAlone: "#7fc29b",
 	"grpc-round-robin": "#d98200", "grpc-least-request": "#3d8bd9", "grpc-outlier": "#a45cc9", "grpc-outlier-tuned": "#d6568c",
 }
 

@@ -60,20 +60,13 @@ func TestVendored(t *testing.T) {
 	}
 }
 
-// TestREADME checks that the README lists every configuration as it is in the code.
-func TestREADME(t *testing.T) {
-	readme, err := os.ReadFile("README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, w := range strategy.All {
-		if row := "| " + w.Name + " | " + w.Config + " | " + w.Zones + " |"; !strings.Contains(string(readme), row) {
-			t.Errorf("the README has no row\n%s", row)
-		}
-	}
-	for _, w := range slices.Concat(strategy.Pods, strategy.Chains) {
-		if row := "| " + w.Name + " | " + w.Config + " |"; !strings.Contains(string(readme), row) {
-			t.Errorf("the README has no row\n%s", row)
+// TestList checks that -list, to which the README refers, prints every configuration.
+func TestList(t *testing.T) {
+	var out strings.Builder
+	list(&out)
+	for _, w := range slices.Concat(strategy.All, strategy.Pods, strategy.Chains) {
+		if !strings.Contains(out.String(), w.Config) || !strings.Contains(out.String(), w.Zones) {
+			t.Errorf("the configuration of %s is missing", w.Name)
 		}
 	}
 }

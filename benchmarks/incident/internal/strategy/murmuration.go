@@ -40,7 +40,7 @@ func newOurs(ctx context.Context, e Env) (Client, error) {
 		Cluster: c.cluster, Zone: zone,
 		Retry: retry.Policy{MaxAttempts: e.attempts(), BaseDelay: baseDelay, MaxDelay: maxDelay, AttemptTimeout: AttemptTimeout},
 	}
-	if e.Tier != "" { // as the documentation recommends
+	if e.Tier != "" || e.defaults { // as the documentation recommends
 		f.Retry = retry.Policy{AttemptTimeout: e.timeout()}
 	}
 	for _, at := range e.Endpoints {

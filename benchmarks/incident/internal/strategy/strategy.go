@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -51,7 +52,8 @@ type Env struct {
 	Tier    string        // in a chain, the name of the called tier, whose endpoints are pods
 	Timeout time.Duration // attempt timeout; defaults to AttemptTimeout
 
-	alone bool // without a cluster
+	defaults bool // Murmuration sets only AttemptTimeout, so its calls have the full wait
+	alone    bool // without a cluster
 }
 
 func (e *Env) timeout() time.Duration { return cmp.Or(e.Timeout, AttemptTimeout) }
@@ -113,6 +115,9 @@ const (
 	OursRPCAlone = "murmuration-grpc-alone"
 )
 
+// ownSchedule describes the retry settings that WithDefaults removes.
+const ownSchedule = "4 attempts, 100 ms x2 to 2 s"
+
 // Set is a list of strategies for the same scenarios, in table order.
 type Set []Strategy
 
@@ -136,6 +141,10 @@ var All = Set{
 		Zones:  "a breaker a zone; the nearest that is not open, retries the other one first",
 	},
 	{
+		Name: "bulkhead", HTTP: true, RPC: true, New: newBulkhead,
+		Config: "failsafe-go as above, inside a bulkhead of 3 calls with a wait of up to 5 s, tuned to the default members and capacity", Zones: "the same",
+	},
+	{
 		Name: "gobreaker", HTTP: true, RPC: true, New: newGobreaker,
 		Config: "sony/gobreaker v2: trips at 50 % of 10 or more in 10 s, or 6 in a row, open 5 s, 3 probes; cenkalti/backoff v5 around it, which an open breaker ends",
 		Zones:  "a breaker a zone; the nearest that is not open, retries the other one first",
@@ -147,7 +156,7 @@ var All = Set{
 	},
 	{
 		Name: OursAlone, HTTP: true, New: newOursAlone,
-		Config: "failoverhttp: 4 attempts, 100 ms x2 to 2 s, every status from 500 on is resent; its breaker as it is by default; without a cluster", Zones: "failover.Group with both zones and their capacities",
+		Config: "failoverhttp: " + ownSchedule + ", every status from 500 on is resent; its breaker as it is by default; without a cluster", Zones: "failover.Group with both zones and their capacities",
 	},
 	{
 		Name: OursRPCAlone, RPC: true, New: newOursAlone,
@@ -233,6 +242,18 @@ var Chains = Set{
 		Name: OursRPC, RPC: true, New: newOurs, Options: []grpc.ServerOption{grpc.ChainUnaryInterceptor(retrygrpc.UnaryServerInterceptor)},
 		Config: "failovergrpc and retrygrpc's interceptor, the same",
 	},
+}
+
+// WithDefaults returns the strategy with Murmuration's default retry settings. Other libraries are
+// not affected.
+func (w *Strategy) WithDefaults() Strategy {
+	changed, create := *w, w.New
+	changed.Config = strings.Replace(w.Config, ownSchedule, "the default attempts, delays and wait", 1)
+	changed.New = func(ctx context.Context, e Env) (Client, error) {
+		e.defaults = true
+		return create(ctx, e)
+	}
+	return changed
 }
 
 // OverGRPC reports whether the strategy needs a gRPC server in a run with the given protocol.

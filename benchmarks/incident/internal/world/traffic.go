@@ -35,6 +35,9 @@ func (p *Plan) Servers() int {
 
 // CapacityOf returns the capacity of a healthy server, in requests per second.
 func (p *Plan) CapacityOf(server int) float64 {
+	if p.Spare && server == 1 {
+		return p.Capacity
+	}
 	if p.Zoned {
 		return p.Capacity * zoneCapacity[server]
 	}
