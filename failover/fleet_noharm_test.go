@@ -111,6 +111,8 @@ func TestClusterAgainstSeparateReplicas(t *testing.T) {
 	if testenv.Slow() {
 		outages = 48
 	}
+	table := "| client | fault | cluster | no cluster |\n|---|---|--:|--:|"
+	defer func() { t.Log(table) }()
 	for _, test := range []struct {
 		name, fault string
 		client      clientFactory
@@ -131,7 +133,7 @@ func TestClusterAgainstSeparateReplicas(t *testing.T) {
 			inVirtualFleet(t, 5, func(t testing.TB, members []*gossip.Cluster) {
 				cluster := meanLoss(t, members, test.client, test.fault, outages)
 				separate := meanLoss(t, make([]*gossip.Cluster, len(members)), test.client, test.fault, outages)
-				t.Logf("| %s | %s | %.1f | %.1f |", test.name, test.fault, cluster, separate)
+				table += fmt.Sprintf("\n| %s | %s | %.1f | %.1f |", test.name, test.fault, cluster, separate)
 				if cluster > separate+test.maxExcess {
 					t.Errorf("the cluster loses %.1f calls per outage, want at most %.1f", cluster, separate+test.maxExcess)
 				}

@@ -11,7 +11,7 @@
 //
 // # Clients
 //
-//   - cluster is a failover.Group with the README's configuration and a real gossip member.
+//   - cluster is a failover.Group with the default settings and a real gossip member.
 //   - alone is the same group without a cluster.
 //   - gobreaker is an independent sony/gobreaker in each replica, inside a loop of three attempts.
 //   - distributed is the same with gobreaker's DistributedCircuitBreaker and an in-memory store.

@@ -46,7 +46,7 @@ func openCluster(ctx context.Context, f *fleet, s *trial.Server, n int) error {
 	return nil
 }
 
-// addGroup adds a replica with the configuration of the project's README. The cluster may be nil.
+// addGroup adds a replica with the defaults and an attempt timeout. The cluster may be nil.
 func addGroup(f *fleet, s *trial.Server, cluster failover.Cluster) error {
 	call, err := f.connect(s, &failover.Config{
 		Cluster:   cluster,

@@ -16,7 +16,6 @@ import (
 	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
-	"github.com/murmuration-go/murmuration/retry"
 )
 
 // A protocol selects HTTP or gRPC.
@@ -30,7 +29,7 @@ const (
 // An opener creates a client of the server, and a function that releases the client's resources.
 type opener func(*trial.Server) (trial.Caller, func(), error)
 
-// A client is a library in one configuration. benchmarks/README.md lists the configurations.
+// A client is a library in one configuration.
 type client struct {
 	name     string
 	protocol protocol
@@ -45,12 +44,13 @@ var clients = []client{
 	{"go-retryablehttp", overHTTP, openRetryableHTTP},
 	{"failsafe-go", overHTTP, openFailsafe},
 	{"cenkalti/backoff", overHTTP, openBackoff},
-	{"**Murmuration, HTTP**", overHTTP, murmuration(0)},
-	{"Murmuration, HTTP, `Await: -1`", overHTTP, murmuration(-1)},
+	{"**Murmuration, HTTP**", overHTTP, murmuration(failover.Config{})},
+	{"Murmuration, HTTP, `Await: -1`", overHTTP, murmuration(failover.Config{Await: -1})},
+	{"Murmuration, HTTP, `MaxWait` of 1 min", overHTTP, murmuration(failover.Config{Queue: failover.QueueConfig{MaxWait: time.Minute}})},
 	{"grpc-go", overGRPC, openPlain},
 	{"grpc-go, wait-for-ready and retries", overGRPC, openGRPCRetries},
-	{"**Murmuration, gRPC**", overGRPC, murmuration(0)},
-	{"Murmuration, gRPC, `Await: -1`", overGRPC, murmuration(-1)},
+	{"**Murmuration, gRPC**", overGRPC, murmuration(failover.Config{})},
+	{"Murmuration, gRPC, `Await: -1`", overGRPC, murmuration(failover.Config{Await: -1})},
 }
 
 // maxBackoff caps the other libraries' delays, so that a call does not sleep through the recovery.
@@ -106,13 +106,11 @@ func openGRPCRetries(s *trial.Server) (trial.Caller, func(), error) {
 	return s.Connect(testbed.ClientConfig{GRPCOptions: grpcRetries})
 }
 
-// murmuration returns an opener of groups with the configuration of the project's README.
-func murmuration(await time.Duration) opener {
+// murmuration returns an opener of groups that add an endpoint and an attempt timeout to base.
+func murmuration(base failover.Config) opener {
 	return func(s *trial.Server) (trial.Caller, func(), error) {
-		return s.Connect(testbed.ClientConfig{Service: "payments", Group: &failover.Config{
-			Endpoints: []failover.Endpoint{{URL: s.URL()}},
-			Retry:     retry.Policy{AttemptTimeout: time.Second},
-			Await:     await,
-		}})
+		config := base
+		config.Endpoints, config.Retry.AttemptTimeout = []failover.Endpoint{{URL: s.URL()}}, time.Second
+		return s.Connect(testbed.ClientConfig{Service: "payments", Group: &config})
 	}
 }

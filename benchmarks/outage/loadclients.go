@@ -80,7 +80,7 @@ func failsafeGetter(t target) (getter, error) {
 	}, nil
 }
 
-// murmurationGetter has the configuration of the project's README.
+// murmurationGetter has the defaults and an attempt timeout.
 func murmurationGetter(t target) (getter, error) {
 	g, err := failover.New("payments", failover.Config{
 		Endpoints: []failover.Endpoint{{URL: t.url}},

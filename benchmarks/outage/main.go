@@ -9,7 +9,7 @@
 //	go run ./outage -load [-rate 2000] [-down 4s] [-only NAME] [-svg FILE]
 //
 // With -load it measures one HTTP client after another, each in its own process, against a server
-// process of bounded capacity that is killed and restarted. See "A restart under load" on that page.
+// process of bounded capacity that is killed and restarted. See "Recovery under load" on that page.
 package main
 
 import (

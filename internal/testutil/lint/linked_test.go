@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-var linkedRow = regexp.MustCompile("(?m)^\\| `([a-z/`, ]+)` \\| at most ([0-9,]+) \\|.*\\|$")
+var linkedRow = regexp.MustCompile("(?m)^\\| `([a-z/`, ]+)` \\| at most ([0-9,]+) \\|$")
 
 // TestLinkedLines limits the lines of code that a program links from this module for each import.
 // The limits are in a table in benchmarks/README.md. Because that table is also documentation, each
