@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"sync"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -71,10 +72,13 @@ func ask(client *http.Client, tokens *quota.Limiter) {
 // provide simulates an API provider that allows the account 600,000 tokens per minute.
 func provide(addr string) {
 	account := rate.NewLimiter(10_000, 600_000)
+	var mu sync.Mutex // a rate.Limiter exceeds its limit if timestamps reach it out of order
 	http.ListenAndServe(addr, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		used := 200 + rand.IntN(800)
+		mu.Lock()
 		ok := account.AllowN(time.Now(), used)
 		left := account.Tokens()
+		mu.Unlock()
 		w.Header().Set("X-RateLimit-Limit-Tokens", "600000")
 		w.Header().Set("X-RateLimit-Remaining-Tokens", fmt.Sprint(int(left)))
 		w.Header().Set("X-RateLimit-Reset-Tokens", time.Duration((600_000-left)/10_000*float64(time.Second)).String())

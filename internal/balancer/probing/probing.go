@@ -93,7 +93,7 @@ func (s *Schedule) Failed(now time.Duration, f Failure) {
 		weight = timeoutScore
 	}
 	s.score = min(s.score+weight, failingScore)
-	if s.lastCall = now; s.score == failingScore && !f.OwnRule || f.Opened {
+	if s.advance(now); s.score == failingScore && !f.OwnRule || f.Opened {
 		s.beginFailing(now)
 	}
 }
@@ -148,18 +148,28 @@ func (s *Schedule) Admits(now time.Duration, k Kind, fleetSize int) bool {
 	case now < s.safeUntil:
 		return false
 	}
-	elapsed := max(now-s.lastCall, 0)
+	elapsed := s.advance(now)
 	if s.shared && fleetSize > 1 {
 		elapsed = min(elapsed, activePeriod) / time.Duration(fleetSize)
 	}
-	s.lastCall = now
 	s.credit += float64(elapsed) / float64(interval)
 	return s.credit >= 1
 }
 
+// advance moves lastCall to now, and returns the time that has passed. It ignores a late timestamp
+// of a concurrent caller, or the same period would earn credit twice. One that is late by more than
+// maxInterval shows that the clock was set back, as each testing/synctest bubble does.
+func (s *Schedule) advance(now time.Duration) time.Duration {
+	elapsed := now - s.lastCall
+	if elapsed > 0 || elapsed < -maxInterval {
+		s.lastCall = now
+	}
+	return max(elapsed, 0)
+}
+
 // Sent records that an attempt is being sent to the endpoint.
 func (s *Schedule) Sent(now time.Duration) {
-	if s.lastCall = now; s.credit >= 1 {
+	if s.advance(now); s.credit >= 1 {
 		s.credit = 0
 	}
 }
