@@ -53,7 +53,7 @@ func (c *Cluster) CoordSwitchover(service string) (peerlink.Link, error) {
 
 // CoordQuotas returns this process's shares of the quotas that it uses, sorted by name.
 //
-// Deprecated: call Status on each quota.Limiter.
+// Deprecated: call Explain on each quota.Limiter.
 func (c *Cluster) CoordQuotas() []limits.Quota { return c.self().CoordQuotas() }
 
 // CoordLookups returns the status of endpoint discovery in this process.
