@@ -33,6 +33,10 @@ func (b *Breaker) logChange(c change) {
 // Responses that blame the caller (429) may concern the quota of one customer, so they count only
 // if several arrive in a row and no attempt succeeds for 2 s. First attempts do not wait, and the
 // breaker refuses no call because of a pause.
+//
+// The Breaker recognises such a request by a method Pushback() time.Duration of the attempt's
+// error, which errors made by retry.After have. A *retry.Error, which ends a whole call, asks for
+// no pause.
 func (b *Breaker) Pushback() time.Duration {
 	if a := b.shared.Advice(); a.PushbackUntil != 0 { // else there is no need to read the clock
 		return a.Pushback(clock.Now())

@@ -10,6 +10,9 @@ import (
 // A breaker can stay open for a long time while other endpoints take its calls. In a rolling
 // restart that can leave no endpoint: the first server is back, but its breaker is still open when
 // the second one goes down.
+//
+// Each endpoint gets at most two early probes a second, fewer if they time out, and all endpoints
+// together at most four.
 func (g *Group) probesEarly(t *target) bool {
 	return (t.FailsFast() || g.earlyProbes.Due(clock.Now())) && t.Hasten(false)
 }

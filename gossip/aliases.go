@@ -5,7 +5,10 @@ import "github.com/murmuration-go/murmuration/gossip/membership"
 // Cluster is this process's membership of a cluster, as returned by [Join]. Its methods are safe
 // for concurrent use. A nil or zero Cluster means "no cluster", and all methods work on it.
 //
-// The methods are summarized here. [membership.Cluster] documents them in full.
+// The methods are summarized here. [membership.Cluster] documents them in full, because go doc does
+// not follow an alias. For example:
+//
+//	go doc gossip/membership Cluster.Members
 //
 // Lifecycle:
 //

@@ -1,8 +1,6 @@
 // Package gossip coordinates retries, circuit breaking and failover across the replicas of your
-// services, with no central server. Replicas find each other by SWIM gossip. Each one reports the
-// outcomes of its calls to three aggregators, which are members chosen for each service by
-// rendezvous hashing. The aggregators broadcast their verdicts, from which every member derives the
-// advice that packages retry, breaker and failover follow.
+// services, with no central server. Call [Join] once in each process, and keep the [Cluster] that
+// it returns. Fill its [Config] in code or with [Config.FromEnvironment].
 //
 //	c, err := gossip.Join(ctx, gossip.Config{
 //		Cluster: "shop",
@@ -17,22 +15,18 @@
 // Pass the [Cluster] to failover.Config, breaker.Config or retry.BudgetConfig. Call Leave before
 // Close, because the others treat a member that only closes as crashed.
 //
-// Calls never depend on the cluster. With a nil *Cluster ("no cluster"), without peers, or after
-// losing its peers, a process follows its local rules. Cluster.Health reports the member's mode and
-// the reason for it.
+// With a nil *Cluster ("no cluster"), without peers, or after losing its peers, a process follows
+// its local rules. Cluster.Health reports the member's mode and the reason for it.
 //
-// No request waits for the cluster. Calls only count their outcomes in memory, and about a dozen
-// goroutines, most of them memberlist's, exchange messages every 250 ms.
+// No first attempt waits for the shared breaker or budget, but a retry may wait up to 1.5 s for a
+// token. Calls count their outcomes in memory, and about a dozen goroutines exchange them every 250
+// ms, through github.com/hashicorp/memberlist on one port, both UDP and TCP.
 //
-// # Network
+// All traffic is encrypted with Config.Keys, and members ignore clusters with another name. Any
+// process that holds a key is trusted as a member. Decisions need a quorum, which limits the damage
+// from one faulty member, but not from several together.
 //
-// Members communicate through github.com/hashicorp/memberlist on one port, both UDP and TCP. All
-// traffic is encrypted with Config.Keys. Members ignore traffic from clusters with another name.
-//
-// Any process that holds a key is trusted as a member. Decisions need a quorum, which limits the
-// damage from one faulty member, but not from several together.
-//
-// # More
+// The manual has more:
 //
 //   - [Deployment]: manifests, alerts, key rotation, troubleshooting
 //   - [How it works], with a glossary
@@ -44,7 +38,7 @@
 // [Deployment]: https://github.com/murmuration-go/murmuration/blob/main/docs/deployment.md
 // [How it works]: https://github.com/murmuration-go/murmuration/blob/main/docs/how-it-works.md
 // [Incident records]: https://github.com/murmuration-go/murmuration/blob/main/docs/telemetry.md#incident-records
-// [Operators]: https://github.com/murmuration-go/murmuration/blob/main/docs/deployment.md#overrule-the-cluster
+// [Operators]: https://github.com/murmuration-go/murmuration/blob/main/docs/operators.md
 // [Limits]: https://github.com/murmuration-go/murmuration/blob/main/docs/guarantees.md#size
 package gossip
 
