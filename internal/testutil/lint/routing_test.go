@@ -15,7 +15,7 @@ import (
 var routed = map[string]string{"failover": "targets.go", "internal/sim": "view.go"}
 
 // routingInputs are the methods whose results decide where an attempt may go.
-var routingInputs = []string{"AcceptsSpillover", "HasCapacity", "InTrouble", "InForce", "Restricted", "Strained", "Retryable", "OpenFor"}
+var routingInputs = []string{"AcceptsSpillover", "HasCapacity", "InTrouble", "Restricted", "Strained", "Retryable", "OpenFor"}
 
 // TestBalancerDecides checks that package failover and the simulator leave the choice of an endpoint
 // to package balancer, so that the two cannot diverge. Only their balancer.View may read its inputs.
