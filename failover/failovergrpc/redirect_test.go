@@ -24,7 +24,7 @@ import (
 )
 
 func (n *memoryNetwork) dialBlocking(t *testing.T, target string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
-	cc, err := grpc.DialContext(bounded(t), target, append(opts, plaintext, n.dialer(), grpc.WithBlock())...) //nolint:staticcheck // SDKs still dial like this
+	cc, err := grpc.DialContext(bounded(t), target, append(opts, plaintext, n.dialer(), grpc.WithBlock())...)
 	if err == nil {
 		t.Cleanup(func() { _ = cc.Close() })
 	}

@@ -56,7 +56,7 @@ func (d *Default) Current() http.RoundTripper { return d.choose().use }
 func (d *Default) choose() *choice {
 	global, c := http.DefaultTransport, d.latest.Load()
 	// Comparing the interfaces would panic for a function type, which many mocks have.
-	if reflect.ValueOf(global) != reflect.ValueOf(c.global) { //nolint:govet // identity is what matters
+	if reflect.ValueOf(global) != reflect.ValueOf(c.global) {
 		c = &choice{global: global, use: d.adapt(global), mayLoop: true}
 		d.latest.Store(c)
 	}

@@ -13,10 +13,10 @@ import (
 // receipt is a context that tells the next Transport in a stack which limiters have admitted a
 // request. It is valid once, so a retry between the two Transports is charged again.
 type receipt struct {
-	context.Context
-	request http.Request
-	paid    []*quota.Limiter
-	used    atomic.Bool
+	context.Context //nolint:containedctx // it is a context itself
+	request         http.Request
+	paid            []*quota.Limiter
+	used            atomic.Bool
 }
 
 type receiptKey struct{}
