@@ -236,7 +236,7 @@ func (e *OpenError) decision() string {
 		s += ": retries are off"
 	case e.Phi == 0 && e.Outage && e.Evidence.Outcomes == 0:
 		s += ": the shared circuit breaker has just closed, and waiting calls are released gradually"
-	case e.Phi == 0 && e.Outage:
+	case e.Outage:
 		s += ": the shared circuit breaker is open"
 	case e.Phi > 0:
 		s += fmt.Sprintf(": only %.3g%% of first attempts are admitted%s", 100*e.Phi, e.ofClass())

@@ -50,6 +50,7 @@ const (
 // Status is the state of a breaker and the reasons for it.
 type Status struct {
 	State      State
+	Shared     bool          // the shared circuit breaker is open; in a hang State is then Dimmed, and Phi stands for the probes
 	Source     Source        // who restricts first attempts or, if they are not restricted, retries
 	Phi        float64       // admit ratio, set by the cluster or the concurrency limit; 0 if open, 1 if closed
 	Classes    ClassShares   // admit ratio of each class; zero unless they differ
@@ -82,7 +83,7 @@ func (b *Breaker) Status() Status {
 	own := l.stateAt(a, now)
 	r := b.shared.Restriction(now, a, w, own.String())
 	st := Status{
-		State: stateNamed(r.State), Source: r.DecidedBy, Phi: r.AdmitRatio, Retries: r.Retries,
+		State: stateNamed(r.State), Shared: r.Shared, Source: r.DecidedBy, Phi: r.AdmitRatio, Retries: r.Retries,
 		Override: a.Override, RetriesOff: a.RetriesOff, Routing: a.Routing,
 		UnderWay: w.InFlight, Window: int(w.Limit), Surge: w.SpikeAdmitRatio,
 		Pushback: a.Pushback(now), Failing: a.FailingMembers, Avoided: a.Ejected(now), Speed: a.Advised().Speed,

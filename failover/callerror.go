@@ -18,7 +18,6 @@ import (
 // fail reports a call that has ended without success, and returns its error.
 func (l *retryLoop) fail(ctx context.Context) error {
 	g, full := l.group, l.Queued == waitqueue.Full
-	l.countFailure(ctx)
 	if r := l.Terms.Request(); r != nil {
 		l.reportToRequest(ctx, r)
 	}
@@ -29,6 +28,7 @@ func (l *retryLoop) fail(ctx context.Context) error {
 			own.Waited, own.QueueFull, err = l.Waited, full, &own
 		}
 		err = l.Unsent(err)
+		l.countFailure(ctx, err)
 		if h := g.current().Hooks.Refused; h != nil {
 			h(ctx, g.service, err)
 		}
@@ -46,6 +46,7 @@ func (l *retryLoop) fail(ctx context.Context) error {
 	if full {
 		addStopReason(e, call.ErrQueueFull)
 	}
+	l.countFailure(ctx, e)
 	return e
 }
 

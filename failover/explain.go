@@ -123,7 +123,7 @@ func describeShadow(a *model.Advice) string {
 	followed.Advisory = false // the verdict is reported even if this process would rely on its concurrency limit
 	r := followed.Restriction(model.LocalState{Breaker: model.StateClosed, AdmitRatio: 1, InOutage: a.Outage.Down()})
 	return restriction{
-		source: r.DecidedBy, state: r.State, admitRatio: r.AdmitRatio, classes: a.ByClass.Shares(), retries: r.Retries,
+		source: r.DecidedBy, state: r.State, shared: r.Shared, admitRatio: r.AdmitRatio, classes: a.ByClass.Shares(), retries: r.Retries,
 		age: max(clock.Now()-a.AsOf, 0), evidence: &a.Evidence, override: cmp.Or(a.Override, a.RetriesOff),
 	}.String()
 }
@@ -155,7 +155,7 @@ func (x Explanation) String() string {
 	for i := range x.Endpoints {
 		e := &x.Endpoints[i]
 		fmt.Fprintf(&b, "\n%s: %s", e.name(), restriction{
-			source: e.Source, state: e.State.String(), admitRatio: e.Phi, classes: e.Classes, retries: e.Retries,
+			source: e.Source, state: e.State.String(), shared: e.Shared, admitRatio: e.Phi, classes: e.Classes, retries: e.Retries,
 			age: e.Age, evidence: &e.Evidence, began: e.Began, ago: e.For, override: cmp.Or(e.Override, e.RetriesOff),
 		})
 		if e.Window > 0 {
@@ -200,7 +200,7 @@ func (x Explanation) String() string {
 			continue
 		}
 		b.WriteString(restriction{
-			source: d.Source, state: d.State, admitRatio: d.Phi, retries: d.Retries,
+			source: d.Source, state: d.State, shared: d.SharedBreaker, admitRatio: d.Phi, retries: d.Retries,
 			age: d.Age, evidence: &d.Evidence, override: cmp.Or(d.Override, d.Routing),
 		}.String())
 	}
@@ -211,6 +211,7 @@ func (x Explanation) String() string {
 type restriction struct {
 	source     breaker.Source
 	state      string
+	shared     bool // the shared circuit breaker is open
 	admitRatio float64
 	classes    breaker.ClassShares
 	retries    breaker.Mode
@@ -227,7 +228,7 @@ func (r restriction) String() string {
 	switch {
 	case localBreaker:
 		text = "its breaker is " + r.state
-	case r.source == breaker.SourceCluster && r.state == breaker.Open.String():
+	case r.shared, r.source == breaker.SourceCluster && r.state == breaker.Open.String():
 		text = "its shared circuit breaker is open"
 	case r.admitRatio == 1 && r.retries == breaker.RetryAll && r.override == nil:
 		return "all calls are admitted"

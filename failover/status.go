@@ -25,10 +25,13 @@ import (
 //	FailedOver bool
 //	Serving    []string
 //	// Calls counts the calls within Window: the last 3 s, or up to 10 s if there are few calls.
-//	Calls     CallCounts
-//	Window    time.Duration
-//	Waiting   int              // calls that are in the wait queue now
-//	Endpoints []EndpointStatus // those in use, in the order of their first use
+//	Calls   CallCounts
+//	Window  time.Duration
+//	Waiting int // calls that are in the wait queue now
+//	// RecentFailures counts the calls that have failed within the last half minute. Unlike Impact,
+//	// it also shows a low failure rate.
+//	RecentFailures uint64
+//	Endpoints      []EndpointStatus // those in use, in the order of their first use
 type Status = model.ServiceStatus
 
 // EndpointStatus is the part of a Status that describes one endpoint.
@@ -64,7 +67,7 @@ type Impact = model.Impact
 // The impacts, from the least to the most severe.
 const (
 	ImpactIdle       = model.ImpactIdle       // no call has completed recently
-	ImpactSucceeding = model.ImpactSucceeding // calls succeed, possibly at another endpoint
+	ImpactSucceeding = model.ImpactSucceeding // over nine in ten calls succeed, possibly at another endpoint
 	ImpactDelayed    = model.ImpactDelayed    // at least a tenth of the calls wait, or all are being retried
 	ImpactFailing    = model.ImpactFailing    // at least a tenth of the calls fail
 )
@@ -86,10 +89,10 @@ const (
 // check, but is too slow to call for every request. Explain adds the evidence and the history.
 func (g *Group) Status() Status { return g.shared.Status(clock.Now()) }
 
-// countFailure counts a failed call for Status. It leaves out calls that the caller has cancelled,
-// long polls that have reached their deadline, and errors that are a valid response, such as "not
-// found".
-func (l *retryLoop) countFailure(ctx context.Context) {
+// countFailure counts a failed call for Status and Hooks.Failed. It leaves out calls that the caller
+// has cancelled, long polls that have reached their deadline, and errors that are a valid response,
+// such as "not found".
+func (l *retryLoop) countFailure(ctx context.Context, err error) {
 	if errors.Is(ctx.Err(), context.Canceled) || ctx.Err() != nil && l.Terms.LongPoll {
 		return
 	}
@@ -100,5 +103,12 @@ func (l *retryLoop) countFailure(ctx context.Context) {
 	failsCaller := ctx.Err() != nil || r.Mark.Downstream || r.Mark.Throttled || r.Mark.LostConnAt != 0 || r.Rejected
 	if l.Sent == 0 || last != model.Success && (last != model.Neutral || failsCaller) {
 		l.group.shared.CallFailed(l.Sent > 0)
+		l.group.notifyFailed(ctx, err)
+	}
+}
+
+func (g *Group) notifyFailed(ctx context.Context, err error) {
+	if h := g.current().Hooks.Failed; h != nil {
+		h(ctx, g.service, err)
 	}
 }

@@ -45,7 +45,7 @@ type incidentKind struct {
 	impact    failover.Impact
 	cause     failover.Cause
 	summary   string
-	logged    string // part of the only warning; "" if there is none
+	logged    string // part of every warning; "" if there is none
 	errorType string // of failed attempts
 }
 
@@ -300,8 +300,14 @@ func (r *replica) checkLog(k *incidentKind) {
 	if k.logged == "" && len(r.warnings) == 0 {
 		return
 	}
-	if len(r.warnings) != 1 || !strings.Contains(r.warnings[0], k.logged) || !strings.Contains(r.warnings[0], " cause="+string(k.cause)+" ") {
-		r.tb.Errorf("want one warning with %q, got\n%s", k.logged, strings.Join(r.warnings, ""))
+	most := 1
+	if k.impact == failover.ImpactFailing { // another when calls begin to fail, and then one a minute
+		most = 2 + int(k.lasts/time.Minute)
+	}
+	n, all := len(r.warnings), strings.Join(r.warnings, "")
+	if n == 0 || n > most || strings.Count(all, k.logged) != n || strings.Count(all, " cause="+string(k.cause)+" ") != n ||
+		strings.Contains(all, "impact=failing") != (k.impact == failover.ImpactFailing) {
+		r.tb.Errorf("want up to %d warnings with %q, got\n%s", most, k.logged, all)
 	}
 }
 

@@ -98,6 +98,8 @@
 //   - service.impact, endpoint.unhealthy and endpoint.serving are the fields of failover.Status.
 //     Together they show, for example, that eu is unresponsive, and that calls go to us and
 //     succeed.
+//   - client.call.failure counts the same calls as failover.Status and the log. Unlike the error.type
+//     of client.call.duration, it includes 429 and broken response bodies, and excludes cancellations.
 //   - client.call.refusal counts calls for which no attempt was sent. breaker.refusal counts the
 //     attempts that a breaker rejected; the call may then have gone to another endpoint.
 //   - client.queue.wait has one measurement for each call that waited, recorded when the call ends:

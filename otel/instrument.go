@@ -34,6 +34,7 @@ func (t *Telemetry) Instrument(c *failover.Config) {
 	group.Routed = chain4(group.Routed, groupHooks.Routed)
 	group.DivertedFor = chain2(group.DivertedFor, groupHooks.DivertedFor)
 	group.Refused = chain3(group.Refused, groupHooks.Refused)
+	group.Failed = chain3(group.Failed, groupHooks.Failed)
 	group.Incident = chain1(group.Incident, groupHooks.Incident)
 }
 

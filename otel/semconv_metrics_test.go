@@ -39,6 +39,7 @@ var (
 
 var metricRules = map[string]metricRule{
 	"murmuration.client.call.duration":    {"s", histogram, service, []string{"error.type"}},
+	"murmuration.client.call.failure":     {"{call}", counter, append(service, "error.type"), nil},
 	"murmuration.client.call.refusal":     {"{call}", counter, append(service, "murmuration.decided_by"), []string{"murmuration.class"}},
 	"murmuration.client.attempt.duration": {"s", histogram, endpoint, []string{"error.type"}},
 	"murmuration.client.queue.wait":       {"s", histogram, append(service, "murmuration.queue.reason"), nil},

@@ -50,3 +50,11 @@ func (b *Budget) report(ctx context.Context, r *attempts.Result, at coord.Attemp
 	}
 	b.budget.Coordinator.Attempted(at)
 }
+
+// reportFailure counts a call of Do or Value that has ended with r as failed, unless the error is a
+// valid response or the caller has cancelled the call. b may be nil.
+func (b *Budget) reportFailure(ctx context.Context, r *attempts.Result, sent bool) {
+	if b != nil && b.reports && !r.Permanent && !errors.Is(ctx.Err(), context.Canceled) {
+		b.budget.Coordinator.GaveUp(sent)
+	}
+}

@@ -48,8 +48,9 @@ func TestFirstScreen(t *testing.T) {
 		},
 		{
 			"a few failures", []gossip.Endpoint{healthy("eu")}, model.CallCounts{Succeeded: 95, Failed: 5}, 0,
-			"good: ● Calls succeed, except for a few to payments, and nothing is restricted", "",
-			"auth | ● succeed | 100 % | closed | – | allowed | – | 0 | auth-1",
+			"warn: ▲ Some callers are affected: 5 calls to payments failed in the last half minute",
+			"warn | payments: 5 of 100 calls fail | 5 of 100 calls failed in the last 3 s.",
+			"payments | ▲ some failed | 95 % | closed | – | allowed | 40 tokens, 1.5 used/s | 0 | eu",
 		},
 		{
 			"hang", []gossip.Endpoint{down}, model.CallCounts{Failed: 30, Rejected: 28}, 12,

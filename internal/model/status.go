@@ -1,6 +1,7 @@
 package model
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -39,7 +40,7 @@ type Impact string
 // The impacts, from the least to the most severe. Programs compare these words.
 const (
 	ImpactIdle       Impact = "idle"       // no call has completed recently
-	ImpactSucceeding Impact = "succeeding" // calls succeed, possibly at another endpoint
+	ImpactSucceeding Impact = "succeeding" // over nine in ten calls succeed, possibly at another endpoint
 	ImpactDelayed    Impact = "delayed"    // at least a tenth of the calls wait, or all are being retried
 	ImpactFailing    Impact = "failing"    // at least a tenth of the calls fail
 )
@@ -130,13 +131,17 @@ type ServiceStatus struct {
 	Window  time.Duration `json:"window"`
 	Waiting int           `json:"waiting"` // calls that are in the wait queue now
 
+	// RecentFailures counts the calls that have failed within the last half minute. Unlike Impact,
+	// it also shows a low failure rate.
+	RecentFailures uint64 `json:"recent_failures"`
+
 	Endpoints []EndpointStatus `json:"endpoints"` // those in use, in the order of their first use
 }
 
 // FailedAttempts counts the attempts that have failed within the window of a ServiceStatus.
 type FailedAttempts struct{ TimedOut, Other uint64 }
 
-// Conclude derives the other fields from Service, Calls, Waiting and Endpoints.
+// Conclude derives the other fields from Service, Calls, RecentFailures, Waiting and Endpoints.
 func (s *ServiceStatus) Conclude(failed FailedAttempts) {
 	var unhealthy []string
 	preferred := false
@@ -162,12 +167,18 @@ func (s *ServiceStatus) Conclude(failed FailedAttempts) {
 		s.Cause = CauseFailing
 	}
 	s.FailedOver = s.Impact == ImpactSucceeding && preferred && len(s.Serving) > 0
+	s.Summary = s.sentence(unhealthy)
+	if s.Calls.Failed == 0 && s.RecentFailures > 0 {
+		s.Summary += fmt.Sprintf(", but %d failed in the last half minute", s.RecentFailures)
+	}
+}
 
+// sentence describes the calls within Window, and the given unhealthy endpoints.
+func (s *ServiceStatus) sentence(unhealthy []string) string {
 	subject, others := s.Service+" is", s.Serving
 	switch n := len(unhealthy); {
-	case s.Cause == "" && s.Impact != ImpactSucceeding:
-		s.Summary = CallerClause(s.Impact, s.Calls, nil)
-		return
+	case s.Cause == "" && (s.Impact != ImpactSucceeding || s.Calls.Failed > 0):
+		return callerClause(s.Impact, s.Calls, nil)
 	case n == 0 || n == len(s.Endpoints):
 		others = nil
 	case n == 1:
@@ -175,7 +186,7 @@ func (s *ServiceStatus) Conclude(failed FailedAttempts) {
 	default:
 		subject = strconv.Itoa(n) + " of " + strconv.Itoa(len(s.Endpoints)) + " endpoints are"
 	}
-	s.Summary = Sentence(subject, s.Cause, s.Impact, s.Calls, others)
+	return Sentence(subject, s.Cause, s.Impact, s.Calls, others)
 }
 
 // severity ranks the causes. The most severe one describes a service whose endpoints differ.
@@ -195,7 +206,7 @@ func (c Cause) severity() int {
 // Sentence says what is wrong and what callers experience. subject includes the verb, as in "eu is".
 // others are the endpoints that serve calls in place of the unhealthy ones.
 func Sentence(subject string, cause Cause, impact Impact, calls CallCounts, others []string) string {
-	clause := CallerClause(impact, calls, others)
+	clause := callerClause(impact, calls, others)
 	if cause == CauseOverloaded && impact == ImpactSucceeding && len(others) > 0 {
 		clause = "excess " + clause
 	}
@@ -205,21 +216,28 @@ func Sentence(subject string, cause Cause, impact Impact, calls CallCounts, othe
 // maxNamedEndpoints is how many endpoints a sentence names.
 const maxNamedEndpoints = 2
 
-// CallerClause says what callers experience, such as "calls go to us and succeed".
-func CallerClause(impact Impact, calls CallCounts, others []string) string {
+// callerClause says what callers experience, such as "calls go to us and succeed".
+func callerClause(impact Impact, calls CallCounts, others []string) string {
+	outcome, butSome := " and succeed", ""
+	if calls.Failed > 0 {
+		butSome = fmt.Sprintf(", and %d of %d fail", calls.Failed, calls.Failed+calls.Succeeded)
+		outcome = butSome
+	}
 	switch {
 	case impact == ImpactFailing && calls.Succeeded > calls.Failed:
 		return "some calls fail"
 	case impact == ImpactFailing:
 		return "calls fail"
 	case impact == ImpactDelayed:
-		return "calls are delayed"
+		return "calls are delayed" + butSome
 	case impact != ImpactSucceeding:
 		return "no call has completed recently"
 	case len(others) > maxNamedEndpoints:
-		return "calls go to the other endpoints and succeed"
+		return "calls go to the other endpoints" + outcome
 	case len(others) > 0:
-		return "calls go to " + strings.Join(others, " and ") + " and succeed"
+		return "calls go to " + strings.Join(others, " and ") + outcome
+	case calls.Failed > 0:
+		return fmt.Sprintf("%d of %d calls fail", calls.Failed, calls.Failed+calls.Succeeded)
 	}
 	return "calls succeed"
 }

@@ -51,7 +51,7 @@ func TestSummary(t *testing.T) {
 		failedOver bool
 	}{
 		{CallCounts{}, FailedAttempts{}, list(eu), "no call has completed recently", false},
-		{CallCounts{Succeeded: 5, Failed: 2}, FailedAttempts{Other: 2}, list(eu), "payments is healthy; calls succeed", false},
+		{CallCounts{Succeeded: 5, Failed: 2}, FailedAttempts{Other: 2}, list(eu), "2 of 7 calls fail", false},
 		{CallCounts{Succeeded: 20, Failed: 5}, FailedAttempts{TimedOut: 5}, list(eu), "payments is slow; some calls fail", false},
 		{CallCounts{Failed: 5, Rejected: 5}, FailedAttempts{}, list(eu), "calls fail", false},
 		{CallCounts{}, FailedAttempts{Other: 9}, list(with(eu, CauseFailing)), "payments is failing; calls are delayed", false},

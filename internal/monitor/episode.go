@@ -12,9 +12,9 @@ import (
 )
 
 // Operators read the log to learn what broke, since when, and which team to page. A failing service
-// therefore gets one line when the problem begins, another if the diagnosis changes or the first
-// pod recovers, and one when it ends. This holds regardless of who restricts the calls and of how
-// many pods there are. Lines about single endpoints are logged at debug level.
+// therefore gets one line when the problem begins, another if the diagnosis changes, calls begin to
+// fail or the first pod recovers, and one when it ends. This holds regardless of who restricts the
+// calls and of how many pods there are. Lines about single endpoints are logged at debug level.
 
 const (
 	// podRecentTicks is the number of recent ticks by which a pod is judged. Ticks before the start
@@ -45,7 +45,7 @@ const (
 	// relogAfterTicks is how long a different diagnosis must persist before it is logged.
 	relogAfterTicks = 20
 	// maxLinesPerEpisode limits the lines about one episode. The closing line is not counted, and a
-	// line that names a deeper cause is always logged.
+	// line that names a deeper cause or reports failed calls is always logged.
 	maxLinesPerEpisode = 3
 )
 
@@ -58,6 +58,7 @@ type problem struct {
 	ended         time.Time // end of the previous logged episode
 	warned        time.Time // time of the last warning about one of the endpoints
 	ticks         int       // ticks since the episode began; 0 if there is none
+	unlogged      unloggedCalls
 	episode
 
 	current   *model.ServiceStatus // see Service.status
@@ -79,13 +80,14 @@ type census struct {
 
 // episode is a period in which a service is unhealthy.
 type episode struct {
-	diagnosis    diagnosis // as last logged
-	healthyTicks int       // consecutive healthy ticks up to now
-	changedTicks int       // ticks for which the diagnosis has differed from the logged one
-	lines        int       // lines logged about the episode
-	began, last  time.Time // its start, and its last unhealthy tick
-	sum, recent  counts    // since the start, and since the last log line
-	cost         counts    // from began to last
+	diagnosis     diagnosis // as last logged
+	loggedFailing bool      // a line has had the impact "failing"
+	healthyTicks  int       // consecutive healthy ticks up to now
+	changedTicks  int       // ticks for which the diagnosis has differed from the logged one
+	lines         int       // lines logged about the episode
+	began, last   time.Time // its start, and its last unhealthy tick
+	sum, recent   counts    // since the start, and since the last log line
+	cost          counts    // from began to last
 }
 
 // ensureProblem returns the service's problem state, creating it if necessary. The state is kept at
@@ -116,7 +118,7 @@ func (s *Service) resetCensus(now time.Time) {
 	clear(s.responseChains)
 	clear(s.gossipChains)
 	s.census = census{responseChains: s.responseChains, gossipChains: s.gossipChains}
-	if s.ticks == 0 && !s.awaitingPods && now.Sub(s.ended) >= flapPeriod && now.Sub(s.warned) >= flapPeriod {
+	if s.ticks == 0 && !s.awaitingPods && s.unlogged.idle(now) && now.Sub(s.ended) >= flapPeriod && now.Sub(s.warned) >= flapPeriod {
 		s.problem = nil
 	}
 }
@@ -126,6 +128,7 @@ func (s *Service) advance(w *Watcher) {
 	s.responseChain, s.gossipChain = AgreedChain(s.responseChains, minAffectedCalls), AgreedChain(s.gossipChains, uint64(s.affectedPods+1)/2)
 	status := s.status(clock.Now())
 	s.tick.ok, s.tick.calls.Succeeded, s.spilled = s.ok, s.succeeded, spilled(status)
+	s.unlogged.add(s.tick.calls, w.before)
 	if s.awaitingPods && s.down == 0 && s.all > 0 {
 		s.awaitingPods = false
 		w.log(slog.LevelInfo, s.Name()+": all pods have recovered", slog.String("service", s.Name()), slog.Int("pods", s.all))
@@ -168,7 +171,8 @@ func (s *Service) advance(w *Watcher) {
 	case s.lines == 0, s.changedTicks >= relogAfterTicks && s.lines < maxLinesPerEpisode, s.changedTicks >= logAfterTicks && is.extends(&s.diagnosis):
 		s.lines, s.diagnosis, s.changedTicks, s.awaitingPods = s.lines+1, is, 0, false
 		s.logProblem(w)
-		s.recent = counts{}
+	case !s.loggedFailing && status.Impact == model.ImpactFailing && s.recent.calls.Failed >= minAffectedCalls:
+		s.logProblem(w)
 	}
 }
 
@@ -200,8 +204,10 @@ func (s *Service) logProblem(w *Watcher) {
 	if s.LacksMaxWait(clock.Now()) {
 		text += ". Set Queue.MaxWait to let such calls wait for the service"
 	}
-	w.log(slog.LevelWarn, text, append(s.attrs(&s.recent), slog.Int("pods", s.pods), slog.Int("bad", s.bad),
+	w.log(slog.LevelWarn, text, s.attrs(&s.recent, slog.Int("pods", s.pods), slog.Int("bad", s.bad),
 		slog.String("impact", string(st.Impact)), slog.String("cause", string(st.Cause)), slog.String("decided_by", st.DecidedBy.String()))...)
+	s.unlogged.logged(s.recent.calls.Failed, w.at)
+	s.recent, s.loggedFailing = counts{}, s.loggedFailing || st.Impact == model.ImpactFailing
 }
 
 // endEpisode ends the episode, and logs its cost if its start was logged.
@@ -219,16 +225,17 @@ func (s *Service) endEpisode(w *Watcher) {
 	if s.awaitingPods = s.healthyTicks > 0 && !s.diagnosis.downstream && s.down > 0; s.awaitingPods {
 		text += fmt.Sprintf(". No response yet from %d of %d pods", s.down, s.all)
 	}
-	w.log(slog.LevelInfo, text, append(s.attrs(&s.cost), slog.Duration("after", s.last.Sub(s.began).Round(time.Second)))...)
+	w.log(slog.LevelInfo, text, s.attrs(&s.cost, slog.Duration("after", s.last.Sub(s.began).Round(time.Second)))...)
+	s.unlogged.logged(s.cost.calls.Failed, w.at)
 }
 
-func (s *Service) attrs(c *counts) []slog.Attr {
-	all := []slog.Attr{slog.String("service", s.Name()), slog.Uint64("failures", c.calls.Failed), slog.Uint64("refused", c.calls.Rejected), slog.Uint64("silent", c.timedOut)}
+func (s *Service) attrs(c *counts, more ...slog.Attr) []slog.Attr {
+	all := []slog.Attr{slog.Uint64("silent", c.timedOut)}
 	if c.calls.Waited > 0 {
 		all = append(all, slog.Uint64("waited", c.calls.Waited))
 	}
 	if s.diagnosis.downstream && len(s.diagnosis.chain) > 0 {
 		all = append(all, slog.String("because", strings.Join(s.diagnosis.chain, model.ChainSeparator)))
 	}
-	return all
+	return s.callAttrs(&c.calls, append(all, more...)...)
 }

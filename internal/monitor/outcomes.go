@@ -66,15 +66,14 @@ func (e *Endpoint) recordTick(d *counts) (since counts) {
 // beginService starts the observation of a service in this tick. It reads the service's counters
 // now rather than at the end of the tick, so that they are consistent with those of its endpoints.
 func (w *Watcher) beginService(now time.Duration, s *Service) {
-	calls := s.Calls(now)
-	d := calls.Since(s.logged)
+	d := s.readCalls(now)
 	if !s.listed {
-		w.services, d = append(w.services, s), model.CallCounts{}
+		w.services = append(w.services, s)
 	}
 	if d.Failed+d.Waited > 0 {
 		s.ensureProblem().tick.calls = d
 	}
-	s.listed, s.observed, s.logged, s.succeeded = true, true, calls, d.Succeeded
+	s.listed, s.observed, s.succeeded = true, true, d.Succeeded
 }
 
 // observe adds an endpoint's outcomes in this tick to the census of its service.

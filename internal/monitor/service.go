@@ -96,11 +96,15 @@ func (s *Service) status(now time.Duration) *model.ServiceStatus {
 func (w *Watcher) finishTick() {
 	for _, s := range w.services {
 		if !s.observed { // the service is no longer used, or calls resume after a pause
-			*s = Service{Service: s.Service, everSucceeded: s.everSucceeded, loggedNeverResponded: s.loggedNeverResponded, loggedUnsuitable: s.loggedUnsuitable, calls: s.calls, callsKnown: s.callsKnown}
+			s.flush(w)
+			*s = Service{Service: s.Service, logged: s.logged, everSucceeded: s.everSucceeded, loggedNeverResponded: s.loggedNeverResponded, loggedUnsuitable: s.loggedUnsuitable, calls: s.calls, callsKnown: s.callsKnown}
 			continue
 		}
 		if s.problem != nil {
 			s.advance(w)
+			if s.unlogged.due(w.at) && w.failureLimit.Allow() {
+				s.logFailures(w)
+			}
 			s.resetCensus(w.at)
 		}
 		s.changes.log(w, s.Name())

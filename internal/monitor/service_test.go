@@ -100,9 +100,14 @@ func TestOutageIsLoggedOncePerService(t *testing.T) {
 		v.wants(`level=INFO msg="gossip: payments has recovered\. From ` + at + ` to ` + at + ` 480 of 480 calls failed"`)
 		v.run(time.Minute, 5, 0, 0)
 		v.run(time.Minute, 50, 0, 1) // one of fifty fails
-		if v.wants(); v.w.Troubles() != nil {
+		v.wants(`level=WARN msg="gossip: payments: since ` + at + `, 60 of 3060 calls failed" service=payments failures=60 refused=0 total_failed=540`)
+		if v.w.Troubles() != nil {
 			t.Error("there is still trouble")
 		}
+		v.run(2*time.Minute, 5, 0, 0)
+		v.wants(`total_failed=1200`)
+		v.run(10*time.Second, 200, 0, 1)
+		v.wants(`level=INFO msg="gossip: payments: since `)
 	})
 }
 
@@ -124,7 +129,7 @@ func TestPodByPod(t *testing.T) {
 		v.run(6*time.Second, 0, 0, 0, first)
 		v.wants(`payments has been unresponsive on 2 of 3 pods since .* pods=3 bad=2`)
 		v.run(time.Minute, 0, 0, 0, first)
-		v.wants()
+		v.wants(`on 2 of 3 pods .* 960 of 5760 calls failed`) // the count of that minute
 		v.run(10*time.Second, 0, 2, 0)
 		v.wants(`payments has been unresponsive on all 3 pods`)
 		v.run(2*time.Second, 5, 0, 0)
@@ -272,7 +277,7 @@ func TestOldVerdict(t *testing.T) {
 		v.run(5*time.Second, 0, 0, 2)
 		v.wants(`payments has been failing on all 3 pods since`)
 		v.run(70*time.Second, 0, 0, 0)
-		v.wants(`payments has not been called for a minute\. From ` + at + ` to ` + at + ` 120 of 120 calls failed`)
+		v.wants(`96 of 96 calls failed`, `payments has not been called for a minute\. From `+at+` to `+at+` 120 of 120 calls failed`)
 	})
 }
 

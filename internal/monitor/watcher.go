@@ -53,6 +53,8 @@ type Watcher struct {
 	// If such a line is dropped, so is the line that ends it. The limits are separate, so that
 	// ejections of single pods cannot crowd out restrictions.
 	restrictionLimit, ejectionLimit, dependencyLimit *tokenbucket.Bucket
+	// failureLimit postpones the periodic counts of failed calls if many services have them.
+	failureLimit *tokenbucket.Bucket
 
 	dependencies map[dependencyKey]*logPeriod // logged dependency failures; see logDependency
 	services     []*Service                   // services observed in this tick or the previous one
@@ -65,6 +67,7 @@ type Watcher struct {
 func New(w Watcher) *Watcher {
 	limit := func() *tokenbucket.Bucket { return tokenbucket.New(1.0/3, 20) }
 	w.restrictionLimit, w.ejectionLimit, w.dependencyLimit, w.at = limit(), limit(), limit(), time.Now()
+	w.failureLimit = tokenbucket.New(2, 20)
 	return &w
 }
 

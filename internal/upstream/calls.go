@@ -22,13 +22,15 @@ const (
 // it is taken from the attempt counters of its endpoint when those are read.
 type callCounter struct {
 	exact                    atomic.Bool   // see Service.CountCalls
+	retried                  atomic.Bool   // the estimate of failed calls has included a retry
 	failed, rejected, waited atomic.Uint32 // not yet added to total
 	broken                   atomic.Uint32 // likewise; see Service.CallBroke
 	lackedMaxWait            atomic.Int32  // the second of the last Service.CallLackedMaxWait
 
-	mu      sync.Mutex
-	total   model.CallCounts
-	seconds []callBucket // the seconds with calls that the rolling window may include, oldest first
+	mu       sync.Mutex
+	total    model.CallCounts
+	seconds  []callBucket    // the seconds with calls that the rolling window may include, oldest first
+	failures *recentFailures // nil until a call has failed
 
 	// excess is how many successes must not be counted because their calls broke later. It applies
 	// until the end of the second after excessAt, since a long call's success has left the window.
@@ -48,6 +50,10 @@ func secondOf(now time.Duration) int32 { return int32(now / time.Second) }
 // CountCalls promises that CallFailed is called for every call that fails. Without that, as for a
 // breaker by itself, failed calls are estimated as failed and rejected attempts minus retries.
 func (s *Service) CountCalls() { s.calls.exact.Store(true) }
+
+// Overcounts reports whether the count of failed calls may include calls that succeeded in the end.
+// The estimate takes a failed attempt for a failed call if its retry comes in a later tick.
+func (s *Service) Overcounts() bool { return !s.calls.exact.Load() && s.calls.retried.Load() }
 
 // CallFailed counts a call that has failed after all its attempts. sent is false if it made none.
 func (s *Service) CallFailed(sent bool) {
@@ -94,6 +100,12 @@ func (c *callCounter) add(now time.Duration, d model.CallCounts, failed model.Fa
 	b.waited += uint32(d.Waited)
 	b.timedOutAttempts += uint32(failed.TimedOut)
 	b.failedAttempts += uint32(failed.Other)
+	if d.Failed > 0 {
+		if c.failures == nil {
+			c.failures = new(recentFailures)
+		}
+		c.failures.add(b.second, d.Failed)
+	}
 	c.total.Add(d)
 	return c.total
 }
@@ -171,6 +183,13 @@ func (c *callCounter) recent(now time.Duration) (n model.CallCounts, failed mode
 	return n, failed, time.Duration(length) * time.Second
 }
 
+// recentFailures returns how many calls have failed within the last half minute.
+func (c *callCounter) recentFailures(now time.Duration) uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.failures.sum(c.notBeforeNewest(secondOf(now)))
+}
+
 // recentOutcomes summarises an endpoint's latest attempts. The counts are readings of cumulative
 // counters and may wrap, since only their differences matter.
 type recentOutcomes struct {
@@ -205,8 +224,9 @@ func (e *Endpoint) countOutcomes(now time.Duration) {
 	}
 	d, c := model.CallCounts{Succeeded: ok}, &e.service.calls
 	failed += grown(&r.excused, e.DownstreamFailures()) // failures of a downstream dependency are not part of a streak
-	if !c.exact.Load() {
+	if !c.exact.Load() && !e.implicit.Load() {
 		d.Failed, d.Rejected = timedOut+failed-min(retries, timedOut+failed)+rejected, rejected
+		c.retried.CompareAndSwap(false, retries > 0)
 	}
 	if d != (model.CallCounts{}) || timedOut+failed > 0 || c.pending() {
 		c.add(now, d, model.FailedAttempts{TimedOut: timedOut, Other: failed})

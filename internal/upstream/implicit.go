@@ -37,6 +37,13 @@ func (s *Service) Attempted(at coord.Attempt) {
 	}
 }
 
+// GaveUp implements coord.Coordinator.
+func (s *Service) GaveUp(sent bool) {
+	if s.implicitEndpoint() != nil {
+		s.CallFailed(sent)
+	}
+}
+
 // implicitEndpoint returns the implicit endpoint, or nil once the service has had another one.
 func (s *Service) implicitEndpoint() *Endpoint {
 	x := s.implicit

@@ -25,6 +25,9 @@ func (s *Service) Status(now time.Duration) model.ServiceStatus {
 	}
 	var failed model.FailedAttempts
 	st.Calls, failed, st.Window = s.calls.recent(now)
+	if !s.Overcounts() {
+		st.RecentFailures = s.calls.recentFailures(now)
+	}
 	st.Conclude(failed)
 	return st
 }

@@ -34,9 +34,12 @@ export function services(s) {
 
 const switched = (active) => Boolean(active) && active.endpoint !== active.endpoints[0]
 
+// failures returns how many calls have failed lately, however small their share is.
+const failures = (status) => Math.max(status.recent_failures ?? 0, status.calls.failed)
+
 function tone({ status, affected, active, queue }) {
   if (status.impact === "failing") return "bad"
-  if (status.impact === "delayed" || active?.blocked) return "warn"
+  if (status.impact === "delayed" || failures(status) > 0 || active?.blocked) return "warn"
   if (affected.some((e) => e.override ?? e.routing)) return "operator"
   if (status.impact === "idle" && status.cause) return "warn"
   if (status.cause || affected.length > 0 || switched(active) || queue) return "info"
@@ -55,13 +58,18 @@ export function headline(all) {
   const delayed = having((v) => v.status.impact === "delayed")
   const notable = having((v) => v.tone !== "good" && v.tone !== "none")
   const line = (t, text) => [t, `${marks[t]} ${text}`]
-  if (failing) return line("bad", `Callers are affected: calls to ${failing} fail${delayed && `; calls to ${delayed} are delayed`}`)
-  if (delayed) return line("warn", `Callers are affected: calls to ${delayed} are delayed`)
+  const losing = all.filter((v) => v.status.impact !== "failing" && failures(v.status) > 0)
+  const lost = losing.reduce((n, v) => n + failures(v.status), 0)
+  const effects = [
+    failing && `calls to ${failing} fail`,
+    delayed && `calls to ${delayed} are delayed`,
+    lost > 0 && `${lost} ${lost === 1 ? "call" : "calls"} to ${names(losing.map((v) => v.name))} failed in the last half minute`,
+  ].filter(Boolean)
+  if (effects.length > 0) return line(failing ? "bad" : "warn", `${failing || delayed ? "Callers" : "Some callers"} are affected: ${effects.join("; ")}`)
   if (all.length === 0) return line("none", "No service is in use")
   if (all.every((v) => v.status.impact === "idle")) return line(all[0].tone, "No call has completed recently")
-  if (notable) return line(all[0].tone, `${all.some((v) => v.status.calls.failed > 0) ? "Few callers are" : "Callers are not"} affected, but look at ${notable}`)
-  const some = having((v) => v.status.calls.failed > 0)
-  return line("good", `Calls succeed${some && `, except for a few to ${some}`}, and nothing is restricted`)
+  if (notable) return line(all[0].tone, `Callers are not affected, but look at ${notable}`)
+  return line("good", "Calls succeed, and nothing is restricted")
 }
 
 // notice says what is wrong with a service and who decided what: [tone, title, ...paragraphs]. It
@@ -104,7 +112,7 @@ export function row(v) {
   const total = c.succeeded + c.failed
   return [
     [v.name],
-    [`${marks[v.tone]} ${impacts[impact] ?? impact}`],
+    [`${marks[v.tone]} ${impact === "succeeding" && failures(v.status) > 0 ? "some failed" : (impacts[impact] ?? impact)}`],
     [total > 0 ? say.share(c.succeeded / total) : "–", impact === "failing"],
     acrossEndpoints(v, say.breakerState, say.breaker, "closed"),
     deciders(v),

@@ -11,6 +11,9 @@ type Coordinator interface {
 	// Attempted reports an attempt of retry.Do, unless a breaker reports the attempts of the service.
 	Attempted(Attempt)
 
+	// GaveUp reports that a call of retry.Do has failed, on the same condition.
+	GaveUp(sent bool)
+
 	// Explain returns the source of the restriction on retries to the endpoint, and its evidence.
 	// An empty name stands for any endpoint.
 	Explain(endpoint string) Decision
@@ -26,6 +29,7 @@ func CoordinatorOf(s Service) Coordinator {
 
 func (noCluster) Outage() (time.Duration, bool) { return 0, false }
 func (noCluster) Attempted(Attempt)             {}
+func (noCluster) GaveUp(bool)                   {}
 func (noCluster) Explain(string) Decision       { return Decision{} }
 
 // Attempt is an attempt of retry.Do that has ended.

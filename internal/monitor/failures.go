@@ -1,0 +1,99 @@
+package monitor
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// Every failed call is counted in a log line, however few fail and however long an episode lasts.
+// This file logs those that the transitions of an episode have not counted.
+
+const (
+	failureLogDelay    = 5 * time.Second // gives an episode the time to report the failures with their cause
+	failureLogInterval = time.Minute     // between the lines of one service
+	warnBelowSuccess   = .99             // with a higher success rate the line has level Info
+)
+
+// unloggedCalls counts the calls since the first failure that no line has reported.
+type unloggedCalls struct {
+	model.CallCounts
+	since    time.Time
+	lastLine time.Time // when failures were last logged
+}
+
+// add counts the calls of a tick that began at the given time.
+func (u *unloggedCalls) add(d model.CallCounts, began time.Time) {
+	if u.Failed == 0 {
+		u.CallCounts, u.since = model.CallCounts{}, began
+	}
+	u.Add(d)
+}
+
+// logged records that a line has reported the given number of the latest failures.
+func (u *unloggedCalls) logged(failed uint64, now time.Time) {
+	if failed > 0 && failed >= u.Failed {
+		*u = unloggedCalls{lastLine: now}
+	}
+}
+
+func (u *unloggedCalls) due(now time.Time) bool {
+	return u.Failed > 0 && now.Sub(u.since) >= failureLogDelay && now.Sub(u.lastLine) >= failureLogInterval
+}
+
+// idle reports whether the state may be dropped.
+func (u *unloggedCalls) idle(now time.Time) bool {
+	return u.Failed == 0 && now.Sub(u.lastLine) >= failureLogInterval
+}
+
+// logFailures logs the failed calls that no line has reported, if there are any.
+func (s *Service) logFailures(w *Watcher) {
+	switch u := &s.unlogged; {
+	case u.Failed == 0:
+		return
+	case s.problemLogged() && s.healthyTicks == 0:
+		s.logProblem(w)
+	case !s.Overcounts():
+		level := slog.LevelInfo
+		if u.SuccessRate() < warnBelowSuccess {
+			level = slog.LevelWarn
+		}
+		w.log(level, s.Name()+": since "+u.since.Format(timeOfDay)+", "+lostCalls(&u.CallCounts), s.callAttrs(&u.CallCounts)...)
+	}
+	s.unlogged = unloggedCalls{lastLine: w.at}
+}
+
+// flush logs the service's unreported failures at once, including those since its last tick.
+func (s *Service) flush(w *Watcher) {
+	d := s.readCalls(clock.Now())
+	if s.problem == nil && d.Failed == 0 {
+		return
+	}
+	d.Add(s.ensureProblem().tick.calls) // of a tick that has not been finished
+	s.tick.calls = model.CallCounts{}
+	s.unlogged.add(d, w.before)
+	s.recent.calls.Add(d)
+	s.logFailures(w)
+}
+
+// Flush logs all failed calls that no line has reported. Call it when the ticks stop.
+func (w *Watcher) Flush() {
+	for _, s := range w.services {
+		s.flush(w)
+	}
+}
+
+// readCalls returns the calls that have ended since its last use.
+func (s *Service) readCalls(now time.Duration) model.CallCounts {
+	was := s.logged
+	s.logged = s.Calls(now)
+	return s.logged.Since(was)
+}
+
+// callAttrs returns the fields of a line that counts calls.
+func (s *Service) callAttrs(c *model.CallCounts, more ...slog.Attr) []slog.Attr {
+	counts := []slog.Attr{slog.String("service", s.Name()), slog.Uint64("failures", c.Failed), slog.Uint64("refused", c.Rejected)}
+	return append(append(counts, more...), slog.Uint64("total_failed", s.logged.Failed))
+}
