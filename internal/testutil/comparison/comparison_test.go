@@ -27,10 +27,14 @@ func TestMain(m *testing.M) {
 	testenv.RunCPUBound(m)
 }
 
-func TestWorlds(t *testing.T) {
+func skipWithRaceDetector(t *testing.T) {
 	if testenv.RaceDetector {
 		t.Skip("the race detector copes badly with many timers in one bubble")
 	}
+}
+
+func TestWorlds(t *testing.T) {
+	skipWithRaceDetector(t)
 	filter, err := regexp.Compile(*only)
 	if err != nil {
 		t.Fatal(err)

@@ -14,21 +14,26 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-var quiet = slog.New(slog.DiscardHandler)
-
-// ours is the fleet that uses the library.
+// ours is the fleet that uses the library. It also checks what each replica reports; see views.
 func ours(t *testing.T, w world) (clients []client) {
+	reports := make([]*views, w.replicas)
+	for i := range reports {
+		reports[i] = newViews(t)
+		t.Cleanup(func() { reports[i].checkFinalLog(t, w) })
+	}
 	members := []*gossip.Cluster{nil}
 	if w.replicas > 1 {
-		members = joinCluster(t, w)
+		members = joinCluster(t, w, reports)
 	}
 	all := startServers(t, w)
-	for _, member := range members {
+	for i, member := range members {
 		p, config := protocols[w.entry], groupConfig(w, member)
 		if w.check != noCheck {
 			config.HealthCheck = p.healthCheck(t, all)
 		}
-		clients = append(clients, p.guarded(t, all, config))
+		config.Logger, config.Hooks = slog.New(reports[i]), reports[i].Failover()
+		group := newGroup(t, config)
+		clients = append(clients, reports[i].watch(t, w, group, p.guarded(t, all, group)))
 	}
 	return clients
 }
@@ -37,7 +42,6 @@ func groupConfig(w world, cluster *gossip.Cluster) failover.Config {
 	s := w.settings
 	config := failover.Config{
 		Cluster: cluster,
-		Logger:  quiet,
 		Queue:   failover.QueueConfig{MaxWait: w.maxWait},
 		Retry:   retry.Policy{AttemptTimeout: w.timeout, MaxAttempts: s.maxAttempts, BaseDelay: s.baseDelay, MaxDelay: s.maxDelay},
 		Breaker: breaker.Config{
@@ -68,12 +72,12 @@ func newGroup(t *testing.T, config failover.Config) *failover.Group {
 }
 
 // joinCluster starts a member for each replica on a virtual network, and waits until all have met.
-func joinCluster(t *testing.T, w world) (members []*gossip.Cluster) {
+func joinCluster(t *testing.T, w world, reports []*views) (members []*gossip.Cluster) {
 	ctx := network.With(t.Context(), nettest.NewVirtual(w.seed).Open)
 	for i := range w.replicas {
 		m, err := gossip.Join(ctx, gossip.Config{
 			Cluster: "comparison", Bind: fmt.Sprint("127.0.0.1:", 40000+i), Seeds: []string{"127.0.0.1:40000"},
-			AllowPlaintext: true, JoinTimeout: -1, Logger: quiet,
+			AllowPlaintext: true, JoinTimeout: -1, Logger: slog.New(reports[i]), Hooks: reports[i].Gossip(),
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -46,7 +46,7 @@ type protocol interface {
 	// plain returns the transport of the simple client.
 	plain(*testing.T, servers) sender
 	// guarded returns a client that uses the library.
-	guarded(*testing.T, servers, failover.Config) client
+	guarded(*testing.T, servers, *failover.Group) client
 	url(host string) string
 	healthCheck(*testing.T, servers) failover.HealthCheck
 }
@@ -66,7 +66,9 @@ func (httpProtocol) healthCheck(*testing.T, servers) failover.HealthCheck {
 func (httpProtocol) serve(t *testing.T, s *server) {
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
-		if s.handle(r.Context(), r.URL.Path == healthPath) != nil {
+		if err := s.handle(r.Context(), r.URL.Path == healthPath); errors.Is(err, errThrottled) {
+			w.WriteHeader(http.StatusTooManyRequests)
+		} else if err != nil {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	})}
@@ -81,11 +83,11 @@ func (p httpProtocol) plain(t *testing.T, all servers) sender {
 	}
 }
 
-func (p httpProtocol) guarded(t *testing.T, all servers, config failover.Config) client {
-	transport := failoverhttp.NewTransport(newGroup(t, config), p.transport(t, all))
+func (p httpProtocol) guarded(t *testing.T, all servers, group *failover.Group) client {
+	transport := failoverhttp.NewTransport(group, p.transport(t, all))
 	t.Cleanup(transport.CloseIdleConnections)
 	return func(ctx context.Context, op operation) error {
-		return p.send(ctx, transport, config.Endpoints[0].URL, op)
+		return p.send(ctx, transport, p.url("a.test"), op)
 	}
 }
 
@@ -154,6 +156,9 @@ func grpcStatus(err error) error {
 	if errors.Is(err, errUnavailable) {
 		return status.Error(codes.Unavailable, err.Error())
 	}
+	if errors.Is(err, errThrottled) {
+		return status.Error(codes.ResourceExhausted, err.Error())
+	}
 	return status.FromContextError(err).Err()
 }
 
@@ -186,8 +191,8 @@ func (p grpcProtocol) plain(t *testing.T, all servers) sender {
 	}
 }
 
-func (p grpcProtocol) guarded(t *testing.T, all servers, config failover.Config) client {
-	conn, err := failovergrpc.NewClient(newGroup(t, config), p.options(all)...)
+func (p grpcProtocol) guarded(t *testing.T, all servers, group *failover.Group) client {
+	conn, err := failovergrpc.NewClient(group, p.options(all)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -237,9 +242,8 @@ func (funcProtocol) plain(_ *testing.T, all servers) sender {
 	}
 }
 
-func (p funcProtocol) guarded(t *testing.T, all servers, config failover.Config) client {
+func (p funcProtocol) guarded(t *testing.T, all servers, group *failover.Group) client {
 	send := p.plain(t, all)
-	group := newGroup(t, config)
 	return func(ctx context.Context, op operation) error {
 		return group.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
 			err := send(ctx, e.URL, op)

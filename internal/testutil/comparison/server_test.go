@@ -16,6 +16,7 @@ const roundTrip = time.Millisecond // the time that a dial or an error response 
 
 var (
 	errUnavailable = errors.New("service unavailable")
+	errThrottled   = errors.New("too many requests")
 	errRefused     = &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
 	errReset       = &net.OpError{Op: "read", Net: "tcp", Err: os.NewSyscallError("read", syscall.ECONNRESET)}
 )
@@ -67,7 +68,7 @@ func (s *server) faultAt(now time.Time) fault {
 // willCrash reports whether the server has yet to break its connections.
 func (s *server) willCrash() bool { return s.fault.refuses() && time.Now().Before(s.begins) }
 
-// handle serves a request. It returns nil, errUnavailable or the error of ctx.
+// handle serves a request. It returns nil, errUnavailable, errThrottled or the error of ctx.
 func (s *server) handle(ctx context.Context, isCheck bool) error {
 	if !isCheck || s.world.check == deepCheck {
 		if err := s.injectFault(ctx); err != nil {
@@ -92,13 +93,16 @@ func (s *server) handle(ctx context.Context, isCheck bool) error {
 
 func (s *server) injectFault(ctx context.Context) error {
 	s.mu.Lock()
-	unlucky := s.random.Float64() < 0.2
+	luck := s.random.Float64()
 	s.mu.Unlock()
 	switch f := s.faultAt(time.Now()); {
 	case f == hang:
 		<-ctx.Done()
 		return ctx.Err()
-	case f == unavailable, f == flaky && unlucky:
+	case f == throttled:
+		time.Sleep(roundTrip)
+		return errThrottled
+	case f == unavailable, f == flaky && luck < 0.2, f == lossy && luck < 0.07:
 		time.Sleep(roundTrip)
 		return errUnavailable
 	}

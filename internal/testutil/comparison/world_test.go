@@ -56,6 +56,10 @@ const (
 	lateStart   fault = "late start"  // connections are refused from the first call on
 	coldStart   fault = "cold start"  // like refused, and then slow during the warmUp
 	overload    fault = "overload"    // all endpoints together can serve only a part of the calls
+
+	// These are not drawn; see TestViewsOfLostCalls.
+	throttled fault = "throttled" // every request gets 429 or its equivalent
+	lossy     fault = "lossy"     // 7 % of the requests get 503
 )
 
 // isOutage reports whether the endpoint serves nothing during the fault.
