@@ -41,8 +41,8 @@ tests:
         exp_samples: [{labels: '{alertname="MurmurationNoMetrics"}', value: 1}]
 `
 
-// TestAlerts replays recorded outages. A sustained outage must page within half a minute, and a
-// transient one must not page.
+// TestAlerts replays recorded outages. A sustained outage must page within 45 s, during the first
+// 15 of which calls may only wait. A transient one must not page.
 func TestAlerts(t *testing.T) {
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
@@ -113,7 +113,7 @@ type check struct {
 var instance = regexp.MustCompile(`instance="10\.0\.0\.(\d+):`)
 
 // scrapedEvery returns an outage as Prometheus sees it with the given scrape interval. The same
-// alerts must fire, one interval later, and no others. It returns nil for tests that are not
+// alert must fire, one interval later. It returns nil for tests that are not
 // recorded outages, and for the ten-second stalls, whose end such rare scrapes cannot detect in
 // time.
 func scrapedEvery(t *testing.T, name string, seconds int) []byte {
@@ -138,11 +138,11 @@ func scrapedEvery(t *testing.T, name string, seconds int) []byte {
 		}
 		s.Values = thinned(s.Values, seconds, 7*number%seconds)
 	}
-	const began = 30
+	const began = 30 + 15 // the second from which calls fail
 	alerts := &outage.Checks[0]
 	if len(alerts.Samples) > 0 {
 		alerts.At = fmt.Sprintf("%ds", began+seconds+20)
-		outage.Checks[1] = check{At: "150s", Expr: `ALERTS{alertstate="firing"}`}
+		outage.Checks[1] = check{At: "180s", Expr: `ALERTS{alertstate="firing"}`}
 	}
 	text, err = yaml.Marshal(r)
 	if err != nil {

@@ -40,12 +40,21 @@ spec:
             sum by (murmuration_service, error_type) (
             (irate(murmuration_client_call_duration_seconds_count[3m]) or murmuration_client_call_duration_seconds_count / 30)
             and murmuration_client_call_duration_seconds_count)
-        # The first two alerts measure what callers experience, whatever the cause.
+        # Failed calls per second, from whichever metric has more. Only the counter has calls that end
+        # with 429 or a broken body, and only the histogram has those of retry.Do and of earlier releases.
+        - record: murmuration_service:failures
+          expr: >-
+            max by (murmuration_service) (
+            label_replace(sum by (murmuration_service) (murmuration_service:calls{error_type!~"|canceled"}), "from", "histogram", "", "")
+            or sum by (murmuration_service) (
+            (irate(murmuration_client_call_failure_total[3m]) or murmuration_client_call_failure_total / 30)
+            and murmuration_client_call_failure_total))
+        # The first three alerts measure what callers experience, whatever the cause.
         - alert: MurmurationCallsFail
           expr: >-
-            100 * sum by (murmuration_service) (murmuration_service:calls{error_type!~"|canceled"})
+            100 * sum by (murmuration_service) (murmuration_service:failures)
             / sum by (murmuration_service) (murmuration_service:calls) > 10
-            and sum by (murmuration_service) (sum_over_time(murmuration_service:calls{error_type!~"|canceled"}[1m]) * 5) > 10
+            and sum by (murmuration_service) (sum_over_time(murmuration_service:failures[1m]) * 5) > 10
           for: 15s # a stall of a few seconds ends before an operator could act
           labels: {severity: page}
           annotations: &calls
@@ -57,12 +66,20 @@ spec:
               {{- end }}. {{ printf "%.0f" $value }} % of the calls to it failed, after all retries
         - alert: MurmurationSomeCallsFail # for a lower error rate, or low traffic
           expr: >-
-            100 * sum by (murmuration_service) (sum_over_time(murmuration_service:calls{error_type!~"|canceled"}[1m]))
+            100 * sum by (murmuration_service) (sum_over_time(murmuration_service:failures[1m]))
             / sum by (murmuration_service) (sum_over_time(murmuration_service:calls[1m])) > 5
-            and sum by (murmuration_service) (sum_over_time(murmuration_service:calls{error_type!~"|canceled"}[5m]) * 5) > 10
+            and sum by (murmuration_service) (sum_over_time(murmuration_service:failures[5m]) * 5) > 10
             unless on (murmuration_service) ALERTS{alertname="MurmurationCallsFail", alertstate="firing"}
           for: 2m
           labels: {severity: page}
+          annotations: *calls
+        - alert: MurmurationFewCallsFail # too few to page anyone
+          expr: >-
+            100 * sum_over_time(murmuration_service:failures[5m])
+            / sum by (murmuration_service) (sum_over_time(murmuration_service:calls[5m])) > 1
+            unless on (murmuration_service) ALERTS{alertname=~"Murmuration(Some)?CallsFail", alertstate="firing"}
+          for: 10m
+          labels: {severity: ticket}
           annotations: *calls
         # Services whose calls succeed at most of the replicas that call them.
         - record: murmuration_service:succeeding

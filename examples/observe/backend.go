@@ -15,6 +15,7 @@ const capacity = 60
 // backend is an HTTP server with bounded capacity, whose faults can change while it runs.
 type backend struct {
 	service, zone string
+	status        int // of error responses; 0 means 503. It is set before the first request.
 	server        testbed.Server
 	queue         testbed.Queue
 
@@ -28,11 +29,19 @@ func newBackend(service, zone string) (*backend, error) {
 	b := &backend{service: service, zone: zone}
 	b.queue = testbed.Queue{Capacity: capacity, StateAt: b.stateAt, NoHistory: true}
 	b.queue.Begin(time.Now())
-	b.server = testbed.Server{Handler: b.queue.Handle, Middleware: retryhttp.Handler}
+	b.server = testbed.Server{Handler: b.handle, Middleware: retryhttp.Handler}
 	return b, b.server.Start(context.Background())
 }
 
 func (b *backend) name() string { return b.service + "-" + b.zone }
+
+func (b *backend) handle(ctx context.Context, path string) error {
+	err := b.queue.Handle(ctx, path)
+	if err != nil && b.status != 0 {
+		return testbed.StatusError{Code: b.status}
+	}
+	return err
+}
 
 func (b *backend) stateAt(t time.Duration) testbed.State {
 	b.mu.Lock()

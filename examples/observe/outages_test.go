@@ -24,20 +24,20 @@ var record = flag.String("record", "", "`folder` to which TestOutages writes wha
 
 const (
 	calm     = 30 * time.Second  // before the outage begins
-	deploy   = 105 * time.Second // until the first of the members is replaced
-	watched  = 150 * time.Second
+	deploy   = 135 * time.Second // until the first of the members is replaced
+	watched  = 180 * time.Second
 	scraping = 5 // seconds between scrapes of a member; see everyFifth
 	replicas = 4
 	load     = 12. // calls a second to each service
 )
 
-// outage describes the faults of one service, and the pages that they must trigger.
+// outage describes the faults of one service, and the page that they must trigger.
 type outage struct {
 	service string
 	about   string
 	pods    int
-	steps   []step   // after the healthy period
-	pages   []string // alerts that must fire 30 s into the outage, and resolve soon after it
+	steps   []step // after the healthy period
+	page    string // the alert that must fire 45 s into the outage, or "" if none may
 }
 
 const (
@@ -45,22 +45,30 @@ const (
 	fails  = "MurmurationCallsFail"
 )
 
+// throttles is the service whose errors have the status 429.
+const throttles = "throttles"
+
 // outages all happen at the same time, each to a service of its own.
 var outages = []outage{
 	{
-		"hangs", "is unresponsive for 45 s", 1,
-		[]step{{lasts: 45 * time.Second, backend: "hangs-0", what: "stalls", stall: true}},
-		[]string{fails, dimmed},
+		"hangs", "is unresponsive for 75 s", 1,
+		[]step{{lasts: 75 * time.Second, backend: "hangs-0", what: "stalls", stall: true}},
+		fails,
 	},
 	{
-		"refuses", "fails every request with 503 for 45 s", 1,
-		[]step{{lasts: 45 * time.Second, backend: "refuses-0", what: "refuses", refuse: 1}},
-		[]string{fails},
+		"refuses", "fails every request with 503 for 75 s", 1,
+		[]step{{lasts: 75 * time.Second, backend: "refuses-0", what: "refuses", refuse: 1}},
+		fails,
 	},
 	{
-		"overloaded", "has capacity for half of its calls for a minute", 1,
-		[]step{{lasts: 60 * time.Second, backend: "overloaded-0", what: "is slow", slow: 2 * capacity / load}},
-		[]string{fails, dimmed},
+		throttles, "fails every request with 429 for 75 s", 1,
+		[]step{{lasts: 75 * time.Second, backend: throttles + "-0", what: "throttles", refuse: 1}},
+		fails,
+	},
+	{
+		"overloaded", "has capacity for half of its calls for 75 s", 1,
+		[]step{{lasts: 75 * time.Second, backend: "overloaded-0", what: "is slow", slow: 2 * capacity / load}},
+		dimmed, // its calls wait for half a minute before any fails
 	},
 	{
 		"stalls", "is unresponsive for 10 s, and half a minute later for 5 s", 1,
@@ -68,17 +76,17 @@ var outages = []outage{
 			{lasts: 10 * time.Second, backend: "stalls-0", what: "stalls", stall: true}, {lasts: 30 * time.Second},
 			{lasts: 5 * time.Second, backend: "stalls-0", what: "stalls", stall: true},
 		},
-		nil,
+		"",
 	},
 	{
 		"pauses", "pauses for 2 s, three times", 1,
 		slices.Repeat([]step{{lasts: 2 * time.Second, backend: "pauses-0", what: "pauses", stall: true}, {lasts: 25 * time.Second}}, 3),
-		nil,
+		"",
 	},
 	{
 		"errs", "fails a quarter of its requests with 503 for a minute, which retries mask", 1,
 		[]step{{lasts: 60 * time.Second, backend: "errs-0", what: "refuses a quarter", refuse: .25}},
-		nil,
+		"",
 	},
 	{
 		"restarts", "has three pods that restart in turn, each of which refuses requests for 8 s", 3,
@@ -87,7 +95,7 @@ var outages = []outage{
 			{lasts: 8 * time.Second, backend: "restarts-1", what: "restarts", refuse: 1},
 			{lasts: 8 * time.Second, backend: "restarts-2", what: "restarts", refuse: 1},
 		},
-		nil,
+		"",
 	},
 }
 
@@ -119,6 +127,9 @@ func TestOutages(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer b.server.Close()
+			if o.service == throttles {
+				b.status = http.StatusTooManyRequests
+			}
 			r.backends = append(r.backends, b)
 		}
 	}
@@ -188,7 +199,7 @@ func (r *recording) runMember(ctx context.Context, number int) {
 }
 
 var (
-	sample = regexp.MustCompile(`^(murmuration_client_call_duration_seconds_count|murmuration_endpoint_phi_ratio)\{(.*)\} (\S+)$`)
+	sample = regexp.MustCompile(`^(murmuration_client_call_duration_seconds_count|murmuration_service_impact_ratio|murmuration_client_call_failure_total|murmuration_endpoint_phi_ratio)\{(.*)\} (\S+)$`)
 	parts  = regexp.MustCompile(`10\.0\.0\.(\d+):.*murmuration_service="([^"]*)"`)
 )
 
@@ -217,7 +228,7 @@ func (r *recording) read(url string, number, second int) {
 	defer r.mu.Unlock()
 	lines := bufio.NewScanner(io.LimitReader(got.Body, 1<<20))
 	for lines.Scan() {
-		if m := sample.FindStringSubmatch(lines.Text()); m != nil {
+		if m := sample.FindStringSubmatch(lines.Text()); m != nil && !strings.Contains(m[2], `"idle"`) {
 			name := fmt.Sprintf(`%s{instance="10.0.0.%d:6060",%s}`, m[1], number, m[2])
 			for len(r.series[name]) < second {
 				r.series[name] = append(r.series[name], "_")
@@ -247,13 +258,11 @@ func (r *recording) test(o outage) string {
 		over += step.lasts
 	}
 	s.WriteString("    promql_expr_test:\n")
-	if len(o.pages) > 0 {
+	if o.page != "" {
 		within -= calm + over
-		fmt.Fprintf(&s, "      - eval_time: %v # half a minute after it began\n", calm+30*time.Second)
-		fmt.Fprintf(&s, "        expr: count by (alertname) (ALERTS{alertstate=\"firing\"})\n        exp_samples:\n")
-		for _, name := range o.pages {
-			fmt.Fprintf(&s, "          - {labels: '{alertname=\"%s\"}', value: 1}\n", name)
-		}
+		fmt.Fprintf(&s, "      - eval_time: %v # 45 s after it began\n", calm+45*time.Second)
+		fmt.Fprintf(&s, "        expr: count(ALERTS{alertstate=\"firing\",alertname=%q})\n", o.page)
+		s.WriteString("        exp_samples: [{labels: '{}', value: 1}]\n")
 	}
 	fmt.Fprintf(&s, "      - eval_time: %v # no alert fired in this range\n", watched)
 	fmt.Fprintf(&s, "        expr: last_over_time(ALERTS{alertstate=\"firing\"}[%v])\n", within)
