@@ -113,8 +113,8 @@ var All = slices.Concat(
 		{ID: "S15", Title: "a cache is lost: 30 % of capacity, more with each request that succeeds, full after those of 5 s", Fault: 10 * sec, After: 30 * sec, Cache: 5 * sec, at: cold(0, 10*sec, healthy)},
 	},
 	zoned(
-		Scenario{ID: "F0r", Title: "zone A refuses for 12 s, and zone B can serve all calls", Fault: 12 * sec, After: 12 * sec, Spare: true, at: always(refuses)},
-		Scenario{ID: "F0b", Title: "zone A is a black hole for 12 s, and zone B can serve all calls", Fault: 12 * sec, After: 12 * sec, Spare: true, at: always(hole)},
+		Scenario{ID: "F1r-spare", Title: "zone A refuses for 12 s, and zone B can serve all calls", Fault: 12 * sec, After: 12 * sec, Spare: true, at: always(refuses)},
+		Scenario{ID: "F1b-spare", Title: "zone A is a black hole for 12 s, and zone B can serve all calls", Fault: 12 * sec, After: 12 * sec, Spare: true, at: always(hole)},
 		Scenario{ID: "F1r", Title: "zone A refuses for 12 s", Fault: 12 * sec, After: 15 * sec, at: always(refuses)},
 		Scenario{ID: "F1b", Title: "zone A is a black hole for 12 s", Fault: 12 * sec, After: 20 * sec, at: always(hole)},
 		Scenario{ID: "F2-30f", Title: "zone A: 30 % errors for 15 s, fast", Fault: 15 * sec, After: 12 * sec, at: fails(.3)},
