@@ -76,7 +76,7 @@ func (h Handler) start(s *dns.Server) (stop func(), err error) {
 	go func() { ended <- s.ActivateAndServe() }()
 	select {
 	case <-started:
-		return func() { _ = s.Shutdown(); <-ended }, nil
+		return func() { _, _ = s.Shutdown(), <-ended }, nil
 	case err := <-ended:
 		return nil, err
 	}

@@ -86,7 +86,7 @@ func (z *Zone) Await(tb testing.TB, name string, n int) {
 		select {
 		case <-changed:
 		case <-late:
-			tb.Fatalf("no further query for %z has arrived", name)
+			tb.Fatalf("no further query for %s has arrived", name)
 		}
 	}
 }
