@@ -13,6 +13,9 @@ import (
 // Responses, errors and timeouts of single attempts count as usual, so set
 // retry.Policy.AttemptTimeout to more than the length of a poll. The mark also works for calls
 // through packages failover, failoverhttp and failovergrpc.
+//
+// Also mark an HTTP stream that you read until its deadline, or it counts as a failed call in the
+// status, the log and the metrics.
 func WithLongPoll(ctx context.Context) context.Context {
 	return attempts.With(ctx, func(t *attempts.Terms) { t.LongPoll = true })
 }

@@ -27,16 +27,27 @@ func (f fixedResponse) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: f.status, Header: http.Header{}, Body: io.NopCloser(f.body), ContentLength: -1, Request: r}, nil
 }
 
+// stalledBody outlasts the caller's deadline.
+type stalledBody struct{}
+
+func (stalledBody) Read([]byte) (int, error) {
+	time.Sleep(time.Second)
+	return 0, context.DeadlineExceeded
+}
+
 // TestFailureCounter checks the calls that the released histogram counts as successes.
 func TestFailureCounter(t *testing.T) {
 	for errorType, response := range map[string]fixedResponse{
 		"429":              {http.StatusTooManyRequests, http.NoBody},
 		"connection_reset": {http.StatusOK, iotest.ErrReader(io.ErrUnexpectedEOF)},
+		"timeout":          {http.StatusOK, stalledBody{}},
 		"":                 {http.StatusNotFound, http.NoBody},
 	} {
 		nettest.InVirtualTime(t, func(t testing.TB) {
 			r := newReplica(t, &incidentKind{endpoints: []failover.Endpoint{{URL: "http://payments.test"}}}, true, nil)
-			request, _ := http.NewRequestWithContext(retry.WithMaxAttempts(t.Context(), 1), http.MethodGet, "http://payments.test", nil)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second/2)
+			defer cancel()
+			request, _ := http.NewRequestWithContext(retry.WithMaxAttempts(ctx, 1), http.MethodGet, "http://payments.test", nil)
 			got, err := failoverhttp.NewTransport(r.group, response).RoundTrip(request)
 			if err != nil {
 				t.Fatal(err)
