@@ -91,7 +91,7 @@ func TestFirstPodIsBack(t *testing.T) {
 		run := w.pods(t, 10*ms)
 		run(20*time.Second, ms, ms, ms)
 		run(20*time.Second, forever, forever, forever)
-		w.says(t, 1, `svc has been unresponsive on all 3 pods`)
+		w.says(t, 2, `svc has been unresponsive on all 3 pods`) // calls are delayed, and then they fail
 		run(10*time.Second, ms, forever, forever)
 		w.says(t, 1, `svc has recovered\. .*\. No response yet from 2 of 3 pods"`)
 		run(20*time.Second, ms, ms, forever)

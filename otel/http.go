@@ -10,6 +10,8 @@ import (
 
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/murmuration-go/murmuration/internal/base/httpstack"
 )
 
 // WithPropagators sets the propagator that Inject and Extract use. The default, also for nil, is
@@ -103,10 +105,7 @@ type wrapper struct {
 
 // wrap returns a wrapper. A nil base means http.DefaultTransport.
 func wrap(base http.RoundTripper, send func(http.RoundTripper, *http.Request) (*http.Response, error)) *wrapper {
-	if base == nil {
-		base = http.DefaultTransport
-	}
-	return &wrapper{base, send}
+	return &wrapper{httpstack.OrDefault(base), send}
 }
 
 func (w *wrapper) RoundTrip(req *http.Request) (*http.Response, error) { return w.send(w.base, req) }

@@ -115,3 +115,21 @@ func TestPodsOverHTTPS(t *testing.T) {
 		t.Errorf("the pod was called %q", name)
 	}
 }
+
+// TestNilBaseFollowsDefaultTransport replaces http.DefaultTransport as mocking libraries do.
+func TestNilBaseFollowsDefaultTransport(t *testing.T) {
+	defer func(old http.RoundTripper) { http.DefaultTransport = old }(http.DefaultTransport)
+	l := newLabWith(t)
+	http.DefaultTransport = fixedResponse{http.StatusOK, http.NoBody}
+	stacks := []http.RoundTripper{l.Inject(nil), l.Resends(nil)}
+	http.DefaultTransport = fixedResponse{http.StatusTeapot, http.NoBody}
+	http.DefaultTransport = l.Inject(nil) // it must not call itself
+	for _, stack := range stacks {
+		request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://127.0.0.1:1", nil)
+		response, err := stack.RoundTrip(request)
+		if err != nil || response.StatusCode != http.StatusTeapot {
+			t.Fatalf("got %v, %v", response, err)
+		}
+		_ = response.Body.Close()
+	}
+}
