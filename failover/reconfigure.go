@@ -34,6 +34,8 @@ func (g *Group) current() *snapshot { return g.live.Load() }
 // limits, the tokens of its retry budget as far as they fit, and its waiting calls. Calls that have
 // begun keep their retry policy and their maximum wait, but a shorter Queue.MaxWait also applies to
 // an outage that has begun. A longer AttemptTimeout lifts the concurrency limits.
+// New thresholds apply from a breaker's next failure, and a new OpenTimeout also while it is open.
+// A lower Queue.MaxCalls evicts no call. A route that is no longer listed gets the group's settings.
 //
 // These fields can change:
 //

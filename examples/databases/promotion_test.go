@@ -171,7 +171,7 @@ func (w *writers) failed() (n [2]int) {
 }
 
 // TestPromotions takes two servers with streaming replication through the events of a database's
-// life, and prints the table in docs/active-passive.md.
+// life, and prints a table that compares the example with pgx.
 func TestPromotions(t *testing.T) {
 	if os.Getenv("SLOW") == "" && os.Getenv("CI") == "" {
 		t.Skip("it takes over a minute; set SLOW=1")

@@ -30,6 +30,9 @@ func (e *Error) Error() string {
 
 // UnmarshalYAML decodes the settings for the YAML libraries that know this method signature, which
 // needs no import. It replaces all of s, or leaves it unchanged if there is an error.
+//
+// The syntax is the library's concern. sigs.k8s.io/yaml keeps the last of two identical keys unless
+// you call UnmarshalStrict, and goccy/go-yaml rejects a byte order mark before a comment or "---".
 func (s *Settings) UnmarshalYAML(unmarshal func(any) error) error {
 	var tree any
 	if err := unmarshal(&tree); err != nil {

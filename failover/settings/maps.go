@@ -13,7 +13,8 @@ import (
 // path has the keys that lead to the section, joined by dots, or is empty for the whole map. Their
 // letter case does not matter, and they may contain dots themselves. A missing section is an error,
 // so that a file which is being rewritten cannot reset a running group. Strings are read as FromEnv
-// reads them, because they may come from the environment.
+// reads them, because they may come from the environment. viper's AutomaticEnv overrides only keys
+// that are in the file, have a default or are bound, whereas FromEnv can set any key.
 func FromMap(all map[string]any, path string) (s Settings, err error) {
 	d := decoder{fromVariables: true}
 	switch found := sectionsAt(all, path); {

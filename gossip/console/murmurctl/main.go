@@ -24,7 +24,8 @@
 // files that are named as arguments, or from standard input. The input may be a
 // gossip.Config.IncidentFile, a program's whole log as text or JSON, or an export of a log store.
 // It may be in UTF-8 or UTF-16, and may be compressed with gzip, bzip2 or zip. Consoles also supply
-// ongoing incidents.
+// ongoing incidents. In CSV, times need their zone, and numbers a decimal point. If log rotation
+// has split a line between two files, concatenate them in order.
 //
 // Both commands merge the records that several members have of one incident, and skip duplicates. A
 // report shows what callers experienced, how the cluster restricted calls (or would have, for
