@@ -57,7 +57,6 @@ type BudgetConfig struct {
 	// the maximum is the number of first attempts per second, but at least 1 and at most 2. Until
 	// this member has met another one, it uses the default for a budget without a Cluster, unless
 	// MaxMembers is set.
-	// the default without a Cluster, unless MaxMembers is set.
 	//
 	// A Burst that you set applies to each member, so the fleet's burst then grows with its size.
 	Burst float64
