@@ -119,7 +119,7 @@ func TestPodsOverHTTPS(t *testing.T) {
 // TestNilBaseFollowsDefaultTransport replaces http.DefaultTransport as mocking libraries do.
 func TestNilBaseFollowsDefaultTransport(t *testing.T) {
 	defer func(old http.RoundTripper) { http.DefaultTransport = old }(http.DefaultTransport)
-	l := newLabWith(t)
+	l := newLab(t)
 	http.DefaultTransport = fixedResponse{http.StatusOK, http.NoBody}
 	stacks := []http.RoundTripper{l.Inject(nil), l.Resends(nil)}
 	http.DefaultTransport = fixedResponse{http.StatusTeapot, http.NoBody}
