@@ -77,7 +77,8 @@ func queueRequest(l *Limits, s *State, v *View) (r waitqueue.Request, ok bool) {
 		}
 		if !s.awaited && v.ClientDeadline {
 			// The client that set the deadline has a target latency of half its timeout. Respond
-			// before that, or its concurrency limit would take this process for the slow one.
+			// before that, or its concurrency limit would take this process for the slow one. The
+			// call therefore waits for at most two fifths of its time.
 			last = min(last, since+(now+v.Left-since)/5*2)
 		}
 		r.Until, r.LastChance, r.Deadline = min(r.Until, last), last <= r.Until, now+v.Left
