@@ -101,10 +101,15 @@ func (l *retryLoop) countFailure(ctx context.Context, err error) {
 	}
 	r, last := &l.Last, l.lastOutcome
 	failsCaller := ctx.Err() != nil || r.Mark.Downstream || r.Mark.Throttled || r.Mark.LostConnAt != 0 || r.Rejected
-	if l.Sent == 0 || last != model.Success && (last != model.Neutral || failsCaller) {
+	switch {
+	case l.Sent == 0, last != model.Success && (last != model.Neutral || failsCaller):
 		l.group.shared.CallFailed(l.Sent > 0)
-		l.group.notifyFailed(ctx, err)
+	case r.Mark.Throttled: // to the breaker, a 429 that may not be retried shows a working server
+		l.group.shared.CallBroke()
+	default:
+		return
 	}
+	l.group.notifyFailed(ctx, err)
 }
 
 func (g *Group) notifyFailed(ctx context.Context, err error) {

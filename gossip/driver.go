@@ -347,8 +347,8 @@ func (d *driver) queueBroadcasts(now time.Duration, out *member.Output) {
 func (d *driver) revertToLocal() {
 	d.keepQuotaShares(clock.Now())
 	d.watcher.endpoint.Next()
-	d.watcher.endpoint.Flush()
 	for _, s := range d.used.All() {
+		d.watcher.endpoint.Flush(&s.notes)
 		for _, u := range s.endpoints.All() {
 			sample := u.ep.Sample()
 			d.watcher.endpoint.Track(&u.notes.Endpoint, &sample)

@@ -47,7 +47,7 @@ func TestFailureCounter(t *testing.T) {
 			r := newReplica(t, &incidentKind{endpoints: []failover.Endpoint{{URL: "http://payments.test"}}}, true, nil)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second/2)
 			defer cancel()
-			request, _ := http.NewRequestWithContext(retry.WithMaxAttempts(ctx, 1), http.MethodGet, "http://payments.test", nil)
+			request, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://payments.test", nil)
 			got, err := failoverhttp.NewTransport(r.group, response).RoundTrip(request)
 			if err != nil {
 				t.Fatal(err)

@@ -65,8 +65,9 @@ func (s *Service) logFailures(w *Watcher) {
 	s.unlogged = unloggedCalls{lastLine: w.at}
 }
 
-// flush logs the service's unreported failures at once, including those since its last tick.
-func (s *Service) flush(w *Watcher) {
+// Flush logs a service's unreported failures at once, including those since its last tick. Call it
+// when the ticks stop.
+func (w *Watcher) Flush(s *Service) {
 	d := s.readCalls(clock.Now())
 	if s.problem == nil && d.Failed == 0 {
 		return
@@ -76,13 +77,6 @@ func (s *Service) flush(w *Watcher) {
 	s.unlogged.add(d, w.before)
 	s.recent.calls.Add(d)
 	s.logFailures(w)
-}
-
-// Flush logs all failed calls that no line has reported. Call it when the ticks stop.
-func (w *Watcher) Flush() {
-	for _, s := range w.services {
-		s.flush(w)
-	}
 }
 
 // readCalls returns the calls that have ended since its last use.

@@ -96,7 +96,7 @@ func (s *Service) status(now time.Duration) *model.ServiceStatus {
 func (w *Watcher) finishTick() {
 	for _, s := range w.services {
 		if !s.observed { // the service is no longer used, or calls resume after a pause
-			s.flush(w)
+			w.Flush(s)
 			*s = Service{Service: s.Service, logged: s.logged, everSucceeded: s.everSucceeded, loggedNeverResponded: s.loggedNeverResponded, loggedUnsuitable: s.loggedUnsuitable, calls: s.calls, callsKnown: s.callsKnown}
 			continue
 		}

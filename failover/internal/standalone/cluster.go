@@ -166,7 +166,7 @@ func (c *Cluster) Close() {
 // endpoint still unhealthy.
 func (c *Cluster) stopTicking() {
 	if r := c.reporter; r != nil {
-		r.Flush()
+		r.Flush(&r.service)
 		for _, e := range r.endpoints {
 			r.End(e)
 		}

@@ -84,7 +84,7 @@ func (r *reporter) track(e *upstream.Endpoint, sample *model.Sample) {
 func (r *reporter) end(now time.Duration, active bool) {
 	if active {
 		r.Next()
-		r.Flush()
+		r.Flush(&r.service)
 	}
 	for _, e := range r.endpoints {
 		if active {
