@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/retry"
+	"github.com/murmuration-go/murmuration/retry/quota/quotahttp"
 )
 
 // offline returns a transport that fails the test instead of dialing.
@@ -118,6 +120,69 @@ func TestDefaultTransportIsOurWrapper(t *testing.T) {
 	http.DefaultTransport = quotaLayer()(nil)
 	log.wantGet(t, perHostLayer(t, twoAttempts())(nil), "http://a.test", "a.test", "a.test")
 	log.wantGet(t, nil, "http://a.test", "a.test")
+}
+
+func returnsRequest(r *http.Request) (*http.Response, error) {
+	resp := respond(200)
+	resp.Request = r
+	return resp, nil
+}
+
+// getTwice sends a request and then that of its response, as a client that polls may do.
+func getTwice(t *testing.T, rt http.RoundTripper) {
+	r := request(t, "GET", "http://a.test/", "")
+	for range 2 {
+		resp, err := rt.RoundTrip(r)
+		read(t, resp, err)
+		r = resp.Request
+	}
+}
+
+func TestDefaultTransportGetsTheRequestOfAResponse(t *testing.T) {
+	setDefaultTransport(t, offline(t))
+	rt := groupLayer(t, "b", podOf("b"), "b")(nil)
+	http.DefaultTransport = stub(returnsRequest)
+	getTwice(t, rt)
+}
+
+func TestDefaultTransportEncodesABodyOnce(t *testing.T) {
+	for _, rewinds := range []bool{true, false} {
+		var got []byte
+		setDefaultTransport(t, stub(func(r *http.Request) (*http.Response, error) {
+			got, _ = io.ReadAll(r.Body)
+			return respond(200), r.Body.Close()
+		}))
+		inner := perHostLayer(t, twoAttempts())(nil)
+		http.DefaultTransport = stub(func(r *http.Request) (*http.Response, error) {
+			body, _ := io.ReadAll(r.Body)
+			_ = r.Body.Close()
+			r, _ = http.NewRequestWithContext(r.Context(), r.Method, r.URL.String(), strings.NewReader("("+string(body)+")"))
+			if !rewinds {
+				r.GetBody = nil
+			}
+			return inner.RoundTrip(r)
+		})
+		resp, err := http.DefaultClient.Do(request(t, "POST", "http://a.test/", "x"))
+		if rewinds {
+			if read(t, resp, err); string(got) != "(x)" {
+				t.Errorf("the server got %q", got)
+			}
+		} else if got != nil || err == nil || !strings.Contains(err.Error(), "body twice") {
+			t.Errorf("without GetBody the server got %q, and the error is %v", got, err)
+		}
+	}
+}
+
+type embedsQuota struct{ *quotahttp.Transport }
+
+func (e embedsQuota) RoundTrip(r *http.Request) (*http.Response, error) {
+	return opaqueLayer(e.Transport).RoundTrip(r)
+}
+
+func TestBaseThatEmbedsOurWrapper(t *testing.T) {
+	log := new(requestLog)
+	base := embedsQuota{quotaLayer()(log).(*quotahttp.Transport)}
+	log.wantGet(t, perHostLayer(t, twoAttempts())(base), "http://a.test", "a.test/x", "a.test/x")
 }
 
 func TestStackPassesOnHealthChecks(t *testing.T) {

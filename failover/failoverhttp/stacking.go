@@ -79,9 +79,9 @@ func (t *Transport) takes(r *http.Request) bool {
 func (t *Transport) lists(u *url.URL) bool { return t.only != nil && t.serves(u) }
 
 // isAlias reports whether the host of u is a name for t's group and not the address of one of its
-// endpoints, so that only t can deliver a request for it.
+// endpoints, so that only t can deliver a request for it. Without Only, that name is the service's.
 func (t *Transport) isAlias(u *url.URL) bool {
-	return t.lists(u) && !slices.ContainsFunc(startup.Endpoints(t.group), func(e startup.Endpoint) bool {
+	return (t.lists(u) || u.Hostname() == t.group.Service()) && !slices.ContainsFunc(startup.Endpoints(t.group), func(e startup.Endpoint) bool {
 		return e.URL == "" || sameHost(u, u.Scheme, parseBase(e.URL).host)
 	})
 }

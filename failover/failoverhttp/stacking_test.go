@@ -167,6 +167,7 @@ func TestStackChoosesTheGuard(t *testing.T) {
 		"no URL over Only":            {groupLayer(t, "own", twoAttempts(failover.Endpoint{Name: "own"})), only, "a/v1/", 2},
 		"an endpoint of both":         {groupLayer(t, "b", at("a")), only, "a/", 2},
 		"an endpoint that is a group": {groupLayer(t, "regions", at("eu")), groupLayer(t, "eu", at("pod"), "eu"), "pod/", 4},
+		"the same without Only":       {groupLayer(t, "regions", at("eu")), groupLayer(t, "eu", at("pod")), "pod/", 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			log := new(requestLog)
@@ -248,6 +249,17 @@ func TestStackChargesAQuotaOnce(t *testing.T) {
 			t.Errorf("2 requests have used %v of the quota", used)
 		}
 	})
+}
+
+func TestQuotaChargesTheRequestOfAResponseAgain(t *testing.T) {
+	l, err := quota.New("api", quota.Config{Limit: quota.Limit{Count: 1000, Per: time.Second}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	getTwice(t, quotaLayer(l)(stub(returnsRequest)))
+	if used := l.Explain().Sums.Used; used != 2 {
+		t.Errorf("2 requests have used %v of the quota", used)
+	}
 }
 
 func TestStackAbandonsAnUnresponsiveConnection(t *testing.T) {

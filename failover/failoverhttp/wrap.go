@@ -3,6 +3,7 @@ package failoverhttp
 import (
 	"iter"
 	"net/http"
+	"reflect"
 
 	"github.com/murmuration-go/murmuration/internal/base/httpstack"
 )
@@ -30,7 +31,7 @@ type wrapped struct {
 }
 
 func (w *wrapped) Unwrap() http.RoundTripper                       { return w.base }
-func (w *wrapped) Rewrap(next http.RoundTripper) http.RoundTripper { return w.around(next) }
+func (w *wrapped) Rewrap(next http.RoundTripper) http.RoundTripper { return Wrap(next, w.around) }
 
 // rewrapper is a wrapper that can be recreated around another RoundTripper. The wrappers of package
 // otel and quotahttp.Transport implement it.
@@ -49,7 +50,10 @@ func withSelector(base http.RoundTripper) http.RoundTripper {
 		return b.Adapted(withSelector)
 	case rewrapper:
 		next := withSelector(b.Unwrap())
-		return &rewrapped{b.Rewrap(next), next}
+		// A type that embeds a rewrapper inherits Rewrap, whose result would skip its own RoundTrip.
+		if again := b.Rewrap(next); reflect.TypeOf(again) == reflect.TypeOf(b) {
+			return &rewrapped{again, next}
+		}
 	}
 	return base
 }

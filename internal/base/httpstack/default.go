@@ -2,6 +2,7 @@ package httpstack
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"reflect"
 	"sync"
@@ -67,6 +68,27 @@ func (d *Default) choose() *choice {
 type visit struct {
 	sent  *http.Request
 	depth int
+	ended atomic.Bool // the context lives on in Response.Request, which the caller may send again
+}
+
+var errBodyChangedTwice = errors.New("murmuration: the request was not sent, because a wrapper in http.DefaultTransport has changed its body twice; " +
+	"give the transport inside that wrapper the previous http.DefaultTransport as its base")
+
+// restore returns a copy of a request that has come back, without the changes of its second pass
+// through the wrappers.
+func (v *visit) restore(r *http.Request) (_ *http.Request, err error) {
+	out := v.sent.WithContext(r.Context())
+	switch {
+	case r.Body == nil, out.GetBody == nil && r.ContentLength == out.ContentLength:
+		out.Body = r.Body
+		return out, nil
+	case out.GetBody == nil:
+		_ = r.Body.Close()
+		return nil, errBodyChangedTwice
+	}
+	_ = r.Body.Close()
+	out.Body, err = out.GetBody()
+	return out, err
 }
 
 // maxVisits ends a loop through a wrapper that changes a request beyond recognition.
@@ -75,17 +97,19 @@ const maxVisits = 8
 // RoundTrip implements http.RoundTripper.
 func (d *Default) RoundTrip(r *http.Request) (*http.Response, error) {
 	c, depth := d.choose(), 0
-	if v, ok := r.Context().Value(d).(*visit); ok {
+	if v, ok := r.Context().Value(d).(*visit); ok && !v.ended.Load() {
 		if depth = v.depth + 1; Same(v.sent, r) || depth == maxVisits {
 			d.latest.CompareAndSwap(c, &choice{global: c.global, use: d.initial.use})
-			// The wrappers have now changed the request twice. Undo the second time.
-			r = r.WithContext(r.Context())
-			r.URL, r.Header = v.sent.URL, v.sent.Header
-			return d.initial.use.RoundTrip(r)
+			restored, err := v.restore(r)
+			if err != nil {
+				return nil, err
+			}
+			return d.initial.use.RoundTrip(restored)
 		}
 	}
 	if c.mayLoop {
 		v := &visit{depth: depth}
+		defer v.ended.Store(true)
 		r = r.WithContext(context.WithValue(r.Context(), d, v))
 		Tag(r, "murmuration default transport")
 		v.sent = r.Clone(r.Context())

@@ -36,14 +36,14 @@ func (r *receipt) redeem(req *http.Request) bool {
 		strings.HasSuffix(req.URL.Path, r.request.URL.Path) && !r.used.Swap(true)
 }
 
-// withReceipt returns a copy of req with a receipt for the limiters, and those of them that have yet
+// withReceipt returns a receipt for the limiters with a copy of req, and those of them that have yet
 // to admit it.
-func withReceipt(req *http.Request, limiters []*quota.Limiter) (_ *http.Request, due []*quota.Limiter) {
+func withReceipt(req *http.Request, limiters []*quota.Limiter) (_ *receipt, due []*quota.Limiter) {
 	next, due := &receipt{Context: req.Context(), paid: limiters}, limiters
 	if r, ok := req.Context().Value(receiptKey{}).(*receipt); ok && r.redeem(req) {
 		due = slices.DeleteFunc(slices.Clone(limiters), func(l *quota.Limiter) bool { return slices.Contains(r.paid, l) })
 		next.paid = slices.Concat(r.paid, due)
 	}
 	next.request = *req.WithContext(next)
-	return &next.request, due
+	return next, due
 }
