@@ -21,6 +21,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 func (n *memoryNetwork) dialBlocking(t *testing.T, target string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
@@ -40,7 +41,7 @@ func TestRedirectedClientBlocksUntilAnyEndpointIsReady(t *testing.T) {
 		"passthrough:///a":   grpc.WithDisableServiceConfig(),
 		"own:///a":           grpc.WithResolvers(own),
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			n := newMemoryNetwork(t, says(codes.OK, 0), "b")
 			conn := n.conn(t, memoryGroup(t, failover.Config{}, "a", "b"))
 			cc, err := n.dialBlocking(t, target, append(conn.DialOptions(), option)...)
@@ -56,7 +57,7 @@ func TestRedirectedClientBlocksUntilAnyEndpointIsReady(t *testing.T) {
 }
 
 func TestRedirectedClientBlocksWhileAllEndpointsAreDown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		n := newMemoryNetwork(t, says(codes.OK, 0), "target")
 		if _, err := n.dialBlocking(t, "target", n.conn(t, memoryGroup(t, failover.Config{}, "a", "b")).DialOptions()...); err == nil {
 			t.Error("the client is ready without an endpoint")
@@ -77,7 +78,7 @@ func (c onlyName) ClientHandshake(ctx context.Context, name string, conn net.Con
 }
 
 func TestRedirectedClientBlocksWithItsAuthority(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		n := newMemoryNetwork(t, says(codes.OK, 0), "b")
 		conn, err := failovergrpc.NewClient(memoryGroup(t, failover.Config{}, "a", "b"), n.dialer(), grpc.WithTransportCredentials(onlyName{insecure.NewCredentials()}))
 		if err != nil {

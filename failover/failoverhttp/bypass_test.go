@@ -9,11 +9,11 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/quota/quotahttp"
 )
@@ -36,7 +36,7 @@ func setDefaultTransport(t *testing.T, rt http.RoundTripper) {
 func TestRegisteredProtocol(t *testing.T) {
 	for _, e := range []failover.Endpoint{{URL: "http://a.test"}, {URL: "https://a.test"}, {URL: "https://a.test", Host: "name.test"}} {
 		for _, wrap := range []layer{func(rt http.RoundTripper) http.RoundTripper { return rt }, quotaLayer()} {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				base, start := offline(t), time.Now()
 				c := failover.Config{Endpoints: []failover.Endpoint{e}, Retry: retry.Policy{AttemptTimeout: time.Second, Hedge: &retry.Hedge{Delay: 100 * ms}}}
 				client := &http.Client{Transport: groupLayer(t, "a", c)(wrap(base))}
@@ -186,7 +186,7 @@ func TestBaseThatEmbedsOurWrapper(t *testing.T) {
 }
 
 func TestStackPassesOnHealthChecks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		base, checks := offline(t), make(chan time.Time, 100)
 		base.RegisterProtocol("https", stub(func(*http.Request) (*http.Response, error) {
 			checks <- time.Now()

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/quota"
 	"github.com/murmuration-go/murmuration/retry/quota/quotahttp"
@@ -181,7 +181,7 @@ func TestStackChoosesTheGuard(t *testing.T) {
 }
 
 func TestStackDropsTheOuterTimeoutOfAClaimedHost(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		log, latency, hasty := new(requestLog), time.Duration(0), twoAttempts()
 		hasty.Retry.AttemptTimeout = time.Second
 		inner := groupLayer(t, "a", podOf("a"), "a")(stub(func(r *http.Request) (*http.Response, error) {
@@ -238,7 +238,7 @@ func TestStackGuardsARedirectSeparately(t *testing.T) {
 }
 
 func TestStackChargesAQuotaOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		l, err := quota.New("api", quota.Config{Limit: quota.Limit{Count: 1000, Per: time.Second}})
 		if err != nil {
 			t.Fatal(err)
