@@ -291,6 +291,7 @@ func TestReplicasSwitchTogether(t *testing.T) {
 // Callers that make few calls may have a second without a success by chance. Busy ones never
 // switch.
 func TestRandomErrorsRarelySwitch(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	for _, rate := range []float64{0, 1, 20} {
 		for _, n := range []int{1, 3} {
 			config := failover.ActivePassive{HealthCheck: withChecks, FailbackAfter: time.Minute}
@@ -408,6 +409,7 @@ func TestChoiceSurvivesARollingRestart(t *testing.T) {
 }
 
 func TestPartition(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	for _, fleetSize := range []int{0, 7} {
 		inPairFleet(t, 7, &pairFleet{rate: 10, config: failover.ActivePassive{FleetSize: fleetSize}}, func(t *testing.T, f *pairFleet) {
 			minority := f.replicas[4:]

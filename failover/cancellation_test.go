@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -92,6 +93,7 @@ func TestUntrustedClientCancels(t *testing.T) {
 	for _, every := range []time.Duration{20 * time.Millisecond, 200 * time.Millisecond, time.Second} {
 		for _, timeout := range []time.Duration{0, time.Second} {
 			t.Run(fmt.Sprintf("every %v, AttemptTimeout %v", every, timeout), func(t *testing.T) {
+				testenv.QuickSample(t, every == 200*time.Millisecond)
 				virtualtime.Test(t, func(t *testing.T) {
 					g, err := failover.New("payments", failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Retry: retry.Policy{AttemptTimeout: timeout}})
 					if err != nil {

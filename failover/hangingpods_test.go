@@ -22,6 +22,7 @@ import (
 // can only just take all of them. Its Capacity is not configured. A cluster of three replicas must
 // do no worse than the same replicas standalone.
 func TestMostPodsHang(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}

@@ -145,7 +145,7 @@ func (h *recoveryHistory) run(t *testing.T) {
 }
 
 func TestEveryPatternOfCallsRecovers(t *testing.T) {
-	seeds := uint64(150)
+	seeds := testenv.Size[uint64](30, 150)
 	if testenv.Slow() {
 		seeds = 2000
 	}
@@ -156,7 +156,7 @@ func TestEveryPatternOfCallsRecovers(t *testing.T) {
 }
 
 func TestEveryPatternOfCallsRecoversInACluster(t *testing.T) {
-	seeds := uint64(10)
+	seeds := testenv.Size[uint64](4, 10)
 	if testenv.Slow() {
 		seeds = 100
 	}

@@ -17,7 +17,7 @@ func TestCapacityLimitsSpillover(t *testing.T) {
 	for _, n := range []int{1, 3, 12} {
 		for _, fault := range []string{"refused", "hang", "503", "error"} {
 			t.Run(fmt.Sprint(fault, "/", n), func(t *testing.T) {
-				testenv.QuickSample(t, n <= 3)
+				testenv.QuickSample(t, n <= 3 && fault == "503")
 				inPairFleet(t, n, &pairFleet{rate: 150 / float64(n), alone: n == 1, spillover: endpoints}, func(t *testing.T, f *pairFleet) {
 					f.fail("primary", serverFaults[fault])
 					for i, period := range []time.Duration{5 * time.Second, 10 * time.Second, 20 * time.Second} {

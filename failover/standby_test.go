@@ -135,11 +135,11 @@ func TestProbesCostFewCalls(t *testing.T) {
 }
 
 func TestFleetSharesProbesThatCostCalls(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	for _, fault := range []string{"503", "hang"} {
 		for _, rate := range []float64{2, 40} {
 			t.Run(fmt.Sprint(fault, " at ", rate), func(t *testing.T) {
 				testenv.Sample(t, (fault == "503") == (rate == 2))
-				testenv.QuickSample(t, rate == 2)
 				inVirtualFleet(t, 12, func(t testing.TB, members []*gossip.Cluster) {
 					f := newStandbyFleet(t, members, failover.Config{Retry: withTimeout}, rate, 1)
 					first := f.run(30*time.Second, fault).failed.Load()

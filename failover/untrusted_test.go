@@ -140,6 +140,7 @@ func TestUntrustedClients(t *testing.T) {
 // a low-traffic one that relies on the cluster's evidence. Other clients lose no more calls than if
 // the untrusted client sent no headers.
 func TestUntrustedClientsInACluster(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}

@@ -19,6 +19,7 @@ import (
 // TestDatagramsFit checks that no datagram is larger than every path can carry whole, encryption
 // and the cluster's name included, although each member reports on many failing endpoints.
 func TestDatagramsFit(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	testenv.ParallelCPUBound(t)
 	for _, name := range []string{"shop", strings.Repeat("x", MaxClusterName)} {
 		virtualtime.Test(t, func(t *testing.T) {

@@ -28,6 +28,7 @@ func pods(round, n int) (all []failover.Endpoint) {
 // go. The cluster must monitor the latest ones as well as the first, and keep nothing about
 // the others.
 func TestEndpointsComeAndGo(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	testenv.ParallelCPUBound(t)
 	virtualtime.Test(t, func(t *testing.T) {
 		const members, n, rounds = 3, 2, 300

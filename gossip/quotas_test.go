@@ -24,6 +24,7 @@ func aHundred() limits.Quota {
 // TestFleetSharesQuota has each member in turn make most of the calls to an API provider, at twice
 // the allowed rate. Then half of the members are cut off.
 func TestFleetSharesQuota(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	testenv.ParallelCPUBound(t)
 	n := size(t)
 	virtualtime.Test(t, func(t *testing.T) {

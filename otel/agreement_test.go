@@ -25,6 +25,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/otel"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -168,6 +169,7 @@ func TestViewsAgree(t *testing.T) {
 	for name, k := range incidentKinds {
 		for _, members := range []int{0, 3} {
 			t.Run(fmt.Sprintf("%s, %d members", name, members), func(t *testing.T) {
+				testenv.QuickSample(t, members == 0)
 				nettest.InVirtualTime(t, func(t testing.TB) { runIncident(t, &k, members) })
 			})
 		}

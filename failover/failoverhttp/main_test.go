@@ -18,11 +18,13 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/failover/internal/outcometest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 func TestMain(m *testing.M) {
 	flag.Parse()
 	_ = flag.Set("test.parallel", "32") // parallel tests wait for a timeout or a lookup, and use little CPU
+	testenv.ReduceGC()
 	goleak.VerifyTestMain(m)
 }
 

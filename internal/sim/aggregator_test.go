@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/sim"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestAggregatorsThatDoNotCall checks that it makes no difference whether the aggregators use the
@@ -12,6 +13,7 @@ import (
 // time. Otherwise no aggregator would know which advice is in force, and none would raise the admit
 // ratio again.
 func TestAggregatorsThatDoNotCall(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	for _, lasts := range []time.Duration{10 * time.Second, time.Minute} {
 		for seed := range uint64(2) {

@@ -131,6 +131,7 @@ func TestLyingAggregator(t *testing.T) {
 // TestLyingReporter checks that one member with false reports neither throttles a healthy endpoint
 // nor prevents the throttling of a stalled one.
 func TestLyingReporter(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	sizes := []int{3, 5, 12, 50}
 	if brief() {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/sim"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // hashWatch hashes everything that a Watch sees.
@@ -75,6 +76,7 @@ func eventful(seed uint64, strategy sim.Strategy) (trace []byte, sum string, w *
 // TestSameSeedSameHistory checks that a seed always gives the same history to the byte, whatever
 // else the process does. It is not parallel, since it changes GOMAXPROCS.
 func TestSameSeedSameHistory(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	was := runtime.GOMAXPROCS(0)
 	defer runtime.GOMAXPROCS(was)
 	repeats := 2
@@ -104,6 +106,7 @@ func TestSameSeedSameHistory(t *testing.T) {
 // TestSameArrivals checks that different strategies get the same number of calls in each second,
 // through the same faults.
 func TestSameArrivals(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	_, _, first := eventful(3, sim.NoRetries())
 	for _, strategy := range []sim.Strategy{sim.Murmuration(sim.Options{}), sim.Murmuration(sim.Options{Standalone: true}), retrying(3, nil), budgeted(.1, 10)} {

@@ -61,6 +61,7 @@ func (p *pushed) burst() (most int) {
 // If members share the pushback, fewer retries reach the server during the fault. Retries resume
 // without a thundering herd, and first attempts are not shed unless all fail.
 func TestSharedPushback(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	budget := budget.Rules{Ratio: .1, MaxRatio: 3, BaseRate: 10} // the bounds depend on these values
 	seeds := uint64(3)

@@ -196,6 +196,7 @@ func (w *world) agrees() bool {
 }
 
 func TestRandomHistoriesConverge(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	seeds, switches, disagreements := uint64(300), uint64(0), 0
 	if testenv.Slow() {
 		seeds = 5000

@@ -16,6 +16,7 @@ func TestChains(t *testing.T) {
 	for _, s := range Chains {
 		t.Run(s.ID, func(t *testing.T) {
 			testenv.Sample(t, s.ID == "C2-half" || s.ID == "C3-hang" || s.ID == "CP-stall")
+			testenv.QuickSample(t, s.ID == "C2-half")
 			t.Parallel()
 			c := s.Run(Params{N: 24, Seed: 1, Strategy: sim.Murmuration(sim.Options{})}).Chain
 			after := .95

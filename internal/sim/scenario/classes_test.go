@@ -52,6 +52,7 @@ func TestClasses(t *testing.T) {
 
 // TestPages checks that users who need ten calls get all of them or none, so that some are served.
 func TestPages(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	found, err := Find("S11")
 	if err != nil {

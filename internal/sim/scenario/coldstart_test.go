@@ -14,6 +14,7 @@ import (
 // incident. No member has seen the endpoint healthy, so the aggregators must learn its baseline
 // latency while it is throttled.
 func TestFaultFromTheStart(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	patient := func(c *sim.Config, _ *Params) { // latency is 160 to 640 ms, and the server is never busy
 		c.Services[0].Load = 30
 		c.Services[0].Servers[0] = sim.ServerConfig{Capacity: 1000, Workers: 400, Work: func(r *rand.Rand) float64 { return .4 + 1.2*r.Float64() }}

@@ -21,6 +21,7 @@ func (*tally) Sent(*sim.World, *sim.Member, int, *sim.Attempt) {}
 // TestSameDemand checks that with every extra fault all strategies get the same number of calls in
 // each second, even if failed calls are made again.
 func TestSameDemand(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	for i, x := range Extras {
 		t.Run(x.ID, func(t *testing.T) {

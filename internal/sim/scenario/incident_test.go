@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/sim"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 var (
@@ -58,6 +59,7 @@ func (*retryWatch) Ticked(*sim.World, *sim.Member)                          {}
 func (*retryWatch) MembersChanged(*sim.World, *sim.Member)                  {}
 
 func TestIncidents(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	for _, c := range incidents {
 		t.Run(c.name, func(t *testing.T) {

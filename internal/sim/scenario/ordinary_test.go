@@ -36,6 +36,7 @@ func TestOrdinaryService(t *testing.T) {
 // load, and serves the others at its normal latency, is not judged overloaded because of a few
 // consecutive failures.
 func TestOrdinaryServiceWithErrors(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	for _, test := range []struct {
 		scenario, extras string
@@ -71,6 +72,7 @@ func TestOrdinaryServiceWithErrors(t *testing.T) {
 // TestOneBadPath checks that if one of a few replicas has a lossy path to an endpoint, it retries
 // its calls until they succeed, as it would without a cluster.
 func TestOneBadPath(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	s, err := Find("S12")
 	if err != nil {
@@ -102,6 +104,7 @@ func TestVanishingCalls(t *testing.T) {
 // TestCostlyRefusals uses a server for which a refusal costs half as much as a request, so that
 // retries alone would keep it overloaded. Without retries, 0.8 of the calls succeed.
 func TestCostlyRefusals(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	s, err := Find("S4-30c")
 	if err != nil {

@@ -43,6 +43,7 @@ func TestShadowAdvice(t *testing.T) {
 // TestShadowRefusesNothingFalsely checks that a fleet in shadow mode is never advised to shed a
 // call to a service with 5 % errors, with one zone or two.
 func TestShadowRefusesNothingFalsely(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	n := requests(t, 5_000_000)
 	if brief() && os.Getenv("REQUESTS") == "" {
 		n /= 4
@@ -73,6 +74,7 @@ func TestShadowRefusesNothingFalsely(t *testing.T) {
 // and are not restricted for long after that. They yield capacity to the shadow members, which only
 // protect their own calls, but must not be starved by them.
 func TestMixedFleet(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	list, err := Find("S1,S3")
 	if err != nil {

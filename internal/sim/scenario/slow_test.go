@@ -13,6 +13,7 @@ import (
 // capacity suffices if no call is retried: with one attempt each, to any of the pods, 0.82 to 0.88
 // of the calls succeed.
 func TestMerelySlow(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	for _, cancels := range []bool{true, false} {
 		for _, members := range []int{4, 12} {

@@ -80,6 +80,7 @@ func TestAll(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				_, known := reference[s.ID]
 				testenv.Sample(t, known || slices.Contains([]string{"S4-30b", "S10", "S9r-failures-inflated"}, s.ID))
+				testenv.QuickSample(t, s.ID == "S1" || s.ID == "S3")
 				t.Parallel()
 				l := runs(s, n, sim.Murmuration)
 				m, without := Mean(l), Mean(runs(s, n, func(sim.Options) sim.Strategy { return sim.NoRetries() }))

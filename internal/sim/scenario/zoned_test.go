@@ -16,6 +16,7 @@ import (
 // and hardly more, whatever happens to the gossip meanwhile, and that the other zones' own users
 // notice nothing.
 func TestSpareZones(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	for _, tc := range []struct{ scenarios, faults string }{
 		{"F1r,F1b,F7x,F7z,F3-20", ""},
 		{"F1r", "crash-steward,churn,loss,split,silence,one-way,skew"},

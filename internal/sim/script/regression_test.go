@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/internal/sim/script"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // In this history a member that had rarely called a dead endpoint suddenly sends it a burst. It must
@@ -17,6 +18,7 @@ func TestBurstDuringSharedOutageIsRejected(t *testing.T) {
 // In these histories a server pauses for 0.4 s every 3 s. The queue that a pause leaves drains by
 // itself, so the cluster must not throttle calls.
 func TestPauseIsNotOverload(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	for _, seed := range []uint64{2610, 2825, 3019} {
 		if _, err := attempt(script.Random(seed)); err != nil {
 			t.Errorf("seed %d: %v", seed, err)

@@ -41,6 +41,7 @@ func (r *recorder) Delivered(w *sim.World, m *sim.Member, data []byte) {
 
 // TestReplay checks that a script gives the same history to the byte each time that it is run.
 func TestReplay(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	seeds := uint64(1)
 	if testenv.Slow() {
 		seeds = 8

@@ -99,7 +99,7 @@ func (t *tally) String() string {
 // TestSoak runs random histories and checks all guarantees. The environment variable SEEDS sets the
 // number of histories, and START the first seed. Calls wait in the histories with odd seeds.
 func TestSoak(t *testing.T) {
-	seeds, start := 10, 1
+	seeds, start := testenv.Size(2, 10), 1
 	if testenv.Slow() {
 		seeds = 150
 	}

@@ -49,6 +49,7 @@ func (x *attempts) Sent(w *sim.World, m *sim.Member, _ int, a *sim.Attempt) {
 // as standalone members under local rules. The test sets the budgets' burst, whose default depends
 // on the cluster, and disables the base rate, which exists only in a cluster.
 func TestIsolatedMembers(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	decideAlike(t, budget.Rules{Burst: 5, BaseRate: -1}, 0, func(s script.Script) script.Script {
 		s = slices.DeleteFunc(honest(s), func(l script.Line) bool { return l.Name == "network" })
 		for i := range s {
@@ -68,6 +69,7 @@ func TestShadow(t *testing.T) { decideAlike(t, budget.Rules{}, math.MaxInt, hone
 // every attempt. Members without a cluster are in shadow mode if the others are not, so that they
 // go by local rules.
 func decideAlike(t *testing.T, rules budget.Rules, shadow int, edit func(script.Script) script.Script) {
+	testenv.ThoroughOnly(t)
 	t.Helper()
 	refused, retries, throttled := 0, 0, 0
 	seeds := uint64(10)

@@ -2,7 +2,7 @@
 // tests beside timing-sensitive ones, repeats tests that fail on an overloaded machine, and reports
 // whether the race detector is on.
 //
-//	go test ./...                        # a small sample of each expensive table
+//	go test ./...                        # a small sample of the expensive tests
 //	THOROUGH=1 go test ./...             # the larger samples of .ci/run
 //	SLOW=1 go test -timeout 30m ./...    # all tests, as in .ci/soak
 //
