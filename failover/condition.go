@@ -68,3 +68,8 @@ func (l *retryLoop) checkRetryAt(ctx context.Context, t *target, to *call.Route)
 func (r *endpointTable) anyHealthy() bool {
 	return slices.ContainsFunc(r.targets, func(t *target) bool { return !t.disabled && t.Clean() })
 }
+
+// anyMayRecover reports whether any endpoint fails in a way that waiting can cure.
+func (r *endpointTable) anyMayRecover() bool {
+	return slices.ContainsFunc(r.targets, func(t *target) bool { return !t.disabled && !t.Clean() && !t.LastError(clock.Now()).Hopeless })
+}

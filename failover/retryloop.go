@@ -159,6 +159,9 @@ func (l *retryLoop) goesOn(ctx context.Context, r *attemptResult) bool {
 func (l *retryLoop) record(ctx context.Context, r *attemptResult) {
 	c := l.at.condition(l.Limits.Timeout)
 	c.Settled = c.Settled || r.Err == errUnresolved
+	if r.Kind == attempts.Hopeless && r.Mark.Hopeless && l.anyMayRecover() {
+		r.Kind = attempts.Unreachable // waiting is pointless only for this endpoint
+	}
 	open, _ := r.Err.(*breaker.OpenError)
 	if l.step.For != balancer.Diverted {
 		l.lastRefusal = open
