@@ -13,7 +13,8 @@ import (
 // a Transport does.
 //
 // A program may install the owner of a Default as http.DefaultTransport, also inside wrappers. The
-// first request then comes back, and the Default returns to the transport that it began with.
+// Default then keeps the transport that it began with. If a closure hides the loop, that shows only
+// when the first request comes back.
 type Default struct {
 	adapt   func(http.RoundTripper) http.RoundTripper
 	initial choice
@@ -58,10 +59,35 @@ func (d *Default) choose() *choice {
 	global, c := http.DefaultTransport, d.latest.Load()
 	// Comparing the interfaces would panic for a function type, which many mocks have.
 	if reflect.ValueOf(global) != reflect.ValueOf(c.global) {
-		c = &choice{global: global, use: d.adapt(global), mayLoop: true}
+		c = &choice{global: global, use: d.initial.use}
+		if !d.isWithin(reflect.ValueOf(global), map[uintptr]bool{}) {
+			c.use, c.mayLoop = d.adapt(global), true
+		}
 		d.latest.Store(c)
 	}
 	return c
+}
+
+// isWithin reports whether v leads to d through struct fields that are RoundTrippers.
+func (d *Default) isWithin(v reflect.Value, seen map[uintptr]bool) bool {
+	switch v.Kind() {
+	case reflect.Interface:
+		return d.isWithin(v.Elem(), seen)
+	case reflect.Pointer:
+		if seen[v.Pointer()] || v.Type() == reflect.TypeFor[*Default]() || v.Type() == reflect.TypeFor[*http.Transport]() {
+			return v.Pointer() == reflect.ValueOf(d).Pointer()
+		}
+		seen[v.Pointer()] = true
+		return d.isWithin(v.Elem(), seen)
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if f := v.Field(i); f.Type().Implements(reflect.TypeFor[http.RoundTripper]()) && d.isWithin(f, seen) {
+				return true
+			}
+		}
+	default:
+	}
+	return false
 }
 
 // visit records in a context that a request has passed a Default, which is the key.
