@@ -3,51 +3,57 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
+	"sync"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// chaos applies settings.chaos to the cluster in the middle of the stall: a member crashes, the
-// aggregator whose verdict is in force crashes, or a new member joins. It calls drive to start the
-// calls of a new member.
-func chaos(ctx context.Context, r *run, s settings, start time.Time, note func(string, ...any), drive func(member int)) {
-	if len(s.chaos) == 0 || testbed.Sleep(ctx, time.Until(start.Add(s.stallAt+s.stall/2))) != nil {
+// applyChaos applies settings.chaos to the cluster in the middle of the stall: a member crashes, the
+// aggregator whose verdict is in force crashes, or a new member joins. It returns when the new
+// members have made their calls.
+func (d *demo) applyChaos(ctx context.Context, w io.Writer) {
+	if len(d.chaos) == 0 || testbed.Sleep(ctx, time.Until(d.start.Add(d.stallAt+d.stall/2))) != nil {
 		return
 	}
-	for _, what := range s.chaos {
+	var drivers sync.WaitGroup
+	defer drivers.Wait()
+	r := d.runs[withCluster]
+	for _, what := range d.chaos {
+		living := r.living()
 		switch what {
 		case "kill-member":
-			for i, c := range r.clients {
-				t := c.(*groupClient)
-				if !r.dead[i] && t.self() != t.state().Evidence.Steward {
-					r.kill(i)
-					note("killed member %d", i)
+			for _, p := range living {
+				if p.cluster.Health().Name != p.aggregator() {
+					p.kill()
+					fmt.Fprintf(w, "killed member %d\n", p.number)
 					break
 				}
 			}
 		case "kill-steward":
-			aggregator := ""
-			for i, c := range r.clients {
-				if !r.dead[i] {
-					aggregator = c.(*groupClient).state().Evidence.Steward
-				}
-			}
-			for i, c := range r.clients {
-				if !r.dead[i] && c.(*groupClient).self() == aggregator {
-					r.kill(i)
-					note("killed member %d, the aggregator whose verdict was in force", i)
+			for _, p := range living {
+				if p.cluster.Health().Name == living[len(living)-1].aggregator() {
+					p.kill()
+					fmt.Fprintf(w, "killed member %d, the aggregator whose verdict was in force\n", p.number)
+					break
 				}
 			}
 		case "join":
-			if err := r.join(ctx); err != nil {
-				note("join: %v", err)
+			p, err := r.join(ctx)
+			if err != nil {
+				fmt.Fprintln(w, "join:", err)
 				continue
 			}
-			note("a new member joined")
-			drive(len(r.clients) - 1)
+			fmt.Fprintln(w, "a new member joined")
+			drivers.Go(func() { r.drive(ctx, d.settings, p, time.Since(d.start)) })
 		}
 	}
+}
+
+// aggregator returns the member whose verdict on the stalled server is in force at a replica.
+func (p *replica) aggregator() string {
+	return p.clients[stallIncident].(*groupClient).state().Evidence.Steward
 }
 
 // checkChaos returns an error if a kind of chaos is unknown.

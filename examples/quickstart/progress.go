@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -9,66 +10,71 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// progressInterval is the time between two lines of progress.
-const progressInterval = time.Second
+// showProgress prints an introduction, and then a line about the latest incident in each second.
+func (d *demo) showProgress(ctx context.Context, w io.Writer) {
+	fmt.Fprintf(w, `%d replicas make %.0f calls a second to servers that can handle %.0f. An attempt times out
+after %g s, and a call after %g s. Each strategy makes the same calls to its own servers:
 
-// progress prints the state of each strategy during the incident.
-type progress struct {
-	w        io.Writer
-	interval time.Duration
-}
-
-// begin prints an introduction, and the header of the table that show continues.
-func (p *progress) begin(runs []*run, s settings) {
-	fmt.Fprintf(p.w, `%d clients send %.0f requests per second to a server with a capacity of %.0f.
-After %g s, the server stalls for %g s. %d strategies make the same calls,
-each to its own server:
-
-`, s.members, s.load*s.capacity, s.capacity, s.stallAt.Seconds(), s.stall.Seconds(), len(runs))
-	head := fmt.Sprintf("%14s", "")
-	for _, r := range runs {
-		fmt.Fprintf(p.w, "  %-14s %s\n", r.title, r.about)
-		head += fmt.Sprintf("%16s", r.title)
+`, d.members, d.load*d.capacity, d.capacity, attemptTimeout.Seconds(), callTimeout.Seconds())
+	upper, lower := fmt.Sprintf("%10s", ""), fmt.Sprintf("%10s", "")
+	for _, r := range d.runs {
+		fmt.Fprintf(w, "  %-20s %s\n", r.title, r.about)
+		first, rest, _ := strings.Cut(r.title, " ")
+		upper += fmt.Sprintf("%12s", first)
+		lower += fmt.Sprintf("%12s", rest)
 	}
-	fmt.Fprintf(p.w, "\nRequests per second at the server, and the share of calls that succeed:\n\n%s\n", head)
+	fmt.Fprintln(w, "\nEach cell is one second: requests at the faulty server / calls that succeeded.")
+
+	all, shown := incidents(d.settings), -1
+	for now := time.Second; now <= d.traffic(); now += time.Second {
+		if testbed.Sleep(ctx, time.Until(d.start.Add(now))) != nil {
+			return
+		}
+		if next := shown + 1; next < len(all) && all[next].traffic.from < now {
+			shown = next
+			in := all[shown]
+			fmt.Fprintf(w, "\n%s for %g s.\n%s  shared retry\n%s  budget\n", in.about, (in.fault.to - in.fault.from).Seconds(), upper, lower)
+		}
+		fmt.Fprintln(w, d.progressLine(shown, period{now - time.Second, now}))
+	}
+	fmt.Fprint(w, "\nWaiting for the last calls.\n\n")
 }
 
-// show writes a line about the last second.
-func (p *progress) show(runs []*run, s settings, now time.Duration) {
-	phase := ""
-	switch middle := now - time.Second/2; {
-	case middle >= s.stallAt+s.stall:
-		phase = "is back"
-	case middle >= s.stallAt:
-		phase = "STALLS"
+func (d *demo) progressLine(incident int, second period) string {
+	clustered := d.runs[withCluster]
+	v, state := clustered.services[incident], ""
+	if v.fault.contains((second.from + second.to) / 2) {
+		state = "DOWN"
 	}
 	var line strings.Builder
-	fmt.Fprintf(&line, "%3.0f s  %-7s", now.Seconds(), phase)
-	for _, r := range runs {
-		rate, ok := r.recent(now)
-		fmt.Fprintf(&line, "%9.0f  %3.0f %%", rate, 100*ok)
+	fmt.Fprintf(&line, "%3.0f s %-4s", second.to.Seconds(), state)
+	for _, r := range d.runs {
+		requests, successes := r.services[incident].activity(second)
+		fmt.Fprintf(&line, "%7d /%3d", requests, successes)
 	}
-	fmt.Fprintln(p.w, line.String())
+	return line.String() + clustered.sharedBudget(v.service)
 }
 
-// note prints an event on a separate line.
-func (p *progress) note(format string, args ...any) { fmt.Fprintf(p.w, format+"\n", args...) }
-
-// recent describes the last second: the requests that reached the server, and the share of the
-// calls that ended in success.
-func (r *run) recent(now time.Duration) (rate, ok float64) {
-	const window = time.Second
-	rate = float64(testbed.Count(r.queue.Arrived(), now-window, now))
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	ended, good := 0.0, 0.0
-	for i := len(r.calls) - 1; i >= 0 && r.calls[i].due > now-6*window; i-- {
-		if c := &r.calls[i]; c.done > now-window {
-			ended++
-			if c.ok {
-				good++
+// sharedBudget describes the fleet's retry budget for a service, if a member knows it.
+func (r *run) sharedBudget(service string) string {
+	for _, p := range r.living() {
+		for _, b := range p.cluster.Budgets() {
+			if b.Service == service && b.Fleet.Members > 0 {
+				return fmt.Sprintf("  %2.0f tokens", b.Fleet.Tokens)
 			}
 		}
 	}
-	return rate, good / max(ended, 1)
+	return ""
+}
+
+// activity counts the requests that reached the primary in a period, and the calls that succeeded.
+func (v *service) activity(p period) (requests, successes int) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, c := range v.calls {
+		if c.ok && p.contains(c.done) {
+			successes++
+		}
+	}
+	return testbed.Count(v.arrived, p.from, p.to), successes
 }
