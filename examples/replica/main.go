@@ -1,3 +1,5 @@
+// Command replica is a minimal program with a cluster. Start it twice, and give the second process
+// the address that the first one logs. docs/tutorial.md adds metrics and the console.
 package main
 
 import (
@@ -27,7 +29,6 @@ func main() {
 		Endpoints: []failover.Endpoint{{Name: "primary", URL: "http://127.0.0.1:7980"}},
 		Cluster:   cluster, // optional: without it, decisions use only local evidence
 		Retry:     retry.Policy{AttemptTimeout: time.Second},
-		Queue:     failover.QueueConfig{MaxWait: 10 * time.Second},
 	})
 	if err != nil {
 		log.Fatal(err)
