@@ -62,7 +62,8 @@ type PerHostConfig struct {
 // A host gets its own service name if it is in Hosts, is one of the first 8 that are called, or is
 // one of the first 24 others that reach 100 requests. Only these hosts share their state with the
 // Cluster, appear in the log, and have their own metric labels. All other hosts are protected by
-// this process alone, and metrics count them together as the service "other_hosts".
+// this process alone, and metrics count them together as the service "other_hosts". A host that
+// gets its name at its 100th request starts with a new breaker, budget and wait queue.
 type PerHost struct {
 	base  http.RoundTripper
 	fixed map[origin]*Transport // of Hosts and Groups

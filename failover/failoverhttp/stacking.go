@@ -110,7 +110,8 @@ const (
 	claimsSome // the wrapper chooses, for example by the path
 )
 
-// delegate sends a request unguarded, because a transport below has claimed all earlier ones.
+// delegate sends a request unguarded, because a transport below has claimed all earlier ones. Until
+// it has learned that, t's own timeout, hedging and metrics apply as well.
 func (t *Transport) delegate(r *http.Request) (*http.Response, error) {
 	h := &handoff{from: t}
 	resp, err := h.send(r.WithContext(r.Context()))

@@ -12,6 +12,7 @@ import (
 // context.DeadlineExceeded to the transport and its instrumentation. ctx cannot have the timeout as
 // its deadline, because a response body or a stream may last longer. It is canceled instead, which
 // a client span would report as a cancellation. loop is the retry loop's context for the attempt.
+// A context that is derived from the result costs a goroutine while it lives.
 func ExposeTimeout(ctx, loop context.Context) context.Context {
 	return &timeoutContext{Context: ctx, loop: loop}
 }
