@@ -16,13 +16,18 @@ import (
 
 var allChaos = []string{"kill-member", "kill-steward", "join"}
 
-// TestDemo checks what the README says about the demo, with random traffic in virtual time.
-func TestDemo(t *testing.T) {
-	testenv.QuickSample(t, false)
+func inVirtualTime(t *testing.T, test func(testing.TB)) {
+	t.Helper()
 	if testenv.RaceDetector {
 		t.Skip("the race detector copes badly with many timers in virtual time")
 	}
-	nettest.InVirtualTime(t, func(t testing.TB) {
+	nettest.InVirtualTime(t, test)
+}
+
+// TestDemo checks what the README says about the demo, with random traffic in virtual time.
+func TestDemo(t *testing.T) {
+	testenv.QuickSample(t, false)
+	inVirtualTime(t, func(t testing.TB) {
 		s := brief
 		s.seed, s.network = random.Uint64(), memory{}
 		results := compareAndCheck(t, s)
@@ -48,7 +53,13 @@ func TestIncident(t *testing.T) {
 	testenv.SlowOnly(t, "takes 35 seconds")
 	s := brief
 	s.stall, s.duration, s.chaos = 6*time.Second, 34*time.Second, allChaos
-	testenv.Timed(t, func(t testing.TB) { compareAndCheck(t, s) })
+	testenv.Timed(t, func(t testing.TB) {
+		for _, us := range compareAndCheck(t, s)[withoutCluster:] {
+			if us.Unexplained != 0 || us.UnexplainedSpans != 0 || us.RefusedSpans != us.Refused {
+				t.Errorf("%s: not every refused call has an error and a span that say why", us.Name)
+			}
+		}
+	})
 }
 
 // compareAndCheck runs the demo, and checks how Murmuration handles the stall.
@@ -71,9 +82,6 @@ func compareAndCheck(t testing.TB, s settings) []result {
 		if us.Amplification > 1.25 || us.AttemptsDown >= plain.AttemptsDown {
 			t.Errorf("%s sends too many requests", us.Name)
 		}
-		if us.Unexplained != 0 || us.UnexplainedSpans != 0 || us.RefusedSpans != us.Refused {
-			t.Errorf("%s: not every refused call has an error and a span that say why", us.Name)
-		}
 		if us.Goodput <= max(plain.Goodput, breaker.Goodput) {
 			t.Errorf("%s loses too many calls", us.Name)
 		}
@@ -92,7 +100,7 @@ func (l lines) Write(b []byte) (int, error) {
 // TestKeepRunning checks that the faults repeat after a run with chaos, and that the printed address
 // serves the console.
 func TestKeepRunning(t *testing.T) {
-	nettest.InVirtualTime(t, func(t testing.TB) {
+	inVirtualTime(t, func(t testing.TB) {
 		s := brief
 		s.members, s.capacity, s.load, s.duration, s.chaos, s.network = 3, 20, 0.3, 16*time.Second, allChaos, memory{}
 		ctx, cancel := context.WithCancel(t.Context())

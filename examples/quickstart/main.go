@@ -24,6 +24,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"strings"
 	"time"
 )
@@ -51,6 +52,7 @@ func main() {
 	}
 	s.stallAt = 2 * time.Second
 
+	debug.SetGCPercent(300) // Each collection scans thousands of waiting calls, and delays the others.
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	err := present(ctx, s, *asJSON, *keep)
 	stop()
