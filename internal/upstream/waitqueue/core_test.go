@@ -238,7 +238,9 @@ func TestLastingOverload(t *testing.T) {
 		arrivals   int // for each call that is served
 		notBefore  time.Duration
 		overloaded bool
+		stalls     bool // every third second, nothing has succeeded for 300 ms
 	}{
+		{name: "short stalls", arrivals: 2, stalls: true, overloaded: true, notBefore: DefaultMaxOutage},
 		{name: "twice the capacity", arrivals: 2, overloaded: true, notBefore: DefaultMaxOutage},
 		{name: "a pool of workers", backlog: 500, arrivals: 1},
 		{name: "a burst", backlog: 900},
@@ -249,6 +251,10 @@ func TestLastingOverload(t *testing.T) {
 			r.fill(tc.backlog, limited)
 			for r.now < start+20*time.Second && !r.main.overloaded {
 				r.fill(tc.arrivals, limited)
+				if tc.stalls && (r.now-start)%(3*time.Second) == 0 {
+					r.markDown(r.now-300*ms, DefaultMaxOutage)
+					r.Succeeded(r.now, nil, Success{})
+				}
 				r.release(r.now, &r.main, 1)
 				r.main.served++
 				r.advance(40 * ms)

@@ -64,7 +64,7 @@ func (q *Core) endOutage(now time.Duration) {
 	q.upSince, q.expected, q.fastest = now, 0, math.MaxInt64
 	q.downtime = max(min(now-q.downSince+q.carried, q.outageLimit()-minOutageWait), 0)
 	for _, l := range []*lane{&q.main, &q.backoff} {
-		if l.restartGrowth(now); len(l.calls) == 0 {
+		if len(l.calls) == 0 {
 			continue
 		}
 		oldest := slices.MinFunc(l.calls, func(a, b *Call) int { return cmp.Compare(a.since, b.since) })
