@@ -152,7 +152,7 @@
 //
 // # Cost
 //
-// While no SDK is installed, the hooks allocate nothing and take about 80 ns per call. Metrics add
+// While no SDK is installed, the hooks allocate nothing. Metrics add
 // one allocation per attempt. The cost of spans depends on the SDK.
 //
 // [Metrics]: https://github.com/murmuration-go/murmuration/blob/main/docs/telemetry.md#metrics

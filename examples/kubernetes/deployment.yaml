@@ -66,7 +66,7 @@ spec:
           readinessProbe: # must not depend on the cluster, because a standalone member works
             httpGet: {path: /ready, port: http}
           resources: # no CPU limit: a throttled replica decides late, and its reports get less weight
-            requests: {cpu: 100m, memory: 64Mi} # your service's own needs; gossip adds under 1 % of a core
+            requests: {cpu: 100m, memory: 64Mi} # your service's own needs; benchmarks/README.md has what gossip adds
           volumeMounts:
             - {name: gossip, mountPath: /etc/gossip, readOnly: true}
       volumes:

@@ -20,7 +20,7 @@ import (
 const MaxHeld = 256
 
 // verificationsPerSecond limits the signature checks of gossiped overrides, after a burst of as
-// many as a member can hold. A check takes about 80 µs, and anyone with the gossip key can send any
+// many as a member can hold. A check is expensive, and anyone with the gossip key can send any
 // number of overrides.
 const verificationsPerSecond = 50
 

@@ -15,11 +15,11 @@ import (
 
 var (
 	firstSeed = flag.Uint64("seed", 1, "the seed of the first world")
-	worlds    = flag.Uint64("worlds", 120, "the number of worlds")
+	worlds    = flag.Uint64("worlds", testenv.Size[uint64](12, 120), "the number of worlds")
 	only      = flag.String("only", "", "run only the worlds whose description matches this regular expression")
 )
 
-// confirmations is how often a loss must repeat. The library's jitter is not seeded.
+// confirmations is how often a loss must repeat. Each run draws different jitter.
 const confirmations = 3
 
 func TestMain(m *testing.M) {

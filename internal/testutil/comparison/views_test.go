@@ -160,7 +160,7 @@ func (v *views) Handle(_ context.Context, line slog.Record) error {
 func TestViewsOfLostCalls(t *testing.T) {
 	skipWithRaceDetector(t)
 	faults := []fault{unavailable, hang, refused, throttled, lossy}
-	for i := range max(*worlds/6, 1) {
+	for i := range max(*worlds/6, min(*worlds, uint64(len(faults)))) {
 		w := draw(*firstSeed + i)
 		w.fault, w.topology, w.lasts, w.rate = faults[w.seed%uint64(len(faults))], single, 90*time.Second, min(w.rate, 20)
 		if w.fault == lossy {

@@ -88,7 +88,7 @@ func TestOptionsTable(t *testing.T) {
 		i := slices.IndexFunc(types, func(d declared) bool {
 			return !isInternal(d.folder) && filepath.Base(d.folder)+"."+d.name == o.name
 		})
-		fmt.Fprintf(&tables, "### [%s](https://pkg.go.dev/%s/%s#%s)\n\n", o.name, module, types[i].folder, types[i].name)
+		fmt.Fprintf(&tables, "### [%s](../%s)\n\n", o.name, types[i].folder)
 		var rows [][2]string // names, and their default
 		for _, f := range types[i].spec.Type.(*ast.StructType).Fields.List {
 			doc := strings.Join(strings.Fields(f.Doc.Text()), " ")
