@@ -54,7 +54,13 @@ func TestIncident(t *testing.T) {
 	s := brief
 	s.stall, s.duration, s.chaos = 6*time.Second, 34*time.Second, allChaos
 	testenv.Timed(t, func(t testing.TB) {
-		for _, us := range compareAndCheck(t, s)[withoutCluster:] {
+		results := compareAndCheck(t, s)
+		// The factor by which fewer requests reach the stalled server than with plain retries.
+		for strategy, fewer := range map[int]int{withoutCluster: 3, withCluster: 4} {
+			us := results[strategy]
+			if us.Amplification > 1.05 || fewer*us.AttemptsDown > results[withRetries].AttemptsDown || us.RecoveryS == nil {
+				t.Errorf("%s sends too many requests, or does not recover", us.Name)
+			}
 			if us.Unexplained != 0 || us.UnexplainedSpans != 0 || us.RefusedSpans != us.Refused {
 				t.Errorf("%s: not every refused call has an error and a span that say why", us.Name)
 			}
