@@ -346,7 +346,7 @@ func (r *replica) checkErrorsAndSpans(k *incidentKind) {
 		switch failed := s.Status().Code == codes.Error; {
 		case s.Name() == "call payments" && failed && value("murmuration.attempt_count") == "0":
 			inSpans[value("murmuration.decided_by")]++
-			if text := s.Status().Description; !strings.HasPrefix(text, "breaker: call to payments/eu refused") || strings.Contains(text, "; aggregator ") {
+			if text := s.Status().Description; !strings.HasPrefix(text, "breaker: call to payments/eu refused") || strings.Contains(text, "; aggregator ") || strings.Contains(text, "last error") {
 				r.tb.Errorf("the span of a rejected call says %q", text)
 			}
 		case s.Name() == "call payments" && failed && k.cause == failover.CauseUnresponsive, s.Name() == "attempt payments/eu" && failed:
