@@ -142,7 +142,7 @@ spec:
               {{ $labels.murmuration_fault | reReplaceAll "^fails$" "failing" | reReplaceAll "^hangs$" "unresponsive" }}
               on {{ $value }} pod{{ if gt $value 1.0 }}s{{ end }}; calls go to the other pods
         - alert: MurmurationNoMetrics # without metrics, no other alert can fire
-          expr: absent(murmuration_cluster_mode_ratio)
+          expr: absent(murmuration_cluster_mode_ratio) and absent(murmuration_service_impact_ratio)
           for: 5m
           labels: {severity: ticket}
           annotations:

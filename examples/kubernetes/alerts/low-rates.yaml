@@ -1,10 +1,11 @@
 # Three services lose 7, 2 and 0.5 % of their calls to 429, which the histogram counts as successes.
+# Their caller has no cluster.
 rule_files: [rules.yaml]
 evaluation_interval: 5s
 tests:
   - interval: 5s
     input_series:
-      - {series: 'murmuration_cluster_mode_ratio{instance="a",murmuration_mode="coordinated"}', values: '1x200'}
+      - {series: 'murmuration_service_impact_ratio{instance="a",murmuration_impact="succeeding",murmuration_service="half"}', values: '1x200'}
       - {series: 'murmuration_client_call_duration_seconds_count{instance="a",murmuration_service="seven"}', values: '0+200x200'}
       - {series: 'murmuration_client_call_duration_seconds_count{instance="a",murmuration_service="two"}', values: '0+200x200'}
       - {series: 'murmuration_client_call_duration_seconds_count{instance="a",murmuration_service="half"}', values: '0+200x200'}
