@@ -1,7 +1,6 @@
 package failover_test
 
 import (
-	"runtime"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -11,8 +10,5 @@ import (
 
 func TestMain(m *testing.M) {
 	testenv.ReduceGC()
-	if !testenv.Thorough() && !testenv.RaceDetector {
-		runtime.GOMAXPROCS(1) // in virtual time, more threads mostly wake each other
-	}
 	goleak.VerifyTestMain(m)
 }
