@@ -41,6 +41,9 @@ type Config struct {
 
 	// Safe restricts each member of a cluster to the usage that the aggregators have acknowledged.
 	// More calls have to wait, but the limit holds even if demand rises just as the network fails.
+	//
+	// In a partition it holds for about five minutes. After that each side has the whole limit,
+	// because a lasting partition cannot be told from a crash of the other members.
 	Safe bool
 
 	// MaxWait is how long a call may wait for quota. A call that would have to wait longer is
