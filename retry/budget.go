@@ -82,6 +82,10 @@ type BudgetConfig struct {
 	// PerSecond is the most retries per second that all members together make, however many tokens
 	// they have earned. A fifth of it may be spent at once. The default is no such limit. A member
 	// that cannot reach the aggregators keeps to an equal share of it.
+	//
+	// The limit includes the retries of Policy.KeepTrying, which wait for their turn. If the fleet
+	// has no tokens for them, each member uses an equal share of the unused rate, with a burst of at
+	// least one retry.
 	PerSecond float64
 
 	// Hooks are called when the budget is created, and when tokens move.

@@ -24,8 +24,9 @@ type Policy struct {
 	// KeepTrying makes Do and Value go on until the context ends, where they would otherwise give
 	// up because the default number of attempts is used up, the Budget is empty, or a breaker
 	// rejects the attempt. From then on they make one attempt after each backoff, which grows from
-	// 250 ms (or BaseDelay, if that is longer) to MaxDelay. Such an attempt costs no token, and may
-	// probe an open breaker early unless that has an OpenTimeout.
+	// 250 ms (or BaseDelay, if that is longer) to MaxDelay. Such an attempt needs no earned token,
+	// and may probe an open breaker early unless that has an OpenTimeout. If the Budget has a
+	// PerSecond, each retry also waits until that limit has room for it.
 	//
 	// While the cluster or an operator has turned retries off for the Budget, the call only waits.
 	// Errors that are not retryable still end the call, and so does a MaxAttempts that you set. A

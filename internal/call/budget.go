@@ -141,6 +141,27 @@ func (l *Loop) payFromFleet(ctx context.Context, v *View, held time.Duration) bo
 	return true
 }
 
+// payPerSecond charges an attempt by KeepTrying to the limit per second, and reports whether that has
+// room for it. The attempt must not depend on earned tokens alone: a process whose calls are all
+// waiting earns none, so they would wait for ever.
+func (l *Loop) payPerSecond(ctx context.Context, v *View) bool {
+	b := l.Policy.Budget
+	if b == nil || b.PerSecond() == 0 {
+		return true
+	}
+	if l.Sent == 0 {
+		return true // This is still the first attempt.
+	}
+	if b.Pooled() { // The fleet's tokens go where the demand is, so they come before an equal share.
+		token, ok, _ := b.borrow(ctx, l.Wanted(v, l.Terms.InRetry()), min(maxTokenWait, v.remaining()/2))
+		if ok {
+			l.Token = token
+			return true
+		}
+	}
+	return b.TakeSpare(clock.Now())
+}
+
 // reportWithheld tells the cluster and the hook of a retry that was not made for the given reason.
 func (l *Loop) reportWithheld(ctx context.Context, why error, v *View, held time.Duration) {
 	switch b := l.Policy.Budget; {

@@ -19,7 +19,7 @@ const (
 	holdInterval = 100 * time.Millisecond
 
 	// keepTryingBase is the base of the backoff under KeepTrying, unless BaseDelay is longer. These
-	// attempts cost no token, so only the backoff limits their load.
+	// attempts need no earned token, so only the backoff and PerSecond limit their load.
 	keepTryingBase = 250 * time.Millisecond
 )
 

@@ -157,16 +157,35 @@ func (l *Loop) resume(ctx context.Context, look func() View, wasDown bool, held 
 	return l.Sent == 0 || v.Mode != coord.RetryNone && l.payLocally(&v) && l.payFromFleet(ctx, &v, held)
 }
 
-// keepTrying waits for the delay of a Step, and then for as long as retries are off. In a
-// shared outage the call goes on only if a breaker paces it, or as the probe of this process.
+// keepTrying waits for the delay of a Step, and then until the cluster and the limit per second
+// allow an attempt.
 func (l *Loop) keepTrying(ctx context.Context, step *Step, look func() View) bool {
-	for next := *step; l.wait(ctx, &next, nil); next = (Step{Do: Hold, Delay: keepTryingBase}) {
+	for l.wait(ctx, step, nil) {
 		v := l.view(ctx, look)
-		if v.Down && (l.rejected() || l.Policy.Budget.claimProbe(v.Now)) || !v.Down && (l.Sent == 0 || v.Mode != coord.RetryNone) {
-			return true
+		if !l.mayKeepTrying(&v) {
+			step = &Step{Do: Hold, Delay: keepTryingBase}
+			continue
 		}
+		paid := l.payPerSecond(ctx, &v)
+		if paid {
+			return ctx.Err() == nil // it may have ended during a request for tokens
+		}
+		// Without jitter, calls that ask at the same instant would leave most of the rate unused.
+		step = &Step{Do: Hold, Delay: v.upperHalf(2 * keepTryingBase)}
 	}
 	return false
+}
+
+// mayKeepTrying reports whether the cluster allows an attempt by KeepTrying. In a shared outage the
+// call goes on only if a breaker paces it, or if it can claim the probe of this process.
+func (l *Loop) mayKeepTrying(v *View) bool {
+	if !v.Down {
+		return l.Sent == 0 || v.Mode != coord.RetryNone
+	}
+	if l.rejected() {
+		return true
+	}
+	return l.Policy.Budget.claimProbe(v.Now)
 }
 
 // fail reports why the call ends, after it has been held for so long.

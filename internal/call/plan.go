@@ -62,7 +62,7 @@ const (
 	Retry                    // take a token, wait for Delay, and make the next attempt
 	Queue                    // wait in the queue with Request
 	Hold                     // wait for Delay, and then ask the cluster again
-	KeepTrying               // wait for Delay, and make the next attempt without a token
+	KeepTrying               // wait for Delay and for the limit per second, and make the next attempt
 )
 
 // Step is the decision of Plan.
@@ -131,7 +131,7 @@ func Plan(l *Limits, s *State, v *View) Step {
 	}
 
 	// 9. KeepTrying goes on until the deadline. While retries are off, the call only waits; in a
-	// shared outage one call at a time probes.
+	// shared outage one call at a time probes. Each retry also waits for the limit per second.
 	if l.KeepTrying && max(int(s.Sent), 1) < l.Sends && temporary(l, s) {
 		delay, ok := keepTryingDelay(l, s, v)
 		if ok {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // burstSeconds is how many seconds' worth of Rules.PerSecond may be spent at once.
@@ -16,18 +17,41 @@ func (b *Budget) PerSecond() float64 { return b.rules.Load().perSecond }
 // withinRate applies Rules.PerSecond to a retry that the local bucket has paid for, and refunds the
 // token if the retry exceeds it. A member that is cut off keeps to an equal share of the limit.
 func (b *Budget) withinRate(now time.Duration, t Token) bool {
-	r := b.rules.Load()
-	if r.limiter == nil {
-		return true
-	}
-	at := time.Unix(0, int64(now))
-	share := r.perSecond / float64(max(r.maxMembers, b.shared.ClusterSize().Peak(now), 1))
-	r.limiter.SetRate(at, share, burstAt(share))
-	if r.limiter.AllowN(at, 1) {
+	if b.takeShare(now, coord.FleetBudget{}) {
 		return true
 	}
 	b.Refund(t)
 	return false
+}
+
+// TakeSpare reports whether Rules.PerSecond has room for a retry that needs no earned token, and
+// takes that room. Without such a limit it returns true.
+//
+// The aggregators grant only tokens that were earned, and none in an outage. A pooled budget
+// therefore takes an equal share of the rate that the fleet's paid retries leave unused.
+func (b *Budget) TakeSpare(now time.Duration) bool {
+	var fleet coord.FleetBudget
+	if b.Pooled() {
+		fleet, _, _ = b.FleetStats(now)
+	}
+	return b.takeShare(now, fleet)
+}
+
+// takeShare takes one retry from this member's share of what the fleet leaves of Rules.PerSecond.
+func (b *Budget) takeShare(now time.Duration, fleet coord.FleetBudget) bool {
+	r := b.rules.Load()
+	if r.limiter == nil {
+		return true
+	}
+	members := max(r.maxMembers, b.shared.ClusterSize().Peak(now), fleet.Members, 1)
+	share := (r.perSecond - fleet.RetryRate) / float64(members)
+	at := time.Unix(0, int64(now))
+	if share <= 0 {
+		r.limiter.SetRate(at, 0, 1) // nothing accrues meanwhile
+		return false
+	}
+	r.limiter.SetRate(at, share, burstAt(share))
+	return r.limiter.AllowN(at, 1)
 }
 
 func newLimiter(perSecond float64) *tokenbucket.Bucket {
