@@ -69,7 +69,7 @@ func (g *Group) callPolicy(c *Config) call.Policy {
 	p.Service, p.Queue, p.Closed = g.service, g.waitQueue, g.done
 	p.HasQueue, p.MaxWait, p.MaxCalls, p.Await = true, c.Queue.MaxWait, c.Queue.MaxCalls, c.Await
 	p.OwnBudget = !cmp.Or(g.parent, g).madeBudget || b.Ratio != 0 || b.MaxRatio != 0 || b.Burst != 0 || b.Stipend != 0 || b.MaxMembers != 0
-	p.PerSecond, p.OwnBreaker = b.PerSecond > 0, c.Breaker.OpenTimeout != 0 || c.ownBreakerRule()
+	p.OwnBreaker = c.Breaker.OpenTimeout != 0 || c.ownBreakerRule()
 	p.WatchOnly, p.ActivePassive = c.watchOnly(), c.ActivePassive != nil
 	return p
 }

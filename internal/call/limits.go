@@ -49,7 +49,6 @@ type Settings struct {
 	MaxWait, Await time.Duration
 	MaxCalls       int
 	OwnBudget      bool // a setting of the retry budget other than PerSecond
-	PerSecond      bool
 	OwnBreaker     bool // the breaker's OpenTimeout, or its rule for opening
 	WatchOnly      bool
 	ActivePassive  bool
@@ -124,8 +123,11 @@ func Resolve(s *Settings, t *attempts.Terms, b *budget.Budget) Limits {
 	own, basis := t.MaxAttempts(s.MaxAttempts), s.Basis(t.Attempts)
 	l := Limits{
 		Sends: max(cmp.Or(own, unlimited), 1), Attempts: budget.MaxAttempts(own, b), Backoff: s.Backoff, Timeout: min(t.AttemptTimeout(s.Timeout), Forever/2),
-		WaitForReady: t.WaitForReady, Pays: s.OwnBudget || s.PerSecond, Unbounded: s.MaxCalls == 0,
+		WaitForReady: t.WaitForReady, Pays: s.OwnBudget, Unbounded: s.MaxCalls == 0,
 		Unrepeatable: !t.MayRepeat() || t.MaxAttempts(2) == 1, LongPoll: t.LongPoll, Class: int(t.Priority.Class),
+	}
+	if b != nil && b.PerSecond() > 0 { // another group may have configured the budget
+		l.Pays = true
 	}
 	if t.FailFast {
 		return l

@@ -44,7 +44,7 @@ func (o *Options) settings(timeout time.Duration) call.Settings {
 	b := &o.Breaker
 	s := call.Settings{
 		MaxAttempts: o.MaxAttempts, Backoff: o.Backoff, Timeout: timeout, HasQueue: true,
-		OwnBudget: o.Rules != budget.Rules{PerSecond: o.Rules.PerSecond}, PerSecond: o.Rules.PerSecond > 0,
+		OwnBudget:  o.Rules != budget.Rules{PerSecond: o.Rules.PerSecond},
 		OwnBreaker: b.OpenTimeout != 0 || b.MinRequests != 0 || b.FailureRatio != 0 || b.ConsecutiveFailures != 0,
 	}
 	if !o.Wait {
