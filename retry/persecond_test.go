@@ -41,25 +41,25 @@ func TestKeepTryingObeysPerSecond(t *testing.T) {
 	}
 	const (
 		perSecond = 4
-		calls     = 200
+		calls     = 400
 		fault     = 20 * time.Second
 	)
 	for name, tc := range map[string]struct {
 		replicas, callers int
-		succeeds          int64         // of ten attempts during the fault
+		succeeds          int64         // of ten attempts during the fault; with few, the cluster may turn retries off
 		gap               time.Duration // between two calls
 		minUse            float64       // of the limit during the fault
 	}{
 		"alone":           {replicas: 1, callers: 1, gap: fault / calls, minUse: 0.7},
 		"alone, a batch":  {replicas: 1, callers: 1, minUse: 0.7},
-		"a cluster":       {replicas: 4, callers: 4, succeeds: 3, gap: fault / calls, minUse: 0.7},
-		"one busy member": {replicas: 4, callers: 1, succeeds: 3, gap: fault / calls, minUse: 0.4},
-		"a shared outage": {replicas: 8, callers: 8, gap: 10 * time.Millisecond, minUse: 0.5},
+		"a cluster":       {replicas: 4, callers: 4, succeeds: 7, gap: fault / calls, minUse: 0.7},
+		"one busy member": {replicas: 4, callers: 1, succeeds: 7, gap: fault / calls, minUse: 0.4},
+		"a shared outage": {replicas: 8, callers: 8, gap: 5 * time.Millisecond, minUse: 0.5},
 	} {
 		t.Run(name, func(t *testing.T) {
 			nettest.InVirtualTime(t, func(t testing.TB) {
 				policies := keepTryingPolicies(t, tc.replicas, perSecond)
-				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 				defer cancel()
 				began := time.Now()
 				var sent, failed atomic.Int64
