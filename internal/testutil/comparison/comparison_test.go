@@ -1,5 +1,6 @@
-// Package comparison tests that the library loses no more calls than a simple client, in randomly
-// drawn worlds and in virtual time. README.md describes the method.
+// Package comparison tests that the library loses no more calls than a simple client, and that a
+// cluster loses fewer than separate replicas, in randomly drawn worlds and in virtual time.
+// README.md describes the method.
 package comparison
 
 import (

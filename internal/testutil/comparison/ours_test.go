@@ -14,6 +14,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
+const serviceName = "service"
+
 // ours is the fleet that uses the library. It also checks what each replica reports; see views.
 func ours(t *testing.T, w world) (clients []client) {
 	reports := make([]*views, w.replicas)
@@ -55,15 +57,20 @@ func groupConfig(w world, cluster *gossip.Cluster) failover.Config {
 		case standby:
 			e.Priority = i
 		case otherZone:
-			config.Zone, e.Zone = "zone0", fmt.Sprint("zone", i)
+			config.Zone, e.Zone = zoneName(w.zone), zoneName(i)
+		}
+		if w.setsCapacity {
+			e.Capacity = w.throughput[i]
 		}
 		config.Endpoints = append(config.Endpoints, e)
 	}
 	return config
 }
 
+func zoneName(zone int) string { return fmt.Sprint("zone", zone) }
+
 func newGroup(t *testing.T, config failover.Config) *failover.Group {
-	group, err := failover.New("service", config)
+	group, err := failover.New(serviceName, config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,22 +80,35 @@ func newGroup(t *testing.T, config failover.Config) *failover.Group {
 
 // joinCluster starts a member for each replica on a virtual network, and waits until all have met.
 func joinCluster(t *testing.T, w world, reports []*views) (members []*gossip.Cluster) {
-	ctx := network.With(t.Context(), nettest.NewVirtual(w.seed).Open)
+	virtual := nettest.NewVirtual(w.seed)
 	for i := range w.replicas {
-		m, err := gossip.Join(ctx, gossip.Config{
-			Cluster: "comparison", Bind: fmt.Sprint("127.0.0.1:", 40000+i), Seeds: []string{"127.0.0.1:40000"},
-			AllowPlaintext: true, JoinTimeout: -1, Logger: slog.New(reports[i]), Hooks: reports[i].Gossip(),
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { m.Close() })
-		members = append(members, m)
+		members = append(members, join(t, virtual, gossip.Config{
+			Bind: memberAddress(i), Seeds: []string{memberAddress(0)},
+			JoinTimeout: -1, Logger: slog.New(reports[i]), Hooks: reports[i].Gossip(),
+		}))
 	}
+	awaitMembers(members)
+	return members
+}
+
+func memberAddress(n int) string { return fmt.Sprint("127.0.0.1:", 40000+n) }
+
+func join(t *testing.T, virtual *nettest.Virtual, config gossip.Config) *gossip.Cluster {
+	config.Cluster = "comparison"
+	config.AllowPlaintext = true
+	m, err := gossip.Join(network.With(t.Context(), virtual.Open), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { m.Close() })
+	return m
+}
+
+// awaitMembers waits until all members have met.
+func awaitMembers(members []*gossip.Cluster) {
 	for _, m := range members {
-		for len(m.Members()) < w.replicas {
+		for len(m.Members()) < len(members) {
 			time.Sleep(time.Second)
 		}
 	}
-	return members
 }

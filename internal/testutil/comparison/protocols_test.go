@@ -225,16 +225,17 @@ func (funcProtocol) serve(*testing.T, *server) {}
 func (funcProtocol) plain(_ *testing.T, all servers) sender {
 	return func(ctx context.Context, host string, op operation) error {
 		s := all[host]
-		if s.faultAt(time.Now()).refuses() {
+		err := s.connect()
+		if err != nil {
 			time.Sleep(roundTrip)
-			return errRefused
+			return err
 		}
-		if s.willCrash() {
+		if crash, ok := s.nextCrash(); ok {
 			var cancel context.CancelFunc
-			ctx, cancel = context.WithDeadlineCause(ctx, s.begins, errReset)
+			ctx, cancel = context.WithDeadlineCause(ctx, crash, errReset)
 			defer cancel()
 		}
-		err := s.handle(ctx, op == checkHealth)
+		err = s.handle(ctx, op == checkHealth)
 		if err != nil && errors.Is(context.Cause(ctx), errReset) {
 			return errReset
 		}

@@ -16,6 +16,7 @@ type fleet func(*testing.T, world) []client
 // A result describes the calls of one fleet in one run.
 type result struct {
 	calls, failed int
+	early         int           // calls that began before the fault
 	servedInFault int           // calls that succeeded while the fault lasted
 	took          time.Duration // by all calls together
 	lastError     error
@@ -27,17 +28,31 @@ func (r result) losesMoreThan(other result) bool {
 	return float64(r.failed-other.failed) > 2+2*math.Sqrt(float64(r.failed+other.failed))+0.01*float64(r.calls)
 }
 
+// addSinceFault adds the counts of those calls of another result that began with the fault or later.
+func (r *result) addSinceFault(other result) {
+	r.calls += other.calls - other.early
+	for second, failed := range other.failedAt {
+		if second >= 0 {
+			r.failed += failed
+		}
+	}
+}
+
 func (r result) meanLatency() time.Duration {
 	return (r.took / time.Duration(r.calls)).Round(time.Millisecond)
 }
 
 // run runs a world in virtual time.
 func run(t *testing.T, w world, start fleet) (r result) {
+	inVirtualTime(t, func(t *testing.T) { r = drive(w, start(t, w)) })
+	return r
+}
+
+func inVirtualTime(t *testing.T, test func(*testing.T)) {
 	virtualtime.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(5 * time.Minute) }) // memberlist's goroutines end when they time out
-		r = drive(w, start(t, w))
+		test(t)
 	})
-	return r
 }
 
 // runSimple returns the result of the simple client with its best tuning.
@@ -59,7 +74,7 @@ func drive(w world, clients []client) result {
 		mu       sync.Mutex
 		inFlight sync.WaitGroup
 	)
-	r := result{calls: int(w.rate * (w.before + w.lasts + w.after).Seconds()), failedAt: map[int]int{}}
+	r := result{calls: w.calls(), failedAt: map[int]int{}}
 	random, faultBegins := stream(w.seed, "calls"), time.Now().Add(w.before)
 	pool := make(chan struct{}, int(math.Ceil(w.rate*w.median.Seconds())))
 	ownWork := seconds(float64(cap(pool))/w.rate) - w.median // what a worker does between two calls
@@ -67,11 +82,14 @@ func drive(w world, clients []client) result {
 	for n := range r.calls {
 		switch {
 		case w.traffic == steady:
-			time.Sleep(seconds(random.ExpFloat64() / w.rate))
+			time.Sleep(seconds(random.ExpFloat64() / w.rateAt(time.Since(faultBegins))))
 		case w.traffic == workers:
 			pool <- struct{}{}
 		case n > 0 && n%int(w.rate*batchInterval.Seconds()) == 0:
 			time.Sleep(batchInterval)
+		}
+		if time.Now().Before(faultBegins) {
+			r.early++
 		}
 		call, op := oneOf(random, clients...), read
 		if random.Float64() < w.writes {
@@ -88,7 +106,7 @@ func drive(w world, clients []client) result {
 				r.failed++
 				r.failedAt[int(math.Floor(began.Sub(faultBegins).Seconds()))]++
 				r.lastError = err
-			} else if since := time.Since(faultBegins); 0 <= since && since < w.lasts {
+			} else if w.inFault(time.Since(faultBegins)) {
 				r.servedInFault++
 			}
 			mu.Unlock()

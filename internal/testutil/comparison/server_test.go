@@ -7,12 +7,17 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 )
 
-const roundTrip = time.Millisecond // the time that a dial or an error response takes
+const (
+	roundTrip     = time.Millisecond       // the time that a dial or an error response takes
+	shedAfter     = 100 * time.Millisecond // the expected wait beyond which a server sheds
+	rejectionCost = 0.25                   // the share of a request's work that its rejection takes under shedsAtCost
+)
 
 var (
 	errUnavailable = errors.New("service unavailable")
@@ -29,10 +34,12 @@ type server struct {
 	distance     time.Duration
 	handlers     chan struct{}
 	listener     *listener
+	inFault      atomic.Int64 // requests and refused connections while the fault was in effect
 
 	mu           sync.Mutex
 	random       *rand.Rand
 	backlogUntil time.Time // when the last request will have passed the bottleneck
+	queued       float64   // the work that enqueue has not begun, in requests
 }
 
 // servers has the endpoints of a world by host name.
@@ -42,9 +49,13 @@ func startServers(t *testing.T, w world) servers {
 	all := servers{}
 	begins := time.Now().Add(w.before)
 	for i, host := range w.hosts() {
+		own := w
+		if w.throughput != nil {
+			own = w.sizedFor(w.throughput[i])
+		}
 		s := &server{
-			world: w, fault: none, begins: begins, ends: begins.Add(w.lasts),
-			handlers: make(chan struct{}, w.handlers), listener: newListener(), random: stream(w.seed, host),
+			world: own, fault: none, begins: begins, ends: begins.Add(w.lasts),
+			handlers: make(chan struct{}, own.handlers), listener: newListener(), random: stream(w.seed, host),
 		}
 		if i == 0 || w.fault == overload {
 			s.fault = w.fault
@@ -58,18 +69,46 @@ func startServers(t *testing.T, w world) servers {
 	return all
 }
 
+// faultAt returns the fault that is in effect. For a periodic fault, that is its current phase.
 func (s *server) faultAt(now time.Time) fault {
-	if now.Before(s.begins) || !now.Before(s.ends) {
+	since := now.Sub(s.begins)
+	switch {
+	case !s.world.inFault(since):
+		return none
+	case s.fault == flap && since%flapPeriod < flapPeriod/2:
+		return refused
+	case s.fault == blips && since%blipPeriod < blipLength:
+		return unavailable
+	case s.fault == flap, s.fault == blips:
 		return none
 	}
 	return s.fault
 }
 
-// willCrash reports whether the server has yet to break its connections.
-func (s *server) willCrash() bool { return s.fault.refuses() && time.Now().Before(s.begins) }
+// nextCrash returns when the server will next break its connections, or false if it will not.
+func (s *server) nextCrash() (time.Time, bool) {
+	since := time.Since(s.begins)
+	if since < 0 {
+		return s.begins, s.faultAt(s.begins).refuses()
+	}
+	next := s.begins.Add(since.Truncate(flapPeriod) + flapPeriod)
+	return next, s.fault == flap && next.Before(s.ends)
+}
+
+// connect returns errRefused if the server accepts no connection now.
+func (s *server) connect() error {
+	if !s.faultAt(time.Now()).refuses() {
+		return nil
+	}
+	s.inFault.Add(1)
+	return errRefused
+}
 
 // handle serves a request. It returns nil, errUnavailable, errThrottled or the error of ctx.
 func (s *server) handle(ctx context.Context, isCheck bool) error {
+	if s.faultAt(time.Now()) != none {
+		s.inFault.Add(1)
+	}
 	if !isCheck || s.world.check == deepCheck {
 		if err := s.injectFault(ctx); err != nil {
 			return err
@@ -81,12 +120,68 @@ func (s *server) handle(ctx context.Context, isCheck bool) error {
 	if err := sleep(ctx, s.distance+s.joinBacklog()); err != nil {
 		return err
 	}
+	if s.shouldShed() {
+		return s.shed()
+	}
+	switch s.world.discipline {
+	case works, sheds, shedsAtCost:
+		select {
+		case <-s.enqueue(1):
+		case <-ctx.Done():
+		}
+		return ctx.Err()
+	default:
+		return s.serveUnlessAbandoned(ctx)
+	}
+}
+
+// shouldShed reports whether the server rejects a request. At least two requests may always wait.
+func (s *server) shouldShed() bool {
+	w := &s.world
+	if w.discipline != sheds && w.discipline != shedsAtCost {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.queued > max(2, float64(w.handlers)*shedAfter.Seconds()/w.median.Seconds())
+}
+
+func (s *server) shed() error {
+	if s.world.discipline == shedsAtCost {
+		s.enqueue(rejectionCost)
+	}
+	time.Sleep(roundTrip)
+	return errUnavailable
+}
+
+// enqueue gives the handlers a share of a request's work, which no caller can cancel. The channel
+// is closed when the work is done.
+func (s *server) enqueue(share float64) <-chan struct{} {
+	done := make(chan struct{})
+	s.addQueued(share)
+	go func() {
+		s.handlers <- struct{}{}
+		s.addQueued(-share)
+		time.Sleep(s.work(share))
+		<-s.handlers
+		close(done)
+	}()
+	return done
+}
+
+func (s *server) addQueued(requests float64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.queued += requests
+}
+
+func (s *server) serveUnlessAbandoned(ctx context.Context) error {
 	select {
 	case s.handlers <- struct{}{}:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	work := s.work()
+	work := s.work(1)
 	time.AfterFunc(work, func() { <-s.handlers }) // the handler stays busy if the caller leaves
 	return sleep(ctx, work)
 }
@@ -96,7 +191,9 @@ func (s *server) injectFault(ctx context.Context) error {
 	luck := s.random.Float64()
 	s.mu.Unlock()
 	switch f := s.faultAt(time.Now()); {
-	case f == hang:
+	case f == delayed:
+		return sleep(ctx, networkDelay)
+	case f == hang, f == dropped && luck < 0.3:
 		<-ctx.Done()
 		return ctx.Err()
 	case f == throttled:
@@ -109,18 +206,23 @@ func (s *server) injectFault(ctx context.Context) error {
 	return nil
 }
 
-// work draws the time for which a request occupies a handler.
-func (s *server) work() time.Duration {
+// work draws the time for which a share of a request's work occupies a handler.
+func (s *server) work(share float64) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	factor := 1.0
+	var pause time.Duration
 	switch uptime := time.Since(s.ends); {
 	case s.faultAt(time.Now()) == slower:
 		factor = 1.75
+	case s.faultAt(time.Now()) == halfSpeed:
+		factor = 2
+	case s.faultAt(time.Now()) == stall:
+		pause = time.Until(s.ends)
 	case s.fault == coldStart && 0 <= uptime && uptime < warmUp:
 		factor = 4 - 3*uptime.Seconds()/warmUp.Seconds()
 	}
-	return seconds(factor * s.world.latency(s.random).Seconds())
+	return pause + seconds(share*factor*s.world.latency(s.random).Seconds())
 }
 
 // joinBacklog returns how long a request waits at the bottleneck of an overloaded server. That is
@@ -146,12 +248,13 @@ func (all servers) dial(_ context.Context, address string) (net.Conn, error) {
 	host, _, _ := net.SplitHostPort(address)
 	s := all[host]
 	time.Sleep(roundTrip)
-	if s.faultAt(time.Now()).refuses() {
-		return nil, errRefused
+	err := s.connect()
+	if err != nil {
+		return nil, err
 	}
 	near, far := net.Pipe()
-	if s.willCrash() {
-		time.AfterFunc(time.Until(s.begins), func() { far.Close() })
+	if crash, ok := s.nextCrash(); ok {
+		time.AfterFunc(time.Until(crash), func() { far.Close() })
 	}
 	select {
 	case s.listener.incoming <- far:

@@ -60,6 +60,25 @@ const (
 	// These are not drawn; see TestViewsOfLostCalls.
 	throttled fault = "throttled" // every request gets 429 or its equivalent
 	lossy     fault = "lossy"     // 7 % of the requests get 503
+
+	// Only drawFleet draws these.
+	stall     fault = "stall"         // the handlers stop, and later go on with their queue
+	halfSpeed fault = "half capacity" // each request occupies its handler for twice as long
+	surge     fault = "surge"         // the calls rise to surgeLoad times the capacity
+	flap      fault = "flap"          // like refused, in the first half of each flapPeriod
+	blips     fault = "blips"         // like unavailable, for a blipLength in each blipPeriod
+	delayed   fault = "delayed"       // the network adds networkDelay, whatever the load
+	dropped   fault = "dropped"       // 30 % of the requests get no response, whatever the load
+)
+
+// A discipline is what a server does with requests that find no free handler.
+type discipline string
+
+const (
+	skips       discipline = "skips"           // they wait, unless their caller leaves; the default
+	works       discipline = "works"           // they wait, and are served even if their caller has left
+	sheds       discipline = "sheds"           // like works, but they get 503 if the queue is long
+	shedsAtCost discipline = "sheds at a cost" // like sheds, but a rejection is work too
 )
 
 // isOutage reports whether the endpoint serves nothing during the fault.
@@ -72,6 +91,12 @@ const (
 	shortOutage   = 4 * time.Second
 	warmUp        = 10 * time.Second
 	unlimited     = 100_000 // handlers
+
+	surgeLoad    = 1.5
+	flapPeriod   = 6 * time.Second
+	blipPeriod   = 3300 * time.Millisecond
+	blipLength   = 700 * time.Millisecond
+	networkDelay = 550 * time.Millisecond
 )
 
 // settings are what a program has configured. Zero means that a field is not set.
@@ -87,8 +112,9 @@ type settings struct {
 
 var (
 	defaults      = settings{name: "defaults"}
+	threeAttempts = settings{name: "3 attempts", maxAttempts: 3}
 	usualSettings = []settings{
-		{name: "3 attempts", maxAttempts: 3},
+		threeAttempts,
 		{name: "backoff from 200ms", baseDelay: 200 * time.Millisecond, maxDelay: 5 * time.Second},
 		{name: "5 attempts from 1s", maxAttempts: 5, baseDelay: time.Second, maxDelay: 30 * time.Second},
 		{name: "breaker at 5 failures", consecutiveFailures: 5, openTimeout: 5 * time.Second},
@@ -121,6 +147,15 @@ type world struct {
 	fault                fault
 	before, lasts, after time.Duration // the phases of a run: before, during and after the fault
 	capacity             float64       // the share of the calls that can be served in an overload
+
+	// Only drawFleet sets these.
+	throughput   []float64 // the requests a second that each endpoint can serve
+	discipline   discipline
+	uneven       bool // the n-th replica gets a share of the calls of about 1/n times that of the first
+	event        event
+	setsCapacity bool // Endpoint.Capacity is the endpoint's throughput
+	outsiders    bool // the standby's own callers do not use the library
+	zone         int  // of the callers
 }
 
 // draw returns the world of a seed. Each dimension has its own random stream, so a new dimension
@@ -198,6 +233,30 @@ func (w world) sampleLatency() (mean, longest time.Duration) {
 		mean, longest = mean+d/samples, max(longest, d)
 	}
 	return mean, longest
+}
+
+// rateAt returns the calls a second at a time since the fault began.
+func (w world) rateAt(since time.Duration) float64 {
+	if w.fault == surge && w.inFault(since) {
+		return surgeLoad * w.throughput[0]
+	}
+	return w.rate
+}
+
+func (w world) inFault(since time.Duration) bool { return 0 <= since && since < w.lasts }
+
+// calls returns the number of calls in a run.
+func (w world) calls() int {
+	extra := (w.rateAt(0) - w.rate) * w.lasts.Seconds()
+	return int(w.rate*(w.before+w.lasts+w.after).Seconds() + extra)
+}
+
+// sizedFor returns the world as seen by a server with the given throughput. It adjusts the latency,
+// because the number of handlers is whole.
+func (w world) sizedFor(throughput float64) world {
+	w.handlers = max(int(math.Round(throughput*w.median.Seconds())), 1)
+	w.median = seconds(float64(w.handlers) / throughput)
+	return w
 }
 
 func (w world) hasStandby() bool { return w.topology == standby || w.topology == otherZone }

@@ -1,0 +1,124 @@
+package comparison
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"time"
+)
+
+// An event changes the callers during the fault.
+type event string
+
+const (
+	noEvent          event = "no event"
+	deploy           event = "deploy"            // all replicas of the first zone are replaced within the deployTime
+	scaleOut         event = "scale-out"         // the first zone gets half as many replicas again
+	aggregatorsCrash event = "aggregators crash" // two of the three; without a cluster, any two replicas
+)
+
+const (
+	eventDelay = time.Second // after the fault has begun
+	deployTime = 10 * time.Second
+
+	// minPlannedRate is the lowest rate of calls for which servers are sized. A smaller server would
+	// need most of the timeout for one request.
+	minPlannedRate = 10
+)
+
+// fleetFaults are taken in turn, so that any run of seeds has about the same mix.
+var fleetFaults = []fault{
+	stall, halfSpeed, surge, refused, flap, blips, unavailable, hang, halfSpeed, delayed,
+	stall, halfSpeed, surge, refused, flap, blips, unavailable, hang, surge, dropped,
+}
+
+// drawFleet is like draw for TestFleets. Its worlds have more replicas, and servers with little
+// spare capacity.
+func drawFleet(seed uint64) world {
+	r := func(dimension string) *rand.Rand { return stream(seed, "fleet "+dimension) }
+	w := world{
+		seed:       seed,
+		topology:   single,
+		shape:      "uniform",
+		median:     oneOf(r("median"), 20*time.Millisecond, 50*time.Millisecond, 150*time.Millisecond),
+		discipline: oneOf(r("discipline"), works, works, skips, sheds, shedsAtCost),
+		entry:      oneOf(r("entry"), viaHTTP, viaHTTP, viaHTTP, viaGRPC, viaDo),
+		replicas:   int(logUniform(r("replicas"), 3, 31)),
+		uneven:     oneOf(r("uneven"), false, true),
+		event:      oneOf(r("event"), noEvent, noEvent, noEvent, deploy, scaleOut, aggregatorsCrash),
+		traffic:    steady,
+		rate:       math.Round(logUniform(r("rate"), 10, 100)),
+		writes:     oneOf(r("writes"), 0, 0, 0, 0, 0, 0.3),
+		settings:   defaults,
+		check:      noCheck,
+		timeout:    time.Second,
+		deadline:   seconds(oneOf(r("deadline"), 1.0, 3, 3, 6, 10, 10)),
+		fault:      fleetFaults[seed%uint64(len(fleetFaults))],
+		before:     20 * time.Second,
+		lasts:      oneOf(r("lasts"), 10*time.Second, 20*time.Second),
+		after:      10 * time.Second,
+	}
+	if r("configured").IntN(6) == 0 {
+		w.settings = threeAttempts
+	}
+	if r("quiet").IntN(10) == 0 {
+		w.rate = math.Round(logUniform(r("quiet rate"), 1, 10))
+	}
+	if r("busy").IntN(40) == 0 { // these worlds are rare and short, because each call costs CPU time
+		w.rate = oneOf(r("busy rate"), 300.0, 1000)
+		w.before = 10 * time.Second
+		w.lasts = 10 * time.Second
+	}
+
+	planned := max(w.rate, minPlannedRate)
+	w.throughput = []float64{planned / oneOf(r("utilization"), 0.6, 0.7, 0.8)}
+	switch w.fault {
+	case stall, refused:
+		w.lasts = seconds(oneOf(r("outage"), 3.0, 5, 8))
+	case unavailable, hang:
+		spare := planned * oneOf(r("spare"), 0.4, 0.7, 1.2)
+		w.topology = otherZone
+		w.throughput = append(w.throughput, 2*spare) // the standby's own callers use the other half
+		w.setsCapacity = oneOf(r("sets capacity"), false, true)
+		w.outsiders = oneOf(r("outsiders"), false, false, true)
+	}
+	return w
+}
+
+// standbyCallers returns the world as seen by the callers in the standby's zone.
+func (w world) standbyCallers() world {
+	w.seed = ^w.seed // their calls are independent of those of the first zone
+	w.zone = 1
+	w.replicas = (w.replicas + 2) / 3
+	w.rate = w.throughput[1] / 2
+	return w
+}
+
+// fleetKinds is like kinds for a world of drawFleet.
+func (w world) fleetKinds() []string {
+	kinds := []string{
+		"fault: " + string(w.fault),
+		"server: " + string(w.discipline),
+		"event: " + string(w.event),
+		"entry: " + string(w.entry),
+	}
+	if w.hasStandby() {
+		kinds = append(kinds, fmt.Sprint("Capacity: ", w.setsCapacity))
+	}
+	return kinds
+}
+
+// fleetString is like String for a world of drawFleet.
+func (w world) fleetString() string {
+	s := fmt.Sprintf("%v; throughput %.0f/s, server %s; %s", w.sizedFor(w.throughput[0]), w.throughput, w.discipline, w.event)
+	if w.uneven {
+		s += ", uneven"
+	}
+	if w.setsCapacity {
+		s += ", Capacity"
+	}
+	if w.outsiders {
+		s += ", outsiders"
+	}
+	return s
+}
