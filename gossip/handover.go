@@ -9,7 +9,6 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
-	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident/handover"
 )
@@ -22,16 +21,21 @@ import (
 // restrictionSnapshot lists the cluster's current restrictions, whether or not this process uses
 // the endpoints.
 type restrictionSnapshot struct {
-	at  time.Duration
 	all []member.Restriction
 }
 
 // snapshotRestrictions publishes the node's current restrictions to other goroutines.
 func (d *driver) snapshotRestrictions(now time.Duration) {
-	current, previous := d.node.Restrictions(now), d.c.restrictions.Load()
-	if len(current) > 0 || previous != nil && len(previous.all) > 0 {
-		d.c.restrictions.Store(&restrictionSnapshot{now, current})
+	previous := 0
+	if s := d.c.restrictions.Load(); s != nil {
+		previous = len(s.all)
 	}
+	current := d.node.AppendRestrictions(make([]member.Restriction, 0, previous), now)
+	if len(current) == 0 {
+		d.c.restrictions.Store(nil)
+		return
+	}
+	d.c.restrictions.Store(&restrictionSnapshot{current})
 }
 
 // restrictionOn returns the cluster's advice for an endpoint that this process begins to use, if
@@ -82,15 +86,17 @@ func (c *cluster) appendVerdicts(state []byte) []byte {
 	if s == nil {
 		return state
 	}
-	snapshotAge := clock.Now() - s.at
+	now := clock.Now()
 	for i := range s.all {
-		for _, m := range s.all[i].Verdicts {
+		for _, v := range s.all[i].Verdicts {
+			m, err := v.Encode(now)
+			if err != nil {
+				continue // The other verdicts are still of use.
+			}
 			if len(state)+binary.MaxVarintLen16+len(m) > maxState {
 				return state
 			}
 			state = appendEntry(state, m)
-			age, _ := wire.Age(m)
-			wire.SetAge(state[len(state)-len(m):], age+snapshotAge)
 		}
 	}
 	return state

@@ -82,11 +82,15 @@ func TestVerdictsInState(t *testing.T) {
 	if _, err := from.overrides.accept(time.Now(), signed(t, k, anOrder(ForceOpen)), override.Gossiped); err != nil {
 		t.Fatal(err)
 	}
-	verdicts := [][]byte{
-		verdictsBy(t, "a", 1, wire.VerdictRow{Service: "payments", Endpoint: "eu"}),
-		verdictsBy(t, "b", 1, wire.VerdictRow{Service: "payments", Endpoint: "eu"}),
+	row := wire.VerdictRow{Service: "payments", Endpoint: "eu"}
+	restriction := member.Restriction{Service: row.Service, Endpoint: row.Endpoint}
+	var verdicts [][]byte
+	for _, name := range []string{"a", "b"} {
+		origin := wire.Origin{Member: name, Incarnation: 1, Seq: 1}
+		restriction.Verdicts = append(restriction.Verdicts, member.HandoverVerdict{Origin: origin, AsOf: clock.Now(), Row: &row})
+		verdicts = append(verdicts, verdictsBy(t, name, 1, row))
 	}
-	from.restrictions.Store(&restrictionSnapshot{clock.Now(), []member.Restriction{{Service: "payments", Endpoint: "eu", Verdicts: verdicts}}})
+	from.restrictions.Store(&restrictionSnapshot{[]member.Restriction{restriction}})
 	plain := from.overrides.state()
 	from.incidents.add(&incident.Record{
 		Version: 1, ID: "a/1", Member: "a", Service: "payments", Endpoint: "eu", Began: time.Unix(1e9, 0).UTC(), Ended: time.Unix(1e9+9, 0).UTC(),

@@ -271,11 +271,15 @@ func TestPushbackIsHandedOverWhole(t *testing.T) {
 	for _, aggregatorName := range m.stewards {
 		m.hearAs(wire.Origin{Member: aggregatorName, Incarnation: 1, Seq: 1000}, 0, row)
 	}
-	handed := m.node.Restrictions(m.now)[0].Verdicts
+	handed := m.node.AppendRestrictions(nil, m.now)[0].Verdicts
 	if len(handed) != len(m.stewards) {
 		t.Fatalf("%d verdicts are handed over, want %d", len(handed), len(m.stewards))
 	}
-	for _, data := range handed {
+	for _, v := range handed {
+		data, err := v.Encode(m.now)
+		if err != nil {
+			t.Fatal(err)
+		}
 		if got, err := wire.Decode(data); err != nil || len(got.Verdicts.Rows[0].Zones) != 1 {
 			t.Errorf("a verdict is handed over without its zones: %+v, %v", got.Verdicts, err)
 		}
