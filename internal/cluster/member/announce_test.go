@@ -25,3 +25,16 @@ func TestOutageIsAnnouncedOnceToIdleReplicas(t *testing.T) {
 		}
 	}
 }
+
+func TestEachVerdictIsQueuedOnce(t *testing.T) {
+	var post outbox[wire.VerdictRow]
+	for _, name := range []string{"payments", "stock"} {
+		rows := []wire.VerdictRow{{Service: name, Endpoint: "a"}, {Service: name, Endpoint: "b"}, {Service: name, Endpoint: "a", Program: 1}}
+		for _, row := range slices.Repeat(rows, 2) {
+			addVerdictOnce(&post, "peer", &row)
+		}
+	}
+	if got := len(post.rows["peer"]); got != 6 {
+		t.Errorf("%d verdicts are queued, want 6", got)
+	}
+}

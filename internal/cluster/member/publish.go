@@ -126,13 +126,16 @@ func (s *programState) announceOutages(roster *Roster, post *outbox[wire.Verdict
 	}
 }
 
-// addVerdictOnce queues a verdict for a member, unless it is already queued.
+// addVerdictOnce queues a verdict for a member, unless it is already queued. Services respond one
+// after the other, so only the end of the batch can hold the verdict.
 func addVerdictOnce(post *outbox[wire.VerdictRow], to string, row *wire.VerdictRow) {
-	if !slices.ContainsFunc(post.rows[to], func(r wire.VerdictRow) bool {
-		return r.Service == row.Service && r.Endpoint == row.Endpoint && r.Program == row.Program
-	}) {
-		post.add(to, *row)
+	rows := post.rows[to]
+	for i := len(rows) - 1; i >= 0 && rows[i].Service == row.Service; i-- {
+		if rows[i].Endpoint == row.Endpoint && rows[i].Program == row.Program {
+			return
+		}
 	}
+	post.add(to, *row)
 }
 
 // respond queues the verdicts that are due for one caller.
