@@ -247,7 +247,7 @@ func (s *service) evictEndpoint(now time.Duration, reporter string) bool {
 // decide steps the aggregator of every endpoint, broadcasts changes, updates the advice, and
 // responds to the reporters that are due.
 func (n *Member) decide(now time.Duration) {
-	var post outbox[wire.VerdictRow]
+	post := outbox[wire.VerdictRow]{except: n.self}
 	for _, s := range n.services.All() {
 		n.results = slices.Grow(n.results[:0], s.aggregatedCount())
 		free := n.results[:s.aggregatedCount()]
@@ -270,9 +270,7 @@ func (n *Member) decide(now time.Duration) {
 		s.respond(now, n.roster, &post)
 	}
 	for _, member := range post.order {
-		if member != n.self {
-			n.sendVerdicts(member, &wire.Verdicts{Origin: n.origin(), Rows: post.rows[member]})
-		}
+		n.sendVerdicts(member, &wire.Verdicts{Origin: n.origin(), Rows: post.rows[member]})
 	}
 }
 

@@ -99,11 +99,15 @@ func (n *Member) send(to string, parts [][]byte, err error) {
 
 // outbox collects the rows of an aggregator's responses in one batch per member.
 type outbox[Row any] struct {
-	order []string // the members, in the order of their first row
-	rows  map[string][]Row
+	except string   // a member whose rows are discarded, if not empty
+	order  []string // the members, in the order of their first row
+	rows   map[string][]Row
 }
 
 func (o *outbox[Row]) add(member string, row Row) {
+	if member == o.except {
+		return
+	}
 	if o.rows == nil {
 		o.rows = map[string][]Row{}
 	}

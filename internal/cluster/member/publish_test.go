@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -71,6 +72,24 @@ func TestVerdictsAreRepeatedInTime(t *testing.T) {
 		}
 		if len(heard) != endpoints || len(states) < 2 {
 			t.Errorf("%d endpoints: heard about %d, in the states %v", endpoints, len(heard), states)
+		}
+	}
+}
+
+// TestAggregatorSendsNothingToItself checks that an aggregator does not respond to its own reports.
+func TestAggregatorSendsNothingToItself(t *testing.T) {
+	roster := member.NewRoster(names(3))
+	self := roster.Names[0]
+	n := member.New(self, 1)
+	n.SetMembers(roster)
+	sample := model.Sample{Endpoint: "e", AdmitRatio: model.AdmitAll, Timeout: time.Second}
+	for tick := range 20 {
+		sample.Totals.Demand += 10
+		sample.Totals.FailSlow += 10
+		now := time.Hour + time.Duration(tick)*aggregator.Tick
+		out := n.Tick(now, []member.Samples{{Service: "svc", Endpoints: []model.Sample{sample}}}, 255)
+		if slices.ContainsFunc(out.Sends, func(s member.Send) bool { return s.To == self }) {
+			t.Fatalf("the aggregator sends a message to itself in tick %d", tick)
 		}
 	}
 }
