@@ -51,8 +51,11 @@ func (s *logPeriod) durationAttr() slog.Attr {
 type Line struct {
 	// Message is empty if there is no restriction. Level and Attrs then apply to the line that
 	// reports the end of the last one.
-	Message     string
-	Level       slog.Level
+	Message string
+	Level   slog.Level
+	// Advice, if not nil, supplies the attributes that precede Attrs. They are built only when the
+	// line is logged, which few candidates are.
+	Advice      *model.Advice
 	Attrs       []slog.Attr
 	Warn        bool // log as a warning, unless the service has recently had one
 	Throttles   bool // first attempts are throttled, not only retries
@@ -88,7 +91,7 @@ func (w *Watcher) logRestriction(now time.Duration, e *Endpoint, a *model.Advice
 		l, shadowLocal = w.Cluster.Lines(now, e.Endpoint, a, l, e.history != nil && e.history.restriction.logged)
 	case l.Message != "":
 	case l.Throttles:
-		l.Message, l.Attrs = LocalThrottleMessage, RestrictionAttrs(a)
+		l.Message, l.Advice = LocalThrottleMessage, a
 	case e.Breaker() != "closed" && w.at.Sub(e.ensureHistory().incidents.Began()) >= localBreakerLogDelay:
 		v := localEvidence(e, e.history.incidents.Began())
 		l.Message, l.Attrs = "the local circuit breaker of an endpoint is open", countAttrs(&v)
@@ -120,7 +123,7 @@ func (w *Watcher) logTransition(now time.Duration, e *Endpoint, t *logPeriod, l 
 		if l.Warn && e.Service.allowWarning(w.at) {
 			l.Level = slog.LevelWarn
 		}
-		w.log(l.Level, l.Message, e.attrs(l.Attrs...)...)
+		w.log(l.Level, l.Message, slices.Concat(e.attrs(), restrictionAttrs(l.Advice), l.Attrs)...)
 	}
 }
 
@@ -129,9 +132,9 @@ func (e *Endpoint) attrs(more ...slog.Attr) []slog.Attr {
 	return slices.Concat([]slog.Attr{slog.String("service", e.Service.Name()), slog.String("endpoint", e.Name())}, more)
 }
 
-// RestrictionAttrs returns log attributes with the restrictions of the advice and their evidence.
-func RestrictionAttrs(a *model.Advice) []slog.Attr {
-	if !a.InForce() {
+// restrictionAttrs returns log attributes with the restrictions of the advice and their evidence.
+func restrictionAttrs(a *model.Advice) []slog.Attr {
+	if a == nil || !a.InForce() {
 		return nil
 	}
 	why := &a.Evidence

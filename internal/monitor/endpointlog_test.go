@@ -11,6 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/monitor"
 	"github.com/murmuration-go/murmuration/internal/monitor/clusterlog"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -164,5 +165,20 @@ func TestSpikeIsLogged(t *testing.T) {
 	calls(5*time.Second, 500, time.Millisecond)
 	if log.count("\n") != 1 || log.count(`level=WARN msg="gossip: this process throttles a spike in its own traffic to an endpoint`) != 1 || log.count("keeps_to=0.") != 1 {
 		t.Errorf("told\n%s", log)
+	}
+}
+
+// TestLoggedRestrictionBuildsNoAttributes checks that a restriction is not described again in every
+// tick after it has been logged.
+func TestLoggedRestrictionBuildsNoAttributes(t *testing.T) {
+	if testenv.RaceDetector {
+		t.Skip("the race detector allocates")
+	}
+	w := member(monitor.Watcher{Log: slog.New(slog.DiscardHandler)})
+	e := endpoint("eu")
+	a := &model.Advice{FreshVerdicts: 3, AdmitRatio: model.RatioOf(.25), Mode: coord.RetryNone, Source: model.SourceCluster}
+	allocations := testing.AllocsPerRun(10, func() { w.LogRestriction(time.Hour, e, a) })
+	if allocations > 1 {
+		t.Errorf("%v allocations in a tick, want only that of the message", allocations)
 	}
 }

@@ -56,12 +56,12 @@ func (Cluster) Lines(now time.Duration, e *upstream.Endpoint, a *model.Advice, l
 	// receives are poor evidence about retries.
 	case message != "" && !logged && !l.Throttles && e.Ejection(now).Share > 0:
 	case message != "":
-		l.Message, l.Attrs = message, monitor.RestrictionAttrs(a)
+		l.Message, l.Advice = message, a
 	case local:
 		l.Message, l.Attrs = monitor.LocalThrottleMessage, localAttrs(now, e)
 	case e.OwnPathBroken():
 		l.Message = "calls to an endpoint fail for this member but succeed for others; check this member and its network path"
-		l.Attrs, l.Warn = monitor.RestrictionAttrs(a), true
+		l.Advice, l.Warn = a, true
 	}
 	switch notHere := slog.Bool("followed_here", false); {
 	case shadow && l.Message != "": // only the log shows what the cluster would do
