@@ -159,7 +159,11 @@ func (w *watcher) observe(now time.Duration, k *driverState) {
 // checkEndpoints sets the endpoint fields of h, and logs restrictions that begin or end. It returns
 // the number of endpoints in use with fewer than two fresh verdicts.
 func (w *watcher) checkEndpoints(now time.Duration, k *driverState, h *Health) (uncovered int) {
-	var t verdictSummary
+	endpoints := 0
+	for _, s := range k.used.All() {
+		endpoints += s.endpoints.Len()
+	}
+	t := verdictSummary{ages: make([]time.Duration, 0, endpoints*aggregatorCount(h.Members))}
 	var verdicts []member.Verdict // reused for each endpoint
 	fresh := 0
 	for u := range k.endpoints {

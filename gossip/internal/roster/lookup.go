@@ -32,6 +32,9 @@ func (r *Roster) At(endpoint string) (m Member, hostName string) {
 		}
 		m = p.Member
 	}
+	if m.Name == "" {
+		return Member{}, ""
+	}
 	hostName = randomSuffix.ReplaceAllString(m.Name, "")
 	for _, p := range r.live {
 		if p.Name != m.Name && randomSuffix.ReplaceAllString(p.Name, "") == hostName {
