@@ -55,6 +55,7 @@ package balancer
 
 import (
 	"cmp"
+	"math/bits"
 	"slices"
 	"time"
 
@@ -220,18 +221,37 @@ func (t *Table) retry(v View, tried uint64, tryEjected bool) (endpoint int, ok b
 			for left != 0 {
 				i := t.choose(v, left)
 				left &^= 1 << i
-				if v.Retries(i) == coord.RetryNone {
-					refused |= 1 << i
-					if refusing < 0 {
-						refusing = i
+				if v.Retries(i) != coord.RetryNone {
+					avoidEjected := pass.tried || !tryEjected
+					impaired := v.RetriesPaused(i) || avoidEjected && v.EjectedShare(i) > 0
+					if impaired == pass.impaired {
+						return i, true
 					}
-				} else if (v.RetriesPaused(i) || (pass.tried || !tryEjected) && v.EjectedShare(i) > 0) == pass.impaired {
-					return i, true
+					continue
+				}
+				refused |= 1 << i
+				if refusing >= 0 {
+					continue
+				}
+				refusing = i
+				if allRefuse(v, left) { // This saves a draw for each endpoint in a wide outage.
+					refused |= left
+					break
 				}
 			}
 		}
 	}
 	return refusing, false
+}
+
+// allRefuse reports whether no endpoint in set accepts retries.
+func allRefuse(v View, set uint64) bool {
+	for ; set != 0; set &= set - 1 {
+		if v.Retries(bits.TrailingZeros64(set)) != coord.RetryNone {
+			return false
+		}
+	}
+	return true
 }
 
 // Hedge returns the endpoint for the hedge of a first attempt at the endpoint first. It is where

@@ -293,3 +293,23 @@ func TestRules(t *testing.T) {
 
 // begin chooses the endpoint for the first attempt.
 func (w *selection) begin(t *Table, v View) { *w = selection{at: t.First(v).At} }
+
+// TestRetryInWideOutage checks that a retry does not draw each endpoint of a tier that refuses as a
+// whole, and that it finds the only endpoint that accepts it.
+func TestRetryInWideOutage(t *testing.T) {
+	table := NewTable("", tier(MaxEndpoints-1, 1))
+	v := &known{off: math.MaxUint64}
+	at, ok := table.retry(v, 1, false)
+	if ok || at != 1 {
+		t.Errorf("retry = %d, %v; want the refusal of endpoint 1", at, ok)
+	}
+	if v.draws > 2 {
+		t.Errorf("%d random numbers were drawn, want at most 2", v.draws)
+	}
+	for want := range MaxEndpoints {
+		at, ok = table.retry(&known{off: ^(uint64(1) << want)}, 1, false)
+		if !ok || at != want {
+			t.Errorf("retry = %d, %v; want endpoint %d", at, ok, want)
+		}
+	}
+}
