@@ -158,6 +158,9 @@ func (r *endpointTable) Slow(i int) bool             { return r.targets[i].Limit
 func (r *endpointTable) AcceptsSpillover(i int) bool { return r.targets[i].AcceptsSpillover() }
 
 func (r *endpointTable) Retries(i int) coord.Mode {
+	if !r.targets[i].Advice().AllowsRetries() {
+		return coord.RetryNone // The breaker would say the same, but also build an error.
+	}
 	if len(r.targets) > 1 && (!r.targets[i].HasCapacity(true) || r.targets[i].excludedByCheck()) {
 		return coord.RetryNone
 	}
