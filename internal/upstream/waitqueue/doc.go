@@ -17,8 +17,9 @@
 //  4. Long outages. When nothing has succeeded for Config.MaxOutage, waiting calls are evicted, and
 //     later ones are declined until an attempt succeeds, except while a probe is in flight. Outages
 //     that follow each other closely add up.
-//  5. Lasting overload. When calls keep arriving faster than they are served although the service
-//     responds, waiting calls are evicted, and later ones are declined until the overload ends.
+//  5. Lasting overload. When calls have arrived faster than they are served for Config.MaxOutage
+//     although the service responds, waiting calls are evicted, and later ones are declined until
+//     the overload ends.
 //  6. Bound. At most Config.MaxCalls calls wait.
 //
 // Requests that are Exempt are not subject to rules 4 and 5.

@@ -8,9 +8,12 @@ import (
 const (
 	growthPeriod  = time.Second      // over which arrivals are compared with calls served
 	growthFactor  = 1.1              // arrivals per call served from which a lane is growing
-	expiryPeriods = 2                // periods of growth after which expired calls prove an overload
 	overloadCalm  = 2 * time.Second  // without a request to wait, after which an overload has ended
 	overloadLimit = 30 * time.Second // after which calls may wait again, to test whether it has
+
+	// minBacklogOutage is the shortest outage that explains a backlog. An overloaded server has shorter
+	// gaps between its responses.
+	minBacklogOutage = 2 * time.Second
 )
 
 // lane holds calls that are released by the same kind of success, and detects a lasting overload
@@ -51,7 +54,7 @@ func (l *lane) restartGrowth(now time.Duration) {
 }
 
 // endPeriod reports whether the lane is in a lasting overload: it has been growing for the time
-// limit, or for so long that calls expire while others are served.
+// limit. Calls that expire before then are no reason to give up on the others.
 //
 // The length of the lane is no evidence. A pool of workers keeps it constant, and a burst makes it
 // long at once, and in both cases all calls are served in the end.
@@ -61,7 +64,7 @@ func (l *lane) endPeriod(now, limit time.Duration) bool {
 	}
 	// Counting arrivals as they come would include the calls in flight, which at a slow server look
 	// like growth.
-	arrived, served, missed := len(l.calls)-l.length+l.served+l.missed, l.served, l.missed
+	arrived, served := len(l.calls)-l.length+l.served+l.missed, l.served
 	l.periodStart, l.length, l.served, l.missed = now, len(l.calls), 0, 0
 	if l.growing > 0 { // the first period has the burst or the start of the pool
 		l.runArrived, l.runServed = l.runArrived+arrived, l.runServed+served
@@ -71,7 +74,7 @@ func (l *lane) endPeriod(now, limit time.Duration) bool {
 		return false
 	}
 	l.growing++
-	lasting := time.Duration(l.growing)*growthPeriod > limit || l.growing > expiryPeriods && missed > 0 && served > 0
+	lasting := time.Duration(l.growing)*growthPeriod > limit
 	return lasting && arrived > served
 }
 
