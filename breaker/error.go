@@ -185,6 +185,7 @@ type OpenError struct {
 	QueueFull bool
 
 	configured bool   // the program has set when the local breaker opens, or for how long
+	paced      bool   // the cluster decides when waiting calls are sent
 	causeHint  string // suffix of the message; see upstream.Endpoint.CauseHint
 	last       health.LastError
 }
@@ -234,8 +235,8 @@ func (e *OpenError) decision() string {
 	switch s += " by " + by; {
 	case e.Retry:
 		s += ": retries are off"
-	case e.Phi == 0 && e.Outage && e.Evidence.Outcomes == 0:
-		s += ": the shared circuit breaker has just closed, and waiting calls are released gradually"
+	case e.paced && e.Phi == 1:
+		s += ": the waiting calls of all replicas are released gradually"
 	case e.Outage:
 		s += ": the shared circuit breaker is open"
 	case e.Phi > 0:

@@ -75,7 +75,11 @@ func (b *Breaker) throttleError(a *model.Advice, c Class, now time.Duration) Ope
 		causeHint: b.shared.CauseHint(now),
 	}
 	e.Began, e.For = a.OnsetEvidence(now)
-	if a.Outage.Down() || a.Outage.State == model.Recovering && !a.ReplacesBreaker() {
+	if a.PacesBacklog() {
+		e.Source, e.paced = SourceCluster, true
+		e.Outage = a.Outage.State == model.Recovering && !a.ReplacesBreaker()
+	}
+	if a.Outage.Down() {
 		e.Source, e.Outage, e.Phi = SourceCluster, true, a.OutageAdmitRatio().Float()
 	}
 	if a.ByClass != (model.ClassRatios{}) {
@@ -94,13 +98,13 @@ func describeRejection(err error) (attempts.Kind, attempts.Refusal) {
 	}
 	byCluster := e.Source == SourceCluster
 	r := attempts.Refusal{
-		Partial: e.Phi > 0, AtLimit: e.Window > 0, Configured: e.configured, Hopeless: e.last.Hopeless,
+		Paced: e.paced && !e.Retry || e.Spillover > 0, Partial: e.Phi > 0, AtLimit: e.Window > 0, Configured: e.configured, Hopeless: e.last.Hopeless,
 		ForLatency: e.Window > 0 || byCluster && e.Evidence.Late(), Stalled: byCluster && e.Evidence.Stalled(),
 	}
 	switch {
 	case e.Source == SourceOperator:
 		return attempts.Overridden, r
-	case e.Outage:
+	case e.Outage && !e.paced:
 		return attempts.SharedOpen, r
 	case e.Surge:
 		return attempts.Spike, r

@@ -6,6 +6,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/balancer/probing"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
@@ -44,6 +45,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	at := health.Attempt{Ahead: int32(opts.ahead)}
 	if opts.released != nil { // the queue has paced it, so it is admitted as a first attempt
 		at.Queued, at.Resent, number = true, number > health.First, min(number, health.First)
+		at.Urgent = opts.released.Urgent(clock.Now())
 		at.Probe = opts.probe && t.Unreached()
 	}
 	failing, err := t.mayBeFailing(), t.checkSpillover()

@@ -10,7 +10,7 @@ import (
 )
 
 // spilloverBurst is the size of the spillover token bucket, as a time at the permitted rate.
-const spilloverBurst = 250 * time.Millisecond
+const spilloverBurst = 500 * time.Millisecond
 
 // checkSpillover enforces this process's share of the Capacity of a spillover endpoint, and returns
 // the rejection of an attempt that would exceed it. It takes no token, because the breaker or the

@@ -15,6 +15,10 @@ import (
 func TestCapacityLimitsSpillover(t *testing.T) {
 	endpoints := []failover.Endpoint{{Name: "primary", Capacity: 2000}, {Name: "standby", Priority: 1, Capacity: 40}}
 	for _, n := range []int{1, 3, 12} {
+		least, most := 36.0, 40.0
+		if n == 1 { // a process without a cluster leaves a quarter to other callers
+			least, most = 22, 31
+		}
 		for _, fault := range []string{"refused", "hang", "503", "error"} {
 			t.Run(fmt.Sprint(fault, "/", n), func(t *testing.T) {
 				testenv.QuickSample(t, n <= 3 && fault == "503")
@@ -25,8 +29,12 @@ func TestCapacityLimitsSpillover(t *testing.T) {
 						time.Sleep(period)
 						f.locked(func() {
 							rate := float64(f.requests["standby"]) / period.Seconds()
-							if t.Logf("the standby gets %.1f calls a second", rate); rate > 46 || i > 0 && rate > 40 || i == 2 && (rate < 22 || rate > 31) {
-								t.Error("want about three quarters of its Capacity")
+							t.Logf("the standby gets %.1f calls a second", rate)
+							if rate > 46 || i > 0 && rate > 40 {
+								t.Error("that exceeds its Capacity")
+							}
+							if i == 2 && (rate < least || rate > most) {
+								t.Errorf("want %v to %v", least, most)
 							}
 						})
 					}

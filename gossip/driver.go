@@ -137,6 +137,8 @@ func (d *driver) run(stop <-chan struct{}) {
 			d.deliver(m)
 		case <-d.c.roster.Changed:
 			d.updateMembers(clock.Now())
+		case r := <-d.c.recoveries:
+			d.reportRecovery(clock.Now(), r)
 		case <-d.c.urgentReport:
 			d.sendUrgentReports(clock.Now())
 		case <-d.c.overrides.changed:

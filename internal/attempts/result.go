@@ -54,6 +54,7 @@ type Refusal struct {
 	Partial    bool // the endpoint still gets some first attempts
 	AtLimit    bool // the local concurrency limit is reached
 	ForLatency bool // responses are late or missing
+	Paced      bool // a rate limit decides when waiting calls are sent: the cluster's, or a Capacity
 	Stalled    bool // the cluster throttles calls because the endpoint is unresponsive
 	Configured bool // the program has set when the breaker opens, or for how long
 	Hopeless   bool // waiting cannot cure the endpoint's last failure, by its Mark or its type

@@ -71,6 +71,8 @@ func retryDelay(l *Limits, s *State, v *View) (time.Duration, error) {
 // scheduleEnd returns when the call's own attempts and delays would have ended.
 func (s *State) scheduleEnd(l *Limits) time.Duration {
 	switch {
+	case s.paced && s.Released != 0: // the service is back, and the call keeps its place until its turn
+		return s.queuedUntil
 	case s.Last.TimedOut: // that attempt has had its time
 		return s.began + l.Wait + max(l.HangWait-l.Timeout, 0)
 	case l.Timeout > 0 && s.Reason == waitqueue.Unavailable && (s.At.Unresponsive || s.Rejection.Partial):

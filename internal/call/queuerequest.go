@@ -54,6 +54,7 @@ func queueRequest(l *Limits, s *State, v *View) (r waitqueue.Request, ok bool) {
 	}
 	now, since := v.Now, cmp.Or(s.Since, v.Now)
 	r = waitqueue.Request{Reason: s.Reason, Class: l.Class, Unrepeatable: l.Unrepeatable, Late: s.late, Resent: s.Sent > 0, Gated: s.gated, Swap: s.Swap}
+	r.Paced = s.paced
 	r.Probing = s.rejected() && s.At.Busy
 	switch {
 	case l.WaitForReady && s.Rejection.Kind == attempts.Open && s.Sent == 0:
@@ -127,7 +128,7 @@ func overloadDelay(l *Limits, s *State, left time.Duration) time.Duration {
 func probeDelay(l *Limits, s *State, left time.Duration) time.Duration {
 	base := max(firstProbeDelay, l.Backoff.Base)
 	switch {
-	case s.rejected() && s.gated: // the cluster paces the probes
+	case s.rejected() && (s.gated || s.paced): // the cluster paces the probes
 		return 0
 	case s.awaited:
 		return freeBackoff(l, MinProbeDelay, 0).Longest(s.failures, 0)

@@ -45,6 +45,7 @@ type State struct {
 	waitqueue.Diagnosis               // the queue's, of the last attempt that has run
 	awaited             bool          // Limits.Await applies
 	late                bool          // responses are late or missing
+	paced               bool          // see attempts.Refusal.Paced
 	gated               bool          // the shared breaker has rejected the call
 	configured          bool          // a breaker that the program has configured is open
 	untimed             time.Duration // how long it may wait by Limits.Untimed
@@ -58,6 +59,8 @@ type State struct {
 	Released waitqueue.Outcome // not 0 if the queue has released the call for its current attempt
 	Swap     bool              // it is a new call that yields its place; see waitqueue.Request
 	Since    time.Duration     // when it first joined the queue; 0 if it has not
+
+	queuedUntil time.Duration // when its last wait in the queue would have ended
 
 	began    time.Duration // when its first attempt was rejected or failed
 	failedAt time.Duration // when Last ended
@@ -97,6 +100,7 @@ func (s *State) Record(now time.Duration, l *Limits, r *attempts.Result, c Condi
 	if s.awaited || s.Reason == 0 && reopened {
 		s.Reason = waitqueue.Unavailable
 	}
+	s.paced = false
 	s.late = s.Reason == waitqueue.Limited
 }
 
@@ -114,6 +118,7 @@ func (s *State) Rejected(l *Limits, r *attempts.Result, c Condition) {
 	// A rejection does not say why the breaker opened, so the last attempt at the endpoint decides.
 	// This process may have made none, or a probe may just be closing the breaker.
 	s.Reason, s.At, s.late, s.gated, s.configured = reason, c, r.AtLimit, r.Kind == attempts.SharedOpen, r.Configured
+	s.paced = r.Paced
 	s.awaited = l.Await > 0 && reason == waitqueue.Unavailable && !r.Partial && (c.Unreached || s.gated && c.Clean || s.awaited && c.Accepts)
 }
 
@@ -182,6 +187,7 @@ func (s *State) Begin(step *Step) {
 		return
 	case Queue:
 		s.takesOver, s.Released, s.untimed = s.Last.Unreached, s.Queued, 0
+		s.queuedUntil = step.Request.Until
 	case KeepTrying: // the budget and the breaker treat it as a first attempt, so that it can be a probe
 		s.rounds, s.uncounted, s.afterTimeout = s.rounds+1, s.Sent, false
 	default:

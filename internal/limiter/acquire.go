@@ -9,9 +9,7 @@ import (
 const (
 	retryFraction = 0.5 // share of the limit that retries may use
 
-	// clusterManagedMinLimit is the lowest limit while the cluster decides how many requests are
-	// admitted.
-	clusterManagedMinLimit = 3
+	probeMinLimit = 3 // the lowest limit while the cluster paces the probes
 
 	idleReset = 20 * time.Second // time without requests after which the limit and the rate are reset
 
@@ -30,14 +28,12 @@ type Request struct {
 	Ahead             int           // number of waiting requests for which it must leave slots free
 	Share             float64       // share of the limit that it may use; 0 means all. It may exceed 1
 	PeersSucceed      bool          // other processes currently get responses from the endpoint
-	ClusterManaged    bool          // low-traffic process: the cluster decides on admission
-	ClusterThrottles  bool          // the cluster's admit ratio is below 1
 	Yields            bool          // it is spillover traffic at an endpoint that has callers of its own
 	UsualConcurrency  float64       // with Yields: other requests that are usually in flight; may be infinite
-	Overloaded        bool          // the cluster sees slow responses, so spillover traffic backs off
+	Overloaded        bool          // the cluster throttles calls because responses are slow
 	UsualRate         float64       // usual requests per second of similar processes; 0 if unknown
 	Moved             bool          // traffic has only moved here from other endpoints
-	Probe             bool          // it is a probe, which the cluster paces
+	Probe             bool          // the cluster paces it: as a probe, or just after one has succeeded
 	OnlyEndpoint      bool          // no other endpoint could take the request
 	Lenient           bool          // limit only after a streak of timeouts, and in recovery
 	FleetSize         int           // number of processes that call the endpoint; 0 if unknown
@@ -90,6 +86,11 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 		l.missStreak, l.lastOnTarget, l.rate = 0, now, requestRate{}
 		l.limit, l.spillover = math.Inf(1), nil
 	}
+	l.rate.busyFleet = req.UsualRate*float64(req.FleetSize) >= negligibleFleetRPS
+	if req.Overloaded { // a quiet process would need many seconds to see that itself
+		l.lastSlow = now
+		l.ensureLimit()
+	}
 	if !req.Yields {
 		l.spillover = nil
 	} else if l.spillover == nil {
@@ -101,10 +102,8 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 		return 0, Spike
 	}
 	l.checkOverdue(now, req.PeersSucceed)
-	// Leave admission to the cluster, unless this process has found the endpoint unresponsive
-	// before the cluster has.
-	if req.ClusterManaged && (!l.unresponsive || req.ClusterThrottles || req.PeersSucceed) || req.Probe {
-		l.limit = max(l.limit, clusterManagedMinLimit)
+	if req.Probe {
+		l.limit = max(l.limit, probeMinLimit)
 	}
 	if req.Yields && req.Overloaded {
 		l.backOffSpillover(now, l.timeout)

@@ -22,6 +22,7 @@
 //     overtakes nothing, because it may come from a cache.
 //   - If requests are equally slow when few are in flight, their latency becomes the baseline.
 //   - A process with negligible traffic has no limit as long as it gets responses, even slow ones.
+//     In a cluster, the traffic of all members together must be negligible too.
 //
 // # Priorities
 //

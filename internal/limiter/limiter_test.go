@@ -308,7 +308,7 @@ func TestInvariants(t *testing.T) {
 			"enter": func(t *rapid.T) {
 				c := limiter.Request{
 					Timeout: spans.Draw(t, "patience"), Retry: rapid.Bool().Draw(t, "retry"), Share: rapid.SampledFrom([]float64{0, .5, 1.25}).Draw(t, "part"),
-					PeersSucceed: rapid.Bool().Draw(t, "answered"), ClusterManaged: rapid.Bool().Draw(t, "follows"), Overloaded: rapid.Bool().Draw(t, "strained"),
+					PeersSucceed: rapid.Bool().Draw(t, "answered"), Probe: rapid.Bool().Draw(t, "probe"), Overloaded: rapid.Bool().Draw(t, "strained"),
 					Random: rapid.Float64Range(0, .999).Draw(t, "chance"), Yields: yields,
 				}
 				for range rapid.SampledFrom([]int{1, 1, 5, 100}).Draw(t, "calls") {

@@ -7,6 +7,7 @@ import (
 
 const (
 	negligibleRPS      = 1.0  // mean requests per second below which a process's load is negligible
+	negligibleFleetRPS = 4.0  // the same for all members of a cluster together
 	negligibleBurstRPS = 25.0 // requests per second that such a process may reach briefly
 
 	spikeFactor         = 3                // multiple of the usual request rate that is a spike
@@ -23,6 +24,7 @@ type requestRate struct {
 	since, intervalStart time.Duration // when the measurement began, and when the current interval did
 	count                float64       // requests in the current interval
 	untracked            uint32        // total of untracked requests at the end of the last interval
+	busyFleet            bool          // the requests of all processes together are not negligible
 	recent, usual        float64       // short-term and long-term requests per second
 	expected             float64       // usual, or the rate of similar processes during rateWarmup
 }
@@ -65,7 +67,7 @@ func (d Demand) IsSpike() bool { return isSpike(d.recent, d.expected) }
 // negligible reports whether the rate is too low to load an endpoint, even with occasional bursts.
 func (r *requestRate) negligible() bool {
 	known := min(1, (r.intervalStart-r.since).Seconds()/rateWarmup.Seconds())
-	return r.usual*known < negligibleRPS && max(r.recent, r.count/2) < negligibleBurstRPS
+	return !r.busyFleet && r.usual*known < negligibleRPS && max(r.recent, r.count/2) < negligibleBurstRPS
 }
 
 // endInterval updates the averages with an interval of the given length in seconds. It is longer

@@ -103,11 +103,11 @@ func unresponsiveLimiter(c limiter.Request) (*limiter.Limiter, time.Duration) {
 	return w, now + time.Second
 }
 
-// TestUnresponsiveBeforeClusterNotices checks that a process that leaves admission to the cluster
-// still limits its requests if it finds the endpoint unresponsive before the cluster does.
-func TestUnresponsiveBeforeClusterNotices(t *testing.T) {
-	for fewer, want := range map[bool]int{false: 1, true: 3} {
-		c := limiter.Request{Timeout: time.Second, ClusterManaged: true, ClusterThrottles: fewer}
+// TestSharedProbesHaveSlots checks that an unresponsive endpoint gets one request at a time, unless
+// the cluster paces them as its probes.
+func TestSharedProbesHaveSlots(t *testing.T) {
+	for probe, want := range map[bool]int{false: 1, true: 3} {
+		c := limiter.Request{Timeout: time.Second, Probe: probe}
 		w, now := unresponsiveLimiter(c)
 		now += 2 * time.Second
 		sent := 0
@@ -117,7 +117,7 @@ func TestUnresponsiveBeforeClusterNotices(t *testing.T) {
 			}
 		}
 		if sent != want {
-			t.Errorf("the fleet lets fewer go: %v; of ten calls at once %d were sent, want %d", fewer, sent, want)
+			t.Errorf("probes: %v; of ten calls at once %d were sent, want %d", probe, sent, want)
 		}
 	}
 }

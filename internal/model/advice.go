@@ -55,6 +55,10 @@ type Advice struct {
 	// nearer one, given the endpoint's capacity. It is 0 if the cluster has set no limit.
 	Spillover float32
 
+	// ReleaseRate is the share of its waiting calls that this member may send per second, in addition
+	// to those that take the place of a new call. It may exceed 1, and 0 means no limit.
+	ReleaseRate float32 `json:",omitempty"`
+
 	// Rebalance is the probability that the balancer picks again after it has picked this endpoint
 	// for a first attempt, because the endpoint's siblings are less loaded.
 	Rebalance Share
@@ -177,6 +181,9 @@ func (a *Advice) AllowsRetries() bool {
 // reacted.
 func (a *Advice) Degraded() bool { return a.InForce() || a.RecentlyThrottled != nil }
 
+// PacesBacklog reports whether ReleaseRate decides when waiting calls are sent.
+func (a *Advice) PacesBacklog() bool { return a.ReleaseRate > 0 && !a.Outage.Down() && !a.Overridden() }
+
 // Overridden reports whether an operator, rather than the cluster, has set AdmitRatio.
 func (a *Advice) Overridden() bool { return a.Source == SourceOperator || a.Frozen }
 
@@ -209,5 +216,5 @@ func (a *Advice) Advised() *Advice {
 }
 
 // SpilloverShare is the fraction of its capacity up to which spillover traffic may load an
-// endpoint.
+// endpoint while no cluster measures the load of its other callers.
 const SpilloverShare = 0.75

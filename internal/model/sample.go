@@ -39,19 +39,21 @@ type Totals struct {
 	RetriesOK uint64        // retries that succeeded
 
 	// ProbeDemand measures for how long the member has wanted to send while the shared circuit breaker
-	// was not closed, in ProbeDemandUnit per tick. Unlike Demand, it includes calls that wait.
+	// was open or the backlog was paced, in ProbeDemandUnit per tick. Unlike Demand, it includes calls
+	// that wait.
 	ProbeDemand uint64
 }
 
 // Flow holds further counters, which aggregators and outlier detection use in addition to the
-// Totals. Waiting and Late are gauges; the others are cumulative.
+// Totals. InFlight, Late and Backlog are gauges; the others are cumulative.
 type Flow struct {
 	Sent     uint64 // attempts sent
 	Need     uint64 // calls whose first attempt failed or was throttled
 	SlowOK   uint64 // successes that were slower than at a healthy endpoint
 	Denied   uint64 // retries that the budget denied
 	InFlight uint64 // in-flight attempts, except those that are long-running by design
-	Late     uint64 // of Waiting, those that are clearly overdue
+	Late     uint64 // of InFlight, those that are clearly overdue
+	Backlog  uint64 `json:",omitempty"` // calls in the wait queues of the service
 }
 
 // TagCounts counts only the attempts that were sent under one Advice.Tag.

@@ -75,6 +75,7 @@ func (c *libraryClient) request(a *Attempt) upstream.Request {
 		Class: a.Class, UserHash: a.UserHash, Diverted: t.proposal.For == balancer.Diverted, Queued: t.Released != 0,
 		OnlyEndpoint: len(c.eps) == 1, Timeout: min(c.env.Timeout, max(c.timeLeft(a), 100*time.Millisecond)), Spread: c.rand.Uint32(),
 	}
+	r.Urgent = r.Queued && t.place.Urgent(c.now())
 	again := t.Try() > 1 && !r.Diverted
 	r.Retry, r.Resent = again && !r.Queued, again && r.Queued
 	if c.queue != nil && !r.Queued && c.limits(a).Queue && t.limits.Wait > 0 {
@@ -127,7 +128,10 @@ func byAdvice(a *model.Advice, retry bool) rejection {
 	}
 	r := rejection{kind: attempts.Limited, source: a.Source, retry: retry}
 	r.Partial, r.ForLatency, r.Stalled = a.AdmitRatio > 0, a.Evidence.Late(), a.Evidence.Stalled()
-	if a.Outage.Down() || a.Outage.State == model.Recovering && !a.ReplacesBreaker() {
+	if a.PacesBacklog() && !retry {
+		r.source, r.Paced = model.SourceCluster, true
+	}
+	if a.Outage.Down() {
 		r.kind, r.source, r.Partial = attempts.SharedOpen, model.SourceCluster, a.OutageAdmitRatio() > 0
 	}
 	return r

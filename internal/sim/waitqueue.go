@@ -25,10 +25,29 @@ func (c *libraryClient) waitQueue() *waitQueue {
 	if c.queue == nil {
 		c.queue = &waitQueue{m: c.m, process: c.m.incarnation, calls: map[*waitqueue.Call]*Attempt{}}
 		c.queue.Config = waitqueue.Config{MaxCalls: waitqueue.DefaultMaxCalls, MaxOutage: waitqueue.DefaultMaxOutage, ProbeInterval: waitqueue.DefaultProbeInterval}
-		c.m.queues[c.env.service] = c.queue
+		c.shared.AddQueue(c.queue)
 	}
 	return c.queue
 }
+
+// Recovered implements upstream.WaitQueue.
+func (q *waitQueue) Recovered() {
+	now := q.m.local(q.m.w.now)
+	q.Core.Recovered(now)
+	q.schedule(now, now)
+}
+
+// Flush implements upstream.WaitQueue.
+func (q *waitQueue) Flush() {
+	q.Core.Flush()
+	q.wake(nil)
+}
+
+// Status implements upstream.WaitQueue.
+func (q *waitQueue) Status() waitqueue.Status { return waitqueue.Status{Waiting: q.Len()} }
+
+// Closed implements upstream.WaitQueue. The queue lives as long as its process.
+func (q *waitQueue) Closed() bool { return false }
 
 // schedule makes the queue tick at the given time or earlier, and within one probe interval.
 func (q *waitQueue) schedule(now, at time.Duration) {
@@ -86,7 +105,9 @@ func (c *libraryClient) holdNewCall(a *Attempt) progress {
 	t.Swap, t.proposal = !q.Holds(now), balancer.Step{}
 	if c.plan(a); t.step.Do == call.Queue {
 		if p := c.join(a); t.Since != 0 {
-			c.eps[first.At].RefusedByBreaker(a.Class, c.rand.Uint32())
+			ep := c.eps[first.At]
+			ep.YieldAdmission(ep.Advice(), ep.Advice().AdmitRatioOf(a.Class))
+			ep.RefusedByBreaker(a.Class, c.rand.Uint32())
 			return p
 		}
 	}

@@ -96,7 +96,7 @@ func (e *Endpoint) apply(old, given *model.Advice) {
 		a.Generation++
 	}
 	if a.Outage.Down() && !old.Outage.Down() {
-		e.tally().gate.reset()
+		e.tally().gate.reset(old, a)
 	}
 	burn := func(a *model.Advice) bool {
 		return a.Outage.Down() || !a.Advisory && (a.AdmitRatio < model.AdmitAll || a.RetryMode() == coord.RetryNone)

@@ -131,10 +131,7 @@ func (at Attempt) End(o model.Outcome, took time.Duration) {
 		e.longLived.Add(-1)
 	}
 	c, a := at.counts, e.advice.Load()
-	if a.Outage.State != model.NoOutage && o != model.Neutral && !a.Overridden() {
-		e.tally().gate.working.Store(o == model.Success)
-		e.tally().gate.follows.Store(o == model.Slow)
-	}
+	probed := a.Outage.Down() && o != model.Neutral && !a.Overridden()
 	switch {
 	case o == model.Success:
 		c.ok.Add(okWord(took))
@@ -155,5 +152,8 @@ func (at Attempt) End(o model.Outcome, took time.Duration) {
 		if e.tally().retries.Add(1); o == model.Success {
 			e.tally().retriesOK.Add(1)
 		}
+	}
+	if probed {
+		e.recordProbe(o)
 	}
 }

@@ -32,6 +32,7 @@ type Request struct {
 	Diverted          bool // it spills over from another endpoint
 	Queued            bool // its call has been refused before, and has waited
 	Resent            bool // its call has been sent before, and has waited since
+	Urgent            bool // with Queued: its wait is about to end
 	Renews            bool // its transport replaces stale connections by itself
 	Probe             bool // Gate has admitted it as one of the fleet's probes
 	Ahead             int  // waiting calls that have precedence over it
@@ -54,7 +55,11 @@ func (e *Endpoint) Acquire(now time.Duration, a *model.Advice, as Request) (limi
 	if c.Yields {
 		c.UsualConcurrency = e.service.usualConcurrency()
 	}
-	return e.limiter.Acquire(now, c)
+	permit, refusal := e.limiter.Acquire(now, c)
+	if refusal != limiter.None && !as.Retry && !as.Diverted {
+		e.YieldAdmission(a, model.AdmitAll)
+	}
+	return permit, refusal
 }
 
 // usualConcurrency returns how many other requests this process usually has in flight beside one. It
@@ -116,8 +121,8 @@ func (e *Endpoint) limiterRequest(now time.Duration, a *model.Advice, as Request
 	}
 	return limiter.Request{
 		Yields: e.yields(a), Overloaded: a.AdmitRatio < model.AdmitAll && a.Coordinated() && a.Evidence.Strained(),
-		Timeout: as.Timeout, TimeoutFromClient: as.TimeoutFromClient, TimeoutUnset: as.TimeoutUnset, Retry: as.Retry, Queued: as.Queued, Ahead: as.Ahead, Share: part, PeersSucceed: a.PeersSucceed, ClusterManaged: a.Coordinated() && !a.Advisory, ClusterThrottles: a.AdmitRatio < model.AdmitAll,
-		UsualRate: a.UsualRate, FleetSize: a.FleetSize, OnlyEndpoint: as.OnlyEndpoint, Lenient: as.Lenient, Probe: as.Probe, Random: float64(as.Spread*0x9e3779b9>>8) / (1 << 24), PauseEnd: procpause.LastEnd(now),
+		Timeout: as.Timeout, TimeoutFromClient: as.TimeoutFromClient, TimeoutUnset: as.TimeoutUnset, Retry: as.Retry, Queued: as.Queued, Ahead: as.Ahead, Share: part, PeersSucceed: a.PeersSucceed,
+		UsualRate: a.UsualRate, FleetSize: a.FleetSize, OnlyEndpoint: as.OnlyEndpoint, Lenient: as.Lenient, Probe: as.Probe || a.Outage.State == model.Recovering, Random: float64(as.Spread*0x9e3779b9>>8) / (1 << 24), PauseEnd: procpause.LastEnd(now),
 	}
 }
 

@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,17 @@ const probeTick = 250 * time.Millisecond
 // resentDemandDivisor scales down the probe demand of a call that has been sent before. The fleet
 // then probes mostly with first attempts, and with retries only if it has nothing else.
 const resentDemandDivisor = 8
+
+// In the first urgentProbePeriod of fast failures, a service that has no other endpoint left gets
+// additional probes. Most outages are short, and calls are lost for as long as a recovery goes
+// unnoticed. The fleet's rate per second begins at initialUrgentProbeRate, and halves with each
+// urgentProbeHalfLife down to minUrgentProbeRate.
+const (
+	urgentProbePeriod      = 4 * time.Second
+	urgentProbeHalfLife    = 500 * time.Millisecond
+	initialUrgentProbeRate = 32
+	minUrgentProbeRate     = 12
+)
 
 // Admission is what the shared circuit breaker does with an attempt.
 type Admission uint8
@@ -36,23 +48,26 @@ type probeGate struct {
 
 	mu     sync.Mutex
 	credit float64
+	opened time.Duration // when the breaker opened; 0 if this member has not seen that
 	asked  time.Duration // when a call last asked; 0 if none has in this outage
 }
 
 // Gate applies the shared circuit breaker to an attempt. It uses only the fields Retry, Diverted,
-// Queued, Resent, Renews and Spread of the Request.
+// Resent, Renews and Spread of the Request.
 func (e *Endpoint) Gate(now time.Duration, a *model.Advice, as Request) Admission {
-	if e == nil || a.Outage.State == model.NoOutage {
+	if e == nil || !a.Outage.Down() {
 		return Unaffected
 	}
-	o, g := a.Outage, &e.tally().gate
+	g := &e.tally().gate
 	g.renews.Store(as.Renews)
-	switch {
-	case g.working.Load(), o.State == model.Recovering && !as.Queued, o.Down() && !e.InOutage(now, a):
+	if !e.InOutage(now, a) {
 		return Unaffected
-	case as.Retry || as.Diverted:
+	}
+	if as.Retry || as.Diverted {
 		return Rejected
-	case g.admits(now, o, as.Resent, e.tally().draw(as.Spread)):
+	}
+	_, allDown := e.service.Outage()
+	if g.admits(now, a, allDown, as.Resent, e.tally().draw(as.Spread)) {
 		return AsProbe
 	}
 	return Rejected
@@ -74,39 +89,76 @@ func (e *Endpoint) InOutage(now time.Duration, a *model.Advice) bool {
 	return (w.Unresponsive || e.tally().gate.follows.Load()) && (!w.ToleratesMisses || e.tally().gate.renews.Load())
 }
 
-func (g *probeGate) admits(now time.Duration, o model.Outage, resent bool, random uint32) bool {
+func (g *probeGate) admits(now time.Duration, a *model.Advice, urgent, resent bool, random uint32) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	wanted := min(max(now-g.asked, 0), probeTick)
 	if g.asked == 0 { // the random start keeps the members out of step
 		g.credit, wanted = float64(random)/(1<<32), probeTick
 	}
-	if o.Down() { // a later burst of calls must not exempt the member; see InOutage
-		g.follows.Store(true)
-	}
-	if g.asked = now; resent && o.Down() {
+	g.follows.Store(true) // a later burst of calls must not exempt the member; see InOutage
+	g.asked = now
+	if resent {
 		wanted /= resentDemandDivisor
 	}
 	g.demand.Add(uint64(wanted))
-	if g.credit += o.ProbeChance.Float() * wanted.Seconds() / probeTick.Seconds(); g.credit < 1 {
+	rate := a.Outage.ProbeChance.Float() / probeTick.Seconds()
+	if urgent && !resent {
+		rate += g.urgentRate(now, a)
+	}
+	g.credit += rate * wanted.Seconds()
+	if g.credit < 1 {
 		return false
 	}
-	g.credit--
+	g.credit = min(g.credit-1, 1)
 	return true
 }
+
+// urgentRate returns this member's share of the additional probes per second; see urgentProbePeriod.
+func (g *probeGate) urgentRate(now time.Duration, a *model.Advice) float64 {
+	if a.Outage.State != model.Failing { // an unresponsive endpoint may queue the probes
+		return 0
+	}
+	age := now - g.opened
+	if g.opened == 0 || age >= urgentProbePeriod {
+		return 0
+	}
+	rate := initialUrgentProbeRate * math.Exp2(-age.Seconds()/urgentProbeHalfLife.Seconds())
+	return max(rate, minUrgentProbeRate) / float64(max(a.FleetSize, 1))
+}
+
+// recordProbe records the outcome of an attempt that has ended while the shared breaker was open.
+func (e *Endpoint) recordProbe(o model.Outcome) {
+	g := &e.tally().gate
+	g.follows.Store(o == model.Slow)
+	wasWorking := g.working.Swap(o == model.Success)
+	if o != model.Success || wasWorking {
+		return
+	}
+	if e.service.onRecovery != nil {
+		e.service.onRecovery(e)
+	}
+}
+
+// OnRecovery sets a function that is called when a probe of the shared breaker succeeds. It runs on the
+// goroutine of that call, and must not block. Call OnRecovery before the service is used.
+func (s *Service) OnRecovery(f func(*Endpoint)) { s.onRecovery = f }
 
 // probeDemand returns model.Totals.ProbeDemand.
 func (g *probeGate) probeDemand() uint64 {
 	return g.demand.Load() / uint64(probeTick/model.ProbeDemandUnit)
 }
 
-// reset prepares the gate for a new outage.
-func (g *probeGate) reset() {
+// reset prepares the gate for a new outage, which begins with the change of advice from old to a.
+func (g *probeGate) reset(old, a *model.Advice) {
 	g.working.Store(false)
 	g.follows.Store(false)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.asked = 0
+	g.asked, g.opened = 0, 0
+	if old.Coordinated() { // otherwise the outage may have begun long ago
+		g.opened = a.AsOf
+	}
 }
 
 // Outage reports whether the shared circuit breakers of all endpoints are open, and since when.

@@ -6,18 +6,22 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
-// queuesKey is the key of the attachment that lists a service's wait queues. Its value is a
-// *[]*waitqueue.Queue, which Service.mu guards. An attachment is used instead of a field so that a
-// service whose calls never wait needs no memory for it.
-type queuesKey struct{}
+// WaitQueue is a *waitqueue.Queue, or the simulator's equivalent.
+type WaitQueue interface {
+	Len() int
+	Status() waitqueue.Status
+	Recovered()
+	Flush()
+	Closed() bool
+}
 
-// AddQueue registers a wait queue for QueueStatus. A service has one queue for each group that
+// AddQueue registers a wait queue. A service has one queue for each group that
 // uses it. AddQueue also drops the queues that have been closed, so they do not accumulate.
-func (s *Service) AddQueue(q *waitqueue.Queue) {
-	list := s.Attach(queuesKey{}, func() any { return new([]*waitqueue.Queue) }).(*[]*waitqueue.Queue)
+func (s *Service) AddQueue(q WaitQueue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	*list = append(slices.DeleteFunc(*list, (*waitqueue.Queue).Closed), q)
+	list := slices.DeleteFunc(slices.Clone(s.queues()), WaitQueue.Closed)
+	s.waitQueues.Store(new(append(list, q)))
 }
 
 // QueueStatus describes the calls that are waiting in all queues of the service.
@@ -29,13 +33,19 @@ func (s *Service) QueueStatus() waitqueue.Status {
 	return total
 }
 
-// queues returns a copy of the list of registered queues.
-func (s *Service) queues() []*waitqueue.Queue {
-	list, ok := s.Attached(queuesKey{}).(*[]*waitqueue.Queue)
-	if !ok {
+// queues returns the registered queues. The caller must not change the slice.
+func (s *Service) queues() []WaitQueue {
+	list := s.waitQueues.Load()
+	if list == nil {
 		return nil
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Clone(*list)
+	return *list
+}
+
+// backlog returns the number of calls that are waiting in all queues of the service.
+func (s *Service) backlog() (calls int) {
+	for _, q := range s.queues() {
+		calls += q.Len()
+	}
+	return calls
 }

@@ -68,6 +68,7 @@ func (e *Endpoint) read(now time.Duration) model.Sample {
 	s.Flow = model.Flow{Sent: all.Sent + e.sums.neutral, Need: t.need.Load(), SlowOK: e.sums.slowOK, Denied: t.denied.Load()}
 	s.Flow.InFlight = all.Sent - min(all.Resolved()+uint64(e.LongLived()), all.Sent)
 	s.Flow.Late = e.overdue.count(now, s.Flow.Sent, s.Flow.InFlight)
+	s.Flow.Backlog = uint64(e.service.backlog())
 	s.Pushback = e.pushback(now)
 	if p := lastReported(e, func(u *User) *model.Place { return u.place.Load() }); p != nil {
 		s.Place = *p

@@ -27,13 +27,16 @@ type Service struct {
 
 	implicit *implicitEndpoint // nil unless ReportAttempts was called
 
+	onRecovery func(*Endpoint) // see OnRecovery; may be nil
+
 	initial atomic.Pointer[func(e *Endpoint) model.Advice]
 	full    atomic.Pointer[func(endpoint string)]
 	budget  atomic.Pointer[func() coord.BudgetStats]
 
-	endpoints atomic.Pointer[[]*Endpoint] // in order of creation; copied on write
+	endpoints  atomic.Pointer[[]*Endpoint] // in order of creation; copied on write
+	waitQueues atomic.Pointer[[]WaitQueue] // nil until a call needs one; copied on write
 
-	mu       sync.Mutex // guards the fields below, and writes to endpoints
+	mu       sync.Mutex // guards the fields below, and writes to endpoints and waitQueues
 	inUse    InUse[*Endpoint]
 	attached []attachment
 	watchers []RoutingWatcher

@@ -18,6 +18,7 @@ type tally struct {
 	wouldDivert, wouldSend, wouldLose  atomic.Uint64
 	drawn                              atomic.Uint32
 	gate                               probeGate
+	releases                           releaseBucket
 }
 
 var noTally tally

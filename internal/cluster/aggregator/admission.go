@@ -16,6 +16,14 @@ const (
 	// slowGrowth replaces fastGrowth near the known capacity. Larger values overloaded the endpoint
 	// repeatedly.
 	slowGrowth = 1.2
+	// timeoutBackoff multiplies the admit ratio in each tick in which a queue lets all attempts time out.
+	timeoutBackoff = 0.7
+	// latencyStepFraction is the share of the caller timeout by which latency must rise from one tick
+	// with successes to the next to count as a step; see slowedDown.
+	latencyStepFraction = 0.35
+	// saturatedLatencyFactor is the multiple of the baseline latency from which rejections are
+	// attributed to load.
+	saturatedLatencyFactor = 1.5
 	// feedbackDelay is the time in seconds from a call to the decision that reflects it, excluding
 	// the call's latency. Their sum is the feedback period.
 	feedbackDelay = .5
@@ -35,6 +43,11 @@ const (
 	// stalledProbeFraction is that floor as a share of the demand. The larger of the two applies,
 	// but never more than the normal floor.
 	stalledProbeFraction = .05
+	// confirmationRPS is the floor while one success after a stall waits for a second member's, but at
+	// most confirmationFraction of the known capacity, and for at most confirmationPeriod.
+	confirmationRPS      = 12
+	confirmationFraction = 0.25
+	confirmationPeriod   = time.Second
 	// smoothingSamples is the number of responses in a tick below which throughput and latency are
 	// averaged over several ticks.
 	smoothingSamples = 10
@@ -66,6 +79,7 @@ type controller struct {
 	admitRatio        float64       // share of the calls that are admitted
 	baseline          float64       // latency without queueing, in seconds
 	latency           float64       // current latency, in seconds
+	lastLatency       float64       // of the last tick with successes, without smoothing
 	lastRate          float64       // responses per second in the previous tick
 	throughput        float64       // responses per second, smoothed over more ticks if there are few
 	capacity          float64       // throughput when the endpoint last had a queue, or was healthy
@@ -90,6 +104,7 @@ type observation struct {
 	fast           float64 // attempts that failed quickly
 	slow           float64 // attempts that failed slowly, mostly by timing out
 	latency        float64 // mean latency of the successes, in seconds
+	baseline       float64 // mean latency without a queue, in seconds; 0 if unknown
 	inFlight       float64 // in-flight attempts that are not overdue
 	missing        float64 // attempts that are overdue, or have timed out since the last success
 	succeeding     int     // reporters with a success in this tick, or recently during a stall
@@ -101,11 +116,28 @@ type observation struct {
 	effectiveRatio float64 // admit ratio that members apply; see Aggregator.effectiveRatio
 }
 
+// shortLived returns the in-flight count, capped at twice what Little's law predicts for the
+// throughput. The rest are streams and other long-lived calls.
+func (obs *observation) shortLived(throughput float64) float64 {
+	return min(obs.inFlight, 2*obs.latency*throughput+1)
+}
+
+// strained reports whether latency is clearly above the baseline.
+func (obs *observation) strained() bool { return obs.latency > saturatedLatencyFactor*obs.baseline }
+
+// saturated reports whether the endpoint works, but rejects requests because it is full.
+func (obs *observation) saturated() bool {
+	return obs.ok > 0 && obs.fast > minRejectionRate*obs.ok && obs.strained()
+}
+
 // step updates the admit ratio for one tick and returns the reason for its value.
 func (c *controller) step(now time.Duration, obs *observation) Reason {
 	demand, dt := max(obs.demand, .01), Tick.Seconds()
+	if c.slowedDown(obs) {
+		c.baseline, c.latency = obs.latency, obs.latency
+	}
 	if obs.ok > 0 {
-		c.lastSuccess = now
+		c.lastSuccess, c.lastLatency = now, obs.latency
 	}
 	floor := c.minRatio(now, demand)
 	throughput := c.measureThroughput(obs)
@@ -117,9 +149,7 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 	if obs.ok > 0 && obs.latency > queueing {
 		c.lastQueued = now
 	}
-	// Cap the in-flight count at twice what Little's law predicts. The rest are streams and other
-	// long-lived calls.
-	inFlight := min(obs.inFlight, 2*obs.latency*throughput+1)
+	inFlight := obs.shortLived(throughput)
 	// If latency is within the target, attempts that get no response are lost rather than queued.
 	if c.lossRate += (obs.slow/dt - c.lossRate) * .1; obs.latency <= target {
 		inFlight = max(inFlight-c.lossRate*obs.timeout, 0)
@@ -147,6 +177,9 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 		c.admitRatio, reason = floor, Unresponsive
 		c.soleWitness = obs.present == 1
 	case obs.ok == 0:
+		if obs.slow > 0 && hasQuorum(obs.waiting, obs.present) && c.stoppedWithQueue() {
+			c.admitRatio *= timeoutBackoff
+		}
 		if c.admitRatio < 1 {
 			reason = Unresponsive
 		}
@@ -181,12 +214,38 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 	return reason
 }
 
+// slowedDown reports whether latency has risen in one step. A queue builds up gradually, and
+// responses keep arriving meanwhile, so throttling would not lower such latency. If the cause is
+// only a pause, the baseline falls again with the next responses.
+func (c *controller) slowedDown(obs *observation) bool {
+	if obs.ok == 0 || c.lastSuccess == 0 {
+		return false
+	}
+	if c.admitRatio < 1 || obs.slow > 0 {
+		return false
+	}
+	if c.latency-c.baseline > 2*queueingFraction*obs.timeout { // a queue was building up before
+		return false
+	}
+	return obs.latency-max(c.latency, c.lastLatency) > latencyStepFraction*obs.timeout
+}
+
+// stoppedWithQueue reports whether the last successes showed a queue, which would explain timeouts.
+func (c *controller) stoppedWithQueue() bool {
+	return c.lastQueued > 0 && c.lastQueued == c.lastSuccess
+}
+
 // minRatio returns the floor of the admit ratio. The floor rises as soon as one call succeeds,
 // because two members must see a success to confirm a recovery.
 func (c *controller) minRatio(now time.Duration, demand float64) float64 {
 	n := max(minAdmitRPS, minAdmitFraction*demand)
-	if c.unresponsiveSince > 0 && now-c.lastSuccess > stalledProbeAfter {
+	switch {
+	case c.unresponsiveSince == 0:
+	case now-c.lastSuccess > stalledProbeAfter:
 		n = min(n, max(stalledProbeRPS, stalledProbeFraction*demand))
+	case c.lastSuccess < c.unresponsiveSince, c.stoppedWithQueue():
+	case now-c.lastSuccess < confirmationPeriod:
+		n = max(n, min(confirmationRPS, confirmationFraction*c.capacity))
 	}
 	return min(n/demand, 1)
 }

@@ -43,9 +43,10 @@ type Aggregator struct {
 	baseline baseline // mean latency while the endpoint is healthy
 	timeout  float64  // median of the reporters' caller timeouts, in seconds
 
-	preferredLoad float64 // attempts per second of members that prefer the endpoint; see Spillover
+	spillover spilloverPlan
 
 	breaker *sharedBreaker // nil unless attempts have failed recently
+	backlog *backlogPacer  // nil unless waiting calls are paced
 
 	controller       controller
 	previous         completed         // of the previous tick
@@ -141,22 +142,33 @@ func (agg *Aggregator) Step(now time.Duration, rebalanced model.Share, t *Pool) 
 	// the state, so that the aggregator starts afresh when the override ends.
 	if 2*t.count(func(r *contribution) bool { return r.present(now) && r.overridden }) > t.present {
 		agg.controller, agg.breaker = newController(), nil
+		agg.backlog = nil
 		return agg.decide(t, Overridden, model.Outage{}, 0)
 	}
 	x := agg.observe(t, rebalanced)
 	reason := agg.controller.step(now, &x)
 	outage := agg.stepBreaker(t, &x)
+	releaseRate := agg.stepBacklog(t, &x, outage)
 	// Use the smoothed counts, since a single tick may have no failure by chance.
 	recent := &agg.controller.shedding
 	if agg.last.state == wire.Closed && t.latency.n > 0 && t.slow+t.fast < unhealthyFailureRate*t.ok && recent.fast < unhealthyFailureRate*recent.ok {
-		agg.baseline.add(t.latency.value())
+		agg.learnBaseline(t)
 	}
 	// While the endpoint is unhealthy, the evidence is that of the last reporters that were
 	// present.
 	if t.present == 0 && agg.last.state != wire.Closed {
 		t.present = int(agg.last.reporters)
 	}
-	return agg.decide(t, reason, outage, x.missing)
+	d := agg.decide(t, reason, outage, x.missing)
+	d.ReleaseRate = releaseRate
+	return d
+}
+
+// learnBaseline adds the latency of a healthy tick to the baseline, unless a backlog inflates it.
+func (agg *Aggregator) learnBaseline(t *Pool) {
+	if agg.backlog == nil {
+		agg.baseline.add(t.latency.value())
+	}
 }
 
 // observe summarizes a tick for the admission controller. The missed responses of the reporter with
@@ -165,7 +177,7 @@ func (agg *Aggregator) observe(t *Pool, rebalanced model.Share) observation {
 	now := t.now
 	x := observation{
 		rebalanced: rebalanced.Float(), demand: agg.demand.value, timeout: agg.timeout, present: t.present, effectiveRatio: agg.effectiveRatio(now),
-		ok: t.ok, slow: t.slow, fast: t.fast, latency: t.latency.value(),
+		ok: t.ok, slow: t.slow, fast: t.fast, latency: t.latency.value(), baseline: max(agg.baseline.value, agg.controller.baseline),
 	}
 	var most quorum.Largest[float64]
 	for r := range t.all {

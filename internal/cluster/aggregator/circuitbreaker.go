@@ -202,7 +202,7 @@ func (b *sharedBreaker) extendStreak(t *Pool, x *observation, stalled bool, r *c
 	// while.
 	busy := kind == model.Failing && x.inFlight >= 1 && t.now-b.streakBegan < busyLatencies*seconds(r.latency)
 	// An overloaded server misses all timeouts until the concurrency limits have drained its queue.
-	queued := kind == model.Unresponsive && r.lastQueued > 0 && r.lastQueued == r.lastSuccess && t.now-r.lastQueued < queuedTimeouts*seconds(x.timeout)
+	queued := kind == model.Unresponsive && r.stoppedWithQueue() && t.now-r.lastQueued < queuedTimeouts*seconds(x.timeout)
 	switch {
 	case (model.Outage{State: b.state}).Down():
 		b.state = kind
@@ -226,12 +226,29 @@ func (b *sharedBreaker) acceptsLoneSuccess(t *Pool) bool {
 		return false
 	}
 	for r := range t.all {
-		if r.ok > 0 && (r.Name() != b.distrusted || t.now >= b.distrustedUntil) {
+		if r.ok > 0 && b.trusts(t.now, r.Name()) {
 			b.distrusted, b.distrustedUntil = r.Name(), t.now+distrustFor
 			return true
 		}
 	}
 	return false
+}
+
+func (b *sharedBreaker) trusts(now time.Duration, member string) bool {
+	return member != b.distrusted || now >= b.distrustedUntil
+}
+
+// EndsOutage reports whether a member has reported a success on which the next Step will close the
+// open breaker.
+func (agg *Aggregator) EndsOutage(now time.Duration, member string) bool {
+	r := agg.reporters.Get(member)
+	if r == nil || agg.breaker == nil {
+		return false
+	}
+	if r.reported.ok <= r.pooled.ok {
+		return false
+	}
+	return r.calls(majorityTarget(agg.reporters.All())) && agg.breaker.trusts(now, member)
 }
 
 // succeeded records a tick with a success.
@@ -261,9 +278,8 @@ func (b *sharedBreaker) endStreak(t *Pool) {
 	}
 }
 
-// recover implements the fleet's slow start. Each member's wait queue paces its own calls by the
-// latency that it sees. Its first call has no such feedback, so the members must not all start at
-// once.
+// recover ends the state Recovering. Until then it raises the probe chance, by which members of earlier
+// releases stagger their first waiting calls. The others follow the backlogPacer.
 func (b *sharedBreaker) recover(now time.Duration, x *observation, slowFrom float64) {
 	switch age := now - b.since; {
 	case age >= maxRecovery, age >= minRecovery && b.releases >= b.contenders:

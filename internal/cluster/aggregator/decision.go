@@ -22,6 +22,7 @@ type Decision struct {
 	L0            time.Duration
 	SlowFrom      time.Duration
 	Demand        float64 // first attempts per second that the reporting members wanted to send
+	ReleaseRate   float64 // share of the waiting calls that may be sent per second; 0: no limit
 	Reporters     int     // members with traffic in the last 5 s; if unhealthy, the last nonzero count
 	Failures      uint64  // failed attempts in the last Window
 	Outcomes      uint64

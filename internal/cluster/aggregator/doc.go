@@ -23,13 +23,16 @@
 //  4. Otherwise the ratio grows: quickly up to the known capacity, and then by a fifth in each
 //     feedback period.
 //  5. If latency stays high when hardly any calls are admitted, load is not the cause, and that
-//     latency becomes the baseline.
+//     latency becomes the baseline. So does latency that has risen in one step.
+//
+// The admit ratio applies to new calls. Calls that wait in the members' queues get the capacity that
+// is left, at a release rate (backlog.go).
 //
 // # Load shedding at the endpoint
 //
 // An endpoint with a short queue rejects excess calls instead of slowing down, so its successes do
-// not rise with the attempts (shedding.go). Retries are then turned off, because they would only
-// be rejected, and stay off for longer each time they bring the rejections back. If calls have
+// not rise with the attempts (shedding.go). If its latency rises too, retries are turned
+// off, and stay off for longer each time they bring the rejections back. If calls have
 // criticality classes, members shed the least critical ones, which the endpoint could not serve
 // anyway, so that it rejects none of the others.
 //

@@ -34,3 +34,8 @@ func majorityTarget(all []*reporter) (most uint16) {
 	}
 	return most
 }
+
+// calls reports whether the reporter is pooled, given the result of majorityTarget.
+func (r *reporter) calls(target uint16) bool {
+	return target == 0 || r.target == 0 || r.target == target
+}

@@ -44,7 +44,7 @@ func (t *Pool) begin(now time.Duration, all []*reporter) {
 	*t = Pool{Traffic: Traffic{Zones: t.Traffic.Zones[:0]}, now: now, contributions: t.contributions[:0], numbers: t.numbers, means: t.means[:0]}
 	t.target = majorityTarget(all)
 	for _, r := range all {
-		if t.target == 0 || r.target == 0 || r.target == t.target {
+		if r.calls(t.target) {
 			t.contributions = append(t.contributions, contribution{reporter: r})
 		}
 	}

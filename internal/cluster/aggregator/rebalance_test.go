@@ -19,6 +19,7 @@ func TestRebalancingPrecedesThrottling(t *testing.T) {
 		b := newBench(t, 4)
 		b.ticks(40, well)
 		b.relief = model.ShareOf(tc.relief)
+		b.ticks(1, load{ok: 40, latency: 300 * time.Millisecond}) // a queue builds up
 		if b.ticks(8, tc.load); (b.d.Phi < model.AdmitAll) != tc.dims {
 			t.Errorf("%+v: phi is %.2f", tc, b.d.Phi.Float())
 		}

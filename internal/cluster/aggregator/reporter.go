@@ -53,6 +53,7 @@ type totals struct {
 // distress holds the parts of a row that are zero while the endpoint is healthy.
 type distress struct {
 	overdue  uint64
+	backlog  uint64
 	pushback model.Pushback
 	grounds  model.Grounds
 }
@@ -89,13 +90,14 @@ func (r *reporter) record(now time.Duration, from wire.Origin, row *wire.ReportR
 	r.usesClasses, r.throttles = row.ShedsByClass, row.AdmitRatio < model.AdmitAll && row.Tagged.Sent > 0
 	r.zone, r.capacity, r.target, r.spillover = p.Zone, p.Capacity, p.Target, p.Spillover
 	r.sent = uint16(row.Flow.Sent)
-	r.distress.Set(distress{row.Flow.Late, row.Pushback, row.Grounds})
+	r.distress.Set(distress{row.Flow.Late, row.Flow.Backlog, row.Pushback, row.Grounds})
 }
 
 // contribution is what one reporter adds to one tick.
 type contribution struct {
 	*reporter
 	demand, ok, slow, fast, slowOK float64
+	attempts                       float64 // that have completed, before clamping
 	failedRetries                  float64
 	probeDemand                    float64 // in ticks
 	latency                        float64 // seconds, summed over ok
@@ -132,6 +134,7 @@ func (p *contribution) difference(timeout float64) {
 	if gap > p.gap*3/2 && gap > time.Second { // some endpoints are not reported every tick
 		p.catchUp(gap)
 	}
+	p.attempts = p.outcomes()
 	p.gap, p.pooledAt = gap, p.receivedAt
 }
 

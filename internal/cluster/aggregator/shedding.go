@@ -35,6 +35,7 @@ type shedDetector struct {
 	ok, fast  float64 // moving averages of the successes and fast failures in a tick
 	banTicks  int32   // ticks for which retries stay off after the rejections end
 	ticksLeft int32   // ticks until the rejections are forgotten
+	strained  bool    // latency has risen with them
 
 	ticks            float64 // since the rejections began
 	sent, succeeded  float64 // means of the attempts and successes in a tick since then
@@ -70,6 +71,7 @@ func (d *shedDetector) step(obs *observation) {
 	case share > minRejectionRate && slope < (1-share)/4 && hasQuorum(min(obs.succeeding, obs.rejected), obs.present),
 		d.shedRatio > 0 && share > minRejectionRate/3 && slope < (1-share)/4:
 		d.begin()
+		d.strained = d.strained || obs.strained()
 		d.shedRatio = excess
 	// While retries are off, only shedding at the client protects the more critical calls.
 	case d.ticksLeft > relapseTicks+d.banTicks && share > minRejectionRate/3:
@@ -86,13 +88,18 @@ func (d *shedDetector) begin() {
 	switch {
 	case d.ticksLeft == 0:
 		d.banTicks = 0
+		d.strained = false
 	case d.shedRatio == 0:
 		d.banTicks = min(max(2*d.banTicks, minRetryBanTicks), maxRetryBanTicks)
 	}
 	d.ticksLeft = d.banTicks + relapseTicks + d.banTicks
 }
 
-// bansRetries reports whether retries are off because they would only be rejected.
+// bansRetries reports whether retries are off because their rejections would slow the endpoint down.
+// If its latency is unchanged, rejections are cheap or unrelated to load, and a ban only costs calls.
 func (d *shedDetector) bansRetries() bool {
+	if !d.strained {
+		return false
+	}
 	return d.shedRatio > 0 || d.ticksLeft > relapseTicks+d.banTicks
 }

@@ -3,8 +3,6 @@ package aggregator
 import (
 	"math"
 	"time"
-
-	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 const (
@@ -13,32 +11,53 @@ const (
 	preferredLoadWeight = 0.125
 	// spilloverExpiry is how long after its last attempt a member counts as spilling over.
 	spilloverExpiry = 2 * time.Second
-	// minSpillover is the lowest limit, in attempts per second, that the wire format can
-	// distinguish from no limit.
-	minSpillover = 0.001
+	// spilloverUtilization is the share of the capacity that all callers together may use. The rest
+	// allows for the delay of the feedback.
+	spilloverUtilization = 0.95
+	// redistributionGain is the share of the unused capacity that one tick adds to the members' limits.
+	redistributionGain = 0.25
 )
 
+// spilloverPlan divides an endpoint's capacity among the members that spill over to it. All rates are
+// in attempts per second.
+type spilloverPlan struct {
+	preferredLoad float64 // of the members that prefer the endpoint
+	unused        float64 // the part of their limits that quiet members leave, to hand out again; negative after an excess
+	busiest       float64 // recent peak of the member that spills over most
+}
+
 // Spillover returns how many attempts per second each member may send to the endpoint instead of a
-// preferred one: an equal share of the capacity that the endpoint's own callers leave. It returns 0
-// if the capacity is unknown or no member spills over. Call it once after each Step.
+// preferred one: a max-min fair share of the capacity that the endpoint's own callers leave. It returns
+// 0 if the capacity is unknown or no member spills over. Call it once after each Step.
 func (agg *Aggregator) Spillover(t *Pool) float64 {
 	if t.Traffic.Capacity == 0 {
 		return 0
 	}
-	preferred, spilling := 0.0, 0.0
+	p := &agg.spillover
+	p.busiest *= 1 - preferredLoadWeight
+	var preferred, spilled, spilling float64
 	for r := range t.all {
 		if !r.spillover {
 			preferred += r.outcomes() / Tick.Seconds()
 		} else if r.changedAt > 0 && t.now-r.changedAt < spilloverExpiry {
 			spilling++
+			spilled += r.attempts / Tick.Seconds()
+			p.busiest = max(p.busiest, r.attempts/Tick.Seconds())
 		}
 	}
-	if agg.preferredLoad += preferredLoadWeight * (preferred - agg.preferredLoad); spilling == 0 {
+	p.preferredLoad += preferredLoadWeight * (preferred - p.preferredLoad)
+	if spilling == 0 {
+		p.unused = 0
 		return 0
 	}
-	each := max((model.SpilloverShare*t.Traffic.Capacity-agg.preferredLoad)/spilling, minSpillover)
-	// Round down to eight steps per doubling, so that the limit rarely changes.
-	return max(math.Exp2(math.Floor(8*math.Log2(each))/8), minSpillover)
+	available := max(spilloverUtilization*t.Traffic.Capacity-p.preferredLoad, 0)
+	p.unused += redistributionGain * (available - spilled)
+	// A limit far above what any member uses would not hold when the traffic of all rises.
+	highest := min(available, 2*p.busiest)
+	p.unused = min(p.unused, max(highest*spilling-available, 0))
+	// One member that reports a false excess can at most halve the limit of the others.
+	p.unused = max(p.unused, -available/2)
+	return roundRate((available + p.unused) / spilling)
 }
 
 // OwnCallers returns the number of members that prefer the endpoint and call it, up to 255. It

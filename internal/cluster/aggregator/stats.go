@@ -2,6 +2,7 @@ package aggregator
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -110,4 +111,12 @@ func (b *baseline) add(x float64) {
 		return
 	}
 	b.value += .01 * (min(x, 2*b.value) - b.value)
+}
+
+// minRate is the lowest rate that the wire format can distinguish from 0, which means no limit.
+const minRate = 0.001
+
+// roundRate rounds a limit to eight steps per doubling, so that it has to be sent less often.
+func roundRate(rate float64) float64 {
+	return max(math.Exp2(math.Round(8*math.Log2(rate))/8), minRate)
 }

@@ -56,6 +56,7 @@ func (s *service) nextAdvice(now time.Duration, v *view, members int) model.Advi
 			other := &relaxed[n]
 			*other = *h
 			other.row.Phi, other.row.Mode, other.row.Outage = model.AdmitAll, coord.RetryAll, model.Outage{}
+			other.row.ReleaseRate = 0
 			// If the endpoint is already ejected, the ejection explains why there is only one
 			// reporter.
 			if alone && v.advice.Eject == 0 {
@@ -115,11 +116,18 @@ func (s *service) nextAdvice(now time.Duration, v *view, members int) model.Advi
 	a.FleetSize = fleetOf(&second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Reporters, a.Reporters) }).row)
 	a.Spillover = second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Spillover, a.Spillover) }).row.Spillover
 	a.OwnCallers = second(func(a, b *CompactVerdict) int { return cmp.Compare(b.OwnCallers, a.OwnCallers) }).row.OwnCallers > 0
+	// In an overload, the concurrency limit of a self-limiting member paces its waiting calls.
+	if !a.Advisory || a.AdmitRatio == model.AdmitAll {
+		a.ReleaseRate = releaseRateOf(f)
+	}
 	a.Rebalance = v.rebalancing(now, f)
 	a.PushbackUntil = v.until(now, f)
 	if a.InForce() {
 		by := decisive(f, &a)
 		a.Source, a.AsOf, a.Evidence = model.SourceCluster, by.asOf, by.evidence()
+	} else if a.PacesBacklog() {
+		by := decisive(f, &a)
+		a.AsOf, a.Evidence = by.asOf, by.evidence()
 	}
 	if a.AdmitRatio == model.AdmitAll && !a.Advisory && s.own > 1 {
 		a.RecentlyThrottled = v.recentThrottling(now)
@@ -250,5 +258,6 @@ func (v *view) fade(now time.Duration, fresh int, alone bool) model.Advice {
 	}
 	a.AdmitRatio, a.Mode, a.Source, a.Mix = admitRatio, coord.RetryNone, v.advice.Source, v.advice.Mix
 	a.AsOf, a.Evidence = v.advice.AsOf, v.advice.Evidence
+	a.ReleaseRate = v.advice.ReleaseRate
 	return a
 }

@@ -20,13 +20,15 @@ type endpointState struct {
 	endpoint        string
 	mentions        quorum.Witnesses // members that report about it
 	agg             aggregator.Aggregator
-	sent            verdictSummary // the last verdict that was sent as a change
-	sentShed        model.Share    // the last shed ratio that was sent as a change
-	rebalanced      model.Share    // the last rebalancing share that was decided
-	sentProbeChance model.Ratio    // the last probe chance that was sent as a change
-	sentSpillover   float32        // the last spillover limit that was sent as a change
-	changeSentAt    time.Duration  // when a change was last sent
-	pushback        *pushback      // nil until there is one
+	sent            verdictSummary   // the last verdict that was sent as a change
+	sentShed        model.Share      // the last shed ratio that was sent as a change
+	rebalanced      model.Share      // the last rebalancing share that was decided
+	sentProbeChance model.Ratio      // the last probe chance that was sent as a change
+	sentSpillover   float32          // the last spillover limit that was sent as a change
+	sentReleaseRate float32          // the last release rate that was sent as a change
+	openVerdict     *wire.VerdictRow // the last verdict, while the shared breaker is open
+	changeSentAt    time.Duration    // when a change was last sent
+	pushback        *pushback        // nil until there is one
 
 	*tickResult // set only while Member.decide processes the service
 }
@@ -53,7 +55,7 @@ func (n *Member) stepEndpoint(now time.Duration, service, program string, d *end
 		Reporters: uint64(is.Reporters), Failures: is.Failures, Outcomes: is.Outcomes, Silent: is.Silent,
 		Failing: uint64(is.Failing), Pushback: micro(is.Pushback), Grant: is.Grant, Target: is.Target,
 		CallerTimeout: micro(is.CallerTimeout), Mix: is.Mix, Back: is.Back, Outage: is.Outage, Spillover: d.agg.Spillover(&n.pool),
-		OwnCallers: n.pool.OwnCallers(),
+		OwnCallers: n.pool.OwnCallers(), ReleaseRate: is.ReleaseRate,
 	}
 	// Swap, so that the next step reuses the old slices.
 	r.traffic, n.pool.Traffic = n.pool.Traffic, r.traffic
@@ -119,6 +121,7 @@ func (n *Member) receiveReport(now time.Duration, r *wire.Report) {
 	for i := range r.Rows {
 		n.receiveRow(now, r.Origin, &r.Rows[i])
 	}
+	n.announceRecoveries(now)
 	n.receiveQuotas(now, r.Origin, r.Quotas)
 }
 
@@ -139,6 +142,7 @@ func (n *Member) receiveRow(now time.Duration, from wire.Origin, row *wire.Repor
 		}
 		if taken == aggregator.Recorded {
 			d.mentions.Record(now, from.Member)
+			n.noteRecovery(now, s, c, d, from.Member)
 		}
 		if c != own {
 			continue
@@ -247,6 +251,7 @@ func (s *service) evictEndpoint(now time.Duration, reporter string) bool {
 // decide steps the aggregator of every endpoint, broadcasts changes, updates the advice, and
 // responds to the reporters that are due.
 func (n *Member) decide(now time.Duration) {
+	n.recoveries = nil // this tick announces them
 	post := outbox[wire.VerdictRow]{except: n.self}
 	for _, s := range n.services.All() {
 		n.results = slices.Grow(n.results[:0], s.aggregatedCount())
@@ -261,6 +266,7 @@ func (n *Member) decide(now time.Duration) {
 			c.detectOutliers(now)
 			for _, d := range c.endpoints.All() {
 				n.publish(now, s, d)
+				d.rememberOutage()
 			}
 			c.release(now, n.roster)
 			c.countPolicies()
@@ -269,8 +275,13 @@ func (n *Member) decide(now time.Duration) {
 		n.advise(now, s)
 		s.respond(now, n.roster, &post)
 	}
+	n.flushVerdicts(&post, 0)
+}
+
+// flushVerdicts sends the queued verdicts, which have the given age.
+func (n *Member) flushVerdicts(post *outbox[wire.VerdictRow], age time.Duration) {
 	for _, member := range post.order {
-		n.sendVerdicts(member, &wire.Verdicts{Origin: n.origin(), Rows: post.rows[member]})
+		n.sendVerdicts(member, &wire.Verdicts{Origin: n.origin(), Age: age, Rows: post.rows[member]})
 	}
 }
 

@@ -57,6 +57,9 @@ func (n *Member) publish(now time.Duration, s *service, d *endpointState) {
 	if is := float32(row.Spillover); is != d.sentSpillover {
 		d.sentSpillover, notify = is, true
 	}
+	if is := float32(row.ReleaseRate); is != d.sentReleaseRate && !row.Outage.Down() {
+		d.sentReleaseRate, notify = is, true
+	}
 	// Only reporters need this, since the other members make no calls.
 	if row.Relief != d.rebalanced {
 		d.rebalanced, notify = row.Relief, true

@@ -156,6 +156,10 @@ type VerdictRow struct {
 	// unless there are also members that prefer another one.
 	OwnCallers uint8
 
+	// ReleaseRate is the share of its waiting calls that each member may send per second. It may
+	// exceed 1, and 0 means no limit.
+	ReleaseRate float64
+
 	// Good is the load that the endpoint has served comfortably, and Zones holds the spillover
 	// shares, sorted by zone name. Only members of earlier releases read them.
 	Good  float64

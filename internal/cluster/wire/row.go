@@ -66,6 +66,7 @@ func (row *ReportRow) fields(c *codec) {
 	c.flag("sorts", &row.ShedsByClass)
 	c.flag("yields", &row.Place.Yields)
 	c.count("probe demand", &t.ProbeDemand)
+	c.count("backlog", &row.Flow.Backlog)
 	c.trimZeros()
 }
 
@@ -113,6 +114,7 @@ func (row *VerdictRow) fields(c *codec) {
 	upTo(c, "probe chance", &row.Outage.ProbeChance, uint64(model.AdmitAll))
 	c.rate("spillover", &row.Spillover)
 	upTo(c, "own callers", &row.OwnCallers, math.MaxUint8)
+	c.rate("release rate", &row.ReleaseRate)
 	c.trimZeros()
 	if c.reads {
 		row.Mode, row.State = coord.Mode(mode), State(state)

@@ -38,6 +38,7 @@ type Attempt struct {
 	Ahead  int32 // waiting calls that have precedence at the concurrency limit
 	Queued bool  // the queue has released its call, which has been counted as demand before
 	Resent bool  // it counts as a retry, although it is admitted like a first attempt
+	Urgent bool  // its wait is about to end
 	Probe  bool  // it tests whether the endpoint has recovered; Begin also sets it for the breaker's probe
 
 	n           uint8            // 0: it is diverted; 1: a first attempt; 2: a retry
@@ -71,7 +72,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 	if (t.Nested() || r.nesting.slots.Load() != 0) && at.beginNested(ctx) {
 		return nil
 	}
-	if n != First || !a.Advisory && a.AdmitRatio < model.AdmitAll || a.Outage.State != model.NoOutage {
+	if n != First || at.Queued || !a.Advisory && a.AdmitRatio < model.AdmitAll || a.Outage.State != model.NoOutage {
 		if refusal = at.admit(); refusal != nil {
 			return at.refused(ctx, refusal)
 		}
@@ -183,7 +184,7 @@ func (at *Attempt) admit() error {
 	}
 	var ok bool
 	at.shared, ok = ApplyAdvice(clock.Now(), r.Shared, a, upstream.Request{
-		Class: at.class(), UserHash: at.terms.UserHash(), Retry: n > First, Diverted: n == Diverted, Queued: at.Queued, Resent: at.Resent,
+		Class: at.class(), UserHash: at.terms.UserHash(), Retry: n > First, Diverted: n == Diverted, Queued: at.Queued, Resent: at.Resent, Urgent: at.Urgent,
 		Renews: at.terms.ByTransport() || r.stalled.Load(), Spread: random.Uint32(),
 	})
 	if ok {
@@ -206,6 +207,8 @@ func ApplyAdvice(now time.Duration, e *upstream.Endpoint, a *model.Advice, r ups
 			return false, true
 		}
 		e.RetryRefused()
+	case gate == upstream.Unaffected && r.Queued && a.PacesBacklog():
+		return false, e.AdmitWaiting(now, a, r.Spread, r.Urgent)
 	case gate == upstream.Unaffected && (admitsAll || e.AdmitClass(a, r.Class, r.UserHash, r.Spread)):
 		return false, true
 	case !r.Queued:
@@ -242,6 +245,8 @@ func (at *Attempt) acquireSlot() error {
 // it. t must be the Terms of ctx.
 func (r *Record) Reject(ctx context.Context, t *attempts.Terms, err error) {
 	at := Attempt{record: r, terms: t, n: 1, Start: clock.Now()}
+	a := r.Shared.Advice()
+	r.Shared.YieldAdmission(a, a.AdmitRatioOf(at.class()))
 	_ = at.refused(ctx, at.rejectedByBreaker(err))
 }
 

@@ -60,6 +60,7 @@ type Core struct {
 	paused        []*Call // calls that wait for their Request.NotBefore
 
 	arrivals    uint64
+	paced       bool          // a rate limit has rejected the latest call in the main lane; see Request.Paced
 	limited     bool          // the concurrency limit has rejected the latest call in the main lane
 	probe       *Call         // the probe in flight, or nil
 	lastProbe   time.Duration // when the last probe was released
@@ -199,7 +200,8 @@ func (q *Core) Join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 		c.arrival, c.since = q.arrivals, now
 	}
 	if l == &q.main {
-		q.limited = r.Reason == Limited
+		q.limited = r.Reason == Limited && !r.Paced
+		q.paced = r.Paced || r.Swap && q.paced
 	}
 	r.ProbeAt = q.backoffEnd(now, &r)
 	c.request, c.lane, c.waiting = r, l, true
@@ -255,8 +257,8 @@ func (q *Core) Cancel(now time.Duration, c *Call) {
 	q.endAttempt(c)
 }
 
-// flush releases all calls, because an operator's override has changed.
-func (q *Core) flush() {
+// Flush releases all calls, because an operator's override has changed.
+func (q *Core) Flush() {
 	q.failedCalls = 0
 	for _, c := range q.all() {
 		if c.index > 0 {
@@ -284,7 +286,7 @@ func (q *Core) Tick(now time.Duration) (next time.Duration) {
 		if q.down && now-q.downSince >= growthPeriod/2 {
 			l.restartGrowth(now)
 		}
-		if l.standing(now, 2*q.MaxOutage) || l.endPeriod(now, q.MaxOutage) {
+		if q.detectOverload(now, l) {
 			l.overloaded, l.overloadedSince, l.standingSince = true, now, now
 			l.restartGrowth(now)
 			q.evict(l, false)
@@ -292,6 +294,22 @@ func (q *Core) Tick(now time.Duration) (next time.Duration) {
 	}
 	q.rampUp(now)
 	return q.sendProbe(now)
+}
+
+// detectOverload advances the measurements of a lane, and reports whether it is in a lasting overload.
+func (q *Core) detectOverload(now time.Duration, l *lane) bool {
+	if l.standing(now, 2*q.MaxOutage) {
+		return true
+	}
+	if !l.endPeriod(now, q.MaxOutage) {
+		return false
+	}
+	// After an outage the replicas compete for the server, and some queues grow until others have
+	// drained. Growth then counts only if calls expire.
+	if l.rate > 0 && q.downtime >= minBacklogOutage {
+		return now-l.lastMissed <= growthPeriod
+	}
+	return true
 }
 
 // TickFor returns when Tick is due for a call that has just joined with r.

@@ -77,6 +77,7 @@ func (q *Core) probeTime(now time.Duration) time.Duration {
 	switch {
 	case q.probe != nil && q.down:
 		return max(q.nextProbe, q.lastProbe+probeLease)
+	case q.paced: // the probes only ask for this member's share of the fleet's rate
 	case q.saturated(now):
 		return max(q.nextProbe, max(q.lastFailed, q.lastSuccess)+saturatedQuiet)
 	case q.load() > loadedFactor && !q.down && (!q.limited || q.main.rate > 0):
@@ -142,6 +143,9 @@ func chooseProbe(now time.Duration, calls []*Call, stalled bool) (best *Call, du
 // turn. Calls then arrive in the order in which they were made.
 func (q *Core) yieldToUrgent(now time.Duration, due *Call) *Call {
 	if due.lane != &q.main {
+		return due
+	}
+	if q.down && q.gated { // the fleet's probes should not all be retries of a few calls
 		return due
 	}
 	best := due

@@ -204,7 +204,7 @@ func (q *Queue) Flush() {
 	if q != nil {
 		now := q.lock()
 		defer q.unlock(now)
-		q.core.flush()
+		q.core.Flush()
 	}
 }
 

@@ -137,7 +137,10 @@ func (q *Core) Ahead() int {
 
 // Urgent reports whether the next call of the main lane is about to expire while a backlog drains.
 func (q *Core) Urgent(now time.Duration) bool {
-	if q.down || q.limited || len(q.main.calls) == 0 {
+	if q.down || len(q.main.calls) == 0 {
+		return false
+	}
+	if q.limited && q.main.rate == 0 { // each success releases calls, as far as the limit allows
 		return false
 	}
 	next := q.main.calls[0]

@@ -101,6 +101,7 @@ type Request struct {
 	NewestFirst  bool // The call has no timeout.
 	Resent       bool // it has been sent before, so a call that has not is preferred as a probe
 	Probing      bool // another call's attempt is in flight, and may be about to end the outage
+	Paced        bool // a rate limit has rejected it: that of the fleet's backlog, or a Capacity
 	Gated        bool // the shared circuit breaker has rejected it
 	MayHurry     bool // when it is short of time, it may be a probe before its ProbeAt
 	Unrepeatable bool // it is lost if it fails as a probe, so other calls are preferred for that
@@ -135,3 +136,6 @@ type Call struct {
 
 // Outcome returns how the call's last wait has ended.
 func (c *Call) Outcome() Outcome { return c.outcome }
+
+// Urgent reports whether a call that has just been released could not wait much longer.
+func (c *Call) Urgent(now time.Duration) bool { return c.request.Until-now <= urgency }

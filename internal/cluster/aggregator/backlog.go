@@ -1,0 +1,166 @@
+package aggregator
+
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+const (
+	// initialLoadFactor is the load with which a recovery begins, as a multiple of the demand. At
+	// twice the demand, busy servers began to time out.
+	initialLoadFactor = 1.5
+	// minInitialReleaseRPS is the lowest release rate at that time, in calls per second. The traffic
+	// of a very quiet fleet says nothing about the endpoint's capacity.
+	minInitialReleaseRPS = 5
+	// backlogSeconds is the longest time in which a backlog is assumed to have built up.
+	backlogSeconds = 10
+
+	// The release rate is at least minReleaseRPS, and minReleaseFraction of the admitted new calls. A
+	// replica that is being replaced gets no new calls whose admission its waiting calls could take.
+	minReleaseRPS      = 0.5
+	minReleaseFraction = 0.1
+
+	// loadFactor is the load that an endpoint without a queue gets, as a multiple of its goodput.
+	loadFactor = 1.5
+	// idleLoadFactor replaces it while latency is below idleLatencyFactor times the baseline: the
+	// endpoint then has idle workers.
+	idleLoadFactor    = 3.0
+	idleLatencyFactor = 1.2
+	// saturatedLoadFactor replaces it while the endpoint rejects requests because it is full. Its queue
+	// is short, so it would often be idle at a factor of 1.
+	saturatedLoadFactor = 1.2
+	// goodputWeight is the weight of a tick in the smoothed goodput.
+	goodputWeight = 0.4
+	// releaseTargetFraction places the target latency of a draining backlog between the baseline (0)
+	// and the caller timeout (1). It is below targetFraction, so that the backlog yields before new
+	// calls are throttled.
+	releaseTargetFraction = 0.3
+
+	// maxReleaseShare is the share of the backlog per second above which pacing has no effect.
+	maxReleaseShare = 8
+	// backlogMemory is how long pacing goes on without a waiting call. It is also how long a new
+	// aggregator assumes that its predecessor was pacing the backlog that it finds.
+	backlogMemory = 2 * time.Second
+)
+
+// backlogPacer is the fleet's slow start: it sets the rate at which the waiting calls of all members
+// together are sent. No member can find that rate alone, because one call from each may be too many.
+// It exists only from an outage or overload until the backlog has drained.
+//
+// New calls have precedence, so the backlog gets the capacity that they leave. Lowering the admit
+// ratio in its favour was rejected, because that would fail the calls that cannot wait.
+type backlogPacer struct {
+	rate       float64       // waiting calls per second
+	goodput    float64       // successes per second, smoothed
+	lastNeeded time.Duration // when calls last waited, or the endpoint was last restricted
+}
+
+// stepBacklog advances the pacing by one tick, and returns Decision.ReleaseRate.
+func (agg *Aggregator) stepBacklog(t *Pool, x *observation, outage model.Outage) float64 {
+	waiting := t.backlog()
+	// The calls of about one tick may have begun to wait since the reports were sent.
+	expected := max(waiting, x.demand*Tick.Seconds(), 1)
+	if outage.Down() { // the rate takes effect when the breaker closes, which may be between two ticks
+		agg.backlog = nil
+		return roundRate(agg.initialReleaseRate(x, waiting) / expected)
+	}
+	restricted := outage.State == model.Recovering || agg.controller.admitRatio < 1
+	if agg.backlog == nil {
+		if !restricted && !agg.findsBacklog(t, x, waiting) {
+			return 0
+		}
+		agg.backlog = &backlogPacer{rate: agg.initialReleaseRate(x, waiting), goodput: x.demand}
+	} else {
+		agg.backlog.goodput += goodputWeight * (x.ok/Tick.Seconds() - agg.backlog.goodput)
+		agg.backlog.rate = agg.nextReleaseRate(x, outage)
+	}
+
+	p := agg.backlog
+	if restricted || waiting > 0 {
+		p.lastNeeded = t.now
+	}
+	rate := p.rate
+	if agg.controller.admitRatio < 1 {
+		rate = agg.minReleaseRate(x)
+	}
+	share := rate / expected
+	drained := share > maxReleaseShare || t.now-p.lastNeeded > backlogMemory
+	if drained && !restricted {
+		agg.backlog = nil
+		return 0
+	}
+	return roundRate(share)
+}
+
+// findsBacklog reports whether waiting calls need pacing although the aggregator restricts nothing.
+func (agg *Aggregator) findsBacklog(t *Pool, x *observation, waiting float64) bool {
+	if waiting == 0 {
+		return false
+	}
+	if t.now-agg.createdAt < backlogMemory && x.ok > 0 {
+		return true
+	}
+	return x.saturated() && x.rejected >= 2
+}
+
+// initialReleaseRate returns the release rate, in calls per second, before there is any feedback.
+func (agg *Aggregator) initialReleaseRate(x *observation, waiting float64) float64 {
+	// The demand of worker pools and batches stops while their calls wait.
+	demand := max(x.demand, waiting/backlogSeconds)
+	load := max(initialLoadFactor*demand, agg.controller.capacity)
+	if x.baseline > 0 { // an endpoint handles at least one request at a time
+		load = max(load, 1/x.baseline)
+	}
+	return max(load-x.demand, minInitialReleaseRPS)
+}
+
+// nextReleaseRate returns the release rate, in calls per second, after the feedback of one tick.
+func (agg *Aggregator) nextReleaseRate(x *observation, outage model.Outage) float64 {
+	c := &agg.controller
+	rate, goodput := agg.backlog.rate, agg.backlog.goodput
+	allowedDelay := x.timeout - x.baseline
+	switch {
+	case c.admitRatio < 1 && outage.State == model.Recovering:
+		// Admission control has yet to confirm the recovery.
+	case c.admitRatio < 1, x.ok == 0 && x.slow > 0:
+		rate = 0
+	case x.saturated():
+		rate = min(rate, saturatedLoadFactor*goodput-x.demand)
+	case x.ok == 0:
+		// There is no feedback.
+	case x.latency > x.baseline+queueingFraction*allowedDelay:
+		// The endpoint has a queue, so its throughput is its capacity.
+		target := x.baseline + releaseTargetFraction*allowedDelay
+		spare := target*goodput - x.shortLived(goodput)
+		rate = goodput + spare/max(1, x.timeout) - x.demand
+	default:
+		// The load grows from what the endpoint has handled, because an unused rate proves nothing.
+		growth := loadFactor
+		if x.latency < idleLatencyFactor*min(c.baseline, agg.baseline.value) {
+			growth = idleLoadFactor
+		}
+		rate = max(rate, growth*goodput-x.demand)
+	}
+	return max(rate, agg.minReleaseRate(x))
+}
+
+func (agg *Aggregator) minReleaseRate(x *observation) float64 {
+	return max(minReleaseFraction*agg.controller.admitRatio*x.demand, minReleaseRPS)
+}
+
+// backlog returns the number of waiting calls in the fleet, with each reporter's count clamped.
+func (t *Pool) backlog() (sum float64) {
+	counts := t.list(func(r *contribution) (float64, bool) {
+		n := r.distress.Get().backlog
+		return float64(n), n > 0 && t.now-r.receivedAt < trafficLinger
+	})
+	limit := clampAt(counts)
+	if len(counts) == 2 { // the median would be the higher claim
+		limit = clampAt(counts[:1])
+	}
+	for _, n := range counts {
+		sum += min(n, limit)
+	}
+	return sum
+}
