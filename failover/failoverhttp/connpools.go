@@ -152,7 +152,11 @@ func (c *connPools) canCopy() bool {
 // needsClose reports whether only Request.Close can get a new connection for requests to a URL. A
 // registered protocol has its own connections, which no copy replaces.
 func (c *connPools) needsClose(to *url.URL) bool {
-	return !c.canCopy() || registeredProtocol(c.original, to.Scheme) != nil
+	if !c.canCopy() {
+		return true
+	}
+	protocol, known := registeredProtocol(c.original, to.Scheme)
+	return protocol != nil || !known
 }
 
 // mayMultiplex reports whether requests to a URL may share an HTTP/2 connection and the base is an

@@ -242,7 +242,7 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 // a transport in the base has guarded the request, so that the result is final.
 func (a *attempt) transmit(out *http.Request, h *handoff, e *failover.Endpoint) (resp *http.Response, claimed bool, err error) {
 	if a.bare {
-		resp, err = sendVia(a.pools.original, a.via, out)
+		resp, err = sendVia(a.pools.original, a.via, e.Host, out)
 		return resp, false, err
 	}
 	*h = handoff{from: a.t, pools: a.pools, via: a.via, trace: a.trace, host: e.Host, routed: e.URL != ""}

@@ -2,43 +2,24 @@ package failoverhttp
 
 import (
 	"net/http"
-	"reflect"
+	"slices"
 	"strings"
-	"sync/atomic"
 )
 
-// protocolsField is where an http.Transport keeps what RegisterProtocol was given. Clone omits it,
-// and no method returns it. Sending a request to the base to find out would use the very connections
-// that a copy is meant to avoid. TestRegisteredProtocol fails if net/http changes the field.
-var protocolsField, _ = reflect.TypeFor[http.Transport]().FieldByName("altProto")
-
-// registeredProtocol returns the RoundTripper that the program has registered with t for a scheme,
-// or nil.
-func registeredProtocol(t *http.Transport, scheme string) http.RoundTripper {
-	if protocolsField.Type != reflect.TypeFor[atomic.Value]() {
-		return nil
-	}
-	field := (*atomic.Value)(reflect.ValueOf(t).Elem().FieldByIndex(protocolsField.Index).Addr().UnsafePointer())
-	all, _ := field.Load().(map[string]http.RoundTripper)
-	if rt := all[scheme]; rt != nil && !isHTTP2Pool(reflect.TypeOf(rt)) {
-		return rt
-	}
-	return nil
-}
-
-// isHTTP2Pool reports whether t is the type that HTTP/2 registers for the base's own connections.
-func isHTTP2Pool(t reflect.Type) bool {
-	return (strings.HasPrefix(t.PkgPath(), "net/http") || t.PkgPath() == "golang.org/x/net/http2") && strings.HasSuffix(t.Name(), "RoundTripper")
-}
-
 // sendVia sends a request with pool, which is base or a copy of it. Either way, a protocol that is
-// registered with base gets the request first.
-func sendVia(base *http.Transport, pool http.RoundTripper, r *http.Request) (*http.Response, error) {
+// registered with base gets the request first. host is the endpoint's Host.
+//
+// If the protocols are unknown, base sends the request, unless only the copy can verify the server's
+// certificate.
+func sendVia(base *http.Transport, pool http.RoundTripper, host string, r *http.Request) (*http.Response, error) {
 	if pool == base {
 		return base.RoundTrip(r)
 	}
-	protocol := registeredProtocol(base, r.URL.Scheme)
-	if protocol == nil {
+	protocol, known := registeredProtocol(base, r.URL.Scheme)
+	if !known && !needsServerName(r, host) {
+		return base.RoundTrip(r)
+	}
+	if protocol == nil || isSecureWebSocket(r) {
 		return pool.RoundTrip(r)
 	}
 	resp, err := protocol.RoundTrip(r)
@@ -53,4 +34,17 @@ func sendVia(base *http.Transport, pool http.RoundTripper, r *http.Request) (*ht
 		}
 	}
 	return pool.RoundTrip(r)
+}
+
+// needsServerName reports whether the certificate for r must be verified against an endpoint's Host.
+func needsServerName(r *http.Request, host string) bool { return host != "" && r.URL.Scheme == "https" }
+
+// isSecureWebSocket reports whether r opens a WebSocket over TLS. That needs HTTP/1, so net/http
+// does not offer it to a registered protocol.
+func isSecureWebSocket(r *http.Request) bool {
+	if r.URL.Scheme != "https" || !strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
+		return false
+	}
+	tokens := strings.ReplaceAll(strings.ToLower(r.Header.Get("Connection")), ",", " ")
+	return slices.Contains(strings.Fields(tokens), "upgrade")
 }

@@ -1,12 +1,9 @@
 package failoverhttp
 
 import (
-	"bytes"
 	"errors"
 	"io"
 	"net/http"
-	"reflect"
-	"strings"
 	"sync"
 )
 
@@ -73,15 +70,7 @@ func (x *exchange) isSmallBody(body io.ReadCloser) bool {
 	if x.req.ContentLength <= 0 || x.req.ContentLength > maxSmallBodyBytes {
 		return false
 	}
-	t := reflect.TypeOf(body)
-	if t != nopCloser && t != nopCloserWriterTo {
-		return false
-	}
-	switch reflect.ValueOf(body).Field(0).Elem().Type() {
-	case bytesReader, bytesBuffer, stringsReader:
-		return true
-	}
-	return false
+	return isInMemory(body)
 }
 
 // uploads reports whether the request has a body that may take time to send.
@@ -89,15 +78,6 @@ func (x *exchange) uploads() bool {
 	body := x.req.Body
 	return body != nil && body != http.NoBody && (x.req.GetBody == nil || !x.isSmallBody(body))
 }
-
-var (
-	nopCloser         = reflect.TypeOf(io.NopCloser(nil))
-	nopCloserWriterTo = reflect.TypeOf(io.NopCloser(strings.NewReader("")))
-
-	bytesReader   = reflect.TypeFor[*bytes.Reader]()
-	bytesBuffer   = reflect.TypeFor[*bytes.Buffer]()
-	stringsReader = reflect.TypeFor[*strings.Reader]()
-)
 
 // canRewind reports whether the request can be sent any number of times: it has no body, or a
 // GetBody.

@@ -120,9 +120,9 @@ func (s poolSelector) RoundTrip(r *http.Request) (*http.Response, error) {
 		h.host != "" && !httpstack.SameHost(h.sent, r): // the pool would verify the wrong name
 		return s.Transport.RoundTrip(r)
 	case h.pools.original != s.Transport: // an opaque wrapper hides s from the sender
-		return sendVia(s.Transport, h.from.poolsOf(s.Transport).forHost(h.host).base, r)
+		return sendVia(s.Transport, h.from.poolsOf(s.Transport).forHost(h.host).base, h.host, r)
 	case same:
 		h.trace.arrive()
 	}
-	return sendVia(s.Transport, h.via, r)
+	return sendVia(s.Transport, h.via, h.host, r)
 }

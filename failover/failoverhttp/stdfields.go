@@ -1,0 +1,60 @@
+package failoverhttp
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"reflect"
+	"strings"
+	"sync/atomic"
+)
+
+// This file has all reads of the standard library's private state. TestStandardLibraryFields fails
+// on a version of Go that has changed it.
+
+// protocolsField is where an http.Transport keeps what RegisterProtocol was given. Clone omits it,
+// and no method returns it. Sending a request to the base to find out would use the very connections
+// that a copy is meant to avoid.
+var protocolsField, _ = reflect.TypeFor[http.Transport]().FieldByName("altProto")
+
+// registeredProtocol returns the RoundTripper that the program has registered with t for a scheme,
+// or nil. known is false if this version of net/http keeps them in another way.
+func registeredProtocol(t *http.Transport, scheme string) (_ http.RoundTripper, known bool) {
+	if protocolsField.Type != reflect.TypeFor[atomic.Value]() {
+		return nil, false
+	}
+	field := (*atomic.Value)(reflect.ValueOf(t).Elem().FieldByIndex(protocolsField.Index).Addr().UnsafePointer())
+	switch all := field.Load().(type) {
+	case nil:
+		return nil, true
+	case map[string]http.RoundTripper:
+		if rt := all[scheme]; rt != nil && !isHTTP2Pool(reflect.TypeOf(rt)) {
+			return rt, true
+		}
+		return nil, true
+	}
+	return nil, false
+}
+
+// isHTTP2Pool reports whether t is the type that HTTP/2 registers for the base's own connections.
+func isHTTP2Pool(t reflect.Type) bool {
+	return (strings.HasPrefix(t.PkgPath(), "net/http") || t.PkgPath() == "golang.org/x/net/http2") && strings.HasSuffix(t.Name(), "RoundTripper")
+}
+
+// nopCloser is the type that io.NopCloser returns for a reader in memory. Its values are immutable.
+var (
+	nopCloser      = reflect.TypeOf(io.NopCloser(strings.NewReader("")))
+	nopCloserKnown = nopCloser.ConvertibleTo(reflect.TypeFor[struct{ io.Reader }]())
+)
+
+// isInMemory reports whether body is known to be an io.NopCloser around a reader in memory.
+func isInMemory(body io.ReadCloser) bool {
+	if !nopCloserKnown || reflect.TypeOf(body) != nopCloser {
+		return false
+	}
+	switch reflect.ValueOf(body).Field(0).Elem().Type() {
+	case reflect.TypeFor[*bytes.Reader](), reflect.TypeFor[*bytes.Buffer](), reflect.TypeFor[*strings.Reader]():
+		return true
+	}
+	return false
+}
