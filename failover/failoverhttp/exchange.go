@@ -336,6 +336,7 @@ func (x *exchange) watchBody(resp *http.Response, b *responseBody, life *lifetim
 	}
 	if !isFailure(resp.StatusCode) && !upgraded {
 		b.call, b.endpoint = x, endpoint
+		b.endless = isEventStream(resp)
 	}
 	resp.Body = b.withWriter()
 	return b
