@@ -8,6 +8,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/balancer"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
@@ -155,12 +156,22 @@ func (l *retryLoop) goesOn(ctx context.Context, r *attemptResult) bool {
 	return l.next(ctx, g.shared.Queue)
 }
 
+// workingServerWithin is for how long a success shows that some server behind an endpoint's address
+// is configured correctly. It covers a job that calls once a minute.
+const workingServerWithin = 2 * time.Minute
+
 // record passes the result of an attempt to the call's state, and a failure also to the queue.
 func (l *retryLoop) record(ctx context.Context, r *attemptResult) {
 	c := l.at.condition(l.Limits.Timeout)
 	c.Settled = c.Settled || r.Err == errUnresolved
-	if r.Kind == attempts.Hopeless && r.Mark.Hopeless && l.anyMayRecover() {
-		r.Kind = attempts.Unreachable // waiting is pointless only for this endpoint
+	if r.Kind == attempts.Hopeless && r.Mark.Hopeless {
+		switch {
+		case l.anyMayRecover():
+			r.Kind = attempts.Unreachable // waiting is pointless only for this endpoint
+		case l.at.Responses.SucceededWithin(workingServerWithin, clock.Now()):
+			r.Kind = attempts.Unknown // a retry may reach another server behind the address
+			c.Settled = true          // but the queue would not help
+		}
 	}
 	open, _ := r.Err.(*breaker.OpenError)
 	if l.step.For != balancer.Diverted {

@@ -205,7 +205,7 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 		m.Holder = a.exchange
 	}
 	err = m.On(err)
-	if !a.idempotent && !unsent || !a.rewindable(false) || m.Hopeless && !dialtimeout.HasSeveralEndpoints(a.group) {
+	if !a.idempotent && !unsent || !a.rewindable(false) {
 		return retry.Permanent(err)
 	}
 	a.resend = a.trace.read().resendable

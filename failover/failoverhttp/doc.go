@@ -32,7 +32,7 @@
 //   - Failures are a 5xx status other than 501 and 505, a transport error, and a response body that
 //     breaks off midway. A rejected certificate, an impossible address and a CONNECT that a proxy
 //     denies are failures too, but such a request is retried only if the group has another
-//     endpoint.
+//     endpoint, or if this one has succeeded within the last two minutes.
 //   - Neutral results are other retryable statuses, such as 429, which may concern only one
 //     customer's quota, and failures that an Internal endpoint attributes to a downstream
 //     dependency.
