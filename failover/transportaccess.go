@@ -50,15 +50,17 @@ func init() {
 		g := group.(*Group)
 		syncutil.LoadOrInit(&cmp.Or(g.parent, g).watchers).transports.Add(t)
 	}
-	startup.LogError = func(group any, msg string, err error) {
-		g := group.(*Group)
-		logger := g.current().listeners().Log
-		if logger == nil {
-			log.Printf("%s: %v", msg, err) // slog.Default would add 200 kB to every client.
-			return
-		}
-		logger.LogAttrs(context.Background(), slog.LevelError, msg, slog.String("service", g.service), slog.String("error", err.Error()))
+	startup.LogError = func(group any, msg string, err error) { group.(*Group).logForTransport(slog.LevelError, msg, err) }
+	startup.LogWarning = func(group any, msg string, err error) { group.(*Group).logForTransport(slog.LevelWarn, msg, err) }
+}
+
+func (g *Group) logForTransport(level slog.Level, msg string, err error) {
+	logger := g.current().listeners().Log
+	if logger == nil {
+		log.Printf("%s: %v", msg, err) // slog.Default would add 200 kB to every client.
+		return
 	}
+	logger.LogAttrs(context.Background(), level, msg, slog.String("service", g.service), slog.String("error", err.Error()))
 }
 
 func (e *Endpoint) forTransport() startup.Endpoint {

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -160,7 +161,12 @@ func TestDefaultTransportEncodesABodyOnce(t *testing.T) {
 			if !rewinds {
 				r.GetBody = nil
 			}
-			return inner.RoundTrip(r)
+			var resp *http.Response
+			var err error
+			var sender sync.WaitGroup // Another goroutine hides the loop until the request comes back.
+			sender.Go(func() { resp, err = inner.RoundTrip(r) })
+			sender.Wait()
+			return resp, err
 		})
 		resp, err := http.DefaultClient.Do(request(t, "POST", "http://a.test/", "x"))
 		if rewinds {

@@ -2,6 +2,7 @@ package failoverhttp
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"reflect"
@@ -92,6 +93,7 @@ type attempt struct {
 // send sends the request through the group.
 func (x *exchange) send() (*http.Response, error) {
 	if features.Hedges(x.group) && x.mayHedge() {
+		bottomOf(x.t.base) // A nil base must see the call stack of the caller; see httpstack.Default.
 		return failover.Value(x.ctx, x.group, x.attempt)
 	}
 	return failover.Unhedged(x.ctx, x.group, x.attempt)
@@ -199,6 +201,9 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 		if err := a.quotas.fullError(); err != nil {
 			a.watchCancel()
 			return nil, false, err
+		}
+		if errors.Is(err, errNoServerName) && !a.trace.connected() {
+			return nil, a.rewindable(false), &attempts.UnsentError{Err: err}
 		}
 		err = a.classifyError(out, a.pools.explainHost(err, e))
 		return nil, a.resend, err

@@ -15,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
+	"github.com/murmuration-go/murmuration/internal/base/httpstack"
 	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck"
 )
 
@@ -63,7 +64,11 @@ func (t *Transport) sendCheck(ctx context.Context, r checker.Request) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	httpstack.Tag(req, httpstack.HealthCheckTag)
 	resp, err := t.roundTripCheck(ctx, e, req)
+	if errors.Is(err, errNoServerName) {
+		resp, err = t.roundTripCheck(ctx, e, req)
+	}
 	if err != nil {
 		return err
 	}

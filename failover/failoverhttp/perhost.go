@@ -65,6 +65,7 @@ type PerHostConfig struct {
 // this process alone, and metrics count them together as the service "other_hosts". A host that
 // gets its name at its 100th request starts with a new breaker, budget and wait queue.
 type PerHost struct {
+	link
 	base  http.RoundTripper
 	fixed map[origin]*Transport // of Hosts and Groups
 	owned []*failover.Group     // of Hosts
@@ -81,7 +82,7 @@ func StandardClient() *http.Client {
 // every fault.
 func NewPerHost(c PerHostConfig) (*PerHost, error) {
 	c.Base = withSelector(httpstack.OrDefault(c.Base))
-	p := &PerHost{base: c.Base, fixed: map[origin]*Transport{}}
+	p := &PerHost{link: httpstack.LinkTo(c.Base), base: c.Base, fixed: map[origin]*Transport{}}
 	faults := []error{c.check()}
 	for host, settings := range c.Hosts {
 		faults = append(faults, p.add(&c, "Hosts", host, func(o origin) (*failover.Group, error) {

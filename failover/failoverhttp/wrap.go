@@ -47,7 +47,7 @@ func withSelector(base http.RoundTripper) http.RoundTripper {
 	case *http.Transport:
 		return poolSelector{b}
 	case *httpstack.Default:
-		return b.Adapted(withSelector)
+		return b.Adapted(adaptDefault)
 	case rewrapper:
 		next := withSelector(b.Unwrap())
 		// A type that embeds a rewrapper inherits Rewrap, whose result would skip its own RoundTrip.
@@ -64,15 +64,16 @@ type rewrapped struct {
 	next http.RoundTripper
 }
 
-func (w *rewrapped) CloseIdleConnections() { httpstack.CloseIdle(w.next) }
+func (w *rewrapped) Unwrap() http.RoundTripper { return w.next }
+func (w *rewrapped) CloseIdleConnections()     { httpstack.CloseIdle(w.next) }
 
-// maxLayers ends the walk through a base that leads back to itself by http.DefaultTransport.
-const maxLayers = 256
+// link is embedded under this name, so that the field is not exported.
+type link = httpstack.Link
 
 // layers returns the RoundTrippers in a result of withSelector, down to the first opaque one.
 func layers(rt http.RoundTripper) iter.Seq[http.RoundTripper] {
 	return func(yield func(http.RoundTripper) bool) {
-		for n := 0; rt != nil && n < maxLayers && yield(rt); n++ {
+		for n := 0; rt != nil && n < httpstack.MaxLayers && yield(rt); n++ {
 			rt = below(rt)
 		}
 	}
@@ -82,6 +83,8 @@ func below(rt http.RoundTripper) http.RoundTripper {
 	switch rt := rt.(type) {
 	case *httpstack.Default:
 		return rt.Current()
+	case *nameFallback:
+		return rt.current
 	case *rewrapped:
 		return rt.next
 	case *Transport:
@@ -112,6 +115,8 @@ func bottomOf(base http.RoundTripper) (bottom *http.Transport, bare bool) {
 // that was chosen for it, so one wrapper serves all copies. All other requests go to the original
 // *http.Transport.
 type poolSelector struct{ *http.Transport }
+
+func (s poolSelector) Unwrap() http.RoundTripper { return s.Transport }
 
 func (s poolSelector) RoundTrip(r *http.Request) (*http.Response, error) {
 	h, same := handoffOf(r)

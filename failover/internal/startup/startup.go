@@ -19,3 +19,6 @@ type Check func(Endpoint) error
 
 // LogError writes a configuration error to the group's Logger, or else with package log.
 var LogError func(group any, msg string, err error)
+
+// LogWarning is LogError for a setup that works, but perhaps not as the program intends.
+var LogWarning func(group any, msg string, err error)

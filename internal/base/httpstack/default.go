@@ -3,6 +3,7 @@ package httpstack
 import (
 	"context"
 	"errors"
+	"log"
 	"net/http"
 	"reflect"
 	"sync"
@@ -13,10 +14,17 @@ import (
 // a Transport does.
 //
 // A program may install the owner of a Default as http.DefaultTransport, also inside wrappers. The
-// Default then keeps the transport that it began with. If a closure hides the loop, that shows only
-// when the first request comes back.
+// Default then keeps the transport that it began with. It finds such a loop in one of three ways:
+//
+//  1. The wrappers reveal their bases, and these lead to the Default.
+//  2. The first opaque wrapper is among the callers of a request.
+//  3. A request comes back, for example from a wrapper that sends on another goroutine.
+//
+// Reading the fields of a wrapper would race with its own writes. A probe request would be counted
+// by mocks, and would block in a wrapper that holds a lock.
 type Default struct {
-	adapt   func(http.RoundTripper) http.RoundTripper
+	origin  *Default // the Default that this one is adapted from, or itself
+	adapt   Adapter
 	initial choice
 	latest  atomic.Pointer[choice]
 	closing atomic.Bool // ends the recursion of CloseIdleConnections
@@ -25,10 +33,15 @@ type Default struct {
 	adapted   *Default
 }
 
+// Adapter returns the RoundTripper to use for a value of http.DefaultTransport. initial is its own
+// result for the first value, or nil if this is the first.
+type Adapter func(global, initial http.RoundTripper) http.RoundTripper
+
 // choice is the RoundTripper that is used while http.DefaultTransport has a certain value.
 type choice struct {
 	global, use http.RoundTripper
 	mayLoop     bool
+	suspect     string // the function of the first opaque wrapper, until a request has passed it without a loop
 }
 
 // OrDefault returns base, or a *Default if base is nil.
@@ -36,18 +49,22 @@ func OrDefault(base http.RoundTripper) http.RoundTripper {
 	if base != nil {
 		return base
 	}
-	return newDefault(http.DefaultTransport, func(rt http.RoundTripper) http.RoundTripper { return rt })
+	return newDefault(http.DefaultTransport, func(global, _ http.RoundTripper) http.RoundTripper { return global })
 }
 
-// Adapted returns a Default that sends with adapt(http.DefaultTransport). All calls return the
+// Adapted returns a Default that sends with the results of adapt. All calls return the
 // result of the first, so that a loop leads back to the same Default.
-func (d *Default) Adapted(adapt func(http.RoundTripper) http.RoundTripper) *Default {
-	d.adaptOnce.Do(func() { d.adapted = newDefault(d.initial.global, adapt) })
+func (d *Default) Adapted(adapt Adapter) *Default {
+	d.adaptOnce.Do(func() {
+		d.adapted = newDefault(d.initial.global, adapt)
+		d.adapted.origin = d.origin
+	})
 	return d.adapted
 }
 
-func newDefault(global http.RoundTripper, adapt func(http.RoundTripper) http.RoundTripper) *Default {
-	d := &Default{adapt: adapt, initial: choice{global: global, use: adapt(global)}}
+func newDefault(global http.RoundTripper, adapt Adapter) *Default {
+	d := &Default{adapt: adapt, initial: choice{global: global, use: adapt(global, nil)}}
+	d.origin = d
 	d.latest.Store(&d.initial)
 	return d
 }
@@ -59,35 +76,33 @@ func (d *Default) choose() *choice {
 	global, c := http.DefaultTransport, d.latest.Load()
 	// Comparing the interfaces would panic for a function type, which many mocks have.
 	if reflect.ValueOf(global) != reflect.ValueOf(c.global) {
-		c = &choice{global: global, use: d.initial.use}
-		if !d.isWithin(reflect.ValueOf(global), map[uintptr]bool{}) {
-			c.use, c.mayLoop = d.adapt(global), true
-		}
+		c = d.newChoice(global)
 		d.latest.Store(c)
 	}
-	return c
+	if c.suspect == "" || !isCaller(c.suspect) {
+		return c
+	}
+	looped := &choice{global: global, use: d.initial.use}
+	previous := d.latest.Swap(looped)
+	if previous.suspect != "" { // The caller may be another value of the same type, so the program is told.
+		log.Printf("murmuration: a transport with a nil base keeps the previous http.DefaultTransport, because the new one (%T) appears to wrap it; pass a base to choose yourself", global)
+	}
+	return looped
 }
 
-// isWithin reports whether v leads to d through struct fields that are RoundTrippers.
-func (d *Default) isWithin(v reflect.Value, seen map[uintptr]bool) bool {
-	switch v.Kind() {
-	case reflect.Interface:
-		return d.isWithin(v.Elem(), seen)
-	case reflect.Pointer:
-		if seen[v.Pointer()] || v.Type() == reflect.TypeFor[*Default]() || v.Type() == reflect.TypeFor[*http.Transport]() {
-			return v.Pointer() == reflect.ValueOf(d).Pointer()
+func (d *Default) newChoice(global http.RoundTripper) *choice {
+	last := global
+	for range MaxLayers {
+		if other, ok := last.(*Default); ok && other.origin == d.origin {
+			return &choice{global: global, use: d.initial.use}
 		}
-		seen[v.Pointer()] = true
-		return d.isWithin(v.Elem(), seen)
-	case reflect.Struct:
-		for i := range v.NumField() {
-			if f := v.Field(i); f.Type().Implements(reflect.TypeFor[http.RoundTripper]()) && d.isWithin(f, seen) {
-				return true
-			}
+		next := baseOf(last)
+		if next == nil {
+			break
 		}
-	default:
+		last = next
 	}
-	return false
+	return &choice{global: global, use: d.adapt(global, d.initial.use), mayLoop: true, suspect: functionOf(last)}
 }
 
 // visit records in a context that a request has passed a Default, which is the key.
@@ -125,7 +140,7 @@ func (d *Default) RoundTrip(r *http.Request) (*http.Response, error) {
 	c, depth := d.choose(), 0
 	if v, ok := r.Context().Value(d).(*visit); ok && !v.ended.Load() {
 		if depth = v.depth + 1; Same(v.sent, r) || depth == maxVisits {
-			d.latest.CompareAndSwap(c, &choice{global: c.global, use: d.initial.use})
+			d.latest.Store(&choice{global: c.global, use: d.initial.use})
 			restored, err := v.restore(r)
 			if err != nil {
 				return nil, err
@@ -140,7 +155,13 @@ func (d *Default) RoundTrip(r *http.Request) (*http.Response, error) {
 		Tag(r, "murmuration default transport")
 		v.sent = r.Clone(r.Context())
 	}
-	return c.use.RoundTrip(r)
+	// A wrapper may route a health check past the loop that calls take.
+	conclusive := c.suspect != "" && r.Pattern != HealthCheckTag
+	resp, err := c.use.RoundTrip(r)
+	if conclusive && err == nil { // If the request has come back, c is no longer the latest.
+		d.latest.CompareAndSwap(c, &choice{global: c.global, use: c.use, mayLoop: true})
+	}
+	return resp, err
 }
 
 // CloseIdleConnections closes the idle connections of the current transport.

@@ -13,6 +13,9 @@ import (
 // Request.Clone and empty in a new request. A pattern that a server has set serves equally well.
 func Tag(r *http.Request, tag string) { r.Pattern = cmp.Or(r.Pattern, tag) }
 
+// HealthCheckTag is the tag of a health check.
+const HealthCheckTag = "murmuration health check"
+
 // Same reports whether r is the tagged request sent, as wrappers have passed it on: a copy for the
 // same host, or a new request with the same method, host and path. A redirect is another request.
 func Same(sent, r *http.Request) bool {
