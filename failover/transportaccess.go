@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -22,6 +23,15 @@ import (
 func init() {
 	features.Hedges = func(group any) bool { return group.(*Group).hedges() }
 	features.HasQuotas = func(group any) bool { return group.(*Group).hasQuotas() }
+	features.QuotasAt = func(group any, match func(name, url string) bool) []*limits.Limiter {
+		g := group.(*Group)
+		for _, t := range g.table.Load().targets {
+			if match(t.Name, t.URL) {
+				return g.quotasFor(t)
+			}
+		}
+		return g.current().Quotas
+	}
 
 	lifetime.TrackInFlight = func(group any, endpoint string) *upstream.Open {
 		if t := group.(*Group).table.Load().find(endpoint); t != nil {

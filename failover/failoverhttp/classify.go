@@ -72,7 +72,10 @@ func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, intern
 	if hasReserved || status != "" { // gRPC may have sent it in the trailer
 		chain = takeCauseChain(resp, code, internal)
 	}
-	wanted := a.t.RetryResponse != nil && code != http.StatusSwitchingProtocols && a.t.RetryResponse(resp)
+	wanted := a.wanted
+	if a.t.RetryResponse != nil {
+		wanted = a.t.wantsRetry(resp)
+	}
 	if code == http.StatusSwitchingProtocols || code >= 200 && code <= 399 && !wanted {
 		return nil
 	}
@@ -92,7 +95,7 @@ func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, intern
 	if (code >= 500 || code == http.StatusTooManyRequests) && httpheader.Refused(resp.Header) && !m.Postponed && !a.callerGone() {
 		return retry.After(err, -1)
 	}
-	retryable := isTransient(code)
+	retryable := isTransient(code) || wanted
 	switch {
 	case a.t.RetryResponse != nil:
 		retryable = wanted
@@ -207,6 +210,9 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 	err = m.On(err)
 	if !a.idempotent && !unsent || !a.rewindable(false) {
 		return retry.Permanent(err)
+	}
+	if m.Unreached && a.outer.canFailOver() {
+		return retry.Permanent(err) // The outer transport moves such a request at once.
 	}
 	a.resend = a.trace.read().resendable
 	a.watchCancel()

@@ -40,6 +40,7 @@ import (
 type exchange struct {
 	t     *Transport
 	group *failover.Group // the Transport's group, or one of its routes
+	outer *handoff        // the attempt that this call retries for; nil unless made by Transport.retryWithin
 	req   *http.Request
 	ctx   context.Context // the caller's context, which Request.Cancel also ends
 
@@ -88,12 +89,12 @@ type attempt struct {
 	bare      bool              // the base is an *http.Transport without any wrapper
 	resend    bool              // the server refused the request unprocessed, so it can be resent
 	retryable bool              // the response allows another attempt
+	wanted    bool              // a transport in the base asks for a retry of the response
 }
 
 // send sends the request through the group.
 func (x *exchange) send() (*http.Response, error) {
 	if features.Hedges(x.group) && x.mayHedge() {
-		bottomOf(x.t.base) // A nil base must see the call stack of the caller; see httpstack.Default.
 		return failover.Value(x.ctx, x.group, x.attempt)
 	}
 	return failover.Unhedged(x.ctx, x.group, x.attempt)
@@ -110,6 +111,10 @@ const (
 // attempt is the function that the group runs. It sends the request, and resends it if the server
 // refuses it unprocessed.
 func (x *exchange) attempt(loop context.Context, e failover.Endpoint) (*http.Response, error) {
+	if x.outer != nil && e.URL == "" { // The request goes to the endpoint of the outer attempt.
+		e.Host = x.outer.host
+		e.Internal = e.Internal || x.outer.internal
+	}
 	maxSends := maxSendsSingleEndpoint
 	if dialtimeout.HasSeveralEndpoints(x.group) {
 		maxSends = maxSendsWithFailover
@@ -250,12 +255,18 @@ func (a *attempt) transmit(out *http.Request, h *handoff, e *failover.Endpoint) 
 		resp, err = sendVia(a.pools.original, a.via, e.Host, out)
 		return resp, false, err
 	}
-	*h = handoff{from: a.t, pools: a.pools, via: a.via, trace: a.trace, host: e.Host, routed: e.URL != ""}
+	*h = handoff{
+		from: a.t, call: a.exchange, pools: a.pools, via: a.via, trace: a.trace,
+		endpoint: e.Name, host: e.Host, routed: e.URL != "", internal: e.Internal,
+	}
 	resp, err = h.send(out)
-	if claimed = h.claimed.Load(); claimed {
+	a.wanted = h.retryWanted.Load()
+	claimant := h.claimedBy.Load()
+	if claimant != nil {
+		a.t.claimant.Store(claimant)
 		a.t.claims.CompareAndSwap(claimsNone, claimsAll)
 	}
-	return resp, claimed, err
+	return resp, claimant != nil, err
 }
 
 // choosePool returns the RoundTripper for an attempt, and whether the attempt needs a new

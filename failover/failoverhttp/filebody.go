@@ -46,11 +46,11 @@ func fileOf(req *http.Request) *fileBody {
 
 // send sends the request with a GetBody. The file is closed once neither the call nor the base uses
 // it.
-func (f *fileBody) send(t *Transport, req *http.Request) (*http.Response, error) {
+func (f *fileBody) send(t *Transport, req *http.Request, outer *handoff) (*http.Response, error) {
 	defer func() { _ = f.release() }()
 	out := req.WithContext(req.Context()) // a copy, because a RoundTripper must not change the caller's
 	out.Body, out.GetBody = f.open(), func() (io.ReadCloser, error) { return f.open(), nil }
-	resp, err := t.roundTrip(out)
+	resp, err := t.roundTrip(out, outer)
 	if resp != nil && resp.Request == out {
 		resp.Request = req
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/base/httpstack"
+	"github.com/murmuration-go/murmuration/internal/quota/httpquota"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -70,6 +71,9 @@ type PerHost struct {
 	fixed map[origin]*Transport // of Hosts and Groups
 	owned []*failover.Group     // of Hosts
 	cache *hostCache
+
+	hasQuotas  bool // Default has quotas
+	configured bool // there is a Configure
 }
 
 // StandardClient returns a client with a PerHost that has the default settings.
@@ -83,6 +87,8 @@ func StandardClient() *http.Client {
 func NewPerHost(c PerHostConfig) (*PerHost, error) {
 	c.Base = withSelector(httpstack.OrDefault(c.Base))
 	p := &PerHost{link: httpstack.LinkTo(c.Base), base: c.Base, fixed: map[origin]*Transport{}}
+	p.hasQuotas = len(c.Default.Quotas) > 0 || c.Default.QuotasOf != nil
+	p.configured = c.Configure != nil
 	faults := []error{c.check()}
 	for host, settings := range c.Hosts {
 		faults = append(faults, p.add(&c, "Hosts", host, func(o origin) (*failover.Group, error) {
@@ -195,7 +201,16 @@ func (p *PerHost) RoundTrip(req *http.Request) (*http.Response, error) {
 	if t, ok := lookUp(p.fixed, o); ok {
 		return t.RoundTrip(req)
 	}
-	if _, guarded := handoffOf(req); guarded || hasGroupFor(p.base, req, o) {
+	outer, guarded := handoffOf(req)
+	var inner *Transport
+	if !guarded {
+		inner = transportBelow(p.base, req, o)
+	}
+	// A host gets no state here if another transport guards it, and Default has nothing to add.
+	if guarded && !p.addsTo(outer) {
+		return p.base.RoundTrip(req)
+	}
+	if inner != nil && !p.hasQuotas {
 		return p.base.RoundTrip(req)
 	}
 	h, err := p.cache.acquire(o)
@@ -206,7 +221,15 @@ func (p *PerHost) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	defer p.cache.release(h)
+	if inner != nil {
+		return httpquota.Send(p.base, req, h.transport.quotasBeyond(inner, req))
+	}
 	return h.transport.RoundTrip(req)
+}
+
+// addsTo reports whether the Default settings may affect the attempt of an outer transport.
+func (p *PerHost) addsTo(outer *handoff) bool {
+	return p.hasQuotas || p.configured || outer.isOnlyAttempt()
 }
 
 // Group returns the group that serves the requests for the host of req at present, for example to

@@ -41,12 +41,12 @@ func (r *request) copyFrom(ctx context.Context, cut context.CancelFunc, from *ht
 
 // mayRepeat reports whether the request may be sent more than once: by the rule of net/http, by
 // WithResend, or by Transport.Resend.
-func (x *exchange) mayRepeat() bool {
-	switch x.req.Method {
+func (t *Transport) mayRepeat(r *http.Request) bool {
+	switch r.Method {
 	case "", http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace:
 		return true
 	}
-	return hasIdempotencyKey(x.req) || x.req.Context().Value(resendKey{}) != nil || x.t.Resend != nil && x.t.Resend(x.req)
+	return hasIdempotencyKey(r) || r.Context().Value(resendKey{}) != nil || t.Resend != nil && t.Resend(r)
 }
 
 // hasIdempotencyKey reports whether a request has a key by which the server detects duplicates.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
 	"github.com/murmuration-go/murmuration/internal/base/httpstack"
+	"github.com/murmuration-go/murmuration/internal/quota/httpquota"
 )
 
 // This file decides which of several stacked transports guards a request. They communicate through
@@ -25,8 +26,13 @@ type handoff struct {
 	trace *connTrace        // may be nil
 	host  string            // the endpoint's Host
 
-	routed  bool        // the URL is that of an endpoint, and not the caller's
-	claimed atomic.Bool // a transport below guards the request instead
+	call     *exchange // nil if the request is no attempt
+	endpoint string
+
+	routed      bool                      // the URL is that of an endpoint, and not the caller's
+	internal    bool                      // the endpoint is Internal
+	retryWanted atomic.Bool               // a transport below would retry the response
+	claimedBy   atomic.Pointer[Transport] // the transport below that guards the request instead
 }
 
 type handoffKey struct{}
@@ -54,25 +60,28 @@ func handoffOf(r *http.Request) (h *handoff, same bool) {
 	return h, h != nil && httpstack.Same(h.sent, r)
 }
 
-// takes reports whether t guards a request for a host that it serves. The outermost such transport
-// does, unless the request would then miss the endpoints or settings that were made for its host.
-func (t *Transport) takes(r *http.Request) bool {
+// guardOf returns the handoff of the outer transport that guards a request for a host that t serves,
+// or nil if t guards it. The outermost such transport does, unless the request would then miss the
+// endpoints or settings that were made for its host.
+func (t *Transport) guardOf(r *http.Request) *handoff {
 	h, same := handoffOf(r)
 	switch {
 	case h == nil:
-		return true
+		return nil
 	case !same:
+	case t.anyHost:
+		return h
 	case h.routed:
 		if h.from.group.Service() == t.group.Service() || h.from.lists(r.URL) || !t.isAlias(r.URL) {
-			return false
+			return h
 		}
 	case h.from.anyHost || slices.ContainsFunc(startup.Endpoints(t.group), func(e startup.Endpoint) bool { return e.URL != "" }):
-		h.claimed.Store(true)
+		h.claimedBy.Store(t)
 	default:
-		return false
+		return h
 	}
 	h.trace.beginNestedCall()
-	return true
+	return nil
 }
 
 // lists reports whether the host of u was named in Only, Hosts or Groups.
@@ -82,24 +91,25 @@ func (t *Transport) lists(u *url.URL) bool { return t.only != nil && t.serves(u)
 // endpoints, so that only t can deliver a request for it. Without Only, that name is the service's.
 func (t *Transport) isAlias(u *url.URL) bool {
 	return (t.lists(u) || u.Hostname() == t.group.Service()) && !slices.ContainsFunc(startup.Endpoints(t.group), func(e startup.Endpoint) bool {
-		return e.URL == "" || sameHost(u, u.Scheme, parseBase(e.URL).host)
+		return leadsTo(e.URL, u)
 	})
 }
 
-// hasGroupFor reports whether a visible transport in a base was set up for the host o of r.
-func hasGroupFor(base http.RoundTripper, r *http.Request, o origin) (found bool) {
+// transportBelow returns the visible transport in a base that was set up for the host o of r, or nil.
+func transportBelow(base http.RoundTripper, r *http.Request, o origin) *Transport {
 	for rt := range layers(base) {
 		switch rt := rt.(type) {
 		case *Transport:
-			found = rt.serves(r.URL) && !rt.leftGroup(r)
+			if rt.serves(r.URL) && !rt.leftGroup(r) {
+				return rt
+			}
 		case *PerHost:
-			_, found = lookUp(rt.fixed, o)
-		}
-		if found {
-			break
+			if t, ok := lookUp(rt.fixed, o); ok {
+				return t
+			}
 		}
 	}
-	return found
+	return nil
 }
 
 // These are the values of Transport.claims: which of its requests are claimed by a transport below
@@ -113,10 +123,17 @@ const (
 // delegate sends a request unguarded, because a transport below has claimed all earlier ones. Until
 // it has learned that, t's own timeout, hedging and metrics apply as well.
 func (t *Transport) delegate(r *http.Request) (*http.Response, error) {
-	h := &handoff{from: t}
+	return httpquota.Send((*delegator)(t), r, t.quotasBeyond(t.claimant.Load(), r))
+}
+
+// delegator sends the requests of Transport.delegate, and notices if one is not claimed.
+type delegator Transport
+
+func (d *delegator) RoundTrip(r *http.Request) (*http.Response, error) {
+	h := &handoff{from: (*Transport)(d)}
 	resp, err := h.send(r.WithContext(r.Context()))
-	if !h.claimed.Load() {
-		t.claims.Store(claimsSome)
+	if h.claimedBy.Load() == nil {
+		d.claims.Store(claimsSome)
 	}
 	return resp, err
 }

@@ -26,7 +26,7 @@ var arrows = []struct {
 	{
 		from:   []string{"internal/model", "internal/upstream", "internal/cluster", "internal/limiter", "internal/balancer", "internal/base/container", "internal/base/quantile", "internal/retry/budget", "internal/retry/backoff", "internal/quota", "failover/internal/lifetime", "failover/internal/discovery"},
 		never:  []string{"retry", "breaker", "failover", "gossip", "otel", "net", "net/http", "os", "log", "log/slog"},
-		except: []string{"internal/cluster/switchover/peerlink", "internal/cluster/network"},
+		except: []string{"internal/cluster/switchover/peerlink", "internal/cluster/network", "internal/quota/httpquota"},
 		reason: "decision code does no I/O and does not depend on the public packages",
 	},
 	{

@@ -1,4 +1,4 @@
-package quotahttp
+package httpquota
 
 import (
 	"context"
@@ -7,15 +7,15 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/murmuration-go/murmuration/retry/quota"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
-// receipt is a context that tells the next Transport in a stack which limiters have admitted a
-// request. It is valid once, so a retry between the two Transports is charged again.
+// receipt is a context that tells the next transport in a stack which limiters have admitted a
+// request. It is valid once, so a retry between the two transports is charged again.
 type receipt struct {
 	context.Context //nolint:containedctx // it is a context itself
 	request         http.Request
-	paid            []*quota.Limiter
+	paid            []*limits.Limiter
 	used            atomic.Bool
 }
 
@@ -30,7 +30,7 @@ func (r *receipt) Value(key any) any {
 }
 
 // redeem reports whether the receipt is valid for req, and uses it up if so. A group between the
-// Transports may have changed the host, and put a prefix before the path.
+// transports may have changed the host, and put a prefix before the path.
 func (r *receipt) redeem(req *http.Request) bool {
 	return req.Method == r.request.Method && req.URL != nil && r.request.URL != nil &&
 		strings.HasSuffix(req.URL.Path, r.request.URL.Path) && !r.used.Swap(true)
@@ -38,10 +38,10 @@ func (r *receipt) redeem(req *http.Request) bool {
 
 // withReceipt returns a receipt for the limiters with a copy of req, and those of them that have yet
 // to admit it.
-func withReceipt(req *http.Request, limiters []*quota.Limiter) (_ *receipt, due []*quota.Limiter) {
+func withReceipt(req *http.Request, limiters []*limits.Limiter) (_ *receipt, due []*limits.Limiter) {
 	next, due := &receipt{Context: req.Context(), paid: limiters}, limiters
 	if r, ok := req.Context().Value(receiptKey{}).(*receipt); ok && r.redeem(req) {
-		due = slices.DeleteFunc(slices.Clone(limiters), func(l *quota.Limiter) bool { return slices.Contains(r.paid, l) })
+		due = slices.DeleteFunc(slices.Clone(limiters), func(l *limits.Limiter) bool { return slices.Contains(r.paid, l) })
 		next.paid = slices.Concat(r.paid, due)
 	}
 	next.request = *req.WithContext(next)
