@@ -1,10 +1,9 @@
 package failovergrpc
 
 import (
+	"errors"
 	"fmt"
-	"reflect"
 	"slices"
-	"strings"
 
 	"google.golang.org/grpc"
 
@@ -12,42 +11,9 @@ import (
 )
 
 // identity holds the arguments of grpc.WithAuthority and grpc.WithUserAgent, or empty strings.
-//
-// They are read from unexported fields. gRPC reveals them only to a load balancer, which does not
-// exist before the first call and cannot tell an explicit authority from that of the target.
-// TestRedirectedCallsKeepTheirIdentity fails if gRPC changes the fields.
 type identity struct{ authority, userAgent string }
 
-var (
-	readAuthority = stringField("dopts", "authority")
-	readUserAgent = stringField("dopts", "copts", "UserAgent")
-)
-
-// stringField returns a function that reads a nested field of a *grpc.ClientConn. It reads an empty
-// string if there is no such field.
-func stringField(path ...string) func(cc reflect.Value) string {
-	t, index := reflect.TypeFor[grpc.ClientConn](), []int(nil)
-	for ; len(path) > 0 && t != nil && t.Kind() == reflect.Struct; path = path[1:] {
-		f, _ := t.FieldByName(path[0])
-		t, index = f.Type, append(index, f.Index...)
-	}
-	if len(path) > 0 || t != reflect.TypeFor[string]() {
-		return func(reflect.Value) string { return "" }
-	}
-	return func(cc reflect.Value) string { return cc.Elem().FieldByIndex(index).String() }
-}
-
-// identityOf returns the identity of a *grpc.ClientConn, or of the one behind a resolver.ClientConn.
-func identityOf(client any) identity {
-	cc := reflect.ValueOf(client)
-	if _, ok := client.(*grpc.ClientConn); !ok && reflect.Indirect(cc).Kind() == reflect.Struct {
-		cc = reflect.Indirect(cc).FieldByName("cc")
-	}
-	if !cc.IsValid() || cc.Type() != reflect.TypeFor[*grpc.ClientConn]() || cc.IsNil() {
-		return identity{}
-	}
-	return identity{readAuthority(cc), strings.TrimSpace(strings.TrimSuffix(readUserAgent(cc), "grpc-go/"+grpc.Version))}
-}
+var errUnreadableIdentity = errors.New("they cannot be read with grpc-go " + grpc.Version + "; pass them to failovergrpc.NewClient")
 
 // identityWith returns the identity that dial options give a connection. ok is false if they
 // contradict each other, as an authority and the server name of the credentials can.

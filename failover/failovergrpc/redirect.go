@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"google.golang.org/grpc"
+
+	"github.com/murmuration-go/murmuration/failover/internal/startup"
 )
 
 // DialOptions returns options that redirect all calls of another grpc.ClientConn to c. With them, a
@@ -30,6 +32,9 @@ func (c *Conn) DialOptions() []grpc.DialOption {
 	c.redirects.Do(func() {
 		c.links.addOptions(grpc.WithChainUnaryInterceptor(resumeUnary), grpc.WithChainStreamInterceptor(resumeStream))
 		c.registerMirror()
+		if !canReadIdentity() {
+			startup.LogError(c.group, "failovergrpc: calls to "+c.group.Service()+" may ignore a client's WithAuthority and WithUserAgent", errUnreadableIdentity)
+		}
 	})
 	return append(c.mirrorOptions(), grpc.WithChainUnaryInterceptor(c.redirectUnary), grpc.WithChainStreamInterceptor(c.redirectStream))
 }
