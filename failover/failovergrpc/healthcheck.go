@@ -3,16 +3,20 @@ package failovergrpc
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
+	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck"
 )
 
 // HealthCheck returns a health check that calls grpc.health.v1.Health/Check for a service, and
@@ -21,7 +25,8 @@ import (
 //	failover.Config{Endpoints: endpoints, HealthCheck: failovergrpc.HealthCheck("")}
 //
 // The check uses the connections of the group's newest open Conn, with its credentials and
-// interceptors, so it begins after NewClient.
+// interceptors, so it begins after NewClient. It always uses protocol buffers. A server without the
+// health service counts as unchecked, and not as failing.
 func HealthCheck(service string) failover.HealthCheck {
 	return failover.HealthCheck{Check: func(ctx context.Context, e failover.Endpoint) error {
 		return checker.Request{Endpoint: startup.Endpoint{Name: e.Name, URL: e.URL, Host: e.Host}, GRPC: true, Resource: service}.Send(ctx)
@@ -33,7 +38,10 @@ const (
 	healthServing = 1 // HealthCheckResponse.SERVING
 )
 
-var errNotServing = errors.New("the status is not SERVING")
+var (
+	errNotServing = errors.New("the status is not SERVING")
+	errNotProto   = errors.New("an interceptor has replaced the message with one that is no protocol buffer")
+)
 
 // sendCheck implements checker.Transport.
 func (c *Conn) sendCheck(ctx context.Context, r checker.Request) error {
@@ -49,17 +57,56 @@ func (c *Conn) sendCheck(ctx context.Context, r checker.Request) error {
 	if err != nil {
 		return err
 	}
+	reused := l.GetState() == connectivity.Ready
+	l, err = l.withAcceptedName(ctx)
+	if err != nil {
+		return err
+	}
 	defer l.release()
 	// The wrappers are encoded like the messages of the health service. Importing these would make a
 	// program panic at start-up if it has its own copy of health.proto.
 	var reply wrapperspb.Int32Value
-	reused := l.GetState() == connectivity.Ready
-	err = l.Invoke(ctx, healthMethod, wrapperspb.String(r.Resource), &reply, grpc.WaitForReady(false))
+	err = l.Invoke(ctx, healthMethod, wrapperspb.String(r.Resource), &reply,
+		grpc.WaitForReady(false), grpc.ForceCodec(healthCodec{}), grpc.CallContentSubtype(""))
 	if reused && status.Code(err) == codes.DeadlineExceeded {
 		c.links.renew(l) // one dead connection must not fail the next check too
+	}
+	if lacksHealthService(status.Convert(err)) {
+		return fmt.Errorf("%w: the server has no standard health service: %w", healthcheck.ErrCannotRun, err)
 	}
 	if err == nil && reply.GetValue() != healthServing {
 		return errNotServing
 	}
 	return err
+}
+
+// lacksHealthService reports whether the server does not know the method, or forces a codec that
+// cannot decode the request.
+func lacksHealthService(s *status.Status) bool {
+	if s.Code() == codes.Internal {
+		return strings.HasPrefix(s.Message(), "grpc: error unmarshalling request") || strings.HasPrefix(s.Message(), "grpc: failed to unmarshal")
+	}
+	return s.Code() == codes.Unimplemented
+}
+
+// healthCodec encodes a check as protocol buffers, whichever codec the calls use. Its name is empty
+// so that the content type is plain application/grpc, which every server accepts.
+type healthCodec struct{}
+
+func (healthCodec) Name() string { return "" }
+
+func (healthCodec) Marshal(v any) ([]byte, error) {
+	m, ok := v.(proto.Message)
+	if !ok {
+		return nil, errNotProto
+	}
+	return proto.Marshal(m)
+}
+
+func (healthCodec) Unmarshal(data []byte, v any) error {
+	m, ok := v.(proto.Message)
+	if !ok {
+		return errNotProto
+	}
+	return proto.Unmarshal(data, m)
 }

@@ -51,22 +51,39 @@ func (c *Conn) adopt(id identity) {
 // adopt implements Conn.adopt. It returns false if the links cannot have the authority of id.
 func (ls *links) adopt(id identity) bool {
 	ls.mu.Lock()
-	opts := slices.Clip(ls.opts)
+	opts := ls.options(serverName{})
 	ls.mu.Unlock()
 	own, _ := identityWith(opts)
-	var added []grpc.DialOption
 	if own.userAgent == "" && id.userAgent != "" {
-		added = append(added, grpc.WithUserAgent(id.userAgent))
+		ls.addOptions(grpc.WithUserAgent(id.userAgent))
 	}
-	ok := id.authority == "" || id.authority == own.authority
-	if !ok && own.authority == "" {
-		authority := grpc.WithAuthority(id.authority)
-		if _, ok = identityWith(append(opts, authority)); ok {
-			added = append(added, authority)
-		}
+	if id.authority == "" || id.authority == own.authority {
+		return true
 	}
-	if len(added) > 0 {
-		ls.addOptions(added...)
+	if own.authority != "" {
+		return false
 	}
-	return ok
+	if _, ok := identityWith(append(opts, grpc.WithAuthority(id.authority))); !ok {
+		return false
+	}
+	ls.mu.Lock()
+	ls.authority = id.authority
+	ls.mu.Unlock()
+	ls.renewAll()
+	return true
+}
+
+// options returns the dial options for a link with the given name. The caller holds ls.mu.
+func (ls *links) options(name serverName) []grpc.DialOption {
+	opts := slices.Clip(ls.opts)
+	if name.own || ls.authority == "" {
+		return opts
+	}
+	return append(opts, grpc.WithAuthority(ls.authority))
+}
+
+// logRename reports that an endpoint has rejected the authority of a client.
+func (c *Conn) logRename(endpoint string, cause error) {
+	startup.LogError(c.group, "failovergrpc: an endpoint of "+c.group.Service()+" rejects a client's WithAuthority",
+		fmt.Errorf("%q is dialed with its own name instead; to forbid that, pass WithAuthority to failovergrpc.NewClient: %w", endpoint, cause))
 }

@@ -132,6 +132,7 @@ func (m *mirror) follow(c *Conn) {
 			m.connect.Store(false)
 		} else if m.connect.Load() {
 			c.links.each(func(l *link) {
+				l.pollName(c.life)
 				if l.state() == connectivity.Idle { // a parked link stays parked
 					l.Connect()
 				}

@@ -18,7 +18,8 @@ import (
 // The client's interceptors and call options still apply, as described for the function
 // DialOptions. Its connection reports the state of c, so grpc.WithBlock waits for any endpoint. Its
 // grpc.WithAuthority and grpc.WithUserAgent apply to all calls of c, unless NewClient or an earlier
-// client has set them.
+// client has set them. An endpoint whose certificate does not cover that authority is dialed with
+// its own name instead.
 //
 // The client's connection carries no calls, so its target and its other options have no effect:
 // credentials, dialer, keepalive, stats handlers, service config and the rest that docs/grpc.md

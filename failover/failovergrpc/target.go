@@ -14,15 +14,15 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
 )
 
-// open returns an idle connection for an endpoint, or a *TargetError. The caller holds ls.mu.
-func (ls *links) open(p linkKey) (*grpc.ClientConn, error) {
+// open returns an idle connection for an endpoint, or a *TargetError.
+func (ls *links) open(p linkKey, opts []grpc.DialOption) (*grpc.ClientConn, error) {
 	if p.target == "" {
 		return nil, &TargetError{ls.service, p.name, p.target, errNoTarget}
 	}
 	if u, err := url.Parse(p.target); err == nil && (u.Scheme == "http" || u.Scheme == "https") {
 		return nil, &TargetError{ls.service, p.name, u.Redacted(), errHTTP}
 	}
-	cc, err := ls.dial(p)
+	cc, err := p.dial(opts)
 	if err != nil {
 		return nil, &TargetError{ls.service, p.name, p.target, err}
 	}
@@ -44,7 +44,7 @@ func (ls *links) checkEndpoint(e startup.Endpoint) error {
 	if ls.closed {
 		return nil
 	}
-	cc, err := ls.open(linkKey{e.Name, e.URL, e.Host})
+	cc, err := ls.open(linkKey{e.Name, e.URL, e.Host}, ls.opts)
 	if err != nil {
 		return err
 	}

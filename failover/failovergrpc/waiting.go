@@ -110,7 +110,9 @@ func (c *Conn) watchReady() {
 				found = true
 			case connectivity.Idle:
 				l.Connect()
-			case connectivity.Connecting, connectivity.TransientFailure, connectivity.Shutdown:
+			case connectivity.TransientFailure:
+				l.pollName(c.life)
+			case connectivity.Connecting, connectivity.Shutdown:
 			}
 		})
 		select {
