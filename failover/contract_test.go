@@ -67,6 +67,43 @@ func TestCloseEndsABackoff(t *testing.T) {
 	})
 }
 
+// A reload closes the old group during an attempt, or during the backoff after it.
+func TestCloseKeepsShortRetries(t *testing.T) {
+	const latency = 100 * time.Millisecond
+	for _, policy := range []retry.Policy{{}, {MaxAttempts: 3}, {MaxAttempts: 3, BaseDelay: time.Second}} {
+		for _, closeAt := range []time.Duration{latency / 2, latency + 1} {
+			inBubble(t, func(t *testing.T) {
+				g := group(t, failover.Config{Retry: policy, Endpoints: []failover.Endpoint{{Name: "only"}}})
+				time.AfterFunc(closeAt, func() { _ = g.Close() })
+				err := g.Do(t.Context(), func(ctx context.Context, _ failover.Endpoint) error {
+					time.Sleep(latency)
+					if retry.Previous(ctx) < 2 {
+						return errDown
+					}
+					return nil
+				})
+				if err != nil {
+					t.Errorf("%+v, closed after %v: %v", policy, closeAt, err)
+				}
+			})
+		}
+	}
+}
+
+func TestCloseLimitsTheSumOfBackoffs(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		g, began := group(t, failover.Config{Retry: retry.Policy{MaxAttempts: 100}}), time.Now()
+		err := g.Do(t.Context(), func(context.Context, failover.Endpoint) error {
+			_ = g.Close()
+			return retry.After(errDown, time.Second)
+		})
+		took := time.Since(began)
+		if !errors.Is(err, failover.ErrClosed) || took < time.Second || took > 3*time.Second {
+			t.Errorf("the call returned %v after %v", err, took)
+		}
+	})
+}
+
 func TestExplainStatesThePolicy(t *testing.T) {
 	page, err := os.ReadFile("../docs/contract.md")
 	if err != nil {

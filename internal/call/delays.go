@@ -21,6 +21,11 @@ const (
 	// keepTryingBase is the base of the backoff under KeepTrying, unless BaseDelay is longer. These
 	// attempts need no earned token, so only the backoff and PerSecond limit their load.
 	keepTryingBase = 250 * time.Millisecond
+
+	// closeGrace is how long a call may back off in all once its client is closed. A reload that
+	// replaces a group must not fail the running calls, and a shutdown must not wait long for them.
+	// It is enough for three attempts with delays from 1 s.
+	closeGrace = 3 * time.Second
 )
 
 // remaining returns the time that a delay must be shorter than, so that the endpoint can respond
@@ -66,6 +71,13 @@ func retryDelay(l *Limits, s *State, v *View) (time.Duration, error) {
 		return 0, fmt.Errorf("retry: the endpoint asked for a wait of %v, which is longer than Policy.MaxRetryAfter", d.RetryAfter)
 	}
 	return 0, ErrNoTime
+}
+
+// fitsCloseGrace reports whether a retry after the given delay is made even if the client is closed.
+// The longest backoff must fit too, so that jitter does not decide whether a slow schedule goes on.
+func fitsCloseGrace(l *Limits, s *State, delay time.Duration) bool {
+	longest := l.Backoff.Longest(s.counted()+s.unsent, 0)
+	return max(delay, longest) <= closeGrace-s.graceUsed
 }
 
 // scheduleEnd returns when the call's own attempts and delays would have ended.

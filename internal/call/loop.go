@@ -37,6 +37,15 @@ func (p *Policy) Classify(caller context.Context, own *attempts.Context, err err
 	return r
 }
 
+func (p *Policy) isClosed() bool {
+	select {
+	case <-p.Closed:
+		return true
+	default:
+		return false
+	}
+}
+
 // PolicyOf converts a *retry.Policy, whose type this package cannot import. Package retry sets it.
 var PolicyOf func(retryPolicy any) Policy
 
@@ -125,11 +134,7 @@ func (l *Loop) view(ctx context.Context, look func() View) View {
 	if deadline, ok := ctx.Deadline(); ok {
 		v.Left, v.ClientDeadline = min(time.Until(deadline), Forever-1), l.Terms.IsClientDeadline(deadline)
 	}
-	select {
-	case <-l.Policy.Closed:
-		v.Closed = true
-	default:
-	}
+	v.Closed = l.Policy.isClosed()
 	if ctx.Err() != nil || l.Terms.HasEnded() {
 		v.Ended = contextError(ctx)
 	}

@@ -73,6 +73,8 @@ type Step struct {
 	Delay     time.Duration
 	Request   waitqueue.Request
 	Stop      error // why there is no retry, unless the last error or rejection says it
+
+	OutlastsClose bool // for Retry: closing the client does not end the backoff
 }
 
 // Plan decides what follows a failed or rejected attempt. The first rule that applies decides. The
@@ -89,10 +91,16 @@ func Plan(l *Limits, s *State, v *View) Step {
 		return Step{Rule: 4, Do: Move, TakesOver: v.Next == TakeOver}
 	case s.Latest().Kind == attempts.Hopeless && !v.Moves: // 5. Waiting cannot cure the error,
 		return Step{Rule: 5, Do: Fail}
-	case v.Closed: // or the client is closed.
+	}
+	step := planWait(l, s, v)
+	if v.Closed && !step.OutlastsClose { // or the client is closed, and this is no short backoff.
 		return Step{Rule: 5, Do: Fail, Stop: ErrClosed}
 	}
+	return step
+}
 
+// planWait applies the rules for a call that can go on only after a wait.
+func planWait(l *Limits, s *State, v *View) Step {
 	// 6. In a known outage or overload, a call with the full wait joins the queue. A retry after the
 	// usual backoff would fail too.
 	request, mayQueue := queueRequest(l, s, v)
@@ -110,7 +118,7 @@ func Plan(l *Limits, s *State, v *View) Step {
 	if v.Next == Again && attemptsLeft && !futile && !s.Last.Rejected {
 		var delay time.Duration
 		if delay, withheld = retryDelay(l, s, v); withheld == nil {
-			return Step{Rule: 7, Do: Retry, Delay: delay}
+			return Step{Rule: 7, Do: Retry, Delay: delay, OutlastsClose: fitsCloseGrace(l, s, delay)}
 		}
 	}
 

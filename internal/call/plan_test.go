@@ -41,6 +41,7 @@ func TestPlan(t *testing.T) {
 	patient := Settings{HasQueue: true, MaxAttempts: 5, Backoff: second}
 	outage := func(s *State, _ *View) { s.Diagnosed(waitqueue.Diagnosis{Outage: true}) }
 	elsewhere := func(_ *State, v *View) { v.Next = Elsewhere }
+	closed := func(_ *State, v *View) { v.Closed = true }
 	noToken := func(s *State, _ *View) { s.Denied = ErrBudgetExhausted }
 	down := func(_ *State, v *View) { v.Down, v.DownSince, v.Mode = true, now, coord.RetryNone }
 	for _, tc := range []struct {
@@ -60,7 +61,10 @@ func TestPlan(t *testing.T) {
 		{4, "one attempt that reached no server", Settings{MaxAttempts: 1}, results{refused}, elsewhere, Move, 0, nil},
 		{4, "a bad certificate and a standby", group, results{certificate}, elsewhere, Move, 0, nil},
 		{5, "a bad certificate", group, results{certificate}, outage, Fail, 0, nil},
-		{5, "closed", group, results{unavailable}, func(_ *State, v *View) { v.Closed = true }, Fail, 0, ErrClosed},
+		{5, "closed before the queue", group, results{open}, closed, Fail, 0, ErrClosed},
+		{5, "closed before a long pause", three, results{throttled}, closed, Fail, 0, ErrClosed},
+		{5, "closed before a backoff that may be long", patient, results{unknown, unknown, unknown}, closed, Fail, 0, ErrClosed},
+		{7, "closed before a short backoff", group, results{unavailable}, closed, Retry, 0, nil},
 		{6, "an outage", group, results{unavailable}, outage, Queue, 30 * time.Second, nil},
 		{6, "MaxWait with MaxAttempts", Settings{HasQueue: true, MaxAttempts: 3, MaxWait: time.Minute}, results{refused}, outage, Queue, time.Minute, nil},
 		{6, "Await", Settings{HasQueue: true, Await: time.Minute}, results{refused}, nil, Queue, time.Minute, nil},

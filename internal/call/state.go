@@ -69,6 +69,8 @@ type State struct {
 	failures int           // failed attempts with a reason to wait, which lengthen a probe's backoff
 	unsent   int           // backoffs after a rejection
 	rounds   int           // attempts by KeepTrying
+
+	graceUsed time.Duration // the backoffs that have ended after the client was closed
 }
 
 // Record adds the result of an attempt at an endpoint in the condition c.

@@ -10,7 +10,7 @@ import (
 )
 
 // wait is where every call waits between two attempts. It reports whether the wait has run its
-// course: false if the caller has given up, the client is closed, or the queue has not released
+// course: false if the caller has given up, Close has ended it, or the queue has not released
 // the call.
 func (l *Loop) wait(ctx context.Context, step *Step, onJoin func()) (ok bool) {
 	var began time.Duration
@@ -37,8 +37,11 @@ func (l *Loop) wait(ctx context.Context, step *Step, onJoin func()) (ok bool) {
 		l.interrupted = l.Queued == waitqueue.Cancelled
 	} else {
 		begin(step.Delay, step.Do == Retry || step.Do == KeepTrying)
-		ok = l.sleep(ctx, step.Delay)
+		ok = l.sleep(ctx, step)
 		l.interrupted = !ok
+		if l.Policy.isClosed() {
+			l.graceUsed += step.Delay
+		}
 	}
 	if began == 0 {
 		return false
@@ -57,18 +60,22 @@ func (l *Loop) wait(ctx context.Context, step *Step, onJoin func()) (ok bool) {
 	return ok
 }
 
-func (l *Loop) sleep(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
+func (l *Loop) sleep(ctx context.Context, step *Step) bool {
+	if step.Delay <= 0 {
 		return ctx.Err() == nil
 	}
-	timer := time.NewTimer(d)
+	closed := l.Policy.Closed
+	if step.OutlastsClose {
+		closed = nil
+	}
+	timer := time.NewTimer(step.Delay)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
 		return ctx.Err() == nil
 	case <-ctx.Done():
 	case <-l.Terms.End():
-	case <-l.Policy.Closed:
+	case <-closed:
 	}
 	return false
 }
