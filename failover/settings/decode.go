@@ -92,6 +92,18 @@ func asList(tree any) (list []any, ok bool) {
 type decoder struct {
 	faults        problems.List
 	fromVariables bool // strings may be the values of environment variables
+
+	lenient  bool          // it accepts what mapstructure accepts for a plain struct
+	warnings problems.List // the problems that it has accepted
+}
+
+// doubt reports a problem that is only a warning for a lenient decoder.
+func (d *decoder) doubt(key string, tree any, format string, args ...any) {
+	if !d.lenient {
+		d.fail(key, tree, format, args...)
+		return
+	}
+	d.warnings.Add(&Error{Key: key, Problem: fmt.Sprintf(format, args...)}) // Values stay out of the log.
 }
 
 func (d *decoder) fail(key string, tree any, format string, args ...any) {
@@ -110,7 +122,7 @@ func (d *decoder) unknown(key string, tree any, known []string) {
 	if notNumber != nil && notBool != nil && new(Duration).UnmarshalText([]byte(text)) != nil {
 		tree = nil
 	}
-	d.fail(key, tree, "unknown key; use one of %s", strings.Join(known, ", "))
+	d.doubt(key, tree, "unknown key; use one of %s", strings.Join(known, ", "))
 }
 
 // value stores tree in to. limits is the "range" tag of the field.
@@ -137,13 +149,9 @@ func (d *decoder) value(key string, tree any, to reflect.Value, limits string) {
 	case kind == reflect.Struct:
 		d.section(key, tree, to)
 	case tree == nil:
-		d.fail(key, nil, "the value is missing; write one, or leave the key out")
+		d.doubt(key, nil, "the value is missing; write one, or leave the key out")
 	case kind == reflect.String:
-		text, ok := tree.(string)
-		if !ok {
-			d.fail(key, tree, "it must be a string; put it in quotes")
-		}
-		to.SetString(strings.TrimSpace(text))
+		d.text(key, tree, to)
 	case kind == reflect.Bool:
 		d.boolean(key, tree, to)
 	default:
@@ -180,14 +188,23 @@ func (d *decoder) section(path string, tree any, to reflect.Value) {
 // endpoints accepts a list of objects and URLs, or a string of URLs separated by commas.
 func (d *decoder) endpoints(key string, tree any, to *[]Endpoint) {
 	*to = nil
-	list, _ := asList(tree)
+	list, isList := asList(tree)
 	if text, ok := tree.(string); ok {
 		for url := range strings.SplitSeq(text, ",") {
 			list = append(list, url)
 		}
 	}
 	if len(list) == 0 {
-		d.fail(key, tree, "it must be a list of at least one endpoint")
+		const problem = "it must be a list of at least one endpoint"
+		members, isObject := asObject(tree)
+		switch {
+		case d.lenient && len(members) > 0:
+			list = []any{tree}
+		case isList, isObject:
+			d.doubt(key, tree, problem)
+		default:
+			d.fail(key, tree, problem)
+		}
 	}
 	for i, item := range list {
 		var e Endpoint
@@ -198,7 +215,7 @@ func (d *decoder) endpoints(key string, tree any, to *[]Endpoint) {
 			d.section(key, item, reflect.ValueOf(&e).Elem())
 		}
 		if e.Name == "" && e.URL == "" && d.faults.Len() == before {
-			d.fail(key, item, "an endpoint needs a url or a name")
+			d.doubt(key, item, "an endpoint needs a url or a name")
 		}
 		*to = append(*to, e)
 	}
@@ -237,20 +254,38 @@ func (d *decoder) routes(path string, tree any, to *map[string]Route) {
 	}
 }
 
+func (d *decoder) text(key string, tree any, to reflect.Value) {
+	const problem = "it must be a string; put it in quotes"
+	switch text, ok := tree.(string); {
+	case ok:
+		to.SetString(strings.TrimSpace(text))
+	case scalarText(tree) != "":
+		d.doubt(key, tree, problem)
+		to.SetString(fmt.Sprint(tree))
+	default:
+		d.fail(key, tree, problem)
+	}
+}
+
 func (d *decoder) boolean(key string, tree any, to reflect.Value) {
-	switch scalarText(tree) {
+	const problem = "it must be true or false"
+	switch text := scalarText(tree); text {
 	case "true", "yes", "on": // YAML libraries disagree on which of these are strings
 		to.SetBool(true)
 	case "false", "no", "off":
 		to.SetBool(false)
+	case "1", "t", "0", "f":
+		d.doubt(key, tree, problem)
+		to.SetBool(text == "1" || text == "t")
 	default:
-		d.fail(key, tree, "it must be true or false")
+		d.fail(key, tree, problem)
 	}
 }
 
 // quantity stores a number or a duration. It rejects zero unless the range includes it: in a
 // Config, zero selects the default, which is not what the author of "ratio: 0" intends.
 func (d *decoder) quantity(key string, tree any, to reflect.Value, limits string) {
+	const outOfRange = "it must be %s; leave the key out for the default"
 	limits, mayBeOff := strings.CutSuffix(limits, ",off")
 	lowest, highest, _ := strings.Cut(limits, ",")
 	isDuration := to.Type() == reflect.TypeFor[Duration]()
@@ -274,23 +309,48 @@ func (d *decoder) quantity(key string, tree any, to reflect.Value, limits string
 	case mayBeOff && (text == "off" || text == "false" || text == "-1"): // YAML 1.1 reads off as false
 		v = Off
 	case err != nil && isDuration:
-		d.fail(key, tree, "%s, %s", durationHint, allowed)
-		return
+		var ok bool
+		v, ok = nanoseconds(text, low)
+		if !ok {
+			d.fail(key, tree, "%s, %s", durationHint, allowed)
+			return
+		}
+		d.doubt(key, tree, "%s, %s", durationHint, allowed)
 	case to.CanInt() && (err != nil || v != math.Trunc(v)):
 		d.fail(key, tree, "it must be a whole number %s", allowed)
 		return
 	case err != nil:
 		d.fail(key, tree, "it must be a number, with a point for decimals, %s", allowed)
 		return
-	case !(v >= low && v <= high):
-		d.fail(key, tree, "it must be %s; leave the key out for the default", allowed)
+	case !fits(v, to):
+		d.fail(key, tree, outOfRange, allowed)
 		return
+	case v < low || v > high:
+		d.doubt(key, tree, outOfRange, allowed)
 	}
 	if to.CanInt() {
 		to.SetInt(int64(v))
 	} else {
 		to.SetFloat(v)
 	}
+}
+
+// nanoseconds parses a duration without a unit. It rejects a positive one below lowest, whose author
+// has meant a larger unit.
+func nanoseconds(text string, lowest float64) (float64, bool) {
+	v, err := strconv.ParseFloat(text, 64)
+	if err != nil || !fits(v, reflect.ValueOf(Duration(0))) {
+		return 0, false
+	}
+	return v, v <= 0 || v >= lowest
+}
+
+// fits reports whether v is a number that the field can hold.
+func fits(v float64, field reflect.Value) bool {
+	if math.IsNaN(v) || math.Abs(v) >= math.MaxInt64 {
+		return false
+	}
+	return !field.CanInt() || !field.OverflowInt(int64(v))
 }
 
 // keysOf returns the keys of a struct's fields, in their order.

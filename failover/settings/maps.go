@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"log"
 	"maps"
 	"strings"
 )
@@ -44,14 +45,26 @@ func sectionsAt(tree any, path string) (found []any) {
 	return found
 }
 
-// UnmarshalMapstructure gives the Unmarshal methods of viper and koanf the checks of FromMap. They
-// call it through github.com/go-viper/mapstructure/v2, from v2.5.0 on. As is usual there, a field
-// keeps its value if its key is left out. After an error s is unchanged.
+// UnmarshalMapstructure decodes the settings for the Unmarshal methods of viper and koanf. They call
+// it through github.com/go-viper/mapstructure/v2, from v2.5.0 on. As is usual there, a field keeps
+// its value if its key is left out. After an error s is unchanged.
+//
+// It has the checks of FromMap, but accepts what those libraries accept for a plain struct, such as
+// unknown keys, zeros and numbers out of range. It reports these to the standard logger. Use FromMap
+// to make them errors.
+//
+// A struct that embeds Settings inherits this method, so its other fields are not decoded. Use a
+// named field with the tag `mapstructure:",squash"`, which reads the same keys.
 //
 // Struct tags were rejected: they would check nothing, and match only one spelling of each key.
 func (s *Settings) UnmarshalMapstructure(tree any) error {
 	defaults := *s
 	defaults.Routes = maps.Clone(s.Routes)
-	d := decoder{fromVariables: true}
-	return d.decode("", tree, defaults, s)
+	d := decoder{fromVariables: true, lenient: true}
+	err := d.decode("", tree, defaults, s)
+	if err == nil && d.warnings.Len() > 0 {
+		log.Printf("settings: Unmarshal has accepted the problems below, which settings.FromMap rejects. "+
+			"If your struct embeds Settings, its other fields were not decoded; give the embedded field a name.\n%v", d.warnings.Err())
+	}
+	return err
 }

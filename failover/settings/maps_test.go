@@ -1,7 +1,9 @@
 package settings
 
 import (
+	"log"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 )
@@ -45,5 +47,51 @@ func TestUnmarshalMapstructureKeepsDefaults(t *testing.T) {
 	want := parse(t, `{"endpoints": ["b"], "zone": "z", "routes": {"a": {}, "b": {}}}`)
 	if err := s.UnmarshalMapstructure(tree); err != nil || !reflect.DeepEqual(s, want) {
 		t.Errorf("got %+v, %v", s, err)
+	}
+}
+
+func TestUnmarshalMapstructureWarnsWhereFromMapFails(t *testing.T) {
+	var logged strings.Builder
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&logged)
+	for key, c := range map[string]struct {
+		tree section
+		want Settings
+	}{
+		"pin":                   {section{"pin": 987654}, Settings{}},
+		"queue.note":            {section{"queue": section{"note": "a"}}, Settings{}},
+		"queue.maxcalls":        {section{"queue": section{"maxcalls": 0}}, Settings{}},
+		"retry.maxattempts":     {section{"retry": section{"maxattempts": 500}}, Settings{Retry: Retry{MaxAttempts: 500}}},
+		"budget.ratio":          {section{"budget": section{"ratio": nil}}, Settings{}},
+		"drainover":             {section{"drainover": 0}, Settings{}},
+		"await":                 {section{"await": 5e9}, Settings{Await: Duration(5 * time.Second)}},
+		"zone":                  {section{"zone": 1}, Settings{Zone: "1"}},
+		"endpoints":             {section{"endpoints": []any{}}, Settings{}},
+		"endpoints[0].internal": {section{"endpoints": section{"url": "a", "internal": 1}}, Settings{Endpoints: []Endpoint{{URL: "a", Internal: true}}}},
+	} {
+		logged.Reset()
+		var got Settings
+		err := got.UnmarshalMapstructure(c.tree)
+		if err != nil || !reflect.DeepEqual(got, c.want) {
+			t.Errorf("%s: got %+v, %v", key, got, err)
+		}
+		if text := logged.String(); !strings.Contains(text, key+":") || strings.Contains(text, "987654") {
+			t.Errorf("%s: the log has %q", key, text)
+		}
+		if _, err := FromMap(c.tree, ""); err == nil {
+			t.Errorf("%s: FromMap accepts it", key)
+		}
+	}
+}
+
+func TestUnmarshalMapstructureRejectsUnusableValues(t *testing.T) {
+	for _, tree := range []section{
+		{"await": "soon"}, {"await": 1e30}, {"zone": section{}}, {"endpoints": 1},
+		{"budget": section{"ratio": "NaN"}}, {"budget": section{"burst": 1e30}},
+	} {
+		err := new(Settings).UnmarshalMapstructure(tree)
+		if err == nil {
+			t.Errorf("%v is accepted", tree)
+		}
 	}
 }

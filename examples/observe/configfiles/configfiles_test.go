@@ -1,6 +1,8 @@
 package configfiles
 
 import (
+	"errors"
+	"log"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -96,14 +98,27 @@ func eachWay(t *testing.T, service string, check func(settings.Settings, error) 
 			verify(library+" FromMap", s, err)
 		}
 		var byViper, byKoanf struct{ Services map[string]settings.Settings }
-		err := k.Unmarshal("", &byKoanf)
+		err := problemsOf(func() error { return k.Unmarshal("", &byKoanf) })
 		verify("koanf Unmarshal", byKoanf.Services[service], err)
-		if err = v.Unmarshal(&byViper); !strings.Contains(service, ".") {
+		err = problemsOf(func() error { return v.Unmarshal(&byViper) })
+		if !strings.Contains(service, ".") {
 			verify("viper Unmarshal", byViper.Services[service], err)
 		} else if !failsWith("unknown key")(settings.Settings{}, err) {
 			t.Errorf("%s: viper has split the name of the service, and the error is %v", format, err)
 		}
 	}
+}
+
+// problemsOf returns the error of unmarshal, or else the warnings that it has logged.
+func problemsOf(unmarshal func() error) error {
+	var logged strings.Builder
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&logged)
+	err := unmarshal()
+	if err == nil && logged.Len() > 0 {
+		return errors.New(logged.String())
+	}
+	return err
 }
 
 func equals(want settings.Settings) func(settings.Settings, error) bool {
@@ -121,7 +136,7 @@ func TestFiles(t *testing.T) {
 
 func TestMistakes(t *testing.T) {
 	eachWay(t, "payments", failsWith("await is 30: write a number with the unit"), `"30s"`, "30")
-	eachWay(t, "payments", failsWith(`queue.max_wiat is "5s": unknown key`), "max_wait", "max_wiat")
+	eachWay(t, "payments", failsWith("unknown key; use one of max_wait"), "max_wait", "max_wiat")
 }
 
 func TestEnvironmentOverrides(t *testing.T) {
@@ -142,5 +157,39 @@ func TestViperDefaults(t *testing.T) {
 	want.Retry.MaxDelay, want.Endpoints = settings.Duration(time.Minute), []settings.Endpoint{{URL: "b"}}
 	if s, err := settings.FromMap(v.AllSettings(), "services.payments"); !equals(want)(s, err) {
 		t.Errorf("got %+v, %v", s, err)
+	}
+}
+
+const sharedSection = "payments: {currency: EUR, retry: {maxAttempts: 3}, queue: {maxCalls: 0}}"
+
+func TestUnmarshalAcceptsOtherKeysAndZeros(t *testing.T) {
+	v, k := load(t, "yaml", sharedSection)
+	var byViper, byKoanf struct{ Payments settings.Settings }
+	err := errors.Join(v.Unmarshal(&byViper), k.Unmarshal("", &byKoanf))
+	for _, s := range []settings.Settings{byViper.Payments, byKoanf.Payments} {
+		if err != nil || s.Retry.MaxAttempts != 3 {
+			t.Errorf("got %+v, %v", s, err)
+		}
+	}
+}
+
+func TestEmbeddingIsReportedAndANamedFieldWorks(t *testing.T) {
+	v, _ := load(t, "yaml", sharedSection)
+	var embedded struct {
+		settings.Settings `mapstructure:",squash"`
+		Currency          string
+	}
+	err := problemsOf(func() error { return v.UnmarshalKey("payments", &embedded) })
+	if !failsWith("embeds Settings")(embedded.Settings, err) {
+		t.Errorf("the warning is %v", err)
+	}
+
+	var named struct {
+		Settings settings.Settings `mapstructure:",squash"`
+		Currency string
+	}
+	err = v.UnmarshalKey("payments", &named)
+	if err != nil || named.Currency != "EUR" || named.Settings.Retry.MaxAttempts != 3 {
+		t.Errorf("got %+v, %v", named, err)
 	}
 }
