@@ -16,6 +16,10 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
+// maxOutage is how long statements wait for a writable server. It must cover the time from a crash
+// to the end of the promotion, and a few seconds for the switch. If a promotion takes 30 s, set 40 s.
+const maxOutage = 10 * time.Second
+
 // database sends statements to the PostgreSQL server that the fleet has chosen.
 type database struct {
 	group *failover.Group
@@ -45,6 +49,7 @@ func open(ctx context.Context, cluster *gossip.Cluster, endpoints []failover.End
 		Cluster:       cluster,
 		Endpoints:     endpoints,
 		Retry:         retry.Policy{AttemptTimeout: time.Second}, // It must exceed your slowest statement.
+		Queue:         failover.QueueConfig{MaxWait: maxOutage},
 		ActivePassive: &failover.ActivePassive{OneWay: true, HealthCheck: db.writable, CheckInterval: 500 * time.Millisecond},
 		Hooks: failover.Hooks{Switched: func(a failover.Active) {
 			slog.Info("switched", "endpoint", a.Endpoint, "reason", a.Reason)
@@ -112,13 +117,13 @@ func (db *database) Exec(ctx context.Context, s safety, sql string, args ...any)
 		}
 		defer conn.Release()
 		_, err = conn.Exec(ctx, sql, args...)
-		return classify(err, s)
+		return classify(err, s, !conn.Conn().IsClosed())
 	})
 }
 
 // classify tells the group whether an error counts against the server, and whether the statement may
-// be sent again. An unmarked error means both.
-func classify(err error, s safety) error {
+// be sent again. An unmarked error means both. connected says that the connection is still open.
+func classify(err error, s safety, connected bool) error {
 	if err == nil {
 		return nil
 	}
@@ -128,20 +133,35 @@ func classify(err error, s safety) error {
 			return err
 		case e.Code == "40001", e.Code == "40P01": // It was rolled back after a conflict or a deadlock.
 			return breaker.Neutral(err)
-		case !serverFault(e.Code): // It is wrong in itself, as with a duplicate key.
+		case !serverFault(e.Code, connected): // It is wrong in itself, as with a duplicate key.
 			return retry.Permanent(breaker.Neutral(err))
 		}
+	} else if connected && !interrupted(err) { // pgx has refused it, as with a bad argument.
+		return retry.Permanent(breaker.Neutral(err))
 	}
+	// This needs pgx v5.13.0 or later. Before that, SafeToRetry could accept a statement that had been sent.
 	if s == atMostOnce && !pgconn.SafeToRetry(err) {
 		return retry.Permanent(err)
 	}
 	return err
 }
 
+// interrupted reports whether the attempt's context has ended. If that happens before the statement
+// is sent, the connection stays open.
+func interrupted(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
+}
+
 // serverFault reports whether an SQLSTATE means a lost connection, exhausted resources, a shutdown,
 // an I/O error or an internal error.
-func serverFault(code string) bool {
-	for _, class := range []string{"08", "53", "57P", "58", "XX"} {
+func serverFault(code string, connected bool) bool {
+	if code == "53400" { // The statement has exceeded a limit such as temp_file_limit.
+		return false
+	}
+	if strings.HasPrefix(code, "08") { // On an open connection it means a malformed request, or a foreign server.
+		return !connected
+	}
+	for _, class := range []string{"53", "57P", "58", "XX"} {
 		if strings.HasPrefix(code, class) {
 			return true
 		}

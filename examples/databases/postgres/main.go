@@ -7,7 +7,6 @@ import (
 	"crypto/rand"
 	"flag"
 	"log/slog"
-	"time"
 
 	"github.com/murmuration-go/murmuration/examples/databases/internal/replica"
 	"github.com/murmuration-go/murmuration/failover"
@@ -37,7 +36,7 @@ func run(ctx context.Context, cluster *gossip.Cluster) error {
 
 // placeOrder stores an order. Its key is chosen before the first attempt, so a retry adds no row.
 func placeOrder(db *database, item string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second) // It outlasts a switch.
+	ctx, cancel := context.WithTimeout(context.Background(), maxOutage) // A shorter deadline would end the wait early.
 	defer cancel()
 	return db.Exec(ctx, repeatable, `INSERT INTO orders (id, item) VALUES ($1, $2) ON CONFLICT (id) DO NOTHING`, rand.Text(), item)
 }
