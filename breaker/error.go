@@ -184,9 +184,10 @@ type OpenError struct {
 	Waited    waitqueue.Wait
 	QueueFull bool
 
-	configured bool   // the program has set when the local breaker opens, or for how long
-	paced      bool   // the cluster decides when waiting calls are sent
-	causeHint  string // suffix of the message; see upstream.Endpoint.CauseHint
+	configured bool          // the program has set when the local breaker opens, or for how long
+	paced      bool          // the cluster decides when waiting calls are sent
+	causeHint  string        // suffix of the message; see upstream.Endpoint.CauseHint
+	downFor    time.Duration // see attempts.Refusal.DownFor
 	last       health.LastError
 }
 

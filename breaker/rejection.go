@@ -81,6 +81,9 @@ func (b *Breaker) throttleError(a *model.Advice, c Class, now time.Duration) Ope
 	}
 	if a.Outage.Down() {
 		e.Source, e.Outage, e.Phi = SourceCluster, true, a.OutageAdmitRatio().Float()
+		if a.Onset != nil {
+			e.downFor = now - a.Onset.At
+		}
 	}
 	if a.ByClass != (model.ClassRatios{}) {
 		e.Class, e.Classes = c, a.ByClass.Shares()
@@ -99,7 +102,7 @@ func describeRejection(err error) (attempts.Kind, attempts.Refusal) {
 	byCluster := e.Source == SourceCluster
 	r := attempts.Refusal{
 		Paced: e.paced && !e.Retry || e.Spillover > 0, Partial: e.Phi > 0, AtLimit: e.Window > 0, Configured: e.configured, Hopeless: e.last.Hopeless,
-		ForLatency: e.Window > 0 || byCluster && e.Evidence.Late(), Stalled: byCluster && e.Evidence.Stalled(),
+		ForLatency: e.Window > 0 || byCluster && e.Evidence.Late(), Stalled: byCluster && e.Evidence.Stalled(), DownFor: e.downFor,
 	}
 	switch {
 	case e.Source == SourceOperator:

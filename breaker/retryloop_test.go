@@ -2,6 +2,7 @@ package breaker_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -74,4 +75,46 @@ func TestJobTimeoutIsNotCallTimeout(t *testing.T) {
 			t.Errorf("%d slow failures after 8 s, want 1", n)
 		}
 	})
+}
+
+func TestRetryLoopFailsFastOnlyInALongOutage(t *testing.T) {
+	t.Run("local", func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
+			b := breaker.New("a", breaker.Config{})
+			defer b.Close()
+			checkBackoffsInOutages(t, &breakerFleet{busy: []*breaker.Breaker{b}})
+		})
+	})
+	t.Run("shared", func(t *testing.T) { inBreakerFleet(t, 3, checkBackoffsInOutages) })
+}
+
+func checkBackoffsInOutages(t testing.TB, f *breakerFleet) {
+	backsOff := func(p retry.Policy) (waited bool) {
+		var rejection error
+		for !errors.Is(rejection, breaker.ErrOpen) { // A call may be a probe.
+			rejection = f.busy[0].Do(t.Context(), f.serve)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		time.AfterFunc(time.Millisecond, cancel)
+		_ = retry.Do(ctx, p, func(context.Context) error { return rejection })
+		return ctx.Err() != nil
+	}
+	short, long := retry.Policy{MaxAttempts: 3, BaseDelay: time.Second}, retry.Policy{MaxAttempts: 20, BaseDelay: time.Second}
+	for outage := range 2 {
+		f.down.Store(true)
+		f.run(8 * time.Second)
+		if !backsOff(short) {
+			t.Errorf("outage %d: a call fails fast after 8 s", outage)
+		}
+		f.run(17 * time.Second)
+		if backsOff(short) {
+			t.Errorf("outage %d: a call backs off after 25 s", outage)
+		}
+		if !backsOff(long) || !backsOff(retry.Policy{KeepTrying: true}) {
+			t.Errorf("outage %d: a patient call fails fast after 25 s", outage)
+		}
+		f.down.Store(false)
+		f.run(30 * time.Second)
+	}
 }

@@ -51,6 +51,8 @@ type Result struct {
 
 // Refusal has the details of a breaker's rejection.
 type Refusal struct {
+	DownFor time.Duration // how long the outage that has opened the breaker is known to have lasted
+
 	Partial    bool // the endpoint still gets some first attempts
 	AtLimit    bool // the local concurrency limit is reached
 	ForLatency bool // responses are late or missing

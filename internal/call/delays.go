@@ -113,10 +113,34 @@ func holdDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 // rejectionDelay returns the backoff of a call without a queue that a default breaker has rejected,
 // or false if the rejection ends the call. The rejection uses up an attempt.
 func rejectionDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
+	if v.Endpoints > 0 || l.Wait <= 0 {
+		return 0, false // It has a queue, or no schedule.
+	}
+	if !s.rejected() || s.Reason != waitqueue.Unavailable {
+		return 0, false
+	}
+	if s.configured {
+		return 0, false
+	}
+	if s.Denied != nil {
+		return 0, false
+	}
+	if s.beganInLongOutage(l, v.Now) {
+		return 0, false // A backoff would most likely only delay the caller's fallback.
+	}
 	n := s.counted() + s.unsent + 1
+	if n >= l.Attempts {
+		return 0, false
+	}
 	delay := v.upperHalf(l.Backoff.Longest(n, 0))
-	waits := s.rejected() && s.Reason == waitqueue.Unavailable && !s.configured && v.Endpoints == 0 && s.Denied == nil
-	return delay, waits && n < l.Attempts && v.Now+delay <= s.began+l.Wait && l.Wait > 0 && delay < v.remaining()
+	return delay, v.Now+delay <= s.began+l.Wait && delay < v.remaining()
+}
+
+// beganInLongOutage reports whether, when a rejected call began, the outage had already outlasted
+// both its schedule and the time for which a queue holds calls.
+func (s *State) beganInLongOutage(l *Limits, now time.Duration) bool {
+	downSince := now - s.Rejection.DownFor
+	return s.began-downSince > max(l.Wait, waitqueue.DefaultMaxOutage)
 }
 
 // keepTryingDelay returns the backoff under KeepTrying, or false if the deadline leaves no time.
