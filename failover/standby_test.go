@@ -113,9 +113,9 @@ func TestProbesCostFewCalls(t *testing.T) {
 		"reads probe a hang":            {failover.Config{Retry: withTimeout}, "hang", 0.5, 0, 30 * time.Second},
 		"reads without a timeout":       {failover.Config{}, "hang", 0, 0, 30 * time.Second},
 		"writes probe a closed port":    {failover.Config{Retry: withTimeout}, "refused", 1, 0, 20 * time.Second},
-		"only writes, 503":              {failover.Config{Retry: withTimeout}, "503", 1, 9, 70 * time.Second},
-		"only writes, hang":             {failover.Config{Retry: withTimeout}, "hang", 1, 9, 70 * time.Second},
-		"errors that are never retried": {failover.Config{Retry: withTimeout}, "permanent", 0, 9, 70 * time.Second},
+		"only writes, 503":              {failover.Config{Retry: withTimeout}, "503", 1, 13, 30 * time.Second},
+		"only writes, hang":             {failover.Config{Retry: withTimeout}, "hang", 1, 13, 30 * time.Second},
+		"errors that are never retried": {failover.Config{Retry: withTimeout}, "permanent", 0, 13, 30 * time.Second},
 		"OpenTimeout sets the pace":     {failover.Config{Breaker: breaker.Config{OpenTimeout: 3 * time.Second}}, "503", 1, 100, 5 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {

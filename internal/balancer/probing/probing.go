@@ -9,7 +9,7 @@
 //  2. A call that a timeout would delay is a probe every 2 s at first, and every 10 s in the end. It
 //     is not withheld once some attempts succeed, since the other endpoints may lack the capacity.
 //  3. A call that a failure would end is a probe only if there are no other calls: every 10 s at
-//     first, and every minute in the end.
+//     first, and every 25 s in the end.
 //
 // While the shared breaker is open, these are the mean intervals of the whole fleet.
 package probing
@@ -36,6 +36,10 @@ const (
 	// these bounds.
 	minInterval = 10 * time.Second
 	maxInterval = time.Minute
+
+	// maxLossyInterval caps that time for the calls of rule 3. It is how long a service that only
+	// writes stays on its standby after a recovery.
+	maxLossyInterval = 25 * time.Second
 
 	// delayedProbeFactor is how many times as often calls may probe that are only delayed.
 	delayedProbeFactor = 6
@@ -147,6 +151,8 @@ func (s *Schedule) Admits(now time.Duration, k Kind, fleetSize int) bool {
 		interval /= delayedProbeFactor
 	case now < s.safeUntil:
 		return false
+	default:
+		interval = min(interval, maxLossyInterval)
 	}
 	elapsed := s.advance(now)
 	if s.shared && fleetSize > 1 {
