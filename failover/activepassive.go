@@ -54,14 +54,21 @@ type ActivePassive struct {
 	// FleetSize is the number of replicas, if it is fixed. A failover or failback then needs replies
 	// from more than half of them, so at most one side of a partition switches. Zero means that no
 	// majority is needed. A starting replica makes no call until it has heard the choice from a
-	// peer, or more than half of the fleet is starting. Without OneWay it waits for at most 5 s.
+	// peer, or more than half of the fleet is starting. Without OneWay it waits for at most 5 s,
+	// and for the rest of the fleet only until a call has used half of the time to its deadline.
 	FleetSize int
 
 	// OneWay is for databases, whose old primary may return writable but stale. Once a call has
 	// succeeded after a switch, the entry that was left is deposed. The fleet does not return to it,
 	// even if calls fail meanwhile, until its HealthCheck has returned ErrStandby or an operator
-	// prefers it. Set it at all replicas.
+	// prefers it. Set it at all replicas. In a Cluster, list at most 20 entries, or the replicas'
+	// messages may have no room for the deposed ones.
 	OneWay bool
+
+	// CheckStandbysOnly is for a health check that fails at a working primary, such as one that reads
+	// the replication lag. Its errors at the active entry are ignored, except for ErrStandby, and a
+	// new fleet starts at the first entry, even if that is a stale primary. Set it at all replicas.
+	CheckStandbysOnly bool
 }
 
 // ErrStandby is returned or wrapped by a health check whose endpoint follows another one, such as a

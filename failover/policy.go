@@ -49,6 +49,9 @@ func (c Config) policy(list []Endpoint) coord.Values {
 		if p.OneWay { // likewise
 			v = v.Flag("one way", true)
 		}
+		if p.CheckStandbysOnly { // likewise
+			v = v.Flag("check standbys only", true)
+		}
 	}
 	return v.Flag("discover", c.Discover != nil)
 }

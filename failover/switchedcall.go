@@ -62,6 +62,10 @@ func (l *retryLoop) awaitChoice(ctx context.Context) error {
 		return nil
 	}
 	s.called.Store(true)
+	if deadline, ok := ctx.Deadline(); ok {
+		timer := time.AfterFunc(time.Until(deadline)/2, s.hurry) // The other half is for the attempts.
+		defer timer.Stop()
+	}
 	l.Terms.BeginWait()
 	err := &noChoiceError{l.group.service}
 	select {
@@ -75,6 +79,14 @@ func (l *retryLoop) awaitChoice(ctx context.Context) error {
 	case <-time.After(max(l.Limits.Wait, h.began+switchover.JoinWait+switchover.MaxStart-clock.Now())):
 	}
 	return err
+}
+
+// hurry tells the machine that a held call is running out of time.
+func (s *switcher) hurry() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.machine.Hurry(clock.Now())
+	s.changed.Notify()
 }
 
 // hasLeft reports whether an active/passive group has stopped using t.

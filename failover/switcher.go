@@ -82,6 +82,7 @@ func (s *switcher) configure(entries []entry) {
 	defer s.mu.Unlock()
 	if s.machine == nil {
 		c := switchover.Config{Service: s.group.service, Grace: s.config.Grace, FailbackAfter: s.config.FailbackAfter, FleetSize: s.config.FleetSize, OneWay: s.config.OneWay}
+		c.CheckStandbysOnly = s.config.CheckStandbysOnly
 		if s.link != nil {
 			c.Self, c.Program = s.link.Self(), s.link.Program()
 		}
@@ -236,6 +237,7 @@ func (s *switcher) applyOutput() bool {
 	is, since := s.machine.Status(clock.Now())
 	joined := s.machine.Consulted() || is.Blocked == BlockedNoChoice
 	moves := is.Endpoint != s.inUse || s.machine.Ready() == s.holds()
+	warnings := s.machine.TakeWarnings()
 	s.mu.Unlock()
 	for _, m := range out {
 		s.link.Send(m)
@@ -251,6 +253,9 @@ func (s *switcher) applyOutput() bool {
 	is.Service, is.Since = s.group.service, s.epoch.Add(since).Round(0)
 	if joined && !sameState(&is, &was) {
 		s.publish(&is, &was)
+	}
+	for _, w := range warnings {
+		s.warn(w)
 	}
 	return joined
 }

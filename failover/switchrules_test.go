@@ -3,12 +3,17 @@ package failover_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -111,6 +116,112 @@ func TestSwitchWithoutASuccessIsUndone(t *testing.T) {
 			})
 			if f.wants("primary", 2); err != nil {
 				t.Error(err)
+			}
+		})
+	}
+}
+
+func TestFirstReplicaOfAFixedFleetMeetsADeadline(t *testing.T) {
+	for _, deadline := range []time.Duration{50 * time.Millisecond, 3 * time.Second} {
+		config := failover.ActivePassive{FleetSize: 3, HealthCheck: withChecks}
+		inPairFleet(t, 0, &pairFleet{rate: -1, config: config}, func(t *testing.T, f *pairFleet) {
+			if err := doWithin(t.Context(), f.start().group, deadline, func(context.Context, failover.Endpoint) error { return nil }); err != nil {
+				t.Errorf("with a deadline of %v: %v", deadline, err)
+			}
+		})
+	}
+}
+
+// callRarely lets each of the replicas make n calls, half a minute apart.
+func (f *pairFleet) callRarely(n int, replicas ...*pairReplica) {
+	for range n {
+		for _, r := range replicas {
+			_ = doWithin(f.t.Context(), r.group, 10*time.Second, func(ctx context.Context, e failover.Endpoint) error { return f.serve(ctx, r, e, false) })
+			time.Sleep(30 * time.Second)
+		}
+	}
+}
+
+func TestRareCallsLeaveAPrimaryThatOnlyPassesItsCheck(t *testing.T) {
+	for _, fault := range []string{"503", "hang", "permanent"} {
+		for _, c := range []struct{ replicas, callers int }{{1, 1}, {2, 2}, {5, 1}} {
+			t.Run(fmt.Sprint(fault, c), func(t *testing.T) {
+				fleet := &pairFleet{rate: -1, alone: c.replicas == 1, blindChecks: true, config: failover.ActivePassive{HealthCheck: withChecks}}
+				inPairFleet(t, c.replicas, fleet, func(_ *testing.T, f *pairFleet) {
+					f.fail("primary", serverFaults[fault])
+					f.callRarely(7, f.replicas[:c.callers]...)
+					f.wants("primary", 0)
+					f.callRarely(1, f.replicas[:c.callers]...)
+					f.wants("standby", 1)
+				})
+			})
+		}
+	}
+}
+
+func TestRareCallsOnABrokenPathCauseNoSwitch(t *testing.T) {
+	inPairFleet(t, 5, &pairFleet{rate: -1, config: failover.ActivePassive{HealthCheck: withChecks}}, func(_ *testing.T, f *pairFleet) {
+		f.replicas[0].cutOff.Store(true)
+		f.callRarely(10, f.replicas[0])
+		f.wants("primary", 0)
+	})
+}
+
+func TestAnySuccessEndsARunOfRareFailures(t *testing.T) {
+	for successful := range 2 {
+		inPairFleet(t, 2, &pairFleet{rate: -1, blindChecks: true, config: failover.ActivePassive{HealthCheck: withChecks}}, func(_ *testing.T, f *pairFleet) {
+			for range 2 {
+				f.fail("primary", serverFaults["503"])
+				f.callRarely(5, f.replicas[0])
+				f.fail("primary", nil)
+				f.callRarely(1, f.replicas[successful])
+			}
+			f.wants("primary", 0)
+		})
+	}
+}
+
+// replicationLag is a health check that only a standby can pass.
+func replicationLag(_ context.Context, e failover.Endpoint) error {
+	return map[string]error{"primary": errDown}[e.Name]
+}
+
+func TestCheckStandbysOnlyKeepsAWorkingPrimary(t *testing.T) {
+	for _, n := range []int{1, 4} {
+		config := failover.ActivePassive{HealthCheck: replicationLag, CheckStandbysOnly: true}
+		inPairFleet(t, n, &pairFleet{rate: 5, alone: n == 1, blindChecks: true, config: config}, func(_ *testing.T, f *pairFleet) {
+			f.onlyCalls("primary", 20*time.Second)
+			f.fail("primary", refusesConnections)
+			time.Sleep(5 * time.Second)
+			f.wants("standby", 1)
+			f.losesNoCall()
+		})
+	}
+}
+
+// hintCounter is a Logger that counts the lines which recommend CheckStandbysOnly.
+type hintCounter struct {
+	*slog.Logger
+	hints atomic.Int32
+}
+
+func (c *hintCounter) LogAttrs(_ context.Context, _ slog.Level, text string, _ ...slog.Attr) {
+	if strings.Contains(text, "CheckStandbysOnly") {
+		c.hints.Add(1)
+	}
+}
+
+func TestPrimaryThatIsSkippedForItsCheckIsReported(t *testing.T) {
+	for oneWay, want := range map[bool]int32{false: 1, true: 0} {
+		virtualtime.Test(t, func(t *testing.T) {
+			log := &hintCounter{Logger: slog.New(slog.DiscardHandler)}
+			mode := &failover.ActivePassive{HealthCheck: replicationLag, OneWay: oneWay}
+			g := group(t, failover.Config{Endpoints: named("primary", "standby"), ActivePassive: mode, Logger: log})
+			defer g.Close()
+			used, err := failover.Value(t.Context(), g, func(_ context.Context, e failover.Endpoint) (string, error) { return e.Name, nil })
+			synctest.Wait()
+			if used != "standby" || log.hints.Load() != want {
+				t.Errorf("with OneWay %v, the call went to %q (%v), with %d warnings", oneWay, used, err, log.hints.Load())
 			}
 		})
 	}

@@ -32,6 +32,7 @@ const (
 // checkState is the result of the health checks of one endpoint.
 type checkState struct {
 	passing     bool
+	standby     bool   // the last result was Standby
 	failures    uint64 // in a row
 	served      bool   // a call has succeeded between two of them
 	since, last time.Duration
@@ -53,7 +54,7 @@ func (c checkState) persistent(grace time.Duration) bool {
 // shouldCheck reports whether this member runs the health checks.
 func (m *Machine) shouldCheck(now time.Duration) bool {
 	if !m.joined {
-		return m.first
+		return m.first || m.mayHurry()
 	}
 	return slices.Contains(m.checkers, m.config.Self) || now < m.recheckUntil
 }
@@ -64,7 +65,7 @@ func (m *Machine) ToCheck(now, interval time.Duration) (entries []Entry, _ time.
 	if m.shouldCheck(now) {
 		entries = m.entries
 	}
-	if c := m.checks[m.ids[m.active]]; !m.joined && m.view.Called {
+	if c := m.checks[m.ids[m.active]]; !m.joined && m.first && m.view.Called {
 		interval = min(interval, Tick)
 	} else if c.known() && c.last < m.doubted && c.failures < minFailures-1 {
 		interval = min(interval, urgentInterval, max(m.config.Grace, Tick))
@@ -76,6 +77,8 @@ func (m *Machine) ToCheck(now, interval time.Duration) (entries []Entry, _ time.
 func (m *Machine) Checked(now time.Duration, e Entry, h Health) {
 	switch i := slices.Index(m.entries, e); {
 	case i < 0 || !m.shouldCheck(now):
+	case h == Failing && i == m.active && m.config.CheckStandbysOnly:
+		delete(m.checks, m.ids[i])
 	case h != Untested:
 		m.recordCheck(now, i, h)
 	case m.joined || m.view.Called: // until the first call, the program may still be creating its transport
@@ -97,6 +100,7 @@ func (m *Machine) recordCheck(now time.Duration, i int, h Health) {
 	if c.last = now; !c.passing {
 		c.failures++
 	}
+	c.standby = h == Standby
 	c.served = !c.passing && i == m.active && m.evidence.succeeded && m.evidence.lastSuccess > c.since+lateSuccess
 	m.checks[m.ids[i]] = c
 	switch r := &m.evidence.streak; {
@@ -105,7 +109,7 @@ func (m *Machine) recordCheck(now time.Duration, i int, h Health) {
 		m.revise(now)
 	case i != m.active:
 	case !c.passing:
-		r.add(now, failureWeight)
+		m.evidence.add(now, failureWeight)
 	case r.calls == 0: // a check may pass although calls fail
 		*r, m.blocked = streak{}, ""
 	}

@@ -128,6 +128,9 @@ func (m *Machine) failOver(now time.Duration, p *poll) {
 	if m.doubted = now; !f.passes && f.failedChecks == 0 && !f.succeeds { // no checker has replied
 		m.recheckUntil = now + recheckFor
 	}
+	if p.succeededAfter(m.evidence.carriedSince) {
+		m.evidence.carried = 0 // A peer's success ends a chronic failure too.
+	}
 	demoted := f.ineligible && f.failsServed
 	if f.ineligible && !demoted { // the checkers' own network paths may be broken
 		slices.Sort(f.served)
@@ -144,8 +147,11 @@ func (m *Machine) failOver(now time.Duration, p *poll) {
 	case to < 0:
 		m.blocked = model.BlockedNoStandby
 	default:
+		if demoted {
+			m.warnOfCheck(m.active)
+		}
 		c := decision(p, model.SwitchFailure)
-		if !demoted && f.witnesses < 2 {
+		if !demoted && f.witnesses < 2 && !m.pathWorks() {
 			c.By, c.Unconfirmed, c.Backers = model.SourceLocal, true, 1
 		}
 		if now-m.since < relapseWindow {
@@ -162,25 +168,60 @@ func (m *Machine) failOver(now time.Duration, p *poll) {
 // members contradict this one, it records that as the reason why there is no switch.
 func (m *Machine) down(now time.Duration, f *findings) bool {
 	own, alone := &m.evidence.streak, f.witnesses < 2
-	lasted := f.lastFailure - own.first
+	ownPath := alone && f.reachable && !m.pathWorks()
 	switch {
 	case !own.current(now) || now-own.first < m.config.Grace:
-	case f.succeeds || alone && f.reachable:
+	case ownPath && m.needsOwnCheck(f):
+		m.recheckUntil = now + recheckFor
+	case f.succeeds || ownPath:
 		if own.refuted = true; f.succeeds {
 			m.nextPoll = now + refutedInterval
 		}
 		if own.weight >= m.evidence.significant(1) && (alone || f.worked) {
 			m.blocked = model.BlockedByOwnPath
 		}
-	case f.passes && (f.calls < manyCalls || lasted < longGrace):
-	case f.failedChecks > 0 && f.failedChecks+f.calls < minFailures:
-	case !m.view.Down && (f.weight < m.evidence.significant(f.witnesses) || lasted < m.config.Grace/2):
+	case !m.enoughFailed(f):
 	case alone && len(m.peers) > 0 && (f.worked || now-own.first < longGrace):
 		m.blocked = model.BlockedUnconfirmed
 	default:
 		return true
 	}
 	return false
+}
+
+// pathWorks reports whether this member's own check of the active endpoint has passed while many of
+// its calls have failed. The passing checks of idle peers then do not contradict it.
+func (m *Machine) pathWorks() bool {
+	c := m.checks[m.ids[m.active]]
+	return m.evidence.manyFailed() && c.passing && c.last > m.evidence.streak.first+lateSuccess
+}
+
+// needsOwnCheck reports whether only a new check can tell if this member's path is at fault.
+func (m *Machine) needsOwnCheck(f *findings) bool {
+	if f.succeeds || f.worked {
+		return false
+	}
+	c := m.checks[m.ids[m.active]]
+	if c.failures > 0 || c.untested > 0 {
+		return false
+	}
+	return m.view.Checks && m.evidence.manyFailed()
+}
+
+// enoughFailed reports whether the failures are more than chance or a few bad calls would explain.
+func (m *Machine) enoughFailed(f *findings) bool {
+	lasted := f.lastFailure - m.evidence.streak.first
+	switch {
+	case m.evidence.chronic():
+		return true
+	case f.passes && (f.calls < manyCalls || lasted < longGrace):
+		return false
+	case f.failedChecks > 0 && f.failedChecks+f.calls < minFailures:
+		return false
+	case m.view.Down:
+		return true
+	}
+	return f.weight >= m.evidence.significant(f.witnesses) && lasted >= m.config.Grace/2
 }
 
 // standby returns the entry to fail over to, or -1: the first eligible one, or else the next one

@@ -16,12 +16,14 @@
 //
 //  1. The health check says which endpoints are eligible, also at the start. One that keeps failing
 //     it is left even if calls succeed. Any other is left only if nothing succeeds for the grace
-//     period, and if it passes its check, only after many different calls have failed.
+//     period, and if it passes its check, only after many different calls have failed, however
+//     far apart.
 //  2. A failover that has produced no success is undone once the old endpoint's check recovers.
 //  3. The first success after a switch deposes the old endpoint. With Config.OneWay the fleet
 //     returns to it only by an override, or after its check has reported Standby.
 //  4. A Choice means a server, and its name only for members without that address. Its removal from
-//     all lists is a switch. Other programs with other servers have their own Choice.
+//     all lists is a switch. Other programs with other servers have their own Choice, unless only
+//     the ports differ.
 //  5. A member makes no call before it knows the Choice, or that there is none. The Choice of a
 //     minority is vetoed by as many members whose endpoint works.
 //

@@ -21,6 +21,9 @@ const (
 	maxStreakSamples = 8
 	// streakExpiry is the time without a failure after which a streak is forgotten.
 	streakExpiry = 15 * time.Second
+	// maxCarriedCalls caps the calls of one streak that count towards a chronic failure, so that two
+	// short outages do not add up to one.
+	maxCarriedCalls = 3
 )
 
 // evidence describes the active endpoint since the last switch.
@@ -30,6 +33,9 @@ type evidence struct {
 	failureRate float64 // averaged over rateSamples, before the streak
 	onsetRate   float64 // averaged over onsetSamples, before the streak
 	streak      streak
+
+	carried      uint64        // failed calls of the streaks that have expired since the last success
+	carriedSince time.Duration // when the first of these streaks ended
 }
 
 // streak holds the failures since the last success.
@@ -50,6 +56,7 @@ func (m *Machine) Succeeded(now time.Duration) {
 	e.failureRate -= e.failureRate / rateSamples
 	e.onsetRate -= e.onsetRate / onsetSamples
 	e.succeeded, e.lastSuccess, e.streak = true, now, streak{}
+	e.carried = 0
 	if m.blocked != "" && !m.keepsFailingCheck() {
 		m.blocked = ""
 	}
@@ -63,27 +70,48 @@ func (m *Machine) Failed(now time.Duration, timedOut, retry bool) {
 	if timedOut {
 		weight = timeoutWeight
 	}
-	r := &m.evidence.streak
-	if r.add(now, weight); !retry || r.calls == 0 {
-		r.calls++
+	e := &m.evidence
+	e.add(now, weight)
+	if !retry || e.failedCalls() == 0 {
+		e.streak.calls++
 	}
 }
 
 // Hanging records that calls without a timeout get no response from the active endpoint.
 func (m *Machine) Hanging(now time.Duration, calls int) {
-	r := &m.evidence.streak
-	r.add(now, timeoutWeight)
-	r.calls = max(r.calls, uint64(calls))
+	e := &m.evidence
+	e.add(now, timeoutWeight)
+	e.streak.calls = max(e.streak.calls, uint64(calls))
 }
 
-func (r *streak) add(now time.Duration, weight uint64) {
+// add records a failure, which begins a new streak if the last one has expired.
+func (e *evidence) add(now time.Duration, weight uint64) {
+	r := &e.streak
 	if !r.current(now) {
+		if e.carried == 0 {
+			e.carriedSince = r.last
+		}
+		e.carried = e.failedCalls()
 		*r = streak{first: now}
 	}
 	r.weight, r.last, r.refuted = r.weight+weight, now, false
 }
 
 func (r *streak) current(now time.Duration) bool { return r.weight > 0 && now-r.last < streakExpiry }
+
+// failedCalls returns how many calls count towards a chronic failure.
+func (e *evidence) failedCalls() uint64 { return e.carried + min(e.streak.calls, maxCarriedCalls) }
+
+// chronic reports whether many calls in a row have failed, over several streaks. A member that calls
+// rarely has no other evidence, because each of its streaks expires before the next call.
+func (e *evidence) chronic() bool {
+	if e.streak.calls == 0 {
+		return false // A failed check does not revive old evidence.
+	}
+	return e.failedCalls() >= max(manyCalls, e.significant(1)/failureWeight)
+}
+
+func (e *evidence) manyFailed() bool { return e.streak.calls >= manyCalls || e.chronic() }
 
 // significant returns the total streak weight, over the given number of members, that chance does
 // not explain. Callers back off after a few failures, so under random errors many members have a
@@ -102,7 +130,7 @@ func (m *Machine) report(now time.Duration) Report {
 	if e.succeeded {
 		r.SuccessAge = max(now-e.lastSuccess, 0)
 	}
-	if e.streak.current(now) {
+	if e.streak.current(now) || e.chronic() {
 		r.Failures, r.Calls, r.FailureAge = e.streak.weight, e.streak.calls, max(now-e.streak.last, 0)
 	}
 	for i, id := range m.ids {

@@ -42,9 +42,18 @@ type node struct {
 	brokenPath  bool // it cannot reach the first endpoint
 	epoch       uint64
 	unreachable string // another server that it cannot reach
+	port        string // by which its program reaches all servers, with the colon
 }
 
-func (n *node) server() string { return n.entries[n.active].Address }
+func (n *node) server() string { return withoutPort(n.entries[n.active].Address) }
+
+// addressed returns a list as the node's program has it.
+func (n *node) addressed(list []Entry) (own []Entry) {
+	for _, e := range list {
+		own = append(own, Entry{e.Name, e.Address + n.port})
+	}
+	return own
+}
 
 func newWorld(t *testing.T, seed uint64) *world {
 	r := rand.New(rand.NewPCG(seed, 0))
@@ -74,8 +83,8 @@ func newWorld(t *testing.T, seed uint64) *world {
 
 func (w *world) start(n *node) {
 	c := w.config
-	c.Self = n.name
-	n.Machine, n.epoch = New(w.now, c, w.list), 0
+	c.Self, c.Program = n.name, n.port
+	n.Machine, n.epoch = New(w.now, c, n.addressed(w.list)), 0
 	w.updatePeers(n)
 }
 
@@ -154,7 +163,7 @@ func (w *world) step(n *node) {
 	if w.checks && w.now%time.Second == 0 {
 		entries, _ := n.ToCheck(w.now, time.Second)
 		for _, e := range entries {
-			n.Checked(w.now, e, w.health(n, e.Address))
+			n.Checked(w.now, e, w.health(n, withoutPort(e.Address)))
 		}
 	}
 	w.inFlight = append(w.inFlight, n.TakeOutbox()...)

@@ -38,7 +38,7 @@ func (id ID) sameServer(other ID) bool { return id.Server != 0 && id.Server == o
 // find returns the index of the entry with the server of id, or else with its name, or else -1. The
 // name serves members that reach a server by another address, such as a local proxy.
 func (m *Machine) find(id ID) int {
-	if i := slices.IndexFunc(m.ids, id.sameServer); i >= 0 {
+	if i := slices.IndexFunc(m.ids, m.local(id).sameServer); i >= 0 {
 		return i
 	}
 	return slices.IndexFunc(m.ids, func(own ID) bool { return own.Name == id.Name })
@@ -48,7 +48,11 @@ func (m *Machine) find(id ID) int {
 // server that c has left.
 func (m *Machine) resolve(c *Choice) int {
 	i := m.find(c.id())
-	if i >= 0 && m.ids[i].Server != c.Server && (m.ids[i].sameServer(c.Origin) || slices.ContainsFunc(c.Deposed, m.ids[i].sameServer)) {
+	if i < 0 || m.ids[i].Server == m.local(c.id()).Server {
+		return i
+	}
+	same := func(id ID) bool { return m.local(id).sameServer(m.ids[i]) }
+	if same(c.Origin) || slices.ContainsFunc(c.Deposed, same) {
 		return -1
 	}
 	return i
@@ -86,11 +90,13 @@ func (m *Machine) deposedBy(c *Choice, i int) bool {
 // without returns a copy of the deposed entries in which none means the given entry. If that has
 // only taken over the name of a server which is no longer listed, the server stays deposed.
 func (m *Machine) without(deposed []ID, entry int) (rest []ID) {
+	choice := m.choice
+	choice.Server = m.local(choice.id()).Server
 	for _, id := range deposed {
 		switch {
 		case entry < 0 || m.find(id) != entry:
 			rest = append(rest, id)
-		case id.Server != 0 && id.Server != m.ids[entry].Server && m.choice.listedIn(m.ids):
+		case id.Server != 0 && m.local(id).Server != m.ids[entry].Server && choice.listedIn(m.ids):
 			rest = with(rest, ID{Server: id.Server})
 		}
 	}
@@ -106,12 +112,35 @@ func with(deposed []ID, id ID) []ID {
 	return all[max(len(all)-MaxDeposed, 0):]
 }
 
-// identify records whether the sender of a message shares this member's Choice. It does unless it
-// runs another program, and the two lists have addresses but none in common.
-func (m *Machine) identify(now time.Duration, in *Message) (related bool) {
+// relates reports whether the sender of a message shares this member's Choice, whatever its hosts
+// are. It does unless it runs another program, and the two lists have addresses but none in common.
+func (m *Machine) relates(in *Message) bool {
+	if in.Kind == Reply {
+		return true // Only related members reply to a Poll.
+	}
+	if in.Program == hash(m.config.Program) {
+		return true
+	}
 	addressed := func(id ID) bool { return id.Server != 0 }
-	related = in.Program == hash(m.config.Program) || !slices.ContainsFunc(in.Entries, addressed) || !slices.ContainsFunc(m.ids, addressed) ||
-		slices.ContainsFunc(in.Entries, func(id ID) bool { return slices.ContainsFunc(m.ids, id.sameServer) })
+	if !slices.ContainsFunc(in.Entries, addressed) || !slices.ContainsFunc(m.ids, addressed) {
+		return true
+	}
+	return slices.ContainsFunc(in.Entries, func(id ID) bool { return slices.ContainsFunc(m.ids, id.sameServer) })
+}
+
+// identify records whether the sender of a message shares this member's Choice.
+func (m *Machine) identify(now time.Duration, in *Message) (related bool) {
+	switch {
+	case m.relates(in):
+		related = true
+	case !m.sharesName(in):
+	case m.sharesHosts(in):
+		related = true
+		m.learnAliases(in.entryAliases())
+		m.warn(OtherPorts, in.From)
+	default:
+		m.warn(SeparateProgram, in.From)
+	}
 	was := m.heard[in.From]
 	m.heard[in.From] = member{unrelated: !related, starting: in.starting(), at: now}
 	if was.unrelated == related {

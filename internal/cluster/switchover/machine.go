@@ -19,12 +19,14 @@ const (
 
 // Config is the configuration of a Machine.
 type Config struct {
-	Self, Service string
+	Self, Service string // Self is empty without a cluster
 	Program       string
 	OneWay        bool          // the fleet does not return to a deposed entry
 	Grace         time.Duration // time without a success after which the active endpoint is down
 	FailbackAfter time.Duration // how long health checks must pass; 0 means no automatic failback
 	FleetSize     int           // 0 means that a switch needs no majority
+
+	CheckStandbysOnly bool // a check that is Failing at the active entry means nothing
 }
 
 // View holds the external inputs to a Machine for one tick.
@@ -56,6 +58,9 @@ type Machine struct {
 	ids       []ID
 	active    int // the index of the entry to call
 
+	hosts   []uint32          // see Message.Hosts
+	aliases map[uint32]uint32 // the hosts of servers that other programs reach by other ports
+
 	members  *Peers
 	heard    map[string]member
 	peers    []string // the other live members that share the Choice
@@ -67,6 +72,7 @@ type Machine struct {
 	joined  bool          // it has a Choice
 	first   bool          // it may make the fleet's first Choice
 	firstAt time.Duration // since when
+	hurried bool          // a call could not wait for a majority
 
 	choice      Choice
 	since       time.Duration // when the Choice was made
@@ -83,14 +89,16 @@ type Machine struct {
 	nextPoll     time.Duration
 	blocked      model.SwitchBlock
 
-	outbox []Send
+	outbox   []Send
+	warnings []Warning
+	warned   map[Problem]bool
 }
 
 // New returns the Machine of a starting member. entries must not be empty.
 func New(now time.Duration, c Config, entries []Entry) *Machine {
 	m := &Machine{
 		config: c, started: now, since: now, adopted: now - announceFor, ids: []ID{{}},
-		checks: map[ID]checkState{}, heard: map[string]member{},
+		checks: map[ID]checkState{}, heard: map[string]member{}, aliases: map[uint32]uint32{}, warned: map[Problem]bool{},
 	}
 	m.SetEntries(entries)
 	m.SetPeers(new(Peers), false)
@@ -107,6 +115,10 @@ func (m *Machine) SetEntries(entries []Entry) {
 			e.Address = ""
 		}
 		m.endpoints, m.ids = append(m.endpoints, e.Name), append(m.ids, e.id())
+	}
+	m.hosts = hostsOf(entries)
+	if len(entries) > MaxEntries && m.config.Self != "" {
+		m.warn(TooManyEntries, "")
 	}
 	if !m.joined {
 		m.choice.Active = entries[0].Name
@@ -197,9 +209,13 @@ func (m *Machine) Deliver(now time.Duration, in *Message) {
 	if in.Kind == Join && m.joined {
 		m.send(now, Announce, in.From)
 	}
-	if !related || in.starting() || in.Kind == Forward && !m.joined {
+	if !related || in.starting() {
 		return
 	}
+	if !m.joined && (in.Kind == Forward || in.Kind == Reply) {
+		return // The Choice of the first is unconfirmed, and that of the second may be incomplete.
+	}
+	m.learnAliases(in.Aliases)
 	if m.merge(now, in); in.Choice.Active == m.choice.Active && in.listsChoice() {
 		m.listedUntil = now + refutedInterval
 	}
@@ -318,6 +334,8 @@ func (m *Machine) send(now time.Duration, kind Kind, to string) {
 	}
 	if kind == Reply {
 		out.Report = m.report(now)
+	} else {
+		out.Hosts, out.Aliases = m.hosts, m.choiceAliases()
 	}
 	m.outbox = append(m.outbox, Send{to, out})
 }

@@ -30,6 +30,10 @@ type Choice struct {
 // MaxDeposed is how many deposed entries a Choice remembers.
 const MaxDeposed = 16
 
+// MaxEntries is the longest list whose messages always fit into a datagram. With a longer one, a
+// Reply may have only the fields of release 614807e9.
+const MaxEntries = 20
+
 func (c *Choice) id() ID { return ID{hash(c.Active), c.Server} }
 
 func (id ID) compare(other ID) int {
@@ -76,7 +80,17 @@ type Message struct {
 
 	Program uint32 // the hash of the name of the sender's program
 	Entries []ID   // the sender's list; empty in release 614807e9
+
+	// Hosts has the hash of each entry's address without its port. It is empty unless these tell
+	// all entries apart. A Reply has no room for it, and releases up to 33f80cc8 do not send it.
+	Hosts []uint32
+	// Aliases explains other programs' addresses in the Choice to a member that has not heard from
+	// these programs yet. It is sent only with Hosts.
+	Aliases []Alias
 }
+
+// Alias holds the hashes of an address with and without its port.
+type Alias struct{ Server, Host uint32 }
 
 // starting reports whether the sender has no Choice yet.
 func (in *Message) starting() bool { return in.Kind == Join && in.Choice.Revision == 0 }

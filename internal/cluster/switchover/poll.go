@@ -60,10 +60,15 @@ func (p *poll) add(now time.Duration, in *Message, own *Choice) {
 	}
 }
 
+// succeededAfter reports whether a call of any member has succeeded after the given time.
+func (p *poll) succeededAfter(t time.Duration) bool {
+	return slices.ContainsFunc(p.replies, func(r reply) bool { return r.Succeeded && r.at-r.SuccessAge > t })
+}
+
 // checkOf returns a member's check of an entry, or nil.
 func (m *Machine) checkOf(r *Report, entry int) (found *Check) {
 	for i, c := range r.Checks {
-		if id := (ID{c.Endpoint, c.Server}); m.find(id) == entry && (found == nil || id.sameServer(m.ids[entry])) {
+		if id := (ID{c.Endpoint, c.Server}); m.find(id) == entry && (found == nil || m.local(id).sameServer(m.ids[entry])) {
 			found = &r.Checks[i]
 		}
 	}

@@ -78,7 +78,7 @@ func (l *lifetime) rollOut(list []Entry) {
 	restart := len(l.nodes) > 1 && l.random.IntN(2) == 0
 	l.list = list
 	for _, n := range l.nodes {
-		if n.SetEntries(list); restart {
+		if n.SetEntries(n.addressed(list)); restart {
 			l.start(n)
 		}
 		l.run(2 * time.Second)
@@ -103,7 +103,10 @@ func newLifetime(t *testing.T, seed uint64) *lifetime {
 	for _, s := range l.endpoints {
 		l.standby[s] = s != l.primary
 	}
-	for _, n := range l.nodes {
+	for i, n := range l.nodes {
+		if seed%3 == 0 { // two programs, one of which uses a connection pooler
+			n.port = []string{":5432", ":6432"}[i%2]
+		}
 		l.start(n)
 	}
 	l.invariant = l.check
@@ -154,6 +157,11 @@ func TestOnlyRelatedMembersShareAChoice(t *testing.T) {
 		{"reports", "a", "b", "standby"},
 		{"reports", "", "", "standby"},
 		{"billing", "c", "d", "primary"},
+		{"billing", "a:6432", "b:6432", "standby"},
+		{"billing", "b:6432", "a:6432", "primary"},
+		{"billing", "c:6432", "b:6432", "primary"},
+		{"billing", "b:6432", "b:6433", "primary"},
+		{"billing", "a:6432/billing", "b:6432/billing", "primary"},
 	} {
 		sender := New(0, Config{Self: "m0", Program: "shop"}, []Entry{{"primary", "a"}, {"standby", "b"}})
 		sender.Step(0, View{Prefer: "standby"})
@@ -191,5 +199,69 @@ func TestStandaloneMemberSendsNothing(t *testing.T) {
 	}
 	if out := m.TakeOutbox(); len(out) > 0 {
 		t.Errorf("it sends %+v", out[0])
+	}
+}
+
+func TestHurryEndsOnlyTheWaitForAMajority(t *testing.T) {
+	for name, c := range map[string]struct {
+		oneWay, ready bool
+		view          View
+		peers         []string
+	}{
+		"alone":        {ready: true},
+		"one way":      {oneWay: true},
+		"seeds left":   {view: View{Searching: true}},
+		"no check yet": {view: View{Checks: true}},
+		"silent peer":  {peers: []string{"m1"}},
+	} {
+		m := New(0, Config{Self: "m0", FleetSize: 5, OneWay: c.oneWay}, []Entry{{Name: "a"}, {Name: "b"}})
+		m.SetPeers(&Peers{Live: c.peers}, false)
+		m.Step(0, c.view)
+		m.Hurry(JoinWait)
+		warned := slices.Contains(m.TakeWarnings(), Warning{StartedInMinority, "a"})
+		if m.Ready() != c.ready || warned != c.ready {
+			t.Errorf("%s: ready is %v, and warned is %v", name, m.Ready(), warned)
+		}
+	}
+}
+
+func TestOtherProgramsAreReportedOnce(t *testing.T) {
+	for entry, want := range map[Entry][]Warning{
+		{"primary", "[::1]:5432/shop"}: nil,
+		{"primary", "[::1]:6432/shop"}: {{OtherPorts, "m0"}},
+		{"primary", "other:5432/shop"}: {{SeparateProgram, "m0"}},
+		{"main", "[::1]:6432/shop"}:    nil,
+	} {
+		sender := New(0, Config{Self: "m0", Program: "shop"}, []Entry{{"primary", "[::1]:5432/shop"}})
+		sender.send(0, Join, "m1")
+		sender.send(0, Join, "m1")
+		m := New(0, Config{Self: "m1", Program: "billing"}, []Entry{entry})
+		for _, out := range sender.TakeOutbox() {
+			m.Deliver(0, &out.Message)
+		}
+		if got := m.TakeWarnings(); !slices.Equal(got, want) {
+			t.Errorf("%v: got %v; want %v", entry, got, want)
+		}
+	}
+}
+
+func TestLongListIsReported(t *testing.T) {
+	list := []Entry{{Name: "0"}}
+	m := New(0, Config{Self: "m0", OneWay: true}, list)
+	for len(list) <= MaxEntries {
+		list = append(list, Entry{Name: fmt.Sprint(len(list))})
+		m.SetEntries(list)
+		if got := m.TakeWarnings(); len(got) > 0 != (len(list) > MaxEntries) {
+			t.Errorf("%d entries: got %v", len(list), got)
+		}
+	}
+}
+
+// A reply to the poll of an earlier process with the same name lacks the aliases.
+func TestStartingMemberIgnoresAReply(t *testing.T) {
+	m := New(0, Config{Self: "m0"}, []Entry{{Name: "a"}})
+	m.Deliver(0, &Message{Kind: Reply, From: "m1", Choice: Choice{Active: "a", Revision: 1}})
+	if m.Ready() {
+		t.Error("the member has adopted the Choice")
 	}
 }

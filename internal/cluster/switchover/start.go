@@ -1,6 +1,7 @@
 package switchover
 
 import (
+	"slices"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -26,18 +27,41 @@ func (m *Machine) Ready() bool { return m.joined && (!m.config.OneWay || !m.choi
 
 // mayBeFirst reports whether no other member is likely to have a Choice.
 func (m *Machine) mayBeFirst(now time.Duration) bool {
-	starting := 0
-	for _, peer := range m.peers {
-		if m.heard[peer].starting {
-			starting++
-		}
+	if m.allStarting() && m.seesMajority() {
+		return true
 	}
-	askedAll := !m.view.Searching && starting == len(m.peers) && (!m.siblings || m.heard[m.config.Self].starting)
-	return askedAll && 2*(starting+1) > m.config.FleetSize || !m.config.OneWay && now-m.started >= MaxStart
+	if m.hurried && m.mayHurry() {
+		return true
+	}
+	return !m.config.OneWay && now-m.started >= MaxStart
 }
 
-// start makes the first Choice of a fleet, if that falls to this member: the first entry that passes
-// its check. If none does, the check itself may be broken, and the first entry is used.
+// allStarting reports whether every member that can be found has said that it has no Choice.
+func (m *Machine) allStarting() bool {
+	if m.view.Searching {
+		return false
+	}
+	if m.siblings && !m.heard[m.config.Self].starting {
+		return false
+	}
+	return !slices.ContainsFunc(m.peers, func(peer string) bool { return !m.heard[peer].starting })
+}
+
+func (m *Machine) seesMajority() bool { return 2*(len(m.peers)+1) > m.config.FleetSize }
+
+// mayHurry reports whether a call's deadline may end the wait for a majority.
+func (m *Machine) mayHurry() bool { return !m.config.OneWay && m.allStarting() }
+
+// Hurry records that a waiting call is running out of time. Without Config.OneWay the member then
+// stops waiting for a majority. It still waits for seeds, known peers and health checks.
+func (m *Machine) Hurry(now time.Duration) {
+	m.hurried = true
+	if !m.joined {
+		m.start(now)
+	}
+}
+
+// start makes the first Choice of a fleet, if that falls to this member.
 func (m *Machine) start(now time.Duration) {
 	if !m.first {
 		m.firstAt = now
@@ -45,21 +69,36 @@ func (m *Machine) start(now time.Duration) {
 	if m.first = m.mayBeFirst(now); !m.first {
 		return
 	}
-	to := 0
-	for i, id := range m.ids {
-		c := m.checks[id]
-		if !m.view.Checks || c.passing || c.untested >= startChecks {
-			to = i
-			break
-		}
-		if c.failures < startChecks && now-m.firstAt < MaxStart {
-			return
-		}
+	to, known := m.initialEntry(now)
+	if !known {
+		return
+	}
+	if !m.seesMajority() {
+		m.warn(StartedInMinority, m.endpoints[to])
 	}
 	m.joined = true
 	if m.adopt(now, Choice{Active: m.endpoints[0], Server: m.ids[0].Server, Revision: 1, Backers: 1}, m.started); to > 0 {
+		m.warnOfCheck(0)
 		m.switchTo(now, to, Choice{Reason: model.SwitchFailure, By: model.SourceLocal, Backers: 1})
 	}
+}
+
+// initialEntry returns the first entry that passes its check. If none does, the check itself may be
+// broken, and it returns the first entry. known is false while it waits for results.
+func (m *Machine) initialEntry(now time.Duration) (entry int, known bool) {
+	if !m.view.Checks || m.config.CheckStandbysOnly {
+		return 0, true
+	}
+	for i, id := range m.ids {
+		c := m.checks[id]
+		if c.passing || c.untested >= startChecks {
+			return i, true
+		}
+		if c.failures < startChecks && now-m.firstAt < MaxStart {
+			return 0, false
+		}
+	}
+	return 0, true
 }
 
 // greet asks members that have not been heard from for their Choice and their list. It also asks

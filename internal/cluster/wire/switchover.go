@@ -18,7 +18,12 @@ func AppendSwitchover(dst []byte, m *switchover.Message) ([]byte, error) {
 		return dst, c.err
 	}
 	if n := len(c.b) - len(dst); n > MaxMessage {
-		if len(m.Entries) > 0 { // a reply about dozens of entries fits only without serverFields
+		if len(m.Hosts) > 0 {
+			short := *m
+			short.Hosts = nil
+			return AppendSwitchover(dst, &short)
+		}
+		if len(m.Entries) > 0 { // see switchover.MaxEntries
 			short := *m
 			short.Entries = nil
 			return AppendSwitchover(dst, &short)
@@ -92,6 +97,42 @@ func serverFields(c *codec, m *switchover.Message) {
 		upTo(c, "checked server", &check.Server, math.MaxUint32)
 		c.count("failed checks", &check.Failures)
 		c.flags("failing check", &check.Persistent, &check.Served)
+	}
+	hostFields(c, m)
+}
+
+// hostFields are the fields after those of release 33f80cc8: a host for each entry and the aliases,
+// or neither.
+func hostFields(c *codec, m *switchover.Message) {
+	n := len(m.Hosts)
+	if c.reads && len(c.b) == 0 {
+		return
+	}
+	if !c.reads && n == 0 {
+		return
+	}
+	upTo(c, "hosts", &n, model.MaxEndpoints)
+	if n == 0 {
+		return // A later release has appended fields to a message without hosts.
+	}
+	if n != len(m.Entries) {
+		c.fail(BadValue, "%d hosts for %d entries", n, len(m.Entries))
+		return
+	}
+	if c.reads {
+		m.Hosts = make([]uint32, n)
+	}
+	for i := range m.Hosts {
+		upTo(c, "host", &m.Hosts[i], math.MaxUint32)
+	}
+	n = len(m.Aliases)
+	upTo(c, "aliases", &n, model.MaxEndpoints)
+	if c.reads && n > 0 {
+		m.Aliases = make([]switchover.Alias, n)
+	}
+	for i := range m.Aliases {
+		upTo(c, "aliased server", &m.Aliases[i].Server, math.MaxUint32)
+		upTo(c, "aliased host", &m.Aliases[i].Host, math.MaxUint32)
 	}
 }
 

@@ -42,7 +42,7 @@ func TestSwitchoverRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, appended := range []string{"", "a field of a later release"} {
+	for _, appended := range []string{"", "\x00a field of a later release"} {
 		if got, _ := DecodeSwitchover(append(b, appended...)); !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v; want %+v", got, want)
 		}

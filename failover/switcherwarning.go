@@ -1,0 +1,42 @@
+package failover
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"log/slog"
+
+	"github.com/murmuration-go/murmuration/internal/cluster/switchover"
+)
+
+// warn logs a problem of an active/passive group. Calls may be going to the wrong server, so it uses
+// the standard logger if the group has none.
+func (s *switcher) warn(w switchover.Warning) {
+	text := "failover: " + s.group.service + ": " + describeSwitchWarning(w)
+	if s.log == nil {
+		log.Print(text)
+		return
+	}
+	s.log.LogAttrs(context.Background(), slog.LevelWarn, text, slog.String("service", s.group.service))
+}
+
+func describeSwitchWarning(w switchover.Warning) string {
+	switch w.Problem {
+	case switchover.LeftByCheck:
+		return w.About + " gets no calls, only because it does not pass its health check; " +
+			"if that check cannot pass at a primary, set ActivePassive.CheckStandbysOnly"
+	case switchover.StartedInMinority:
+		return "this replica has chosen " + w.About + " without a majority of ActivePassive.FleetSize; " +
+			"if its calls must wait for one, set ActivePassive.OneWay"
+	case switchover.SeparateProgram:
+		return "member " + w.About + " runs another program with the same endpoint names but other servers, and switches separately; " +
+			"if they must switch together, give them a common URL or the same gossip.Config.Program"
+	case switchover.OtherPorts:
+		return "member " + w.About + " runs another program with the same hosts but other ports, and switches together with this one; " +
+			"if these are different servers, give the two services different names"
+	case switchover.TooManyEntries:
+		return fmt.Sprintf("the replicas' messages may have no room for the deposed entries of ActivePassive.OneWay, or for the details "+
+			"of health checks; list at most %d Endpoints", switchover.MaxEntries)
+	}
+	return ""
+}
