@@ -1,6 +1,9 @@
 package roster
 
 import (
+	"encoding/hex"
+	"os"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -66,5 +69,30 @@ func TestOnlyAnnouncedChecksAreShared(t *testing.T) {
 	m.Checks.Add("payments")
 	if m = decodeMeta(m.Encode()); !m.Checks.MayHave("payments") || m.Checks.MayHave("ledger") {
 		t.Errorf("got %x", m.Checks)
+	}
+}
+
+// The file holds the bytes that running members publish, including the hashes of the services. A new
+// section may be added to it, but no existing one may change.
+func TestMetaGolden(t *testing.T) {
+	m := Meta{
+		Zone: "eu", Leaving: true, Keys: "key1key2", Version: "v1.2.3", Program: "shop", Shares: true, Pools: true,
+		Below: "payments ledger", Uses: UsesOf([]string{"payments", "db"}), CanSwitch: true, Switchovers: UsesOf([]string{"db"}),
+	}
+	m.Checks.Add("payments")
+	golden, err := os.ReadFile("testdata/meta.hex")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := hex.EncodeToString(m.Encode()); got != strings.TrimSpace(string(golden)) {
+		t.Errorf("encoded as %s; want %s", got, golden)
+	}
+	if got := decodeMeta(m.Encode()); got != m {
+		t.Errorf("decoded as %+v; want %+v", got, m)
+	}
+	for i, field := range reflect.VisibleFields(reflect.TypeFor[Meta]()) {
+		if reflect.ValueOf(m).Field(i).IsZero() {
+			t.Errorf("%s is not in the golden file", field.Name)
+		}
 	}
 }

@@ -110,3 +110,23 @@ func FuzzDecodeEcho(f *testing.F) {
 		}
 	})
 }
+
+func TestEchoGolden(t *testing.T) {
+	clock := time.UnixMilli(1_800_000_000_123)
+	for name, e := range map[string]Echo{
+		"echo-request": {Member: "m1", Nonce: 7, Clock: clock, Connect: ConnectWanted, To: "m3", First: 2},
+		"echo-response": {
+			Response: true, Member: "m2", Nonce: 7, Clock: clock, Connect: ProbeFailed, First: 2, Total: 3,
+			Policies: []PolicyOf{{"db", coord.PolicyHashes{All: 4, Group: 5, Budget: 6, Breakers: 7}}},
+		},
+	} {
+		b, err := AppendEcho(nil, &e, 80)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantGolden(t, name, b)
+		if got, _ := DecodeEcho(b); !reflect.DeepEqual(got, e) {
+			t.Errorf("%s is decoded as %+v", name, got)
+		}
+	}
+}

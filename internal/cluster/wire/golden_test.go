@@ -228,13 +228,38 @@ func goldenMessages() map[string]Message {
 			{Service: "s", Endpoint: "e", Phi: 655, Mode: coord.RetryNone, State: Throttled, Mix: model.Mix{Plus: 42, SheddablePlus: 3, Sheddable: 40}},
 			{Service: "s", Endpoint: "f", Phi: model.AdmitAll, Mix: model.Mix{Sheddable: 1}},
 		}}),
-		"verdicts-program": verdicts(programVerdicts()),
-		"report-full":      report(&Report{Origin: largestOrigin, Rows: []ReportRow{longestReportRow()}}),
-		"verdicts-full":    verdicts(&Verdicts{Origin: largestOrigin, Age: MaxAge, Rows: []VerdictRow{longestVerdictRow()}}),
-		"ask":              {Kind: KindAsk, Loan: &Loan{Origin: typicalVerdicts().Origin, Service: "payments", Nonce: 0xfeedfacecafebeef}},
-		"loan":             {Kind: KindLoan, Loan: &Loan{Origin: typicalVerdicts().Origin, Service: "payments", Nonce: 0xfeedfacecafebeef, Amount: MaxLoan / 3}},
-		"loan-largest":     {Kind: KindLoan, Loan: &Loan{Origin: largestOrigin, Service: strings.Repeat("s", coord.MaxName), Nonce: 1<<64 - 1, Amount: MaxLoan}},
-		"loan-empty":       {Kind: KindLoan, Loan: &Loan{Origin: Origin{Member: "m"}, Service: "s"}},
+		"report-demand": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
+			{Service: "s", Sample: model.Sample{Endpoint: "e", Flow: model.Flow{Denied: 3}, Place: model.Place{Target: 41, Yields: true}, Totals: model.Totals{ProbeDemand: 7}}},
+		}}),
+		"report-backlog": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
+			{Service: "s", Sample: model.Sample{Endpoint: "e", Flow: model.Flow{Backlog: 300}}},
+		}}),
+		"verdicts-outage": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
+			{Service: "s", Endpoint: "e", Back: 3, Yield: 4, Usually: 12.5, Silent: 6, Outage: model.Outage{State: model.Unresponsive, ProbeChance: 655}},
+		}}),
+		"verdicts-own-callers": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
+			{Service: "s", Endpoint: "e", Spillover: 2.5, OwnCallers: 200},
+		}}),
+		"verdicts-release-rate": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
+			{Service: "s", Endpoint: "e", ReleaseRate: 1.25},
+		}}),
+		"report-quota-windows": report(&Report{Origin: Origin{Member: "m"}, Quotas: []QuotaRow{
+			{Name: "p", Report: quota.Report{Opens: true}}, {Name: "q", Report: quota.Report{Windows: true}},
+		}}),
+		"report-retry-budget": report(&Report{Origin: Origin{Member: "m"}, Quotas: []QuotaRow{{Name: "q", Report: quota.Report{
+			Retries: quota.RetryReport{Lent: 1.5, Capacity: 2, Spent: 3, Borrowed: 4, Denied: 5, Request: 6, Waiting: 7},
+		}}}}),
+		"verdicts-retry-budget": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Levels: []LevelRow{{Name: "q", Allocation: quota.Allocation{
+			Retries: quota.RetryAllocation{Members: 1, Tokens: 2.5, Lent: 3.5, Spent: 4.5, Denied: 5.5, Allowance: 6, Request: 7},
+		}}}}),
+		"verdicts-quota-opens": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Levels: []LevelRow{{Name: "q", Allocation: quota.Allocation{Opens: true}}}}),
+		"verdicts-program":     verdicts(programVerdicts()),
+		"report-full":          report(&Report{Origin: largestOrigin, Rows: []ReportRow{longestReportRow()}}),
+		"verdicts-full":        verdicts(&Verdicts{Origin: largestOrigin, Age: MaxAge, Rows: []VerdictRow{longestVerdictRow()}}),
+		"ask":                  {Kind: KindAsk, Loan: &Loan{Origin: typicalVerdicts().Origin, Service: "payments", Nonce: 0xfeedfacecafebeef}},
+		"loan":                 {Kind: KindLoan, Loan: &Loan{Origin: typicalVerdicts().Origin, Service: "payments", Nonce: 0xfeedfacecafebeef, Amount: MaxLoan / 3}},
+		"loan-largest":         {Kind: KindLoan, Loan: &Loan{Origin: largestOrigin, Service: strings.Repeat("s", coord.MaxName), Nonce: 1<<64 - 1, Amount: MaxLoan}},
+		"loan-empty":           {Kind: KindLoan, Loan: &Loan{Origin: Origin{Member: "m"}, Service: "s"}},
 		"report-quotas": report(&Report{Origin: typicalVerdicts().Origin, Rows: typicalReport(1).Rows, Quotas: []QuotaRow{
 			{Name: "openai/gpt-x/tokens", Report: quota.Report{
 				Want: 8333.25, Next: 1, Urgent: true, Limit: 16666.666667, Burst: 1e5, Used: 7_812_345, Refused: 2000, Lately: 4100,
@@ -305,6 +330,56 @@ func TestGolden(t *testing.T) {
 				t.Errorf("decoded %+v\nwant %+v", back, m)
 			}
 		})
+	}
+}
+
+// wantGolden compares a message with a file in testdata, which holds the bytes that running members
+// send and expect. The flag -update creates a missing file, but never rewrites one.
+func wantGolden(t *testing.T, name string, got []byte) {
+	t.Helper()
+	file := filepath.Join("testdata", name+".hex")
+	if _, missing := os.Stat(file); *update && missing != nil {
+		if err := os.WriteFile(file, []byte(hexLines(got)), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want := readHex(t, file); string(got) != string(want) {
+		t.Errorf("%s is encoded as %x; want %x", name, got, want)
+	}
+}
+
+// TestEveryFieldHasAGoldenFile fails if a field is added to a message, but to no golden file.
+func TestEveryFieldHasAGoldenFile(t *testing.T) {
+	set := map[string]bool{}
+	markFields(set, "Message", reflect.ValueOf(goldenMessages()))
+	markFields(set, "switchover.Message", reflect.ValueOf(goldenSwitchovers()))
+	markFields(set, "healthcheck.Report", reflect.ValueOf(checkReport()))
+	for _, notSent := range []string{"Implicit", "Place.Standby"} {
+		delete(set, "Message.Report.Rows.Sample."+notSent)
+	}
+	for field, covered := range set {
+		if !covered {
+			t.Errorf("%s is zero in all golden files", field)
+		}
+	}
+}
+
+// markFields records for each exported field within v whether it has ever been other than zero.
+func markFields(set map[string]bool, path string, v reflect.Value) {
+	set[path] = set[path] || !v.IsZero()
+	switch kind := v.Kind(); {
+	case kind == reflect.Pointer && !v.IsNil():
+		markFields(set, path, v.Elem())
+	case kind == reflect.Slice, kind == reflect.Map:
+		for _, element := range v.Seq2() {
+			markFields(set, path, element)
+		}
+	case kind == reflect.Struct:
+		for i := range v.NumField() {
+			if field := v.Type().Field(i); field.IsExported() {
+				markFields(set, path+"."+field.Name, v.Field(i))
+			}
+		}
 	}
 }
 

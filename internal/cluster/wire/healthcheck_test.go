@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"encoding/hex"
 	"math"
 	"reflect"
 	"slices"
@@ -22,11 +21,11 @@ func checkReport() *healthcheck.Report {
 
 // Other releases rely on these bytes, including the hash of the endpoint.
 func TestHealthChecksGolden(t *testing.T) {
-	const golden = "0701026d31026462020102dda2d7f0bcded8d1ad0101"
 	b, err := AppendHealthChecks(nil, checkReport())
-	if err != nil || hex.EncodeToString(b) != golden {
-		t.Fatalf("got %x, %v", b, err)
+	if err != nil {
+		t.Fatal(err)
 	}
+	wantGolden(t, "health-checks", b)
 	for _, appended := range []string{"", "a field of a later release"} {
 		if got, _ := DecodeHealthChecks(append(b, appended...)); !reflect.DeepEqual(got, checkReport()) {
 			t.Errorf("got %+v", got)

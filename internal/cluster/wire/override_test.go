@@ -29,7 +29,9 @@ func TestOverrideGolden(t *testing.T) {
 	if o, err := DecodeOverrideBody(b); err != nil || !reflect.DeepEqual(o, sampleOverride()) {
 		t.Errorf("%+v, %v", o, err)
 	}
+	wantGolden(t, "override-body", b)
 	m := AppendOverride(nil, []byte("signed"))
+	wantGolden(t, "override", m)
 	if signed, ok := Override(m); !ok || string(signed) != "signed" {
 		t.Errorf("%q, %v", signed, ok)
 	}

@@ -137,13 +137,17 @@ func genReport(rows int) *rapid.Generator[*Report] {
 					Demand: count.Draw(t, "demand"), OK: count.Draw(t, "ok"), OKLatency: sum.Draw(t, "latency"),
 					FailSlow: count.Draw(t, "slow"), FailFast: count.Draw(t, "fast"),
 					Retries: count.Draw(t, "retries"), RetriesOK: count.Draw(t, "retriesOK"),
+					ProbeDemand: perhaps(count).Draw(t, "probe demand"),
 				},
 				Tagged: model.TagCounts{
 					Sent: count.Draw(t, "sent"), OK: count.Draw(t, "taggedOK"), OKLatency: sum.Draw(t, "taggedLatency"),
 					FailSlow: count.Draw(t, "taggedSlow"), FailFast: count.Draw(t, "taggedFast"),
 				},
-				Pushback:     model.Pushback{Left: perhaps(span).Draw(t, "pushback"), Ago: perhaps(span).Draw(t, "ago")},
-				Flow:         model.Flow{Sent: perhaps(count).Draw(t, "attempts"), Need: perhaps(count).Draw(t, "need"), SlowOK: perhaps(count).Draw(t, "strained"), Late: perhaps(count).Draw(t, "late")},
+				Pushback: model.Pushback{Left: perhaps(span).Draw(t, "pushback"), Ago: perhaps(span).Draw(t, "ago")},
+				Flow: model.Flow{
+					Sent: perhaps(count).Draw(t, "attempts"), Need: perhaps(count).Draw(t, "need"), SlowOK: perhaps(count).Draw(t, "strained"), Late: perhaps(count).Draw(t, "late"),
+					Denied: perhaps(count).Draw(t, "denied"), InFlight: perhaps(count).Draw(t, "in flight"), Backlog: perhaps(count).Draw(t, "backlog"),
+				},
 				Mix:          genMix(t),
 				ShedsByClass: rapid.Bool().Draw(t, "sorts"),
 				Place:        model.Place{Zone: genZone().Draw(t, "zone"), Spillover: rapid.Bool().Draw(t, "away"), Capacity: genRate().Draw(t, "capacity"), Yields: rapid.Bool().Draw(t, "yields")},
@@ -175,6 +179,8 @@ func genVerdicts(rows int) *rapid.Generator[*Verdicts] {
 			Relief: model.Share(perhaps(rapid.Uint8()).Draw(t, "relief")), Mix: genMix(t),
 			Back:  model.Share(perhaps(rapid.Uint8()).Draw(t, "back")),
 			Yield: model.Share(perhaps(rapid.Uint8()).Draw(t, "yield")), Usually: genRate().Draw(t, "usually"),
+			Silent: perhaps(count).Draw(t, "silent"), Spillover: genRate().Draw(t, "spillover"),
+			OwnCallers: perhaps(rapid.Uint8()).Draw(t, "own callers"), ReleaseRate: genRate().Draw(t, "release rate"),
 		}
 	})
 	return rapid.Custom(func(t *rapid.T) *Verdicts {

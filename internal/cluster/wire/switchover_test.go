@@ -2,14 +2,16 @@ package wire
 
 import (
 	"bytes"
-	"os"
-	"path/filepath"
+	"math"
 	"reflect"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/cluster/switchover"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 func switchoverReply() *switchover.Message {
@@ -78,6 +80,8 @@ func FuzzDecodeSwitchover(f *testing.F) {
 	f.Add(seed)
 	seed, _ = AppendSwitchover(nil, replyWithServers())
 	f.Add(seed)
+	seed, _ = AppendSwitchover(nil, goldenSwitchovers()["announce-hosts"])
+	f.Add(seed)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, ok := DecodeSwitchover(b)
 		if !ok {
@@ -117,22 +121,53 @@ func releasedSwitchovers() map[string]*switchover.Message {
 	return all
 }
 
-// The files hold the bytes that running members send and expect. Never rewrite one.
-func TestSwitchoverGolden(t *testing.T) {
+func goldenSwitchovers() map[string]*switchover.Message {
 	all := releasedSwitchovers()
 	all["reply-servers"] = replyWithServers()
-	for name, m := range all {
-		file := filepath.Join("testdata", "switchover", name+".hex")
-		got, err := AppendSwitchover(nil, m)
-		if _, missing := os.Stat(file); err == nil && *update && missing != nil {
-			err = os.WriteFile(file, []byte(hexLines(got)), 0o644)
+	all["reply-served"] = replyWithServers()
+	all["reply-served"].Report.Checks[1].Served = true
+	for name, kind := range map[string]switchover.Kind{"recheck": switchover.Recheck, "announce-hosts": switchover.Announce} {
+		m := replyWithServers()
+		m.Kind, m.Report = kind, switchover.Report{}
+		all[name] = m
+	}
+	all["announce-hosts"].Hosts = []uint32{17, math.MaxUint32}
+	all["announce-hosts"].Aliases = []switchover.Alias{{Server: 9, Host: 17}}
+	return all
+}
+
+func TestSwitchoverGolden(t *testing.T) {
+	for name, m := range goldenSwitchovers() {
+		b, err := AppendSwitchover(nil, m)
+		if err != nil {
+			t.Fatal(err)
 		}
-		want := readHex(t, file)
-		if err != nil || !bytes.Equal(got, want) {
-			t.Errorf("%s is encoded as %x (%v); want %x", name, got, err, want)
-		}
-		if decoded, _ := DecodeSwitchover(want); !reflect.DeepEqual(decoded, m) {
+		wantGolden(t, "switchover/"+name, b)
+		if decoded, _ := DecodeSwitchover(b); !reflect.DeepEqual(decoded, m) {
 			t.Errorf("%s is decoded as %+v; want %+v", name, decoded, m)
 		}
+	}
+}
+
+// The reply has the longest names and hashes, and the counts and times of several years.
+func TestSwitchoverReplyHasRoomForMaxEntries(t *testing.T) {
+	const hash, count, years = math.MaxUint32, 1 << 30, 5 * 365 * 24 * time.Hour
+	name, id := strings.Repeat("n", coord.MaxName), switchover.ID{Name: hash, Server: hash}
+	check := switchover.Check{Endpoint: hash, Server: hash, Passing: true, PassingFor: years}
+	m := &switchover.Message{
+		Kind: switchover.Reply, From: strings.Repeat("m", MaxMember), Service: name, Age: years, Program: hash,
+		Entries: slices.Repeat([]switchover.ID{id}, switchover.MaxEntries),
+		Choice: switchover.Choice{
+			Epoch: count, Active: name, Previous: name, Revision: count, Server: hash, PreviousServer: hash, Backers: count,
+			Origin: id, Deposed: slices.Repeat([]switchover.ID{id}, switchover.MaxDeposed),
+		},
+		Report: switchover.Report{
+			Failures: count, Calls: count, FailureAge: MaxSpan, SuccessAge: MaxSpan,
+			Checks: slices.Repeat([]switchover.Check{check}, switchover.MaxEntries),
+		},
+	}
+	b, err := AppendSwitchover(nil, m)
+	if got, _ := DecodeSwitchover(b); !reflect.DeepEqual(got, m) {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }
