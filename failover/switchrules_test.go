@@ -13,6 +13,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -146,6 +147,9 @@ func TestRareCallsLeaveAPrimaryThatOnlyPassesItsCheck(t *testing.T) {
 	for _, fault := range []string{"503", "hang", "permanent"} {
 		for _, c := range []struct{ replicas, callers int }{{1, 1}, {2, 2}, {5, 1}} {
 			t.Run(fmt.Sprint(fault, c), func(t *testing.T) {
+				if c.replicas > 1 {
+					testenv.ThoroughOnly(t)
+				}
 				fleet := &pairFleet{rate: -1, alone: c.replicas == 1, blindChecks: true, config: failover.ActivePassive{HealthCheck: withChecks}}
 				inPairFleet(t, c.replicas, fleet, func(_ *testing.T, f *pairFleet) {
 					f.fail("primary", serverFaults[fault])
@@ -160,6 +164,7 @@ func TestRareCallsLeaveAPrimaryThatOnlyPassesItsCheck(t *testing.T) {
 }
 
 func TestRareCallsOnABrokenPathCauseNoSwitch(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	inPairFleet(t, 5, &pairFleet{rate: -1, config: failover.ActivePassive{HealthCheck: withChecks}}, func(_ *testing.T, f *pairFleet) {
 		f.replicas[0].cutOff.Store(true)
 		f.callRarely(10, f.replicas[0])
