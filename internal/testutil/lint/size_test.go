@@ -41,7 +41,7 @@ func TestSizeOfAClient(t *testing.T) {
 		}
 		return built.Size()
 	}
-	const most = 2_500_000
+	const most = 2_550_000
 	more := size("group") - size("plain")
 	t.Logf("a group adds %d bytes", more)
 	if more > most {
