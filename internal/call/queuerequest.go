@@ -53,7 +53,7 @@ func queueRequest(l *Limits, s *State, v *View) (r waitqueue.Request, ok bool) {
 		return r, false
 	}
 	now, since := v.Now, cmp.Or(s.Since, v.Now)
-	r = waitqueue.Request{Reason: s.Reason, Class: l.Class, Unrepeatable: l.Unrepeatable, Late: s.late, Resent: s.Sent > 0, Gated: s.gated, Swap: s.Swap}
+	r = waitqueue.Request{Reason: s.Reason, Class: l.Class, Unrepeatable: l.Unrepeatable, Late: s.late, Resent: s.Sent > 0, Gated: s.gated || v.Down, Swap: s.Swap}
 	r.Paced = s.paced
 	r.Probing = s.rejected() && s.At.Busy
 	switch {

@@ -171,7 +171,9 @@ func (q *Core) Join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 	}
 	if rejected && r.Reason == Unavailable {
 		q.markDown(now, q.MaxOutage)
-		q.gated = q.gated || r.Gated
+	}
+	if r.Gated && r.Reason == Unavailable {
+		q.gated = true
 	}
 	q.lastTrouble = max(q.lastTrouble, now)
 	if r.Probing && !q.timedOut && q.retestUntil == 0 {

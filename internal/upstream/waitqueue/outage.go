@@ -40,7 +40,7 @@ const (
 // request and from a server that is full but working.
 type health struct {
 	down        bool          // the service has been unavailable since the last success
-	gated       bool          // the shared circuit breaker has rejected a call in that outage
+	gated       bool          // the shared circuit breaker has opened in that outage
 	downSince   time.Duration // when the outage began
 	upSince     time.Duration // when the last outage ended
 	lastTrouble time.Duration // when an attempt last failed, or a call last asked to wait

@@ -102,7 +102,7 @@ type Request struct {
 	Resent       bool // it has been sent before, so a call that has not is preferred as a probe
 	Probing      bool // another call's attempt is in flight, and may be about to end the outage
 	Paced        bool // a rate limit has rejected it: that of the fleet's backlog, or a Capacity
-	Gated        bool // the shared circuit breaker has rejected it
+	Gated        bool // the shared circuit breaker has rejected it, or is open at all endpoints
 	MayHurry     bool // when it is short of time, it may be a probe before its ProbeAt
 	Unrepeatable bool // it is lost if it fails as a probe, so other calls are preferred for that
 }
