@@ -146,6 +146,9 @@ type OpenError struct {
 	// HealthCheck reports that the endpoint fails its health check while another one is healthy.
 	HealthCheck bool
 
+	// Paused reports that the endpoint has asked for a pause, while another one can take the call.
+	Paused bool
+
 	// Retry reports that the call was a retry, and was refused because retries are off.
 	Retry bool
 
@@ -220,6 +223,8 @@ func (e *OpenError) decision() string {
 		return s + fmt.Sprintf(": local traffic spike while the service is overloaded, so only %.3g%% of calls are admitted%s", 100*e.Phi, e.ofClass())
 	case e.HealthCheck:
 		return s + ": the endpoint fails its health check"
+	case e.Paused:
+		return s + ": the endpoint has asked for a pause"
 	case e.Spillover > 0:
 		return s + fmt.Sprintf(": local spillover limit of %.3g attempts a second reached, which follows from the endpoint's Capacity", e.Spillover)
 	case e.Source == SourceLocal && e.Window > 0 && e.Retry:

@@ -8,7 +8,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
 )
 
@@ -48,18 +47,8 @@ func (m *machine) Made(rejection error) bool {
 	return ok && e.Service == m.config.Load().Service && e.Endpoint == m.endpoint
 }
 
-func (m *machine) Accepts() bool {
-	b, a, now := (*Breaker)(m), m.shared.Advice(), clock.Now()
-	if a.Frozen {
-		return b.frozen(b.machine(a, now), a) == nil
-	}
-	if a.Outage.Down() {
-		return false
-	}
-	if a.ReplacesBreaker() {
-		return a.AdmitRatio == model.AdmitAll && a.Mode != coord.RetryNone
-	}
-	return !b.machine(a, now).open(now)
+func (m *machine) StateAt(a *model.Advice, now time.Duration) string {
+	return m.current.Load().stateAt(a, now).String()
 }
 
 func (m *machine) FailsFast() bool {

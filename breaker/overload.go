@@ -25,11 +25,14 @@ const staleConnectionPeriod = 5 * time.Second
 // neutral for failures that stale connections or overload explain, unless calls can go elsewhere.
 // The limiter has already recorded the attempt.
 func (b *Breaker) localOutcome(o model.Outcome, result *attempts.Result, now time.Duration) model.Outcome {
+	if !o.Counts() {
+		return model.Neutral
+	}
 	c, only, excused := b.config.Load(), b.record.Indispensable(), false
 	if o == model.Slow {
 		excused = !c.CountsTimeout(b.delegatesOverload(), only, b.limitHelps(now))
 	} else if !c.OwnThresholds && o == model.Failure {
-		stale := (only || !c.InGroup) && result.Broke && b.record.Responses.SucceededWithin(staleConnectionPeriod, now)
+		stale := (only || !c.InGroup) && result.Broke && b.record.Evidence.SucceededWithin(staleConnectionPeriod, now)
 		excused = stale || b.fullButWorking(result, now) && !b.hasAlternative()
 	}
 	if excused {
@@ -51,8 +54,8 @@ func (b *Breaker) fullButWorking(result *attempts.Result, now time.Duration) boo
 	}
 	r := b.record
 	rejectingFor := syncutil.LoadOrInit(&b.rejections).add(now)
-	return r.Responses.SucceededWithin(min(responseGaps*(r.Latency.Value()+r.Responses.Gap()), staleConnectionPeriod), now) &&
-		(r.Responses.SucceededWithin(rejectingFor, now) || b.shared.LimiterState(now).InFlight > 0)
+	return r.Evidence.SucceededWithin(min(responseGaps*(r.Evidence.Latency()+r.Evidence.Gap()), staleConnectionPeriod), now) &&
+		(r.Evidence.SucceededWithin(rejectingFor, now) || b.shared.LimiterState(now).InFlight > 0)
 }
 
 // rejections has the times of the first and the last rejection by a server, in a run without long gaps.
@@ -74,7 +77,7 @@ func (b *Breaker) hasAlternative() bool {
 // bypassedForTimeouts reports whether the endpoint is unresponsive, and its group has recently sent
 // calls to a healthier one instead.
 func (b *Breaker) bypassedForTimeouts(now time.Duration) bool {
-	return now-b.record.BypassedAt() < model.IdleExpiryInGroup && b.shared.LimiterState(now).NoRetry
+	return now-b.record.Evidence.BypassedAt() < model.IdleExpiryInGroup && b.shared.LimiterState(now).NoRetry
 }
 
 // limitHelps reports whether timeouts can be left to the concurrency limit. They cannot if this

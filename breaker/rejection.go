@@ -9,6 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
 // refusalTTL is how long a cached OpenError is reused.
@@ -24,6 +25,7 @@ type refusal struct {
 // refusals caches one error for each reason, apart from the local state machine's.
 type refusals struct {
 	limit, limitRetry, spike, retriesOff atomic.Pointer[refusal]
+	check, pause, failing, sharedOpen    atomic.Pointer[refusal] // see BypassError
 	throttled                            [criticality.Classes]atomic.Pointer[refusal]
 }
 
@@ -57,6 +59,25 @@ func (m *machine) ThrottleError(a *model.Advice, c criticality.Class, retry bool
 			e.Age, e.Evidence, e.Override = max(now-a.RetriesOffAt, 0), Evidence{}, a.RetriesOff
 		}
 		return e
+	})
+}
+
+func (m *machine) BypassError(now time.Duration, use evidence.Use, shared bool) error {
+	b := (*Breaker)(m)
+	caches, a := syncutil.LoadOrInit(&m.refusals), m.shared.Advice()
+	switch {
+	case use == evidence.FailsCheck:
+		return b.reject(&caches.check, a, now, func() OpenError { return OpenError{Source: SourceLocal, HealthCheck: true} })
+	case use == evidence.Pausing:
+		return b.reject(&caches.pause, a, now, func() OpenError { return OpenError{Source: SourceLocal, Paused: true} })
+	case shared:
+		return b.reject(&caches.sharedOpen, a, now, func() OpenError {
+			return OpenError{Source: SourceCluster, Outage: true, Age: now - a.AsOf, Evidence: a.Evidence}
+		})
+	}
+	return b.reject(&caches.failing, a, now, func() OpenError {
+		st := b.Status()
+		return OpenError{Source: SourceLocal, Age: st.Age, Evidence: st.Evidence}
 	})
 }
 

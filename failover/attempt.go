@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/balancer/probing"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -26,8 +25,8 @@ type attemptOptions struct {
 // attemptResult is how one attempt has ended.
 type attemptResult struct {
 	attempts.Result
-	admitted bool          // the group has run the function, which may still have sent nothing
-	outcome  model.Outcome // how the breaker has classified it
+	admitted bool           // the group has run the function, which may still have sent nothing
+	verdict  health.Verdict // how the breaker has classified it
 }
 
 // attempt runs fn with the endpoint t and records the outcome, unless the spillover limit, the
@@ -46,7 +45,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	if opts.released != nil { // the queue has paced it, so it is admitted as a first attempt
 		at.Queued, at.Resent, number = true, number > health.First, min(number, health.First)
 		at.Urgent = opts.released.Urgent(clock.Now())
-		at.Probe = opts.probe && t.Unreached()
+		at.Probe = opts.probe && t.Evidence.Unreached()
 	}
 	failing, err := t.mayBeFailing(), t.checkSpillover()
 	if failing && err == nil {
@@ -66,7 +65,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	// Count the attempt as sent. A first attempt also earns tokens for the retry budget.
 	t.chargeSpillover()
 	if failing {
-		t.withSchedule(func(s *probing.Schedule) { s.Sent(at.Start) })
+		t.Evidence.Sent(at.Start)
 	}
 	if opts.released != nil {
 		t.group.queue.Load().Settle(opts.released)
@@ -104,15 +103,16 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 		r.Late = at.Own.EndsWithin(opts.timeout / 4)
 	}
 	at.End(ctx, &r.Result)
-	r.admitted, r.outcome = true, at.Outcome
-	if t.hasOthers && (at.Outcome != model.Success || t.probes.Load() != nil) {
-		t.recordForProbing(terms, &at, ctx.Err() == nil && c.MayMove(&r.Result, t.group.singleAttempt(terms)))
-	}
+	r.admitted = true
+	r.verdict = at.Verdict
 	if err == nil || t.group.endsStall(&r.Result) {
 		t.group.stall.reset()
 	}
-	if g := t.group; at.Outcome == model.Slow || err != nil || t.pod != nil || g.detectsOutliers() || g.queue.Load() != nil || g.switcher != nil {
-		g.recordAttempt(t, &at, &r.Result, opts.released, c.Sent > 0)
+	if err != nil || at.Outcome != model.Success || t.needsSuccesses() {
+		t.publish(&outcome{
+			Outcome: at.Outcome, began: at.Start, ended: at.Ended, took: at.Took, kind: t.kindOf(terms), retry: c.Sent > 0,
+			goesOn: err != nil && ctx.Err() == nil && c.MayMove(&r.Result, t.group.singleAttempt(terms)),
+		}, &r.Result, opts.released)
 	}
 	return v
 }

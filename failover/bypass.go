@@ -3,108 +3,100 @@ package failover
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
-	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/balancer/probing"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/random"
-	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/upstream/health"
+	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
-// This file keeps calls away from a failing endpoint while another one is healthy. Package probing
-// decides which calls may probe it nevertheless.
+// This file keeps calls away from an endpoint while another one does better. Package evidence decides
+// the state of each, and package probing which calls may probe a failing one nevertheless.
 
 // untimedProbeTimeout limits the probe of an unresponsive endpoint if the call has neither an
 // AttemptTimeout nor a deadline.
 const untimedProbeTimeout = 10 * time.Second
 
-// probeSchedule is a probing.Schedule with its lock.
-type probeSchedule struct {
-	mu sync.Mutex
-	probing.Schedule
-}
-
-// withSchedule calls f with the endpoint's schedule, which exists only while attempts fail.
-func (s *endpointStats) withSchedule(f func(*probing.Schedule)) {
-	p := s.probes.Load()
-	for ; p == nil; p = s.probes.Load() {
-		s.probes.CompareAndSwap(nil, new(probeSchedule))
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if f(&p.Schedule); p.Idle() {
-		s.probes.CompareAndSwap(p, nil)
-	}
-}
-
 // setCheckFailing records whether the endpoint fails its health check. When it passes again, a call
 // may probe it, but only that call's success closes the breaker.
 func (s *endpointStats) setCheckFailing(failing bool) {
-	if s.checkFailing.Swap(failing) && !failing && s.MinOpen() == 0 {
-		s.withSchedule((*probing.Schedule).Expedite)
+	failed := s.Evidence.SetFailsCheck(failing)
+	if failed && !failing && s.MinOpen() == 0 {
+		s.Evidence.ExpediteProbe(clock.Now())
 		s.Hasten(true)
 	}
 }
 
 // mayBeFailing is the cheap test that spares healthy calls the rest of this file.
 func (t *target) mayBeFailing() bool {
-	return t.hasOthers && (t.probes.Load() != nil || t.checkFailing.Load() || t.Advice().Outage.Down())
+	return t.hasOthers && (t.Evidence.Troubled() || t.Advice().Outage.Down())
 }
 
-// healthy reports whether the endpoint can be expected to serve calls, apart from its capacity.
-func (t *target) healthy() bool {
-	is := !t.disabled && !t.checkFailing.Load() && !t.RecentlyUnreached() && t.Accepts()
-	if is && t.probes.Load() != nil {
-		t.withSchedule(func(s *probing.Schedule) { is = s.Healthy(clock.Now()) })
-	}
-	return is
-}
-
-// anyOther reports whether f holds for another endpoint of the group.
+// anyOther reports whether f holds for another endpoint that the group uses.
 func (s *endpointStats) anyOther(f func(*target) bool) bool {
-	return slices.ContainsFunc(s.group.table.Load().targets, func(t *target) bool { return t.endpointStats != s && f(t) })
+	return slices.ContainsFunc(s.group.table.Load().targets, func(t *target) bool { return t.endpointStats != s && !t.disabled && f(t) })
 }
 
 // HasAlternative implements health.Group.
 func (s *endpointStats) HasAlternative() bool {
-	return s.anyOther(func(t *target) bool { return t.healthy() && t.hasSpareCapacity() })
+	now := clock.Now()
+	return s.anyOther(func(t *target) bool {
+		state := t.Assess(now)
+		if !state.Healthy || !t.hasSpareCapacity() {
+			return false
+		}
+		return state.Use != evidence.FailsCheck || !t.othersCarry(now)
+	})
 }
 
-// excludedByCheck reports whether the endpoint gets no calls because it fails its health check.
-func (t *target) excludedByCheck() bool {
-	return t.checkFailing.Load() && !t.Advice().Overridden() && t.anyOther((*target).healthy)
+// othersCarry reports whether an endpoint that passes its health check can take one more call.
+func (t *target) othersCarry(now time.Duration) bool {
+	return t.anyOther(func(other *target) bool { return other.Assess(now).Carries && other.hasSpareCapacity() })
+}
+
+// excluded reports whether the endpoint gets no calls now, not even probes.
+func (t *target) excluded(now time.Duration) bool {
+	return t.mayBeFailing() && t.excludedFor(t.Assess(now).Use, now)
+}
+
+// excludedFor is excluded for an endpoint that has just been assessed.
+func (t *target) excludedFor(use evidence.Use, now time.Duration) bool {
+	switch use {
+	case evidence.FailsCheck:
+		return t.othersCarry(now)
+	case evidence.Pausing:
+		return !t.Shared.WatchOnly() && t.HasAlternative()
+	default:
+		return false
+	}
 }
 
 // bypass returns the rejection of an attempt that should go to another endpoint than t. Otherwise
 // it returns the timeout for the attempt, which may be shorter than the given one.
 func (t *target) bypass(ctx context.Context, terms *attempts.Terms, timeout time.Duration) (time.Duration, error) {
-	if t.excludedByCheck() {
-		return 0, &breaker.OpenError{Service: t.group.service, Endpoint: t.Name, Source: breaker.SourceLocal, HealthCheck: true}
+	now := clock.Now()
+	state := t.Assess(now)
+	if t.excludedFor(state.Use, now) {
+		return 0, t.BypassError(now, state.Use, state.Shared)
 	}
-	a, now := t.Advice(), clock.Now()
-	if a.Overridden() || t.MinOpen() > 0 || t.Shared.WatchOnly() || t.MayNest(terms, now) {
-		return timeout, nil
+	if state.Use == evidence.Forced || t.MinOpen() > 0 || t.Shared.WatchOnly() {
+		return timeout, nil // An operator or the program has decided when calls are sent.
 	}
-	kind, shared := t.kindOf(terms), t.Shared.InOutage(now, a)
-	var admitted, unresponsive bool
-	t.withSchedule(func(s *probing.Schedule) {
-		s.Follow(now, a, shared, random.Float64)
-		admitted, unresponsive = s.Admits(now, kind, a.FleetSize), s.Unresponsive()
-	})
+	if t.MayNest(terms, now) {
+		return timeout, nil // It is part of an attempt that has been admitted.
+	}
+	a, kind := t.Advice(), t.kindOf(terms)
+	admitted, unresponsive := t.Evidence.AdmitsProbe(now, kind, a, state.Shared, random.Float64)
+	needsTimeout := unresponsive && kind == probing.Repeatable && !terms.LongLived()
 	switch {
-	case admitted && (!unresponsive || kind == probing.Unrepeatable || terms.LongLived()), !t.HasAlternative():
+	case admitted && !needsTimeout, !t.HasAlternative():
 		return timeout, nil
 	case admitted:
 		return t.probeTimeout(ctx, timeout), nil
-	case shared:
-		return 0, &breaker.OpenError{Service: t.group.service, Endpoint: t.Name, Source: breaker.SourceCluster, Outage: true, Age: now - a.AsOf, Evidence: a.Evidence}
 	}
-	st := t.breaker.Status()
-	return 0, &breaker.OpenError{Service: t.group.service, Endpoint: t.Name, Source: breaker.SourceLocal, Age: st.Age, Evidence: st.Evidence}
+	return 0, t.BypassError(now, evidence.BySchedule, state.Shared)
 }
 
 // probeTimeout returns a timeout that leaves the call time for an attempt at another endpoint.
@@ -117,7 +109,7 @@ func (t *target) probeTimeout(ctx context.Context, timeout time.Duration) time.D
 		timeout = min(timeout, time.Until(deadline)/2)
 	}
 	for _, e := range t.group.table.Load().targets { // a shorter one could hide the recovery
-		timeout = max(timeout, 2*e.Responses.Tail())
+		timeout = max(timeout, 2*e.Evidence.Tail())
 	}
 	return timeout
 }
@@ -127,20 +119,4 @@ func (t *target) kindOf(terms *attempts.Terms) probing.Kind {
 		return probing.Unrepeatable
 	}
 	return probing.Repeatable
-}
-
-// recordForProbing passes the outcome of an attempt to the endpoint's schedule. goesOn says whether
-// its call may make another attempt.
-func (t *target) recordForProbing(terms *attempts.Terms, at *health.Attempt, goesOn bool) {
-	switch kind := t.kindOf(terms); at.Outcome {
-	case model.Neutral:
-	case model.Success:
-		t.withSchedule(func(s *probing.Schedule) { s.Succeeded(at.Start, kind) })
-	default:
-		f := probing.Failure{
-			Kind: kind, TimedOut: at.Outcome == model.Slow, EndsCall: !goesOn,
-			Opened: t.State() != breaker.Closed.String(), OwnRule: t.group.current().ownBreakerRule(),
-		}
-		t.withSchedule(func(s *probing.Schedule) { s.Failed(at.Ended, f) })
-	}
 }

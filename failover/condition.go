@@ -1,7 +1,6 @@
 package failover
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -15,22 +14,13 @@ import (
 
 // This file describes the endpoints to package call, which decides what follows a failure.
 
-// respondingWithin is how recent a success must be for an endpoint whose responses all exceed the
-// target latency to count as busy rather than unavailable.
-const respondingWithin = 500 * time.Millisecond
-
-// condition reduces the endpoint's detectors to what a call with the given attempt timeout needs to
-// know.
+// condition returns what a call with the given attempt timeout needs to know about the endpoint.
 func (t *target) condition(timeout time.Duration) call.Condition {
-	a, limiter, now := t.Advice(), t.LimiterState(), clock.Now()
-	return call.Condition{
-		Latency: t.Latency.Value(), Pushback: a.Pushback(now), ExpectedHang: t.ExpectedHang(),
-		Silent:       !t.Responses.SucceededWithin(cmp.Or(timeout, coord.DefaultAttemptTimeout)/2, now),
-		Responding:   t.Responses.SucceededWithin(respondingWithin, now),
-		Unresponsive: limiter.Unresponsive, HighBaseline: limiter.HighBaseline, Overloaded: a.Coordinated() && a.Degraded(),
-		Unreached: t.Unreached(), Clean: t.Streak.Clean(), Accepts: t.Accepts(), RetriesOff: a.RetriesOff != nil,
-		Busy: limiter.InFlight > 0, MaySwitch: t.group.switcher != nil, Settled: a.Scripted,
-	}
+	facts := t.Facts(clock.Now())
+	c := call.ConditionOf(&facts, timeout)
+	c.ExpectedHang = t.Evidence.ExpectedHang(facts.Now)
+	c.MaySwitch = t.group.switcher != nil
+	return c
 }
 
 // view returns the balancer's proposal in l.step, with the state of the endpoint of a retry.
@@ -46,6 +36,7 @@ func (l *retryLoop) view(ctx context.Context) call.View {
 		v.Next, v.Route = call.Again, l.retryRoute(next.At)
 		v.Moves, v.Failover = next.Moves, next.Failover
 		if next.At >= 0 {
+			v.Moves = v.Moves && !l.pauses.holds(l.targets[next.At])
 			l.checkRetryAt(ctx, l.targets[next.At], &v.Route)
 		}
 	}
@@ -66,10 +57,10 @@ func (l *retryLoop) checkRetryAt(ctx context.Context, t *target, to *call.Route)
 
 // anyHealthy reports whether the latest attempts at any endpoint have succeeded.
 func (r *endpointTable) anyHealthy() bool {
-	return slices.ContainsFunc(r.targets, func(t *target) bool { return !t.disabled && t.Clean() })
+	return slices.ContainsFunc(r.targets, func(t *target) bool { return !t.disabled && t.Evidence.Clean() })
 }
 
 // anyMayRecover reports whether any endpoint fails in a way that waiting can cure.
 func (r *endpointTable) anyMayRecover() bool {
-	return slices.ContainsFunc(r.targets, func(t *target) bool { return !t.disabled && !t.Clean() && !t.LastError(clock.Now()).Hopeless })
+	return slices.ContainsFunc(r.targets, func(t *target) bool { return !t.disabled && !t.Evidence.Clean() && !t.LastError(clock.Now()).Hopeless })
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
@@ -162,7 +163,10 @@ func (g *Group) applyChecksTo(route *Group) {
 		return
 	}
 	failing := g.checker.Load().Failing()
-	for _, t := range route.table.Load().targets {
-		t.setCheckFailing(checker.Fails(failing, t.Name))
+	targets := route.table.Load().targets
+	// A check that fails everywhere distinguishes nothing, and is probably wrong.
+	passesSomewhere := slices.ContainsFunc(targets, func(t *target) bool { return !checker.Fails(failing, t.Name) })
+	for _, t := range targets {
+		t.setCheckFailing(passesSomewhere && checker.Fails(failing, t.Name))
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
-	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
 // newEndpointStats creates the breaker and the statistics of a new endpoint.
@@ -23,31 +22,6 @@ func (g *Group) newEndpointStats(name string) *endpointStats {
 	c.Cluster = &k.Record
 	k.breaker = breaker.New(name, c)
 	return k
-}
-
-// recordAttempt passes the outcome of an attempt at t to the active/passive switcher, outlier
-// detection, the wait queue and discovery. It also runs outlier detection when that is due.
-func (g *Group) recordAttempt(t *target, at *health.Attempt, r *attempts.Result, released *waitqueue.Call, retry bool) {
-	if g.switcher != nil {
-		g.switcher.observe(t, at.Outcome, r, at.Ended, retry)
-	}
-	if at.Outcome == model.Slow {
-		g.table.Load().find(t.Name).noteTimeout()
-	}
-	if t.outcomes != nil && g.detectsOutliers() { // nil until the table with t's siblings is published
-		t.outcomes.Add(at.Outcome, at.Took)
-		if g.balancing.Load().outliers.Due(at.Ended) {
-			g.detectOutliers(at.Ended)
-		}
-	}
-	// An error that makes its own call wait must not release others, whatever Classify says of it.
-	if (at.Outcome == model.Success || at.Outcome == model.Neutral) && r.FromServer() && (g.switcher == nil || r.Kind != attempts.Unknown || !r.Repeat) {
-		g.reportSuccess(t, at, released)
-	}
-	if t.pod != nil {
-		t.pod.recordAttempt(r)
-	}
-	g.recordDownstreamFailure(t, r)
 }
 
 // balancingState is the state that only groups with several endpoints need.
@@ -105,21 +79,6 @@ func (b *downstreamFailures) record(name string, now time.Duration) bool {
 	}
 	b.last = now
 	return now-b.since >= soleFailureAfter
-}
-
-// recordLateFailure handles a response that failed after it had begun, and so was already
-// counted as a success. The breaker sees one success and one failure, which never opens it. Outlier
-// detection counts the failure, so that calls move to siblings whose responses complete. A stalled
-// response needs no handling: it stays in flight, which already moves calls away.
-func (g *Group) recordLateFailure(t *target, r *attempts.Result) {
-	m := r.Mark
-	if m.NoFault || r.TimedOut || r.Neutral || r.Err == nil || !g.detectsOutliers() {
-		return
-	}
-	if m.LostConnAt == 0 || t.lostConns.IsNew(m.LostConnAt) {
-		// A restart breaks many streams at once, which counts as one failure.
-		t.outcomes.Add(model.Failure, 0)
-	}
 }
 
 // detectOutliers runs local outlier detection on the preferred endpoints, and records changes in

@@ -3,13 +3,13 @@ package failover
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/call"
-	"github.com/murmuration-go/murmuration/internal/upstream/health"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
@@ -34,12 +34,12 @@ func (g *Group) waitQueue() *waitqueue.Queue {
 
 // reportSuccess reports a successful attempt at t to the queue. released is nil unless the queue
 // released the call for this attempt.
-func (g *Group) reportSuccess(t *target, at *health.Attempt, released *waitqueue.Call) {
+func (g *Group) reportSuccess(t *target, took time.Duration, released *waitqueue.Call) {
 	q := g.queue.Load()
 	if !q.Watching() && released == nil {
 		return
 	}
-	if q.Succeeded(released, waitqueue.Success{Latency: at.Took, Median: t.Latency.Value(), Tail: t.Responses.Tail()}) && t.MinOpen() == 0 {
+	if q.Succeeded(released, waitqueue.Success{Latency: took, Median: t.Evidence.Latency(), Tail: t.Evidence.Tail()}) && t.MinOpen() == 0 {
 		// Probe the other endpoints too, or the first one to recover would get the whole backlog.
 		for _, other := range g.table.Load().targets {
 			other.Hasten(true)
@@ -65,7 +65,7 @@ func (l *retryLoop) holdNewCall(ctx context.Context) bool {
 		Evidence: breaker.Evidence{Reporters: 1, Failures: uint64(failed), Outcomes: uint64(failed)},
 	}
 	t.AddLastError(rejection)
-	l.Failed(new(attempts.Classify(ctx, rejection, false, nil)), call.Condition{Latency: t.Latency.Value(), StalledUntil: stalledUntil})
+	l.Failed(new(attempts.Classify(ctx, rejection, false, nil)), call.Condition{Latency: t.Evidence.Latency(), StalledUntil: stalledUntil})
 	first := l.step
 	l.Swap, l.step = swap, balancer.Step{}
 	proceeds := l.next(ctx, func() {

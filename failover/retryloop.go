@@ -10,8 +10,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/call"
-	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
+	"github.com/murmuration-go/murmuration/internal/upstream/health"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
@@ -31,9 +32,10 @@ type retryLoop struct {
 
 	at          *target            // the endpoint of the current attempt
 	failedAt    *target            // that of the last attempt that was sent and failed
-	lastOutcome model.Outcome      // how the breaker has classified that attempt
+	lastVerdict health.Verdict     // how the breaker has classified that attempt
 	lastRefusal *breaker.OpenError // nil unless the last attempt, apart from spillover, was refused
 	diversion   diversion          // set if the call has spilled over since its last wait
+	pauses      requestedPauses
 }
 
 // runRetryLoop makes attempts until one succeeds or the call fails, and returns the value of the last
@@ -88,7 +90,13 @@ func (l *retryLoop) prepareAttempt(ctx context.Context) (context.Context, error)
 
 // sendAttempt makes the current attempt as a spillover, a hedged attempt or a plain one.
 func sendAttempt[T any](ctx context.Context, l *retryLoop, fn attemptFunc[T], hedge hedgeFunc[T], r *attemptResult) T {
-	switch l.at = l.targets[l.step.At]; {
+	l.at = l.targets[l.step.At]
+	switch {
+	case l.pauses.forbids(l.at):
+		rejection := l.at.BypassError(clock.Now(), evidence.Pausing, false)
+		r.Result = attempts.Classify(ctx, rejection, false, nil)
+		var none T
+		return none
 	case l.step.For == balancer.Diverted:
 		return divert(ctx, l, l.at, fn, r)
 	case hedge != nil && l.Sent == 0 && l.Since == 0 && call.MayHedge(l.Terms, l.Policy.MaxAttempts):
@@ -168,7 +176,7 @@ func (l *retryLoop) record(ctx context.Context, r *attemptResult) {
 		switch {
 		case l.anyMayRecover():
 			r.Kind = attempts.Unreachable // waiting is pointless only for this endpoint
-		case l.at.Responses.SucceededWithin(workingServerWithin, clock.Now()):
+		case l.at.Evidence.SucceededWithin(workingServerWithin, clock.Now()):
 			r.Kind = attempts.Unknown // a retry may reach another server behind the address
 			c.Settled = true          // but the queue would not help
 		}
@@ -182,10 +190,13 @@ func (l *retryLoop) record(ctx context.Context, r *attemptResult) {
 		}
 		return
 	}
+	if r.Pause > 0 && l.at.hasOthers {
+		r.Pause = l.notePause(ctx, r.Pause)
+	}
 	if l.Failed(&r.Result, c); !r.Ran() {
 		return
 	}
-	l.failedAt, l.lastOutcome = l.at, r.outcome
+	l.failedAt, l.lastVerdict = l.at, r.verdict
 	if l.Reason != 0 && (l.Awaited() || l.Policy.Basis(0) <= call.BySchedule) && !errors.Is(ctx.Err(), context.Canceled) && !l.group.hasLeft(l.at) {
 		l.Diagnose(l.anyHealthy())
 	}

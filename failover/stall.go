@@ -63,7 +63,7 @@ func (t *target) stalledUntil(ctx context.Context, terms *attempts.Terms) time.D
 	if since == 0 || timeout <= 0 || terms.MayRepeat() || !g.mayWait(terms) {
 		return 0
 	}
-	age, tail := clock.Now()-since, t.Responses.Tail()
+	age, tail := clock.Now()-since, t.Evidence.Tail()
 	if age/2 > timeout {
 		g.stall.reset()
 		return 0

@@ -83,32 +83,33 @@ const (
 	CauseSlow         = model.CauseSlow         // it takes much longer than its siblings
 	CauseTrafficSpike = model.CauseTrafficSpike // this process suddenly sends far more than usual
 	CauseOverride     = model.CauseOverride     // an operator restricts it
+	CauseHealthCheck  = model.CauseHealthCheck  // it fails its health check, which another endpoint passes
+	CauseThrottling   = model.CauseThrottling   // it asks all requests to pause, as with 429
 )
 
 // Status returns what the callers of the service experience. It suits a status page or a periodic
 // check, but is too slow to call for every request. Explain adds the evidence and the history.
 func (g *Group) Status() Status { return g.shared.Status(clock.Now()) }
 
-// countFailure counts a failed call for Status and Hooks.Failed. It leaves out calls that the caller
-// has cancelled, long polls that have reached their deadline, and errors that are a valid response,
-// such as "not found".
+// countFailure counts a failed call for Status and Hooks.Failed. Every error counts, except for the
+// cases below.
 func (l *retryLoop) countFailure(ctx context.Context, err error) {
-	if errors.Is(ctx.Err(), context.Canceled) || ctx.Err() != nil && l.Terms.LongPoll {
+	if errors.Is(ctx.Err(), context.Canceled) {
 		return
+	}
+	if ctx.Err() != nil && l.Terms.LongPoll {
+		return // That is how a long poll ends.
 	}
 	if l.LacksMaxWait() {
 		l.group.shared.CallLackedMaxWait(clock.Now())
 	}
-	r, last := &l.Last, l.lastOutcome
-	failsCaller := ctx.Err() != nil || r.Mark.Downstream || r.Mark.Throttled || r.Mark.LostConnAt != 0 || r.Rejected
-	switch {
-	case l.Sent == 0, last != model.Success && (last != model.Neutral || failsCaller):
-		l.group.shared.CallFailed(l.Sent > 0)
-	case r.Mark.Throttled: // to the breaker, a 429 that may not be retried shows a working server
-		l.group.shared.CallBroke()
-	default:
+	if l.Sent > 0 && l.lastVerdict.Outcome == model.Success {
+		return // The error is a valid response, such as "not found".
+	}
+	if l.lastVerdict.Expected && ctx.Err() == nil {
 		return
 	}
+	l.group.shared.CallFailed(l.Sent > 0)
 	l.group.notifyFailed(ctx, err)
 }
 

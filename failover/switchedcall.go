@@ -14,21 +14,19 @@ import (
 // This file has the part of active/passive failover that runs in calls: they report their outcomes,
 // and follow a switch.
 
-// observe records how an attempt at t has ended, unless t has become passive meanwhile. retry
-// says that it is not the first that its call has sent.
-func (s *switcher) observe(t *target, outcome model.Outcome, r *attempts.Result, now time.Duration, retry bool) {
-	succeeded := outcome == model.Success || outcome == model.Neutral && r.FromServer()
-	if !succeeded && outcome == model.Neutral || t.group.hasLeft(t) {
+// observe records how an attempt at t has ended, unless t has become passive meanwhile.
+func (s *switcher) observe(t *target, o *outcome) {
+	if t.group.hasLeft(t) {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case s.inUse != s.machine.Active():
-	case succeeded:
-		s.machine.Succeeded(now)
-	default:
-		s.machine.Failed(now, outcome == model.Slow, retry)
+	case o.Proper():
+		s.machine.Succeeded(o.ended)
+	case o.Failed():
+		s.machine.Failed(o.ended, o.Outcome == model.Slow, o.retry)
 	}
 }
 

@@ -63,11 +63,7 @@ type endpointStats struct {
 	health.Record
 	group       *Group
 	breaker     *breaker.Breaker
-	lostConns   health.Losses // connections that were lost after a response had begun
-	tailLatency quantile.P95  // recorded only if calls are hedged
-
-	probes       atomic.Pointer[probeSchedule] // nil while no attempt fails
-	checkFailing atomic.Bool                   // the endpoint fails its health check
+	tailLatency quantile.P95 // recorded only if calls are hedged
 }
 
 // newEndpointTable sorts targets, nearest first, and returns their table.
@@ -152,7 +148,7 @@ func (r *endpointTable) EjectedFor(i int) time.Duration {
 }
 func (r *endpointTable) Latency(i int) time.Duration { return r.targets[i].breaker.Latency() }
 func (r *endpointTable) Unreachable(i int) bool      { return r.targets[i].RecentlyUnreached() }
-func (r *endpointTable) Clean(i int) bool            { return r.targets[i].Clean() }
+func (r *endpointTable) Clean(i int) bool            { return r.targets[i].Evidence.Clean() }
 func (r *endpointTable) Restricted(i int) bool       { return r.targets[i].restricted() }
 func (r *endpointTable) Slow(i int) bool             { return r.targets[i].LimiterState().HighBaseline }
 func (r *endpointTable) AcceptsSpillover(i int) bool { return r.targets[i].AcceptsSpillover() }
@@ -161,7 +157,7 @@ func (r *endpointTable) Retries(i int) coord.Mode {
 	if !r.targets[i].Advice().AllowsRetries() {
 		return coord.RetryNone // The breaker would say the same, but also build an error.
 	}
-	if len(r.targets) > 1 && (!r.targets[i].HasCapacity(true) || r.targets[i].excludedByCheck()) {
+	if len(r.targets) > 1 && (!r.targets[i].HasCapacity(true) || r.targets[i].excluded(clock.Now())) {
 		return coord.RetryNone
 	}
 	mode, _ := r.targets[i].breaker.Retryable()

@@ -39,6 +39,7 @@ type streamAttempt struct {
 	*attempt
 	stream    *stream
 	loop      context.Context //nolint:containedctx // It is the retry loop's context for the attempt.
+	opened    time.Duration   // by clock.Now
 	inner     grpc.ClientStream
 	life      lifetime.Life
 	committed bool // the call must stay on this stream; guarded by stream.mu
@@ -65,7 +66,7 @@ func (s *stream) attempt(loop context.Context, e failover.Endpoint) (*streamAtte
 	s.setCurrent(nil)
 	s.watch.Open.Store(false)
 	s.watch.Restart()
-	o := &streamAttempt{stream: s, loop: loop, responded: make(chan struct{}), end: make(chan struct{})}
+	o := &streamAttempt{stream: s, loop: loop, opened: clock.Now(), responded: make(chan struct{}), end: make(chan struct{})}
 	o.life = lifetime.Begin(s.ctx, loop)
 	o.attempt = s.begin(o.life.Context(), e)
 	o.headers = make(chan struct{}, 1)
@@ -295,7 +296,7 @@ func (s *stream) endAfterResponse(o *streamAttempt, err error) error {
 	}
 	e := s.streamError(o, err)
 	if code := e.status.Code(); !ending(s.ctx) && isFailure(code) && !o.failedLocally(code) {
-		m := attempts.Mark{Cause: o.causeChain(code)}
+		m := attempts.Mark{Cause: o.causeChain(code), LostConnAt: o.opened}
 		if o.internal && retrygrpc.FaultBelow(o.trailer) {
 			m.NoFault, m.Downstream = true, true
 		}

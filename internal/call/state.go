@@ -10,28 +10,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
-// Condition is the state of the endpoint at which an attempt has just failed or been rejected. The
-// zero Condition is that of an entry point that knows nothing about its endpoints.
-type Condition struct {
-	Latency      time.Duration // its median latency; 0 if unknown
-	Pushback     time.Duration // how much longer the fleet pauses its retries
-	ExpectedHang time.Duration // how long an attempt without any timeout would block
-	StalledUntil time.Duration // a new call that cannot be repeated is no probe before this
-
-	Silent       bool // nothing has succeeded for half of an attempt's timeout
-	Unresponsive bool // several responses in a row are missing
-	Busy         bool // this process has an attempt in flight there
-	Responding   bool // an attempt has just succeeded, if late
-	HighBaseline bool // its latency without load exceeds half of the timeout
-	Overloaded   bool // the cluster restricts calls, or has just done so
-	Unreached    bool // the last attempt did not reach it
-	Clean        bool // its last attempts have succeeded, or there were none
-	Accepts      bool // its breakers admit calls
-	RetriesOff   bool // by an operator
-	MaySwitch    bool // it is the active one of an active/passive group
-	Settled      bool // waiting would change nothing: a test has set its state, or a lookup has failed
-}
-
 // State is what has happened to a call. It only advances. The zero State is that of a new call.
 type State struct {
 	Count

@@ -18,6 +18,8 @@ const (
 	CauseSlow         Cause = "slow"          // it takes much longer than its siblings
 	CauseTrafficSpike Cause = "traffic_spike" // this process suddenly sends far more than usual
 	CauseOverride     Cause = "override"      // an operator restricts it
+	CauseHealthCheck  Cause = "health_check"  // it fails its health check, which another endpoint passes
+	CauseThrottling   Cause = "throttling"    // it asks all requests to pause, as with 429
 )
 
 // String returns the words that follow "is" in a sentence about an endpoint.
@@ -27,6 +29,10 @@ func (c Cause) String() string {
 		return "healthy"
 	case CauseTrafficSpike:
 		return "throttled during a traffic spike"
+	case CauseHealthCheck:
+		return "failing its health check"
+	case CauseThrottling:
+		return "throttling all requests"
 	case CauseOverride:
 		return "restricted by an operator"
 	default:

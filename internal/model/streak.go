@@ -13,7 +13,7 @@ const cleanAfter = 20
 // Add records an outcome. A success costs only an atomic load, unless it closely follows a failure.
 func (s *Streak) Add(o Outcome) {
 	switch {
-	case o == Failure || o == Slow:
+	case o.Failed():
 		s.needed.Store(cleanAfter)
 	case o == Success && s.needed.Load() > 0:
 		s.needed.Add(-1)

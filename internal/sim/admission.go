@@ -93,7 +93,9 @@ func (c *libraryClient) send(a *Attempt, r *upstream.Request) {
 	} else if r.Diverted || r.Queued {
 		n = 0
 	}
-	c.probes[at].Sent(now)
+	if c.records[at].Troubled() {
+		c.records[at].Sent(now)
+	}
 	t.admission.counted = c.eps[at].SendClassed(adv, a.Class, r.Timeout, n, c.rand.Uint32())
 	t.admission.calls = c.inFlight[at].Begin()
 	t.Sending()

@@ -9,13 +9,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
-	"github.com/murmuration-go/murmuration/internal/sim/simbreaker"
+	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
 // This file describes attempts and endpoints to package call, as failover/condition.go does.
-
-// respondingWithin is the period of call.Condition.Responding.
-const respondingWithin = 500 * time.Millisecond
 
 var errFailed = errors.New("sim: the attempt has failed")
 
@@ -38,28 +35,17 @@ func classify(a *Attempt, o Outcome, l *call.Limits) attempts.Result {
 	return r
 }
 
-func (c *libraryClient) condition(at int) call.Condition {
-	now := c.now()
-	adv, state := c.eps[at].Advice(), c.eps[at].LimiterState(now)
-	return call.Condition{
-		Latency: c.Latency(at), Pushback: c.pushback(at),
-		Silent:       !c.responses[at].SucceededWithin(c.env.Timeout/2, now),
-		Responding:   c.responses[at].SucceededWithin(respondingWithin, now),
-		Unresponsive: state.Unresponsive, HighBaseline: state.HighBaseline, Overloaded: adv.Coordinated() && adv.Degraded(),
-		Unreached: c.lost[at], Clean: c.Clean(at), Accepts: c.accepts(at), Busy: state.InFlight > 0,
-	}
+func (c *libraryClient) facts(at int) evidence.Facts {
+	now, adv := c.now(), c.eps[at].Advice()
+	return c.eps[at].Facts(now, adv, &c.records[at], c.breakers[at].State(now, adv).String())
 }
 
-// accepts reports whether the breakers of an endpoint admit calls.
-func (c *libraryClient) accepts(at int) bool {
-	switch adv := c.eps[at].Advice(); {
-	case adv.Outage.Down():
-		return false
-	case adv.ReplacesBreaker():
-		return adv.AdmitRatio == admitAll && adv.Mode != coord.RetryNone
-	default:
-		return c.breakers[at].State(c.now(), adv) != simbreaker.Open
-	}
+func (c *libraryClient) assess(at int) evidence.State { return evidence.Assess(new(c.facts(at))) }
+
+func (c *libraryClient) condition(at int) call.Condition {
+	is := call.ConditionOf(new(c.facts(at)), c.env.Timeout)
+	is.Pushback = c.pushback(at)
+	return is
 }
 
 // look sets the call's View.
@@ -129,7 +115,7 @@ func (c *libraryClient) pushback(at int) time.Duration {
 
 func (c *libraryClient) anyHealthy() bool {
 	for at := range c.eps {
-		if c.table.InUse(at) && c.Clean(at) && !c.lost[at] {
+		if c.table.InUse(at) && c.Clean(at) {
 			return true
 		}
 	}

@@ -7,14 +7,13 @@ import (
 	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/balancer/outlier"
 	"github.com/murmuration-go/murmuration/internal/balancer/probing"
-	"github.com/murmuration-go/murmuration/internal/base/quantile"
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/retry/backoff"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/sim/simbreaker"
 	"github.com/murmuration-go/murmuration/internal/upstream"
-	"github.com/murmuration-go/murmuration/internal/upstream/health"
+	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
 const admitAll = model.AdmitAll
@@ -90,40 +89,32 @@ func Murmuration(o Options) Strategy {
 		for range e.Endpoints {
 			c.inFlight = append(c.inFlight, upstream.NewInFlight())
 		}
-		c.streaks = make([]model.Streak, e.Endpoints)
 		c.outcomes = make([]outlier.Stats, e.Endpoints)
-		c.probes = make([]probing.Schedule, e.Endpoints)
-		c.lost = make([]bool, e.Endpoints)
-		c.latency = make([]quantile.Median, e.Endpoints)
-		c.responses = make([]health.ResponseTracker, e.Endpoints)
+		c.records = make([]evidence.Record, e.Endpoints)
 		return c
 	}}
 }
 
 // libraryClient is the library's client for one member and service.
 type libraryClient struct {
-	env       Env
-	m         *Member
-	rand      *rand.Rand
-	random    func() float64 // draws from rand
-	rotation  uint32
-	options   Options
-	settings  call.Settings
-	shared    *upstream.Service
-	queue     *waitQueue // nil until a call needs it
-	table     *balancer.Table
-	eps       []*upstream.Endpoint
-	breakers  []*simbreaker.Breaker
-	resort    balancer.EarlyProbeLimiter
-	account   *budget.Budget
-	latency   []quantile.Median
-	responses []health.ResponseTracker
-	inFlight  []*upstream.InFlight
-	streaks   []model.Streak
-	outcomes  []outlier.Stats // how attempts ended, by endpoint
-	outliers  outlier.Local
-	probes    []probing.Schedule
-	lost      []bool // the last attempt did not reach the endpoint
+	env      Env
+	m        *Member
+	rand     *rand.Rand
+	random   func() float64 // draws from rand
+	rotation uint32
+	options  Options
+	settings call.Settings
+	shared   *upstream.Service
+	queue    *waitQueue // nil until a call needs it
+	table    *balancer.Table
+	eps      []*upstream.Endpoint
+	breakers []*simbreaker.Breaker
+	resort   balancer.EarlyProbeLimiter
+	account  *budget.Budget
+	records  []evidence.Record
+	inFlight []*upstream.InFlight
+	outcomes []outlier.Stats // how attempts ended, by endpoint
+	outliers outlier.Local
 }
 
 func (c *libraryClient) counts() *Counts { return &c.m.w.services[c.env.service].Count }
@@ -131,13 +122,12 @@ func (c *libraryClient) counts() *Counts { return &c.m.w.services[c.env.service]
 func (c *libraryClient) End(now time.Duration, a *Attempt, o Outcome, took time.Duration) {
 	now = c.m.local(now)
 	e := model.AttemptResult{OK: o == OK, Excused: o == Failed && a.DownstreamFailed, TimedOut: o == TimedOut, CallerLeft: o == GivenUp}
+	record := &c.records[a.Endpoint]
 	if o == OK {
-		c.latency[a.Endpoint].Add(took)
-		c.responses[a.Endpoint].AddLatency(took)
-		c.responses[a.Endpoint].Succeeded(now)
+		record.AddLatency(took)
 	}
 	if o == GivenUp {
-		e.Overdue = c.responses[a.Endpoint].Overdue(now, took, c.eps[a.Endpoint].Advice().SlowFrom, health.TimeLimit{Timeout: c.env.Timeout, Configured: true, Cancelled: true})
+		e.Overdue = record.Overdue(now, took, c.eps[a.Endpoint].Advice().SlowFrom, evidence.TimeLimit{Timeout: c.env.Timeout, Configured: true, Cancelled: true})
 	}
 	outcome := e.Outcome()
 	a.state.took = took
@@ -146,8 +136,8 @@ func (c *libraryClient) End(now time.Duration, a *Attempt, o Outcome, took time.
 	c.eps[a.Endpoint].PushedBack(now, a.RetryAfter)
 	t.counted.End(outcome, took)
 	t.calls.End()
-	c.streaks[a.Endpoint].Add(outcome)
-	c.lost[a.Endpoint] = a.Unreached
+	record.Add(now, outcome, a.RetryAfter)
+	record.Reached(now, !a.Unreached)
 	c.outcomes[a.Endpoint].Add(outcome, took)
 	if c.outliers.Due(now) {
 		c.detectOutliers(now)
@@ -160,10 +150,9 @@ func (c *libraryClient) End(now time.Duration, a *Attempt, o Outcome, took time.
 		a.state.Succeeded(c.account)
 	}
 	c.breakers[a.Endpoint].Done(now, t.ticket, outcome, c.eps[a.Endpoint].Advice())
-	if outcome == model.Success {
-		c.probes[a.Endpoint].Succeeded(now-took, probing.Repeatable)
-	} else if outcome != model.Neutral {
-		c.probes[a.Endpoint].Failed(now, probing.Failure{TimedOut: outcome == model.Slow, Opened: c.breakers[a.Endpoint].State(now, c.eps[a.Endpoint].Advice()) != simbreaker.Closed})
+	if len(c.eps) > 1 && (outcome != model.Success || record.Troubled()) {
+		opened := c.breakers[a.Endpoint].State(now, c.eps[a.Endpoint].Advice()) != simbreaker.Closed
+		record.AddForRouting(now-took, now, outcome, probing.Failure{Opened: opened})
 	}
 	switch {
 	case o == OK:

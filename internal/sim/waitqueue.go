@@ -167,7 +167,7 @@ func (c *libraryClient) reportSuccess(a *Attempt, took time.Duration) {
 	} else if c.queue == nil || c.queue.Idle(c.now()) {
 		return
 	}
-	if c.queue.Succeeded(c.now(), released, waitqueue.Success{Latency: took, Median: c.Latency(a.Endpoint), Tail: c.responses[a.Endpoint].Tail()}) {
+	if c.queue.Succeeded(c.now(), released, waitqueue.Success{Latency: took, Median: c.Latency(a.Endpoint), Tail: c.records[a.Endpoint].Tail()}) {
 		for at := range c.eps {
 			c.expedite(at)
 		}

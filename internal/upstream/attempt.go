@@ -131,14 +131,14 @@ func (at Attempt) End(o model.Outcome, took time.Duration) {
 		e.longLived.Add(-1)
 	}
 	c, a := at.counts, e.advice.Load()
-	probed := a.Outage.Down() && o != model.Neutral && !a.Overridden()
+	probed := a.Outage.Down() && o.Counts() && !a.Overridden()
 	switch {
 	case o == model.Success:
 		c.ok.Add(okWord(took))
 		if a = a.Advised(); took > a.SlowFrom && a.SlowFrom > 0 {
 			c.slowOK.Add(1)
 		}
-	case o == model.Neutral:
+	case !o.Counts():
 		c.neutral.Add(1)
 	case o == model.Slow || took > at.timeout/2:
 		c.failSlow.Add(1)
@@ -148,7 +148,7 @@ func (at Attempt) End(o model.Outcome, took time.Duration) {
 	if c.retired.Load() {
 		e.collectRetired(c)
 	}
-	if at.as.retry && o != model.Neutral {
+	if at.as.retry && o.Counts() {
 		if e.tally().retries.Add(1); o == model.Success {
 			e.tally().retriesOK.Add(1)
 		}

@@ -25,6 +25,7 @@ type callCounter struct {
 	retried                  atomic.Bool   // the estimate of failed calls has included a retry
 	failed, rejected, waited atomic.Uint32 // not yet added to total
 	broken                   atomic.Uint32 // likewise; see Service.CallBroke
+	unproven                 atomic.Uint32 // likewise; see Service.CallSucceeded
 	lackedMaxWait            atomic.Int32  // the second of the last Service.CallLackedMaxWait
 
 	mu       sync.Mutex
@@ -67,6 +68,10 @@ func (s *Service) CallFailed(sent bool) {
 // CallBroke counts a call as failed that had counted as a success, as when its response body breaks.
 func (s *Service) CallBroke() { s.calls.broken.Add(1) }
 
+// CallSucceeded counts a call whose attempt has the outcome model.Unproven, and so is missing from
+// the successes of its endpoint.
+func (s *Service) CallSucceeded() { s.calls.unproven.Add(1) }
+
 // CallLackedMaxWait records that a call has failed which would have waited with Queue.MaxWait.
 func (s *Service) CallLackedMaxWait(now time.Duration) { s.calls.lackedMaxWait.Store(secondOf(now)) }
 
@@ -89,6 +94,7 @@ func (c *callCounter) add(now time.Duration, d model.CallCounts, failed model.Fa
 	defer c.mu.Unlock()
 	rejected := uint64(c.rejected.Swap(0))
 	d.Add(model.CallCounts{Failed: uint64(c.failed.Swap(0)) + rejected, Rejected: rejected, Waited: uint64(c.waited.Swap(0))})
+	d.Succeeded += uint64(c.unproven.Swap(0))
 	c.countBroken(secondOf(now), &d)
 	if d == (model.CallCounts{}) && failed == (model.FailedAttempts{}) {
 		return c.total
@@ -112,7 +118,7 @@ func (c *callCounter) add(now time.Duration, d model.CallCounts, failed model.Fa
 
 // pending reports whether any call has not been added to the totals yet.
 func (c *callCounter) pending() bool {
-	return c.failed.Load()|c.broken.Load()|c.rejected.Load()|c.waited.Load() != 0
+	return c.failed.Load()|c.broken.Load()|c.unproven.Load()|c.rejected.Load()|c.waited.Load() != 0
 }
 
 // countBroken adds the calls that broke after their success to the failures in d, in place of as

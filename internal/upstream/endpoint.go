@@ -33,7 +33,6 @@ type Endpoint struct {
 	sums    sums
 	tagged  model.TagCounts // the part of the sums that belongs to the present tag
 	overdue overdueCounter
-	quota   *quota // nil while there is none
 	history localHistory
 	logged  *model.Advice // the advice as of the last logged decision; see skipLog
 	recent  recentOutcomes

@@ -143,7 +143,9 @@ func (e *Endpoint) Cancel(s limiter.Permit) {
 func (e *Endpoint) Release(now time.Duration, s limiter.Permit, o model.Outcome, took, timeout time.Duration) {
 	switch {
 	case e == nil:
-	case o == model.Neutral:
+	case o == model.Unproven: // The limit concerns only the time until a response begins.
+		e.Release(now, s, model.Success, took, timeout)
+	case !o.Counts():
 		e.limiter.Cancel(s)
 	default:
 		a := e.Advice()

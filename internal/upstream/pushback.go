@@ -38,54 +38,6 @@ func (e *Endpoint) PushedBack(now, d time.Duration) {
 	}
 }
 
-// A quota error is shared with other members only if no attempt succeeds for quotaConfirmPeriod and
-// at least minQuotaErrors attempts have received it. If no attempt has ever succeeded, one is
-// enough.
-const (
-	quotaConfirmPeriod = 2 * time.Second
-	minQuotaErrors     = 5
-)
-
-// quota is a pushback that blames the caller's quota, not the endpoint. It may concern one
-// customer while all others are served.
-type quota struct {
-	seen, until time.Duration
-	ok          uint64 // Endpoint.successes at the time it was seen
-	met         int    // attempts that have received it since
-}
-
-// OverQuota is PushedBack for a response that blames the caller's quota. Other members learn of it
-// only if no attempt succeeds in the following two seconds.
-func (e *Endpoint) OverQuota(now, d time.Duration) {
-	if e == nil || d <= 0 {
-		return
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if ok := e.successes(); e.quota == nil || e.quota.until <= now || e.quota.ok != ok {
-		e.quota = &quota{seen: now, until: now, ok: ok}
-	}
-	e.quota.met++
-	e.quota.until = max(e.quota.until, now+min(d, model.MaxPushback))
-}
-
-// successes returns how many attempts have succeeded. The caller must hold mu.
-func (e *Endpoint) successes() uint64 {
-	e.collectPresent()
-	return e.sums.attempts.OK
-}
-
-// confirmQuota turns a quota error into a shared pushback if it appears to affect all attempts. The
-// caller must hold mu.
-func (e *Endpoint) confirmQuota(now time.Duration) {
-	if q := e.quota; q != nil && now-q.seen >= quotaConfirmPeriod {
-		if e.successes() == q.ok && (q.met >= minQuotaErrors || q.ok == 0) {
-			e.PushedBack(now, q.until-now)
-		}
-		e.quota = nil
-	}
-}
-
 // pushback returns the pushback to share with other members, if there is one.
 func (e *Endpoint) pushback(now time.Duration) model.Pushback {
 	chain := e.pushed.Load()

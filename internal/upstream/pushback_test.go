@@ -10,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
+	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
 // TestPushbackTimeline checks that of several pushbacks the one that ends last is shared for
@@ -55,10 +56,12 @@ func TestQuota(t *testing.T) {
 	const s = time.Second
 	for _, zero := range []time.Duration{0, -1e6 * time.Hour} {
 		e := NewService("svc").Endpoint("a")
-		serve := func() { e.Send(e.Advice(), 0, false, 0).End(model.Success, time.Millisecond) }
+		record := new(evidence.Record)
+		e.Join(nil).SetEvidence(record)
+		serve := func() { record.Add(zero+s, model.Success, 0) }
 		meet := func(times int, at, d time.Duration) {
 			for range times {
-				e.OverQuota(zero+at, d)
+				record.Add(zero+at, model.Paused, d)
 			}
 		}
 		want := func(at time.Duration, want model.Pushback) {
@@ -78,6 +81,7 @@ func TestQuota(t *testing.T) {
 		want(12*s, model.Pushback{Left: 18 * s})
 		want(15*s, model.Pushback{Left: 15 * s, Ago: 3 * s})
 
+		serve()
 		meet(4, 20*s, 20*s) // too few
 		want(22*s, model.Pushback{})
 		meet(9, 25*s, 20*s)
@@ -92,7 +96,6 @@ func TestQuota(t *testing.T) {
 		meet(5, 50*s, s) // ends before its scope is known
 		want(52*s, model.Pushback{})
 	}
-	(*Endpoint)(nil).OverQuota(time.Second, time.Second)
 }
 
 // TestPushbackIsTheLastToEnd checks that of any number of simultaneous pushbacks the one that

@@ -20,7 +20,7 @@ func (e *Endpoint) SampleAt(now time.Duration) model.Sample {
 	defer e.observe()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.confirmQuota(now)
+	e.PushedBack(now, e.evidence().TakeSharedPause(now))
 	s := e.read(now)
 	e.overdue.record(now, &s, e.untimed.Load())
 	if c := e.byClass.Load(); c != nil {

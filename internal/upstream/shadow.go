@@ -110,12 +110,12 @@ func (e *Endpoint) countWouldRefuse(c criticality.Class, retry bool, o model.Out
 	if retry {
 		t = &e.tally().wouldHold
 	}
-	switch o {
-	case model.Neutral:
+	switch {
+	case !o.Counts():
 		return
-	case model.Success:
+	case o == model.Success:
 		t.ok.Add(1)
-	case model.Failure, model.Slow:
+	default:
 		t.failed.Add(1)
 	}
 	if retry {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/limiter"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
 // This file is the source of the state of endpoints and services. Breaker.Status, Group.Explain, the
@@ -38,62 +38,42 @@ func (e *Endpoint) Status(now time.Duration) model.EndpointStatus {
 	if e == nil {
 		return model.EndpointStatus{Restriction: noAdvice.Restriction(model.LocalState{Breaker: model.StateClosed, AdmitRatio: 1})}
 	}
-	a, w, ejected := e.Advice(), e.LimiterState(now), e.Ejection(now)
 	e.mu.Lock()
 	e.collectPresent()
 	e.countOutcomes(now)
 	recent := e.recent
 	e.mu.Unlock()
 
-	st := model.EndpointStatus{
-		Name: e.name, Restriction: e.Restriction(now, a, w, e.Breaker()),
-		Ejected: ejected.Share > 0, Serving: recent.serving(now),
+	ejected := e.Ejection(now)
+	f := e.Facts(now, e.Advice(), e.evidence(), e.Breaker())
+	f.Ejected = ejected.Share > 0
+	f.Fault = ejected.Fault
+	f.Streak = recent.cause(now)
+	if f.Limiter.InFlight == 0 && !recent.failedLately(now) { // The limiter learns of a recovery only from the next attempt.
+		f.Limiter.Unresponsive = false
+		f.Limiter.NoRetry = false
 	}
+	state := evidence.Assess(&f)
+	st := model.EndpointStatus{Name: e.name, Cause: state.Cause, Restriction: state.Restriction, Ejected: f.Ejected, Serving: recent.serving(now)}
 	if p := lastReported(e, func(u *User) *model.Place { return u.place.Load() }); p != nil {
 		st.Spare = p.Spillover
 	}
-	if w.InFlight == 0 && !recent.failedLately(now) {
-		w.Unresponsive, w.NoRetry = false, false // the limiter learns of a recovery only from the next attempt
-	}
-	st.Cause = cause(st.Restriction, a, &w, &ejected, recent.cause(now))
 	if st.Ejected && !st.Restricted() {
 		st.DecidedBy = ejected.Source
 	}
 	return st
 }
 
+// Facts gathers what the state of the endpoint depends on, for a breaker with the given record and
+// state. It is valid on a nil Endpoint.
+func (e *Endpoint) Facts(now time.Duration, a *model.Advice, r *evidence.Record, breaker string) evidence.Facts {
+	return evidence.Facts{
+		Summary: r.Summary(now), Now: now, Advice: a, Breaker: breaker, SharedOpen: e.InOutage(now, a), Limiter: e.LimiterState(now),
+	}
+}
+
 // Restriction returns which attempts may be sent under the advice a, the limiter state w, and the
 // given state of the local breaker. It is valid on a nil Endpoint.
 func (e *Endpoint) Restriction(now time.Duration, a *model.Advice, w limiter.State, breaker string) model.Restriction {
-	return cmp.Or(a, noAdvice).Restriction(model.LocalState{Breaker: breaker, AdmitRatio: w.AdmitRatio, Unresponsive: w.NoRetry, InOutage: e.InOutage(now, a)})
-}
-
-// cause returns what is wrong with an endpoint. own is what this process's latest attempts suggest.
-func cause(r model.Restriction, a *model.Advice, w *limiter.State, ejected *model.Avoidance, own model.Cause) model.Cause {
-	throttled := a.ReplacesBreaker() && a.AdmitRatio < model.AdmitAll
-	switch {
-	case r.DecidedBy == model.SourceOperator && r.State != model.StateClosed:
-		return model.CauseOverride
-	case r.Shared && a.Outage.State == model.Failing:
-		return model.CauseFailing
-	case r.Shared, w.Unresponsive && w.Limit > 0, w.NoRetry:
-		return model.CauseUnresponsive
-	case w.SpikeAdmitRatio > 0:
-		return model.CauseTrafficSpike
-	case throttled && a.Evidence.Stalled() && 2*a.Evidence.Silent >= a.Evidence.Failures, ejected.Share > 0 && ejected.Fault == model.FaultHangs:
-		return model.CauseUnresponsive
-	case ejected.Share > 0 && ejected.Fault == model.FaultSlow:
-		return model.CauseSlow
-	case throttled && a.Evidence.Stalled(), ejected.Share > 0:
-		return model.CauseFailing
-	case r.State == model.StateThrottled:
-		return model.CauseOverloaded
-	case own != "":
-		return own
-	case r.State == model.StateOpen:
-		return model.CauseFailing
-	case a.ReplacesBreaker() && a.Source == model.SourceCluster && a.Mode == coord.RetryNone:
-		return model.CauseOverloaded
-	}
-	return ""
+	return evidence.Assess(&evidence.Facts{Now: now, Advice: cmp.Or(a, noAdvice), Breaker: breaker, SharedOpen: e.InOutage(now, a), Limiter: w}).Restriction
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
 // User is a component of this process that uses an endpoint, such as a breaker, with the properties
@@ -14,6 +15,7 @@ import (
 type User struct {
 	endpoint *Endpoint // nil if there is no shared state to report to
 	own      LocalBreaker
+	evidence atomic.Pointer[evidence.Record]
 	place    atomic.Pointer[model.Place]
 	ejection atomic.Pointer[func(now time.Duration) model.Avoidance]
 	weight   atomic.Pointer[func() model.Part]
@@ -79,6 +81,14 @@ func (e *Endpoint) InUse() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return !e.unused
+}
+
+// SetEvidence publishes the user's record of the endpoint.
+func (u *User) SetEvidence(r *evidence.Record) { u.evidence.Store(r) }
+
+// evidence returns the record of the endpoint, or nil if no user keeps one.
+func (e *Endpoint) evidence() *evidence.Record {
+	return lastReported(e, func(u *User) *evidence.Record { return u.evidence.Load() })
 }
 
 // Locate records this member's zone, whether it prefers another endpoint, and the capacity of this

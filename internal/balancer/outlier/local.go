@@ -57,7 +57,7 @@ const slowShift = 32
 // Add counts an attempt that has ended. On a nil Stats it does nothing.
 func (c *Stats) Add(o model.Outcome, took time.Duration) {
 	switch {
-	case c == nil || o == model.Neutral:
+	case c == nil || !o.Counts():
 	case o == model.Success:
 		if c.latency.add(took) {
 			c.ok.Add(1<<slowShift + 1)

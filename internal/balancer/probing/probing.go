@@ -84,6 +84,7 @@ type Failure struct {
 	Kind     Kind
 	TimedOut bool
 	EndsCall bool // the call cannot go on at another endpoint
+	Broke    bool // its response had begun, so it would have ended a call of either kind
 	Opened   bool // the local breaker is not closed
 	OwnRule  bool // the program has set when the breaker opens, so only Opened counts
 }
@@ -92,6 +93,9 @@ type Failure struct {
 func (s *Schedule) Failed(now time.Duration, f Failure) {
 	s.successes, s.passed, s.timedOut = 0, false, f.TimedOut
 	s.unusual[f.Kind] = f.EndsCall == (f.Kind == Repeatable)
+	if f.Broke {
+		s.unusual = [2]bool{Repeatable: true}
+	}
 	weight := errorScore
 	if f.TimedOut {
 		weight = timeoutScore
@@ -193,6 +197,20 @@ func (s *Schedule) Healthy(now time.Duration) bool {
 
 // Unresponsive reports whether the endpoint is failing, and its last attempt has timed out.
 func (s *Schedule) Unresponsive() bool { return s.failing && s.timedOut }
+
+// BypassCause returns why calls are withheld from the endpoint, or "" if none are. bypassedAt is when
+// one last went elsewhere.
+func (s *Schedule) BypassCause(now, bypassedAt time.Duration) model.Cause {
+	switch {
+	case !s.failing, s.passed:
+		return ""
+	case bypassedAt < s.since, now-bypassedAt > maxInterval:
+		return ""
+	case s.timedOut:
+		return model.CauseUnresponsive
+	}
+	return model.CauseFailing
+}
 
 // Idle reports whether the Schedule has no evidence left, so that it needs no reports of successes.
 func (s *Schedule) Idle() bool { return !s.failing && s.score == 0 }

@@ -13,6 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 	"github.com/murmuration-go/murmuration/internal/upstream"
+	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
 // Attempt is one attempt at an endpoint, with the permits and counters that receive its outcome.
@@ -30,9 +31,9 @@ type Attempt struct {
 	Start time.Duration // by clock.Now
 
 	// End sets these.
-	Took    time.Duration // excludes time that the endpoint spent on downstream calls
-	Ended   time.Duration
-	Outcome model.Outcome
+	Took  time.Duration // excludes time that the endpoint spent on downstream calls
+	Ended time.Duration
+	Verdict
 
 	// A wait queue sets these before Begin.
 	Ahead  int32 // waiting calls that have precedence at the concurrency limit
@@ -53,7 +54,7 @@ type Attempt struct {
 	advice      *model.Advice // under which it was sent
 	pass        Pass          // nil if the state machine is bypassed
 	counts      upstream.Attempt
-	limit       TimeLimit
+	limit       evidence.TimeLimit
 	slot        limiter.Permit
 }
 
@@ -77,7 +78,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 			return at.refused(ctx, refusal)
 		}
 	}
-	at.limit.set(ctx, at.terms, time.Duration(at.record.Timeout.Load()))
+	at.setLimit(ctx)
 	at.Start = clock.Now()
 	var counted bool
 	if at.Ahead == 0 { // the fast path checks no limit, so it would overtake waiting calls
@@ -108,9 +109,9 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 		n = 0
 	}
 	if at.wouldReject {
-		at.counts = shared.SendWouldReject(at.advice, at.class(), at.limit.reported(), n, Spread(at.Start))
+		at.counts = shared.SendWouldReject(at.advice, at.class(), at.reportedTimeout(), n, Spread(at.Start))
 	} else {
-		at.counts = shared.SendClassed(at.advice, at.class(), at.limit.reported(), n, Spread(at.Start))
+		at.counts = shared.SendClassed(at.advice, at.class(), at.reportedTimeout(), n, Spread(at.Start))
 	}
 	if longLived {
 		at.counts = at.counts.LongLived()
@@ -126,8 +127,8 @@ func (at *Attempt) beginNested(ctx context.Context) bool {
 	if at.Start = clock.Now(); !at.admitNested(at.Start) {
 		return false
 	}
-	at.limit.set(ctx, at.terms, time.Duration(at.record.Timeout.Load()))
-	at.counts = at.record.Shared.SendClassed(at.advice, at.class(), at.limit.reported(), 0, Spread(at.Start))
+	at.setLimit(ctx)
+	at.counts = at.record.Shared.SendClassed(at.advice, at.class(), at.reportedTimeout(), 0, Spread(at.Start))
 	if at.terms.LongLived() {
 		at.counts = at.counts.LongLived()
 	}
@@ -142,9 +143,10 @@ func (at *Attempt) class() criticality.Class {
 	return at.terms.Priority.Class
 }
 
-// set computes the time limit of an attempt. configured is the AttemptTimeout of its breaker.
-func (w *TimeLimit) set(ctx context.Context, t *attempts.Terms, configured time.Duration) {
-	if own := t.AttemptTimeout(configured); own > 0 {
+// setLimit computes the time limit of the attempt.
+func (at *Attempt) setLimit(ctx context.Context) {
+	w, t := &at.limit, at.terms
+	if own := t.AttemptTimeout(time.Duration(at.record.Timeout.Load())); own > 0 {
 		w.Timeout, w.CallerTimeout, w.Configured = own, own, true
 	} else if deadline, ok := ctx.Deadline(); ok {
 		*w = limitFromDeadline(deadline, t)
@@ -154,26 +156,26 @@ func (w *TimeLimit) set(ctx context.Context, t *attempts.Terms, configured time.
 }
 
 // limitFromDeadline returns the TimeLimit of an attempt that only its caller's deadline ends.
-func limitFromDeadline(deadline time.Time, t *attempts.Terms) TimeLimit {
+func limitFromDeadline(deadline time.Time, t *attempts.Terms) evidence.TimeLimit {
 	left := time.Until(deadline)
 	own, _ := t.EnclosingAttempt()
 	client := t.IsClientDeadline(deadline)
 	// If the enclosing attempt has only just begun, this call is all of it and inherits its
 	// timeout.
 	if own > 0 && left > own-min(own/10, 100*time.Millisecond) {
-		return TimeLimit{Timeout: own, Configured: true, CallerTimeout: own}
+		return evidence.TimeLimit{Timeout: own, Configured: true, CallerTimeout: own}
 	}
 	left = max(left, 100*time.Millisecond)
-	return TimeLimit{Timeout: min(left, 10*time.Second), Cancelled: client, Unset: client, CallerTimeout: left}
+	return evidence.TimeLimit{Timeout: min(left, 10*time.Second), Cancelled: client, Unset: client, CallerTimeout: left}
 }
 
-// reported returns the timeout against which an outcome counts as slow. A deadline that a client
+// reportedTimeout returns the timeout against which an outcome counts as slow. A deadline that a client
 // chose for its own request is not trusted for that.
-func (w *TimeLimit) reported() time.Duration {
-	if w.Cancelled {
+func (at *Attempt) reportedTimeout() time.Duration {
+	if at.limit.Cancelled {
 		return coord.DefaultAttemptTimeout
 	}
-	return w.Timeout
+	return at.limit.Timeout
 }
 
 // admit applies the cluster's advice to a retry, a spillover attempt or a restricted first attempt.
@@ -220,7 +222,7 @@ func ApplyAdvice(now time.Duration, e *upstream.Endpoint, a *model.Advice, r ups
 // acquireSlot takes a slot of the concurrency limit, or returns the refusal if none is free.
 func (at *Attempt) acquireSlot() error {
 	r, n, now := at.record, at.n, at.Start
-	as := upstream.Request{UserHash: at.terms.UserHash(), Retry: n > First, Diverted: n == Diverted, Queued: at.Queued, Probe: at.shared, Ahead: int(at.Ahead), OnlyEndpoint: (r.Indispensable() || r.Standalone) && !r.abandoned(), Lenient: r.Standalone, Timeout: at.limit.CallerTimeout, TimeoutFromClient: at.limit.Cancelled, TimeoutUnset: at.limit.Unset, Spread: Spread(now)}
+	as := upstream.Request{UserHash: at.terms.UserHash(), Retry: n > First, Diverted: n == Diverted, Queued: at.Queued, Probe: at.shared, Ahead: int(at.Ahead), OnlyEndpoint: (r.Indispensable() || r.Standalone) && !r.Evidence.Abandoned(), Lenient: r.Standalone, Timeout: at.limit.CallerTimeout, TimeoutFromClient: at.limit.Cancelled, TimeoutUnset: at.limit.Unset, Spread: Spread(now)}
 	if n <= First {
 		as.Class = at.terms.Priority.Class
 	}
@@ -251,12 +253,10 @@ func (r *Record) Reject(ctx context.Context, t *attempts.Terms, err error) {
 }
 
 // Bypass takes the place of Begin for an attempt that its group rejects with err, because another
-// endpoint is healthier. It counts like a rejection by the breaker, and returns err, which must be
-// new, with the last error added.
+// endpoint is healthier. It counts like a rejection by the breaker, and returns err.
 func (at *Attempt) Bypass(ctx context.Context, t *attempts.Terms, r *Record, n int, err error) error {
 	at.record, at.terms, at.n, at.Start = r, t, uint8(min(uint(n), 2)), clock.Now()
-	r.AddLastError(err)
-	r.bypassedAt.Store(int64(at.Start))
+	r.Evidence.Bypassed(at.Start)
 	if n == First && !at.Queued {
 		r.Shared.Bypassed(at.class(), Spread(at.Start))
 	}
@@ -288,7 +288,7 @@ func (at *Attempt) reportRefusal(ctx context.Context, refusal error) {
 		return
 	}
 	if at.limit.Timeout == 0 {
-		at.limit.set(ctx, at.terms, time.Duration(at.record.Timeout.Load()))
+		at.setLimit(ctx)
 	}
 	at.record.Refused(ctx, refusal, at.terms.Request(), at.limit.Timeout)
 }
@@ -340,7 +340,7 @@ func (at *Attempt) End(ctx context.Context, result *attempts.Result) {
 	if at.restricted || at.borrows {
 		at.endNesting(err)
 	}
-	if err != nil || took >= attempts.MinDownstreamWait || r.Classifies || r.Unreached() || at.terms.Request() != nil {
+	if err != nil || took >= attempts.MinDownstreamWait || r.Classifies || r.Evidence.Unreached() || at.terms.Request() != nil {
 		at.judge(ctx, result)
 		took = at.Took
 	}
@@ -351,13 +351,16 @@ func (at *Attempt) End(ctx context.Context, result *attempts.Result) {
 		}
 		at.release()
 	}
+	if r.Evidence.Troubled() && (err == nil || at.Outcome.Failed()) {
+		at.Outcome = r.Evidence.Settle(at.Ended, at.Outcome)
+	}
 	if at.Outcome != model.Success {
 		at.count(result)
 		return
 	}
 	// This is count, inlined for a success. Calling it would add 4% to a healthy call.
 	at.counted = true
-	at.record.Streak.Add(model.Success)
+	r.Evidence.Add(at.Ended, model.Success, 0)
 	at.counts.End(model.Success, at.Took)
 	if shared := at.record.Shared; !shared.ReleaseFast(at.slot, at.Took) {
 		shared.Release(at.Ended, at.slot, model.Success, at.Took, at.limit.Known())
@@ -365,8 +368,7 @@ func (at *Attempt) End(ctx context.Context, result *attempts.Result) {
 	if at.pass != nil {
 		at.pass.Succeeded(Spread(at.Start))
 	}
-	at.record.Responses.Succeeded(at.Ended)
-	if !at.record.Latency.Warm() || Spread(at.Start)&15 == 0 {
+	if !r.Evidence.LatencyKnown() || Spread(at.Start)&15 == 0 {
 		at.recordLatency(ctx, took)
 	}
 }
@@ -384,7 +386,7 @@ func (at *Attempt) judge(ctx context.Context, result *attempts.Result) {
 		}
 		paused = lost > at.Took
 	}
-	if err == nil && !r.Classifies && !r.Unreached() {
+	if err == nil && !r.Classifies && !r.Evidence.Unreached() {
 		if request != nil {
 			request.Succeeded(r.Owner())
 		}
@@ -395,9 +397,11 @@ func (at *Attempt) judge(ctx context.Context, result *attempts.Result) {
 	if err != nil {
 		e.inspectCaller(ctx, at.terms)
 	}
-	o := r.Judge(e)
-	if at.Outcome = o; at.Own == nil && o != model.Success && o != model.Neutral && at.limit.Unset && !at.limit.Cancelled {
-		r.recordUntimedFailure(now, took, e.Ended, o == model.Slow)
+	at.Verdict = r.Judge(e)
+	o := at.Outcome
+	untimed := at.Own == nil && at.limit.Unset && !at.limit.Cancelled
+	if untimed && o.Failed() {
+		r.Evidence.AddUntimedFailure(now, took, e.Ended, o == model.Slow)
 	}
 	// A gateway timeout close to the caller's deadline comes from that deadline, not from a proxy's
 	// own.
@@ -418,7 +422,7 @@ func (at *Attempt) abandon() {
 	at.release()
 	at.endNesting(nil)
 	now := clock.Now()
-	at.record.Reached(true)
+	at.record.Evidence.Reached(now, true)
 	at.Outcome, at.Took, at.Ended = model.Failure, now-at.Start, now
 	at.count(new(attempts.Result))
 }
@@ -428,8 +432,8 @@ func (at *Attempt) abandon() {
 func (at *Attempt) count(result *attempts.Result) {
 	r, o, took := at.record, at.Outcome, at.Took
 	at.counted = true
-	r.Streak.Add(o)
-	if o != model.Neutral && result.Mark.Stalled {
+	r.Evidence.Add(at.Ended, o, result.Pause)
+	if o.Failed() && result.Mark.Stalled {
 		r.stalled.Store(true)
 	}
 	at.counts.End(o, took)
@@ -447,8 +451,7 @@ func (at *Attempt) recordLatency(ctx context.Context, took time.Duration) {
 	if t.LongPoll { // its duration is waiting time, not latency
 		return
 	}
-	r.Latency.Add(took)
-	r.Responses.AddLatency(took)
+	r.Evidence.AddLatency(took)
 	// Calls that override the timeout say nothing about the configured one.
 	if own := time.Duration(r.Timeout.Load()); own > 0 && own == t.AttemptTimeout(own) {
 		wait := time.Duration(0)

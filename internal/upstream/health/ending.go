@@ -6,16 +6,18 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
 // Ending describes how an attempt ended. The breaker classifies it.
 type Ending struct {
 	attempts.Result
 	Took     time.Duration
-	Paused   bool              // this process was paused for most of the attempt
-	Limit    TimeLimit         // how long the attempt was allowed to take
-	SlowFrom time.Duration     // of the advice under which it was sent
-	Request  *attempts.Request // the inbound request that it was made for, or nil
+	Paused   bool               // this process was paused for most of the attempt
+	Limit    evidence.TimeLimit // how long the attempt was allowed to take
+	SlowFrom time.Duration      // of the advice under which it was sent
+	Request  *attempts.Request  // the inbound request that it was made for, or nil
 
 	// The remaining fields describe the caller, and are false if the attempt succeeded.
 	Ended     bool // its context has ended
@@ -54,4 +56,10 @@ func (e *Ending) inspectCaller(ctx context.Context, t *attempts.Terms) {
 		streams := t.Stopwatch != nil && t.Stopwatch.Open.Load()
 		e.GaveUp = !t.LongPoll && (!e.HungUp || !streams && (!e.Cancelled || context.Cause(ctx) == context.Canceled))
 	}
+}
+
+// Verdict is how the breaker has classified an attempt.
+type Verdict struct {
+	Outcome  model.Outcome
+	Expected bool // the program has marked its error as neutral, so its call does not count as failed
 }

@@ -28,7 +28,7 @@ func (r *Record) LastError(now time.Duration) LastError {
 	if f == nil {
 		return LastError{}
 	}
-	return LastError{f.text, max(now-f.at, 0), f.hopeless && !r.Responses.SucceededWithin(now-f.at, now)}
+	return LastError{f.text, max(now-f.at, 0), f.hopeless && !r.Evidence.SucceededWithin(now-f.at, now)}
 }
 
 // failureResolution is for how long a recorded failure stands for later ones of the same sort.

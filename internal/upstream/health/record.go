@@ -11,15 +11,15 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
-	"github.com/murmuration-go/murmuration/internal/base/quantile"
 	"github.com/murmuration-go/murmuration/internal/limiter"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 	"github.com/murmuration-go/murmuration/internal/upstream"
+	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
-// Record is one breaker's health record of its endpoint. It is safe for concurrent use after Open.
+// Record connects a breaker with the evidence about its endpoint. It is safe for concurrent use after Open.
 //
 // A group creates the Record itself, and passes it to breaker.New as the Cluster. The breaker then
 // shares the group's reference to the service, and takes no further slot in the cluster.
@@ -38,21 +38,13 @@ type Record struct {
 	Breaker
 
 	OnlyEndpoint atomic.Bool // its group has no other endpoint
-	Streak       model.Streak
-	Latency      quantile.Median // of the attempts that succeed
-	Responses    ResponseTracker
-	Losses       Losses
+	Evidence     evidence.Record
 	nesting      nesting
 
 	stalled atomic.Bool // an attempt has timed out on a new connection, as only the HTTP transport can tell
 
-	lastFailure atomic.Pointer[failure]         // nil until an attempt has failed
-	untimed     atomic.Pointer[untimedFailures] // nil until an attempt without any timeout has failed
-
-	unreachedAt atomic.Int64 // when the last attempt failed to reach the endpoint; 0 if it did not fail
-	bypassedAt  atomic.Int64 // when a call last went to another endpoint without asking the breaker
-	cancelledAt atomic.Int64 // when a cancelled attempt last counted
-	renewedAt   atomic.Int64 // when an attempt was last asked to use a new connection
+	lastFailure atomic.Pointer[failure] // nil until an attempt has failed
+	renewedAt   atomic.Int64            // when an attempt was last asked to use a new connection
 }
 
 // Group gives a Record access to the other endpoints of its group.
@@ -73,12 +65,19 @@ type Breaker interface {
 	Enter(a *model.Advice, t *attempts.Terms, retry bool, now time.Duration) (p Pass, probe bool, refusal error)
 
 	// Judge classifies an attempt, and records any pushback or cause chain in its error.
-	Judge(Ending) model.Outcome
+	Judge(Ending) Verdict
+
+	// Broke classifies and counts a response that has failed after it began.
+	Broke(r attempts.Result, now time.Duration) model.Outcome
 
 	// ThrottleError returns the error for an attempt that the advice refuses, and LimitError the
 	// error for one that the concurrency limit refuses.
 	ThrottleError(a *model.Advice, c criticality.Class, retry bool) error
 	LimitError(now time.Duration, surge, retry bool) error
+
+	// BypassError returns the error for an attempt that its group sends elsewhere because of the given
+	// use. shared says that the shared circuit breaker is open.
+	BypassError(now time.Duration, use evidence.Use, shared bool) error
 
 	// Refused reports a refusal to the hook and to the inbound request, if there is one. timeout is
 	// how long the attempt could have taken.
@@ -90,8 +89,8 @@ type Breaker interface {
 	// Made reports whether this breaker created the rejection.
 	Made(rejection error) bool
 
-	// Accepts reports whether the breaker admits spillover attempts.
-	Accepts() bool
+	// StateAt returns the state in which a call would find the state machine.
+	StateAt(a *model.Advice, now time.Duration) string
 
 	// FailsFast reports whether the breaker was opened by attempts that could not connect, and no
 	// early probe has timed out since. A probe then costs almost nothing.
@@ -125,6 +124,19 @@ func (r *Record) CoordService(string) coord.Service { return r.Service }
 func (r *Record) Open(shared *upstream.Endpoint, b Breaker) {
 	r.Shared, r.Breaker = shared, b
 	r.User = shared.Join(b)
+	r.User.SetEvidence(&r.Evidence)
+}
+
+// Facts returns what the state of the endpoint depends on.
+func (r *Record) Facts(now time.Duration) evidence.Facts {
+	a := r.Advice()
+	return r.Shared.Facts(now, a, &r.Evidence, r.StateAt(a, now))
+}
+
+// Assess returns the state of the endpoint.
+func (r *Record) Assess(now time.Duration) evidence.State {
+	f := r.Facts(now)
+	return evidence.Assess(&f)
 }
 
 // Indispensable reports whether no other endpoint could take the calls, and the program has not
@@ -149,79 +161,14 @@ func (r *Record) HasCapacity(retry bool) bool {
 
 // AcceptsSpillover reports whether the endpoint would admit an attempt that failed or was refused
 // at the caller's preferred endpoint. It counts and reserves nothing.
-func (r *Record) AcceptsSpillover() bool { return r.HasCapacity(false) && r.Accepts() }
+func (r *Record) AcceptsSpillover() bool {
+	return r.HasCapacity(false) && r.Assess(clock.Now()).Accepts
+}
 
 // NoRetry returns the error for a retry that the concurrency limit refuses.
 func (r *Record) NoRetry() error { return r.LimitError(clock.Now(), false, true) }
 
-// BypassedAt returns when Attempt.Bypass was last called, or 0.
-func (r *Record) BypassedAt() time.Duration { return time.Duration(r.bypassedAt.Load()) }
-
-// Reached records whether an attempt reached the endpoint. It did not if the name does not resolve
-// or the connection was refused.
-func (r *Record) Reached(is bool) {
-	if !is {
-		r.unreachedAt.Store(int64(clock.Now()))
-	} else if r.Unreached() {
-		r.unreachedAt.Store(0)
-	}
-}
-
-// Unreached reports whether the last attempt did not reach the endpoint.
-func (r *Record) Unreached() bool { return r.unreachedAt.Load() != 0 }
-
-// RecentlyUnreached is Unreached limited to the last minute. After that the endpoint may be back,
-// and its recovery would go unnoticed if calls kept skipping it.
+// RecentlyUnreached is evidence.Record.RecentlyUnreached, and spares healthy calls the clock.
 func (r *Record) RecentlyUnreached() bool {
-	at := r.unreachedAt.Load()
-	return at != 0 && clock.Now()-time.Duration(at) < time.Minute
-}
-
-// Clean reports whether the last attempts reached the endpoint and succeeded.
-func (r *Record) Clean() bool { return r.Streak.Clean() && !r.Unreached() }
-
-// DuplicateCancel reports whether an attempt was cancelled so soon after the last counted
-// cancellation that no response was due in between. A user who closes a page with a dozen slow
-// charts is one event, not a dozen consecutive failures. This also keeps an untrusted client from
-// fabricating a streak of failures between two requests of other clients.
-//
-// After maxCancellations counted cancellations without a response in between, every cancellation
-// counts.
-func (r *Record) DuplicateCancel() bool {
-	if r.abandoned() {
-		return false
-	}
-	last, now := r.cancelledAt.Load(), int64(clock.Now())
-	if last != 0 && now-last < int64(r.Responses.Gap()) || !r.cancelledAt.CompareAndSwap(last, now) {
-		return true
-	}
-	r.Responses.cancellations.Add(1)
-	return false
-}
-
-// maxCancellations is how often callers must have cancelled overdue attempts, at separate times and
-// without any response in between, before the endpoint counts as unresponsive.
-const maxCancellations = 3
-
-// abandoned reports whether callers keep cancelling because the endpoint is unresponsive.
-func (r *Record) abandoned() bool { return r.Responses.cancellations.Load() >= maxCancellations }
-
-// Losses deduplicates lost connections to an endpoint. The zero Losses is ready to use, and safe
-// for concurrent use.
-type Losses struct{ at atomic.Int64 }
-
-// IsNew records that an attempt lost a connection that it had held since the given time. It returns
-// false if another attempt has reported a loss after that time. When a load balancer is replaced, a
-// dozen requests fail together, but they are one event and not a dozen consecutive failures. An
-// endpoint that loses every connection is still detected by the attempts that start later.
-func (l *Losses) IsNew(since time.Duration) bool {
-	for {
-		last := l.at.Load()
-		if last != 0 && since <= time.Duration(last) {
-			return false
-		}
-		if l.at.CompareAndSwap(last, int64(clock.Now())) {
-			return true
-		}
-	}
+	return r.Evidence.Unreached() && r.Evidence.RecentlyUnreached(clock.Now())
 }

@@ -1,4 +1,4 @@
-package health
+package evidence
 
 import (
 	"testing"
@@ -20,12 +20,12 @@ func TestCancelledWhileOthersSucceed(t *testing.T) {
 		{now - took/2, false, true},
 		{2 * now, true, true}, // by another clock
 	} {
-		var g ResponseTracker
+		var g Record
 		for range 200 {
 			g.AddLatency(usual)
 		}
 		if tc.answered > 0 {
-			g.Succeeded(tc.answered)
+			g.succeeded(tc.answered)
 		}
 		if overdue := g.Overdue(now, took, 0, TimeLimit{Timeout: time.Second, Cancelled: tc.cancelled}); overdue != tc.overdue {
 			t.Errorf("%+v: overdue %v", tc, overdue)
@@ -38,7 +38,7 @@ func TestCancelledWhileOthersSucceed(t *testing.T) {
 func TestStreakOfAbandonedAttempts(t *testing.T) {
 	const usual, patience = 200 * time.Millisecond, 230 * time.Millisecond
 	for _, w := range []TimeLimit{{Timeout: time.Second, Configured: true, Cancelled: true}, {Timeout: time.Second, Cancelled: true}, {Timeout: time.Second}} {
-		var g ResponseTracker
+		var g Record
 		for range 200 {
 			g.AddLatency(usual)
 		}
@@ -47,7 +47,7 @@ func TestStreakOfAbandonedAttempts(t *testing.T) {
 				t.Errorf("%+v: the %d. in a row is overdue: %v", w, i+1, overdue)
 			}
 		}
-		if g.Succeeded(0); g.Overdue(0, patience, 0, w) {
+		if g.succeeded(0); g.Overdue(0, patience, 0, w) {
 			t.Errorf("%+v: there was an answer, and the next one is overdue", w)
 		}
 		if g.Overdue(0, usual/2, 0, w) {

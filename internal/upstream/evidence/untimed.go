@@ -1,11 +1,10 @@
-package health
+package evidence
 
 import (
 	"math"
 	"sync"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 )
 
@@ -23,13 +22,13 @@ type untimedFailures struct {
 	timeout, timeoutAt time.Duration // duration and time of the last one that timed out anyway; 0 if none
 }
 
-// recordUntimedFailure records a failed attempt that had no configured timeout. left reports that
+// AddUntimedFailure records a failed attempt that had no configured timeout. left reports that
 // its caller's context has ended.
-func (r *Record) recordUntimedFailure(now, took time.Duration, left, timedOut bool) {
+func (r *Record) AddUntimedFailure(now, took time.Duration, left, timedOut bool) {
 	h := syncutil.LoadOrInit(&r.untimed)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if r.Responses.SucceededWithin(now-h.at, now) {
+	if r.SucceededWithin(now-h.at, now) {
 		h.short = 0
 	}
 	if h.short, h.at = h.short+1, now; left && took >= minHang {
@@ -43,15 +42,15 @@ func (r *Record) recordUntimedFailure(now, took time.Duration, left, timedOut bo
 // ExpectedHang estimates from earlier attempts how long an attempt without a configured timeout
 // would block if it got no response. The function that makes the attempt may have a timeout of its
 // own. The result is 0 while such attempts end soon anyway, and math.MaxInt64 if no bound is known.
-func (r *Record) ExpectedHang() time.Duration {
-	h, now := r.untimed.Load(), clock.Now()
+func (r *Record) ExpectedHang(now time.Duration) time.Duration {
+	h := r.untimed.Load()
 	if h == nil {
 		return math.MaxInt64
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
-	case h.short >= shortStreak && !r.Responses.SucceededWithin(now-h.at, now):
+	case h.short >= shortStreak && !r.SucceededWithin(now-h.at, now):
 		return 0
 	case h.timeout > 0 && now-h.timeoutAt < observedTimeoutTTL:
 		return h.timeout

@@ -1,0 +1,94 @@
+package failover
+
+import (
+	"context"
+	"time"
+
+	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/balancer/probing"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
+)
+
+// This file is the one path by which the outcome of an attempt reaches the mechanisms of a group.
+
+// outcome is the outcome of an attempt, which the endpoint's breaker has classified and counted.
+type outcome struct {
+	model.Outcome
+	began, ended time.Duration
+	took         time.Duration // the part of that time which is the endpoint's latency
+	kind         probing.Kind
+	retry        bool // its call has been sent before
+	goesOn       bool // its call may go on at another endpoint
+	broke        bool // its response has failed after the call returned
+}
+
+// needsSuccesses reports whether publish would do anything with a success.
+func (t *target) needsSuccesses() bool {
+	g := t.group
+	return t.Evidence.Troubled() || t.pod != nil || g.detectsOutliers() || g.queue.Load() != nil || g.switcher != nil
+}
+
+// publish passes an outcome at t to routing, the active/passive switcher, outlier detection, the wait
+// queue and discovery. released is nil unless the queue has released the call for this attempt.
+func (t *target) publish(o *outcome, r *attempts.Result, released *waitqueue.Call) {
+	g := t.group
+	if t.hasOthers && (o.Outcome != model.Success || t.Evidence.Troubled()) {
+		t.Evidence.AddForRouting(o.began, o.ended, o.Outcome, probing.Failure{
+			Kind: o.kind, EndsCall: !o.goesOn, Broke: o.broke,
+			Opened: o.Failed() && t.State() != model.StateClosed, OwnRule: g.current().ownBreakerRule(),
+		})
+	}
+	if g.switcher != nil {
+		g.switcher.observe(t, o)
+	}
+	if t.outcomes != nil && g.detectsOutliers() { // nil until the table with t's siblings is published
+		t.outcomes.Add(o.Outcome, o.took)
+		if g.balancing.Load().outliers.Due(o.ended) {
+			g.detectOutliers(o.ended)
+		}
+	}
+	g.recordDownstreamFailure(t, r)
+	if g.releasesCalls(o.Outcome, r) {
+		g.reportSuccess(t, o.took, released)
+	}
+	if o.Outcome == model.Unproven {
+		g.shared.CallSucceeded()
+	}
+	if o.Outcome == model.Slow {
+		g.table.Load().find(t.Name).noteTimeout()
+	}
+	if t.pod != nil {
+		t.pod.recordAttempt(r)
+	}
+}
+
+// releasesCalls reports whether an outcome shows that waiting calls can be sent.
+func (g *Group) releasesCalls(o model.Outcome, r *attempts.Result) bool {
+	if r.Err == nil {
+		return !o.Failed()
+	}
+	// An error that makes its own call wait must not release others, whatever Classify says of it.
+	waitsForSwitch := g.switcher != nil && r.Kind == attempts.Unknown && r.Repeat
+	return o.Proper() && r.FromServer() && !waitsForSwitch
+}
+
+// Report counts a failure against an endpoint after the call has returned, for example when reading
+// the response body fails. The call then counts as one failure and no success, for the breaker, routing
+// and active/passive failover alike. Report does nothing if err is nil or neutral (see
+// breaker.Neutral), or if the group has no such endpoint.
+func (g *Group) Report(endpoint string, err error) {
+	t := g.table.Load().find(endpoint)
+	if t == nil || err == nil {
+		return
+	}
+	now := clock.Now()
+	r := attempts.Classify(context.Background(), err, false, nil)
+	t.publish(&outcome{Outcome: t.Broke(r, now), ended: now, broke: true}, &r, nil)
+	if breaker.DefaultClassify(err) == breaker.OutcomeFailure || r.Mark.Downstream || r.Mark.Expired {
+		g.shared.CallBroke()
+		g.notifyFailed(context.Background(), err)
+	}
+}

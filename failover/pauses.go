@@ -1,0 +1,50 @@
+package failover
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/call"
+)
+
+// requestedPauses has the end of each pause that an endpoint has asked of one call. It belongs to the
+// call, because a pause may concern only that call's customer.
+type requestedPauses map[*endpointStats]time.Duration
+
+// holds reports whether the pause that t has asked for is still running.
+func (p requestedPauses) holds(t *target) bool { return p != nil && p[t.endpointStats] > clock.Now() }
+
+// forbids reports whether the call must leave t to its pause, because another endpoint is free sooner.
+func (p requestedPauses) forbids(t *target) bool {
+	return p.holds(t) && p[t.endpointStats] > p.firstEnd()
+}
+
+func (p requestedPauses) firstEnd() time.Duration {
+	first := 2 * call.Forever
+	for _, end := range p {
+		first = min(first, end)
+	}
+	return first
+}
+
+// notePause records the pause that the current endpoint has asked for, and returns how long the call
+// must wait for the endpoint that is free first.
+func (l *retryLoop) notePause(ctx context.Context, pause time.Duration) time.Duration {
+	if l.pauses == nil {
+		l.pauses = requestedPauses{}
+	}
+	now := clock.Now()
+	l.pauses[l.at.endpointStats] = now + min(pause, call.Forever)
+
+	// If the call cannot wait for a fallback, its preferred endpoint may still come back in time.
+	_, allowed := l.Limits.Backoff.MinDelay(pause)
+	if !allowed || !call.HasTime(ctx, pause) {
+		if !l.IsPreferred(slices.Index(l.targets, l.at)) {
+			preferred := l.targets[l.Nearest()].endpointStats
+			l.pauses[preferred] = max(l.pauses[preferred], now)
+		}
+	}
+	return max(l.pauses.firstEnd()-now, 0)
+}

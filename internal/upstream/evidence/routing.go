@@ -1,0 +1,58 @@
+package evidence
+
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/balancer/probing"
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// This file has the evidence that matters only if calls could go to another endpoint.
+
+// AddForRouting records the outcome of an attempt that began at the given time, after its breaker has
+// counted it. Of f, a success needs only the Kind.
+func (r *Record) AddForRouting(began, now time.Duration, o model.Outcome, f probing.Failure) {
+	t := r.lockTrouble()
+	defer r.unlockTrouble(t, now)
+	t.strain.add(now, o)
+	switch {
+	case o == model.Success:
+		t.probes.Succeeded(began, f.Kind)
+	case o.Failed():
+		f.TimedOut = o == model.Slow
+		t.probes.Failed(now, f)
+	}
+}
+
+// AdmitsProbe reports whether a call may go to the endpoint although another one is healthy, and
+// whether that call is likely to time out. The other arguments are those of probing.Schedule.Follow.
+func (r *Record) AdmitsProbe(now time.Duration, k probing.Kind, a *model.Advice, sharedOpen bool, random func() float64) (admitted, unresponsive bool) {
+	t := r.lockTrouble()
+	defer r.unlockTrouble(t, now)
+	t.probes.Follow(now, a, sharedOpen, random)
+	lasted := t.breaks.endIfProven(now)
+	if lasted {
+		t.probes.Expedite()
+	}
+	return t.probes.Admits(now, k, a.FleetSize), t.probes.Unresponsive()
+}
+
+// Sent records that an attempt is being sent, which uses up a probe that is due.
+func (r *Record) Sent(now time.Duration) {
+	t := r.lockTrouble()
+	defer r.unlockTrouble(t, now)
+	t.probes.Sent(now)
+}
+
+// ExpediteProbe makes a probe due, because something other than a call suggests a recovery.
+func (r *Record) ExpediteProbe(now time.Duration) {
+	t := r.lockTrouble()
+	defer r.unlockTrouble(t, now)
+	t.probes.Expedite()
+}
+
+// Bypassed records that a call has gone to another endpoint without asking this one's breaker.
+func (r *Record) Bypassed(now time.Duration) { r.bypassedAt.Store(int64(now)) }
+
+// BypassedAt returns when Bypassed was last called, or 0.
+func (r *Record) BypassedAt() time.Duration { return time.Duration(r.bypassedAt.Load()) }

@@ -1,0 +1,144 @@
+package evidence
+
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/limiter"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+// Facts is everything that the state of an endpoint depends on.
+type Facts struct {
+	Summary
+	Now        time.Duration
+	Advice     *model.Advice // of the cluster and of operators
+	Breaker    string        // the state of the local circuit breaker
+	SharedOpen bool          // the shared circuit breaker is open, and applies to this process
+	Limiter    limiter.State
+
+	// These only refine State.Cause, so the request path leaves them out.
+	Ejected bool        // outlier detection has ejected the endpoint
+	Fault   model.Fault // for this reason
+	Streak  model.Cause // what a streak of failures in the counters of the whole process suggests
+}
+
+// State is the state of an endpoint, with its reason.
+type State struct {
+	model.Restriction
+	Cause model.Cause // what is wrong with it; never empty if calls avoid it
+	Use   Use
+
+	Accepts bool // its breakers and the advice admit all calls
+	Healthy bool // it can be expected to serve the calls of a failing endpoint
+	Carries bool // it can be expected to serve those of an endpoint that fails its health check
+}
+
+// Use says which new calls an endpoint gets while another one can take them.
+type Use uint8
+
+// The uses.
+const (
+	BySchedule Use = iota // all or, while it fails, those that may probe it
+	Forced                // those that an operator admits, whatever the evidence
+	FailsCheck            // none
+	Pausing               // none
+)
+
+// Assess returns the state of an endpoint.
+func Assess(f *Facts) State {
+	s := State{Use: use(f), Accepts: accepts(f)}
+	s.Restriction = f.Advice.Restriction(model.LocalState{
+		Breaker: f.Breaker, AdmitRatio: f.Limiter.AdmitRatio, Unresponsive: f.Limiter.NoRetry, InOutage: f.SharedOpen,
+	})
+	s.Cause = cause(f, &s.Restriction)
+	if s.Accepts && s.Use != Pausing {
+		s.Healthy = !f.Unwell && !f.RecentlyUnreached
+		s.Carries = carries(f)
+	}
+	return s
+}
+
+func use(f *Facts) Use {
+	switch {
+	case f.Advice.Overridden():
+		return Forced
+	case f.Pause == InPause:
+		return Pausing
+	case f.FailsCheck:
+		return FailsCheck
+	}
+	return BySchedule
+}
+
+func accepts(f *Facts) bool {
+	switch a := f.Advice; {
+	case a.Frozen:
+		return f.Breaker == model.StateClosed
+	case a.Outage.Down():
+		return false
+	case a.ReplacesBreaker():
+		return a.AdmitRatio == model.AdmitAll && a.Mode != coord.RetryNone
+	}
+	return f.Breaker != model.StateOpen
+}
+
+func carries(f *Facts) bool {
+	if f.FailsCheck || f.Strained {
+		return false
+	}
+	return f.Breaker == model.StateClosed || f.Limiter.InFlight == 0 // A half-open breaker admits one call.
+}
+
+// cause returns what is wrong with an endpoint. The first rule that applies decides. The numbers are
+// those of docs/how-it-works.md.
+func cause(f *Facts, r *model.Restriction) model.Cause {
+	a, limit := f.Advice, &f.Limiter
+	stalled := a.ReplacesBreaker() && a.AdmitRatio < model.AdmitAll && a.Evidence.Stalled()
+	switch {
+	case r.DecidedBy == model.SourceOperator && r.State != model.StateClosed: // 1. An operator restricts it.
+		return model.CauseOverride
+
+	case r.Shared && a.Outage.State == model.Failing: // 2. The shared breaker is open.
+		return model.CauseFailing
+	case r.Shared:
+		return model.CauseUnresponsive
+
+	case limit.Unresponsive && limit.Limit > 0, limit.NoRetry: // 3. Responses are missing.
+		return model.CauseUnresponsive
+
+	case limit.SpikeAdmitRatio > 0: // 4. This process throttles its own spike.
+		return model.CauseTrafficSpike
+
+	// 5. The cluster sees hardly any success, or the endpoint is an outlier.
+	case stalled && 2*a.Evidence.Silent >= a.Evidence.Failures, f.Ejected && f.Fault == model.FaultHangs:
+		return model.CauseUnresponsive
+	case f.Ejected && f.Fault == model.FaultSlow:
+		return model.CauseSlow
+	case stalled, f.Ejected:
+		return model.CauseFailing
+
+	case r.State == model.StateThrottled: // 6. The cluster or the concurrency limit sheds load.
+		return model.CauseOverloaded
+
+	case f.Streak != "": // 7. Attempts keep failing.
+		return f.Streak
+	case r.State == model.StateOpen:
+		return model.CauseFailing
+	case f.Bypassed != "":
+		return f.Bypassed
+
+	case f.Pause != NoPause: // 8. It throttles all requests.
+		return model.CauseThrottling
+
+	case f.FailsCheck: // 9. It fails its health check.
+		return model.CauseHealthCheck
+
+	case a.ReplacesBreaker() && a.Source == model.SourceCluster && a.Mode == coord.RetryNone: // 10. The cluster stops retries.
+		return model.CauseOverloaded
+	}
+	return ""
+}
+
+// SucceededWithin reports whether an attempt has succeeded within the last d.
+func (f *Facts) SucceededWithin(d time.Duration) bool { return within(d, f.LastSuccess, f.Now) }

@@ -1,0 +1,54 @@
+package evidence
+
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+const (
+	// An endpoint is strained once its score reaches strainedScore: after five lost attempts in a
+	// row, or if over a tenth keep being lost. Each proper response takes one point off.
+	lostScore     = 9
+	strainedScore = 5 * lostScore
+
+	// It stays so for minStrain, and twice as long each time that it fails again soon.
+	minStrain = 3 * time.Second
+	maxStrain = time.Minute
+)
+
+// strain tracks whether an endpoint can carry the calls of those that fail their health check. It ends
+// by time alone. A standby gets no calls that could end it, and the successes of a pod that has just
+// been relieved do not show that it could do without relief.
+type strain struct {
+	score         int
+	until, length time.Duration
+}
+
+func (s *strain) idle(now time.Duration) bool { return s.score == 0 && !s.recent(now) }
+
+func (s *strain) recent(now time.Duration) bool { return now < s.until+2*s.length }
+
+func (s *strain) add(now time.Duration, o model.Outcome) {
+	switch {
+	case o.Proper():
+		s.score = max(s.score-1, 0)
+	case o.Failed(), o == model.Paused:
+		s.score = min(s.score+lostScore, strainedScore)
+		if s.score == strainedScore {
+			s.begin(now)
+		}
+	}
+}
+
+func (s *strain) begin(now time.Duration) {
+	switch {
+	case now < s.until:
+		return
+	case s.recent(now):
+		s.length = min(2*s.length, maxStrain)
+	default:
+		s.length = minStrain
+	}
+	s.until = now + s.length
+}
