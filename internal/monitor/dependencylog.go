@@ -34,7 +34,10 @@ func (w *Watcher) logDependency(now time.Duration, e *Endpoint) {
 		}
 	}
 	for k, t := range w.dependencies {
-		if k.service == service && t.expire(now) {
+		if k.service != service {
+			continue
+		}
+		if t.expire(now) {
 			delete(w.dependencies, k)
 			w.log(slog.LevelDebug, "a service no longer reports that a downstream dependency fails",
 				slog.String("service", service), slog.String("because", k.chain), t.durationAttr())

@@ -32,8 +32,16 @@ const (
 
 // matches reports whether two diagnoses are so similar that the second needs no log line.
 func (t *diagnosis) matches(other *diagnosis) bool {
-	return (t.cause == other.cause || t.downstream) && t.spilled == other.spilled && t.downstream == other.downstream && slices.Equal(t.chain, other.chain) &&
-		(t.extent == other.extent || t.extent == 0 || other.extent == 0)
+	if t.spilled != other.spilled {
+		return false
+	}
+	if t.downstream != other.downstream || !slices.Equal(t.chain, other.chain) {
+		return false // The responsibility has moved.
+	}
+	if !t.downstream && t.cause != other.cause {
+		return false // The service itself fails in another way.
+	}
+	return t.extent == other.extent || t.extent == 0 || other.extent == 0
 }
 
 // extends reports whether t's cause chain continues the logged one to a dependency further
@@ -60,11 +68,14 @@ func (s *Service) diagnose() diagnosis {
 // diagnoseCause takes the cause from the status of the service, and adds whether a downstream
 // dependency is responsible.
 func (s *Service) diagnoseCause() diagnosis {
-	c, cause := &s.recent, s.status(clock.Now()).Cause
-	switch failures := c.timedOut + c.failed; {
+	c := &s.recent
+	cause := s.status(clock.Now()).Cause
+	failures := c.timedOut + c.failed
+	noNewEvidence := failures == 0 && !s.ejected || cause == ""
+	switch {
 	case s.spilled:
 		return diagnosis{spilled: true}
-	case s.lines > 0 && (failures == 0 && !s.ejected || cause == ""): // no attempt has provided new evidence
+	case s.lines > 0 && noNewEvidence:
 		return s.diagnosis
 	case s.responseChain != nil && 4*c.downstream >= failures: // calls that wait for the same dependency time out
 		return diagnosis{cause: cause, downstream: true, chain: s.responseChain}
@@ -108,8 +119,10 @@ func FaultPhrase(f model.Fault) string {
 
 // sentence describes what is wrong with a service, since when, and how many calls are affected.
 func (s *Service) sentence(w *Watcher, c *counts) string {
-	t, where, pod := &s.diagnosis, "", ""
-	state, since := "degraded", " since "+s.began.Format(timeOfDay)
+	t := &s.diagnosis
+	var where, pod string
+	state := "degraded"
+	since := " since " + s.began.Format(timeOfDay)
 	if t.cause != "" {
 		state = t.cause.String()
 	}

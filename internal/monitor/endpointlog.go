@@ -81,20 +81,27 @@ func (w *Watcher) LogEndpoint(now time.Duration, e *Endpoint, a *model.Advice) {
 
 // logRestriction logs when calls to an endpoint become restricted, and when the restriction ends.
 func (w *Watcher) logRestriction(now time.Duration, e *Endpoint, a *model.Advice) {
-	l, shadowLocal := Line{Level: slog.LevelDebug, Throttles: a.AdmitRatio < model.AdmitAll}, Line{}
+	l := Line{Level: slog.LevelDebug, Throttles: a.AdmitRatio < model.AdmitAll}
+	var shadowLocal Line
 	if spike := e.LimiterState(now).SpikeAdmitRatio; spike > 0 {
 		l.Message = "this process throttles a spike in its own traffic to an endpoint"
-		l.Attrs, l.Warn = []slog.Attr{slog.Float64("keeps_to", spike)}, true
+		l.Attrs = []slog.Attr{slog.Float64("keeps_to", spike)}
+		l.Warn = true
 	}
 	switch {
 	case w.Cluster != nil:
 		l, shadowLocal = w.Cluster.Lines(now, e.Endpoint, a, l, e.history != nil && e.history.restriction.logged)
 	case l.Message != "":
 	case l.Throttles:
-		l.Message, l.Advice = LocalThrottleMessage, a
-	case e.Breaker() != "closed" && w.at.Sub(e.ensureHistory().incidents.Began()) >= localBreakerLogDelay:
-		v := localEvidence(e, e.history.incidents.Began())
-		l.Message, l.Attrs = "the local circuit breaker of an endpoint is open", countAttrs(&v)
+		l.Message = LocalThrottleMessage
+		l.Advice = a
+	case e.Breaker() != "closed":
+		began := e.ensureHistory().incidents.Began()
+		if w.at.Sub(began) >= localBreakerLogDelay {
+			v := localEvidence(e, began)
+			l.Message = "the local circuit breaker of an endpoint is open"
+			l.Attrs = countAttrs(&v)
+		}
 	}
 	if l.Message != "" {
 		l.Attrs = append(l.Attrs, causeAttrs(now, e)...)
@@ -108,23 +115,37 @@ func (w *Watcher) logRestriction(now time.Duration, e *Endpoint, a *model.Advice
 // logTransition logs l if it begins the period t or makes it more severe, and logs the end of the
 // period.
 func (w *Watcher) logTransition(now time.Duration, e *Endpoint, t *logPeriod, l *Line) {
-	switch ongoing := t.logged && now-t.last < IdleTimeout; {
-	case l.Message == "":
-		if (t.local || !l.Unconfirmed) && t.expire(now) {
+	if l.Message == "" {
+		if l.Unconfirmed && !t.local {
+			return // The cluster's restriction may still be in force.
+		}
+		if t.expire(now) {
 			w.log(l.Level, "calls to an endpoint are no longer restricted", append(e.attrs(t.durationAttr()), l.Attrs...)...)
 		}
-	case ongoing && (t.throttles || !l.Throttles || !w.restrictionLimit.Allow()):
+		return
+	}
+	ongoing := t.logged && now-t.last < IdleTimeout
+	if ongoing {
 		t.last = now
-	case ongoing || w.restrictionLimit.Allow(): // a new restriction, or one that extends from retries to first attempts
-		if !ongoing {
-			t.since = now
+		extendsToFirstAttempts := l.Throttles && !t.throttles
+		if !extendsToFirstAttempts {
+			return
 		}
-		t.logged, t.last, t.throttles, t.local = true, now, l.Throttles, l.Local
-		if l.Warn && e.Service.allowWarning(w.at) {
+	}
+	if !w.restrictionLimit.Allow() {
+		return
+	}
+	if !ongoing {
+		*t = logPeriod{logged: true, since: now, last: now}
+	}
+	t.throttles = l.Throttles
+	t.local = l.Local
+	if l.Warn {
+		if e.Service.allowWarning(w.at) {
 			l.Level = slog.LevelWarn
 		}
-		w.log(l.Level, l.Message, slices.Concat(e.attrs(), restrictionAttrs(l.Advice), l.Attrs)...)
 	}
+	w.log(l.Level, l.Message, slices.Concat(e.attrs(), restrictionAttrs(l.Advice), l.Attrs)...)
 }
 
 // attrs returns log attributes that identify the endpoint, followed by more.
@@ -150,12 +171,18 @@ func (w *Watcher) logEjection(now time.Duration, e *Endpoint) {
 	if a.Share == 0 && e.history == nil {
 		return
 	}
-	switch t := &e.ensureHistory().ejection; {
-	case a.Share == 0 && t.expire(now):
-		w.log(slog.LevelDebug, "an endpoint is no longer ejected", e.attrs(t.durationAttr())...)
+	t := &e.ensureHistory().ejection
+	switch {
+	case a.Share == 0:
+		if t.expire(now) {
+			w.log(slog.LevelDebug, "an endpoint is no longer ejected", e.attrs(t.durationAttr())...)
+		}
 	case a.Share > 0 && t.logged:
 		t.last = now
-	case a.Share > 0 && reportable(&a) && w.ejectionLimit.Allow():
+	case a.Share > 0 && reportable(&a):
+		if !w.ejectionLimit.Allow() {
+			return
+		}
 		*t = logPeriod{logged: true, since: now - a.Age, last: now}
 		attrs := []slog.Attr{slog.String("fault", a.Fault.String()), slog.String("decided_by", a.Source.String())}
 		if a.Source == model.SourceCluster && a.Evidence.Outcomes > 0 { // an unresponsive pod may have no outcomes
@@ -199,8 +226,14 @@ func countAttrs(e *model.Evidence) (all []slog.Attr) {
 // was replaced.
 func (w *Watcher) Release(e *Endpoint) {
 	w.End(e)
-	if p := e.history; p != nil && (p.restriction.logged || p.shadowLocal.logged || p.ejection.logged) {
+	p := e.history
+	if p == nil {
+		return
+	}
+	if p.restriction.logged || p.shadowLocal.logged || p.ejection.logged {
 		w.log(slog.LevelDebug, "this process no longer uses an endpoint that was restricted or ejected", e.attrs()...)
-		p.restriction, p.shadowLocal, p.ejection = logPeriod{}, logPeriod{}, logPeriod{}
+		p.restriction = logPeriod{}
+		p.shadowLocal = logPeriod{}
+		p.ejection = logPeriod{}
 	}
 }

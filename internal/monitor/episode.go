@@ -99,6 +99,12 @@ func (s *Service) ensureProblem() *problem {
 	return s.problem
 }
 
+// recentlyReported reports whether a logged episode has ended, or a warning about an endpoint was
+// logged, within the last flapPeriod.
+func (p *problem) recentlyReported(now time.Time) bool {
+	return now.Sub(p.ended) < flapPeriod || now.Sub(p.warned) < flapPeriod
+}
+
 // problemLogged reports whether the start of an episode has been logged, and its end has not.
 func (s *Service) problemLogged() bool { return s.problem != nil && s.ticks > 0 && s.lines > 0 }
 
@@ -106,7 +112,8 @@ func (s *Service) problemLogged() bool { return s.problem != nil && s.ticks > 0 
 // service share one warning per flapPeriod. There is none during a logged episode of the service,
 // or within flapPeriod after it.
 func (s *Service) allowWarning(now time.Time) bool {
-	if x := s.ensureProblem(); s.problemLogged() || now.Sub(x.ended) < flapPeriod || now.Sub(x.warned) < flapPeriod {
+	s.ensureProblem()
+	if s.problemLogged() || s.recentlyReported(now) {
 		return false
 	}
 	s.warned = now
@@ -118,16 +125,22 @@ func (s *Service) resetCensus(now time.Time) {
 	clear(s.responseChains)
 	clear(s.gossipChains)
 	s.census = census{responseChains: s.responseChains, gossipChains: s.gossipChains}
-	if s.ticks == 0 && !s.awaitingPods && s.unlogged.idle(now) && now.Sub(s.ended) >= flapPeriod && now.Sub(s.warned) >= flapPeriod {
+	if s.ticks > 0 || s.awaitingPods {
+		return // The service has not fully recovered.
+	}
+	if s.unlogged.idle(now) && !s.recentlyReported(now) {
 		s.problem = nil
 	}
 }
 
 // advance updates the service's episode with the census of one tick, and logs any transition.
 func (s *Service) advance(w *Watcher) {
-	s.responseChain, s.gossipChain = AgreedChain(s.responseChains, minAffectedCalls), AgreedChain(s.gossipChains, uint64(s.affectedPods+1)/2)
+	s.responseChain = AgreedChain(s.responseChains, minAffectedCalls)
+	s.gossipChain = AgreedChain(s.gossipChains, uint64(s.affectedPods+1)/2)
 	status := s.status(clock.Now())
-	s.tick.ok, s.tick.calls.Succeeded, s.spilled = s.ok, s.succeeded, spilled(status)
+	s.tick.ok = s.ok
+	s.tick.calls.Succeeded = s.succeeded
+	s.spilled = spilled(status)
 	s.unlogged.add(s.tick.calls, w.before)
 	if s.awaitingPods && s.down == 0 && s.all > 0 {
 		s.awaitingPods = false
@@ -138,16 +151,20 @@ func (s *Service) advance(w *Watcher) {
 		ticksToRecover = flappingRecoveryTicks
 	}
 	fails := s.spilled || s.tick.significant(max(s.tick.timedOut+s.tick.failed+s.tick.calls.Rejected, s.tick.calls.Failed)+s.tick.calls.Waited)
-	switch bad := fails || s.ejected && (s.ticks == 0 || !s.widespread); {
+	// A widespread episode ends when calls succeed again, even if some pods are still ejected.
+	ejectionCounts := s.ejected && (s.ticks == 0 || !s.widespread)
+	switch bad := fails || ejectionCounts; {
 	case bad && s.ticks == 0:
 		if !fails && w.at.Sub(s.ended) < flapPeriod { // ejected pods are being restored gradually after an episode
 			return
 		}
-		s.episode, s.widespread = episode{began: w.before, last: w.at}, false
+		s.episode = episode{began: w.before, last: w.at}
+		s.widespread = false
 	case s.ticks == 0:
 		return
 	case bad:
-		s.healthyTicks, s.last = 0, w.at
+		s.healthyTicks = 0
+		s.last = w.at
 	case s.tick.ok > 0:
 		s.healthyTicks++
 	}
@@ -167,10 +184,16 @@ func (s *Service) advance(w *Watcher) {
 	switch {
 	case s.healthyTicks >= ticksToRecover, w.at.Sub(s.last) >= IdleTimeout:
 		s.endEpisode(w)
-	case s.lines == 0 && (s.healthyTicks > 0 || !s.worthLogging(w, &is) || !w.restrictionLimit.Allow()):
-	case s.lines == 0, s.changedTicks >= relogAfterTicks && s.lines < maxLinesPerEpisode, s.changedTicks >= logAfterTicks && is.extends(&s.diagnosis):
-		s.lines, s.diagnosis, s.changedTicks, s.awaitingPods = s.lines+1, is, 0, false
-		s.logProblem(w)
+	case s.lines == 0:
+		if s.healthyTicks > 0 || !s.worthLogging(w, &is) {
+			return
+		}
+		if w.restrictionLimit.Allow() {
+			s.logNewDiagnosis(w, is)
+		}
+	case s.changedTicks >= relogAfterTicks && s.lines < maxLinesPerEpisode,
+		s.changedTicks >= logAfterTicks && is.extends(&s.diagnosis):
+		s.logNewDiagnosis(w, is)
 	case !s.loggedFailing && status.Impact == model.ImpactFailing && s.recent.calls.Failed >= minAffectedCalls:
 		s.logProblem(w)
 	}
@@ -188,8 +211,23 @@ func (s *Service) worthLogging(w *Watcher, is *diagnosis) bool {
 	if is.chain == nil && (is.downstream || s.recent.timedOut > 0) {
 		least = logUnattributedAfterTicks
 	}
-	lost := s.sum.affected()
-	return s.ticks >= least && (lost >= minAffectedCalls && s.sum.significant(lost) || s.spilled) || s.ticks >= logEjectionAfterTicks && s.ejected && w.at.Sub(s.ended) >= flapPeriod
+	affectsCallers := s.sum.manyAffected() || s.spilled
+	if affectsCallers && s.ticks >= least {
+		return true
+	}
+	if w.at.Sub(s.ended) < flapPeriod {
+		return false // Ejected pods are restored gradually after an episode.
+	}
+	return s.ejected && s.ticks >= logEjectionAfterTicks
+}
+
+// logNewDiagnosis replaces the diagnosis of the episode, and logs it.
+func (s *Service) logNewDiagnosis(w *Watcher, is diagnosis) {
+	s.lines++
+	s.diagnosis = is
+	s.changedTicks = 0
+	s.awaitingPods = false
+	s.logProblem(w)
 }
 
 // logProblem logs the current diagnosis as a warning, and publishes its cause chain.
@@ -207,12 +245,14 @@ func (s *Service) logProblem(w *Watcher) {
 	w.log(slog.LevelWarn, text, s.attrs(&s.recent, slog.Int("pods", s.pods), slog.Int("bad", s.bad),
 		slog.String("impact", string(st.Impact)), slog.String("cause", string(st.Cause)), slog.String("decided_by", st.DecidedBy.String()))...)
 	s.unlogged.logged(s.recent.calls.Failed, w.at)
-	s.recent, s.loggedFailing = counts{}, s.loggedFailing || st.Impact == model.ImpactFailing
+	s.recent = counts{}
+	s.loggedFailing = s.loggedFailing || st.Impact == model.ImpactFailing
 }
 
 // endEpisode ends the episode, and logs its cost if its start was logged.
 func (s *Service) endEpisode(w *Watcher) {
-	if s.ticks = 0; s.lines == 0 {
+	s.ticks = 0
+	if s.lines == 0 {
 		return
 	}
 	s.ended = w.at
@@ -222,7 +262,8 @@ func (s *Service) endEpisode(w *Watcher) {
 		what = " has not been called for a minute. From "
 	}
 	text := s.Name() + what + s.began.Format(timeOfDay) + " to " + s.last.Format(timeOfDay) + " " + lostCalls(&s.cost.calls)
-	if s.awaitingPods = s.healthyTicks > 0 && !s.diagnosis.downstream && s.down > 0; s.awaitingPods {
+	s.awaitingPods = s.healthyTicks > 0 && !s.diagnosis.downstream && s.down > 0
+	if s.awaitingPods {
 		text += fmt.Sprintf(". No response yet from %d of %d pods", s.down, s.all)
 	}
 	w.log(slog.LevelInfo, text, s.attrs(&s.cost, slog.Duration("after", s.last.Sub(s.began).Round(time.Second)))...)

@@ -27,7 +27,8 @@ type unloggedCalls struct {
 // add counts the calls of a tick that began at the given time.
 func (u *unloggedCalls) add(d model.CallCounts, began time.Time) {
 	if u.Failed == 0 {
-		u.CallCounts, u.since = model.CallCounts{}, began
+		u.CallCounts = model.CallCounts{}
+		u.since = began
 	}
 	u.Add(d)
 }

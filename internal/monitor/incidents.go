@@ -13,7 +13,8 @@ import (
 
 // Track passes the endpoint's state and counters for this tick to its incident tracker.
 func (w *Watcher) Track(e *Endpoint, sample *model.Sample) {
-	now, was := clock.Now(), e.Totals
+	now := clock.Now()
+	was := e.Totals
 	e.Totals = sample.Totals
 	e.countTimeouts(now, &was)
 	seen := incident.Observation{
@@ -21,7 +22,8 @@ func (w *Watcher) Track(e *Endpoint, sample *model.Sample) {
 		Counters: incident.Counters{Totals: sample.Totals, Tally: e.Tally(), Denied: sample.Flow.Denied},
 	}
 	if e.WatchOnly() {
-		seen.Shadow, seen.ThrottlesLocally = true, e.WouldReject(now)
+		seen.Shadow = true
+		seen.ThrottlesLocally = e.WouldReject(now)
 	} else if w.Cluster != nil {
 		seen = w.Cluster.Observe(now, e.Endpoint, seen)
 	}
@@ -34,8 +36,10 @@ func (w *Watcher) Track(e *Endpoint, sample *model.Sample) {
 	}
 	p := e.ensureHistory()
 	b, _ := e.Service.Budget()
-	seen.Borrowed, seen.ServiceCalls = b.Borrowed, calls
-	if seen.Status = e.Status(now); seen.Status.Cause != "" {
+	seen.Borrowed = b.Borrowed
+	seen.ServiceCalls = calls
+	seen.Status = e.Status(now)
+	if seen.Status.Cause != "" {
 		seen.Serving = e.Service.status(now).Serving
 	}
 	if p.incidents == nil { // all other counters were zero, because the endpoint was quiet
@@ -70,7 +74,11 @@ func (w *Watcher) Ongoing(e *Endpoint) *incident.Record {
 
 // complete fills in the fields of a record that the tracker does not know.
 func (w *Watcher) complete(e *Endpoint, r *incident.Record) {
-	r.Member, r.Zone, r.Alone, r.Service, r.Endpoint = w.Member.Name, w.Zone, w.Cluster == nil, e.Service.Name(), e.Name()
+	r.Member = w.Member.Name
+	r.Zone = w.Zone
+	r.Alone = w.Cluster == nil
+	r.Service = e.Service.Name()
+	r.Endpoint = e.Name()
 	if r.Evidence == (model.Evidence{}) {
 		r.Evidence = localEvidence(e, r.Began)
 	}
@@ -108,7 +116,11 @@ func (w *Watcher) emit(e *Endpoint, r *incident.Record) {
 func localEvidence(e *Endpoint, since time.Time) model.Evidence {
 	all := e.Log().Decisions()
 	i := slices.IndexFunc(all, func(d model.Decision) bool {
-		return d.Endpoint == e.Name() && d.Source == model.SourceLocal && (d.State == "open" || d.State == "dimmed") && !d.At.Before(since)
+		if d.Endpoint != e.Name() || d.At.Before(since) {
+			return false
+		}
+		restricts := d.State == "open" || d.State == "dimmed"
+		return restricts && d.Source == model.SourceLocal
 	})
 	if i < 0 {
 		return model.Evidence{}

@@ -27,13 +27,18 @@ type attempts struct{ ok, unsuccessful uint32 }
 
 // read returns the outcomes of the endpoint's attempts since the last tick.
 func (e *Endpoint) read() counts {
-	n, t, tally, downstream := &e.outcomes, &e.Totals, e.Tally(), e.DownstreamFailures()
+	n := &e.outcomes
+	t := &e.Totals
+	tally := e.Tally()
+	downstream := e.DownstreamFailures()
 	unsent := tally.Refused + tally.ByBreaker - min(tally.Diverted, tally.Refused)
-	is, was := reading{uint32(t.OK), uint32(t.FailSlow), uint32(t.FailFast + downstream), uint32(unsent), uint32(downstream)}, n.was
+	is := reading{uint32(t.OK), uint32(t.FailSlow), uint32(t.FailFast + downstream), uint32(unsent), uint32(downstream)}
+	was := n.was
 	if !n.known {
 		was = is
 	}
-	n.known, n.was = true, is
+	n.known = true
+	n.was = is
 	// A call is counted as refused before it is counted as diverted, so unsent may decrease.
 	more := func(is, was uint32) uint64 { return uint64(max(int32(is-was), 0)) }
 	return counts{ok: more(is.ok, was.ok), timedOut: more(is.timedOut, was.timedOut), failed: more(is.failed, was.failed),
@@ -52,12 +57,14 @@ func (e *Endpoint) recordTick(d *counts) (since counts) {
 			since.add(counts{ok: uint64(c.ok), failed: uint64(c.unsuccessful)})
 		}
 	}
-	if n.last = (attempts{uint32(d.ok), uint32(d.unsuccessful())}); n.last != (attempts{}) {
+	n.last = attempts{uint32(d.ok), uint32(d.unsuccessful())}
+	if n.last != (attempts{}) {
 		n.calledTicks = podRecentTicks
 	} else if n.calledTicks > 0 {
 		n.calledTicks--
 	}
-	if n.successes = uint8(min(uint64(n.successes)+d.ok, recoveredAfter)); d.unsuccessful() > 0 {
+	n.successes = uint8(min(uint64(n.successes)+d.ok, recoveredAfter))
+	if d.unsuccessful() > 0 {
 		n.successes = 0
 	}
 	return since
@@ -73,12 +80,15 @@ func (w *Watcher) beginService(now time.Duration, s *Service) {
 	if d.Failed+d.Waited > 0 {
 		s.ensureProblem().tick.calls = d
 	}
-	s.listed, s.observed, s.succeeded = true, true, d.Succeeded
+	s.listed = true
+	s.observed = true
+	s.succeeded = d.Succeeded
 }
 
 // observe adds an endpoint's outcomes in this tick to the census of its service.
 func (w *Watcher) observe(now time.Duration, e *Endpoint) {
-	s, n := e.Service, &e.outcomes
+	s := e.Service
+	n := &e.outcomes
 	if !s.observed {
 		w.beginService(now, s)
 	}
@@ -89,7 +99,8 @@ func (w *Watcher) observe(now time.Duration, e *Endpoint) {
 	s.observeUse(w.at, e)
 	d := e.read()
 	since := e.recordTick(&d)
-	if s.ok += d.ok; d.ok > 0 {
+	s.ok += d.ok
+	if d.ok > 0 {
 		s.everSucceeded = true
 	}
 	if d != (counts{ok: d.ok}) {
@@ -99,7 +110,8 @@ func (w *Watcher) observe(now time.Duration, e *Endpoint) {
 		return
 	}
 	s.all++
-	if n.down = d.ok == 0 && (n.down || d.timedOut+d.failed > 0); n.down {
+	n.down = d.ok == 0 && (n.down || d.timedOut+d.failed > 0)
+	if n.down {
 		s.ensureProblem().down++
 	}
 	for _, b := range e.Causes(now) {
@@ -109,10 +121,13 @@ func (w *Watcher) observe(now time.Duration, e *Endpoint) {
 	if a.Share == 0 { // the cluster may eject a pod before this process has seen it fail
 		n.successes = 0
 	}
-	ejected := a.Share > .5 && reportable(&a) && (a.Fault == model.FaultSlow || n.successes < recoveredAfter)
+	recovered := a.Fault != model.FaultSlow && n.successes >= recoveredAfter
+	ejected := a.Share > 0.5 && reportable(&a) && !recovered
 	if ejected || since.unsuccessful() > since.ok {
 		x := s.ensureProblem()
-		x.bad, x.worst, x.ejected = x.bad+1, e, x.ejected || ejected
+		x.bad++
+		x.worst = e
+		x.ejected = x.ejected || ejected
 	}
 	if since.significant(since.unsuccessful()) {
 		s.ensureProblem().affectedPods++

@@ -21,7 +21,8 @@ type podChanges struct {
 
 // observeUse records whether an endpoint has come into use or gone out of use.
 func (s *Service) observeUse(at time.Time, e *Endpoint) {
-	n, used := &e.outcomes, e.InUse()
+	n := &e.outcomes
+	used := e.InUse()
 	if used == (n.known && !n.left) {
 		return
 	}
@@ -43,7 +44,8 @@ func (s *Service) observeUse(at time.Time, e *Endpoint) {
 		}
 		m.added++
 	} else {
-		m.present, m.removed = m.present-1, m.removed+1
+		m.present--
+		m.removed++
 	}
 	m.last = at
 }

@@ -20,7 +20,11 @@ type counts struct {
 }
 
 func (c *counts) add(d counts) {
-	c.ok, c.timedOut, c.failed, c.unsent, c.downstream = c.ok+d.ok, c.timedOut+d.timedOut, c.failed+d.failed, c.unsent+d.unsent, c.downstream+d.downstream
+	c.ok += d.ok
+	c.timedOut += d.timedOut
+	c.failed += d.failed
+	c.unsent += d.unsent
+	c.downstream += d.downstream
 	c.calls.Add(d.calls)
 }
 
@@ -41,6 +45,13 @@ func (c *counts) affected() uint64 {
 // report.
 func (c *counts) significant(n uint64) bool {
 	return n > 0 && float64(n) >= minAffectedFraction*float64(c.ok+n)
+}
+
+// manyAffected reports whether both the number and the fraction of affected calls are large enough
+// to report.
+func (c *counts) manyAffected() bool {
+	n := c.affected()
+	return n >= minAffectedCalls && c.significant(n)
 }
 
 // Service is a service in use, together with a Watcher's state for it. Its endpoints share it.
@@ -74,7 +85,9 @@ func (s *Service) countCalls(tick uint16, now time.Duration) (before, calls mode
 	if !s.callsKnown || s.callsTick != tick {
 		s.callsBefore = s.calls
 	}
-	s.calls, s.callsTick, s.callsKnown = calls, tick, true
+	s.calls = calls
+	s.callsTick = tick
+	s.callsKnown = true
 	return s.callsBefore, calls
 }
 
@@ -102,14 +115,19 @@ func (w *Watcher) finishTick() {
 		}
 		if s.problem != nil {
 			s.advance(w)
-			if s.unlogged.due(w.at) && w.failureLimit.Allow() {
-				s.logFailures(w)
+			if s.unlogged.due(w.at) {
+				if w.failureLimit.Allow() {
+					s.logFailures(w)
+				}
 			}
 			s.resetCensus(w.at)
 		}
 		s.changes.log(w, s.Name())
 		w.logUnsuitableTimeout(s)
-		s.observed, s.ok, s.all, s.pods = false, 0, 0, 0
+		s.observed = false
+		s.ok = 0
+		s.all = 0
+		s.pods = 0
 	}
 	w.services = slices.DeleteFunc(w.services, func(s *Service) bool { return !s.listed })
 }
@@ -129,7 +147,10 @@ func (w *Watcher) FailingDependency() (chain string) {
 		if s.problem == nil || s.ticks < logAfterTicks || !s.widespread {
 			continue
 		}
-		if lost := s.sum.affected(); lost >= minAffectedCalls && s.sum.significant(lost) && (worst == nil || lost > worst.sum.affected()) {
+		if !s.sum.manyAffected() {
+			continue
+		}
+		if worst == nil || s.sum.affected() > worst.sum.affected() {
 			worst = s
 		}
 	}

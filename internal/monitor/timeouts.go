@@ -37,7 +37,8 @@ func (e *Endpoint) countTimeouts(now time.Duration, was *model.Totals) {
 		if v.attempts == 0 {
 			v.since = now
 		}
-		v.attempts, v.last = v.attempts+is.FailSlow-was.FailSlow, now
+		v.attempts += is.FailSlow - was.FailSlow
+		v.last = now
 	}
 }
 
@@ -46,11 +47,24 @@ func (e *Endpoint) countTimeouts(now time.Duration, was *model.Totals) {
 // unresponsive. If some responses arrive in time, logUnsuitableTimeout suggests a timeout.
 func (w *Watcher) logNeverResponded(now time.Duration, e *Endpoint) {
 	s := e.Service
-	if e.history == nil || s.loggedNeverResponded || s.everSucceeded || e.Totals.OK > 0 {
+	if e.history == nil || s.loggedNeverResponded {
 		return
 	}
-	v, timeout := &e.history.timeouts, e.AttemptTimeout()
-	if timeout == 0 || v.attempts < minTimeoutRunAttempts || v.last-v.since < minTimeoutRunDuration || now-v.last >= IdleTimeout || !w.restrictionLimit.Allow() {
+	if s.everSucceeded || e.Totals.OK > 0 {
+		return // The timeout has been long enough.
+	}
+	v := &e.history.timeouts
+	timeout := e.AttemptTimeout()
+	if timeout == 0 {
+		return
+	}
+	if v.attempts < minTimeoutRunAttempts || v.last-v.since < minTimeoutRunDuration {
+		return // The run of timeouts is too short to judge.
+	}
+	if now-v.last >= IdleTimeout {
+		return // The endpoint is no longer called.
+	}
+	if !w.restrictionLimit.Allow() {
 		return
 	}
 	s.loggedNeverResponded = true

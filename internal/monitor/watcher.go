@@ -66,7 +66,10 @@ type Watcher struct {
 // New returns a Watcher with the settings in w.
 func New(w Watcher) *Watcher {
 	limit := func() *tokenbucket.Bucket { return tokenbucket.New(1.0/3, 20) }
-	w.restrictionLimit, w.ejectionLimit, w.dependencyLimit, w.at = limit(), limit(), limit(), time.Now()
+	w.restrictionLimit = limit()
+	w.ejectionLimit = limit()
+	w.dependencyLimit = limit()
+	w.at = time.Now()
 	w.failureLimit = tokenbucket.New(2, 20)
 	return &w
 }
@@ -74,7 +77,9 @@ func New(w Watcher) *Watcher {
 // Next finishes the previous tick and begins a new one, in which the counters of all endpoints are
 // read.
 func (w *Watcher) Next() {
-	w.before, w.at, w.tick = w.at, time.Now(), w.tick+1
+	w.before = w.at
+	w.at = time.Now()
+	w.tick++
 	w.finishTick()
 }
 

@@ -34,10 +34,16 @@ func (c Cluster) Peer(address string) (name, chain string) { return c(address) }
 // cluster restricts nothing, the effect of the local concurrency limit.
 func (Cluster) Observe(now time.Duration, e *upstream.Endpoint, s incident.Observation) incident.Observation {
 	a := s.Advice
-	s.Advice, s.Shadow, s.ThrottlesLocally, s.Ejection = a.Advised(), a.Shadow != nil, throttlesLocally(now, e), model.CombineEjections(a.Advised().Ejected(now), s.Ejection)
+	s.Advice = a.Advised()
+	s.Shadow = a.Shadow != nil
+	s.ThrottlesLocally = throttlesLocally(now, e)
+	s.Ejection = model.CombineEjections(a.Advised().Ejected(now), s.Ejection)
 	if s.ThrottlesLocally && !s.Shadow && !a.InForce() {
 		own := *a
-		own.AdmitRatio, own.Source, own.Evidence, own.AsOf = model.RatioOf(e.LimiterState(now).AdmitRatio), model.SourceLocal, e.LocalEvidence(), now
+		own.AdmitRatio = model.RatioOf(e.LimiterState(now).AdmitRatio)
+		own.Source = model.SourceLocal
+		own.Evidence = e.LocalEvidence()
+		own.AsOf = now
 		s.Advice = &own
 	}
 	return s
@@ -45,34 +51,51 @@ func (Cluster) Observe(now time.Duration, e *upstream.Endpoint, s incident.Obser
 
 // Lines implements monitor.Cluster.
 func (Cluster) Lines(now time.Duration, e *upstream.Endpoint, a *model.Advice, l monitor.Line, logged bool) (_, shadowLocal monitor.Line) {
-	here, full := e.Advice(), throttlesLocally(now, e)
+	here := e.Advice()
+	full := throttlesLocally(now, e)
 	message := restrictionMessage(now, a, e.Restriction(now, a, e.LimiterState(now), model.StateClosed), here.Shadow != nil)
-	shadow, local := here.Shadow != nil, full && message == "" && here.Shadow == nil
-	l.Throttles, l.Local = l.Throttles && (message != "" || l.Message != "") || local && !logged, local || a.InForce() && a.Source == model.SourceLocal
+	shadow := here.Shadow != nil
+	local := full && message == "" && !shadow // only the local concurrency limit restricts calls
+	if message == "" && l.Message == "" {
+		l.Throttles = false
+	}
+	if local && !logged {
+		l.Throttles = true
+	}
+	l.Local = local || a.InForce() && a.Source == model.SourceLocal
 	l.Unconfirmed = !a.Coordinated() // too few verdicts, for example because the endpoint is no longer called
+	newRetryRestriction := message != "" && !logged && !l.Throttles
 	switch {
 	case l.Message != "":
-	// The ejection is logged separately, and the few attempts that an ejected endpoint still
-	// receives are poor evidence about retries.
-	case message != "" && !logged && !l.Throttles && e.Ejection(now).Share > 0:
+	case newRetryRestriction && e.Ejection(now).Share > 0:
+		// The ejection is logged separately, and the few attempts that an ejected endpoint still
+		// receives are poor evidence about retries.
 	case message != "":
-		l.Message, l.Advice = message, a
+		l.Message = message
+		l.Advice = a
 	case local:
-		l.Message, l.Attrs = monitor.LocalThrottleMessage, localAttrs(now, e)
+		l.Message = monitor.LocalThrottleMessage
+		l.Attrs = localAttrs(now, e)
 	case e.OwnPathBroken():
 		l.Message = "calls to an endpoint fail for this member but succeed for others; check this member and its network path"
-		l.Advice, l.Warn = a, true
+		l.Advice = a
+		l.Warn = true
 	}
 	switch notHere := slog.Bool("followed_here", false); {
 	case shadow && l.Message != "": // only the log shows what the cluster would do
-		l.Attrs, l.Level, l.Warn = append(l.Attrs, notHere), slog.LevelWarn, false
+		l.Attrs = append(l.Attrs, notHere)
+		l.Level = slog.LevelWarn
+		l.Warn = false
 	case shadow && logged:
-		l.Attrs, l.Level = append(l.Attrs, notHere), slog.LevelInfo
+		l.Attrs = append(l.Attrs, notHere)
+		l.Level = slog.LevelInfo
 	case here.Override != nil && l.Message != "": // an override takes precedence
 		l.Attrs = append(l.Attrs, notHere)
 	}
-	if shadowLocal.Level = slog.LevelDebug; shadow && full {
-		shadowLocal.Message, shadowLocal.Attrs = monitor.LocalThrottleMessage, localAttrs(now, e)
+	shadowLocal.Level = slog.LevelDebug
+	if shadow && full {
+		shadowLocal.Message = monitor.LocalThrottleMessage
+		shadowLocal.Attrs = localAttrs(now, e)
 	}
 	return l, shadowLocal
 }

@@ -29,7 +29,8 @@ func (x *openIncident) noteStatus(took time.Duration, s *Observation) {
 	}
 	i := slices.IndexFunc(x.causes, func(c causeTime) bool { return c.cause == s.Status.Cause })
 	if i < 0 {
-		i, x.causes = len(x.causes), append(x.causes, causeTime{cause: s.Status.Cause})
+		i = len(x.causes)
+		x.causes = append(x.causes, causeTime{cause: s.Status.Cause})
 	}
 	x.causes[i].took += took
 	for _, name := range s.Serving {
@@ -54,7 +55,11 @@ func (x *openIncident) conclude(r *Record, calls model.CallCounts) {
 	}
 	if calls != (model.CallCounts{}) {
 		c := &r.Callers
-		c.Impact, c.Succeeded, c.Failed, c.Rejected, c.Waited = calls.Impact(), calls.Succeeded, calls.Failed, calls.Rejected, calls.Waited
+		c.Impact = calls.Impact()
+		c.Succeeded = calls.Succeeded
+		c.Failed = calls.Failed
+		c.Rejected = calls.Rejected
+		c.Waited = calls.Waited
 	} else {
 		r.Callers = Callers{}
 	}

@@ -54,7 +54,8 @@ func (s *Observation) restrictedBy(called bool) (who model.Source, restricted bo
 	case s.Ejection.Share > 0:
 		return s.Ejection.Source, true
 	}
-	return model.SourceLocal, s.ThrottlesLocally || s.Breaker == "open" || s.Breaker == "half-open" && called
+	breakerRestricts := s.Breaker == "open" || s.Breaker == "half-open" && called
+	return model.SourceLocal, s.ThrottlesLocally || breakerRestricts
 }
 
 // Tracker produces the incident records of one endpoint. It observes the endpoint once per
@@ -110,8 +111,13 @@ func (t *Tracker) Tick(now time.Time, s *Observation) (over *Record) {
 		return nil
 	}
 	who, restricted := s.restrictedBy(s.Demand != t.last.Demand)
-	if x := t.open; restricted && x != nil && x.record.Shadow != s.Shadow && (s.Shadow || !x.liftedAt.IsZero()) {
-		over = t.split()
+	if x := t.open; restricted && x != nil {
+		entersShadow := s.Shadow && !x.record.Shadow
+		leavesShadow := !s.Shadow && x.record.Shadow
+		relapse := !x.liftedAt.IsZero()
+		if entersShadow || leavesShadow && relapse { // this interval belongs to the next record
+			over = t.split()
+		}
 	}
 	if restricted && t.open == nil {
 		t.open = &openIncident{record: Record{Version: Version, Began: t.at, FoundBy: who, Shadow: s.Shadow}, lowest: model.AdmitAll, from: t.last}
@@ -120,16 +126,19 @@ func (t *Tracker) Tick(now time.Time, s *Observation) (over *Record) {
 		x.timeline.add(bucketOf(took, s.Advice.AdmitRatio, &t.last, &s.Counters))
 		switch {
 		case restricted:
-			x.liftedAt, x.timeline.kept = time.Time{}, 0
+			x.liftedAt = time.Time{}
+			x.timeline.kept = 0
 			x.observe(t.at, now, who, s)
 		case x.liftedAt.IsZero(): // the restriction was lifted within this interval
-			x.liftedAt, x.till, x.timeline.kept = now, s.Counters, len(x.timeline.buckets)
+			x.lift(now, &s.Counters)
 			x.observe(t.at, now, who, s)
 		case now.Sub(x.liftedAt) >= QuietPeriod:
-			over, t.open = x.end(), nil
+			over = x.end()
+			t.open = nil
 		}
 	}
-	t.at, t.last = now, s.Counters
+	t.at = now
+	t.last = s.Counters
 	if restricted && t.open.record.Shadow != s.Shadow {
 		over = t.split()
 	}
@@ -143,7 +152,7 @@ func (t *Tracker) split() *Record {
 	x := t.open
 	t.open = nil
 	if x.liftedAt.IsZero() {
-		x.liftedAt, x.till, x.timeline.kept = t.at, t.last, len(x.timeline.buckets)
+		x.lift(t.at, &t.last)
 	}
 	return x.end()
 }
@@ -166,16 +175,25 @@ func (t *Tracker) Ongoing() *Record {
 	}
 	x := *t.open
 	if x.liftedAt.IsZero() {
-		x.liftedAt, x.till, x.timeline.kept = t.at, t.last, len(x.timeline.buckets)
+		x.lift(t.at, &t.last)
 	}
 	r := x.end()
 	r.Ongoing = true
 	return r
 }
 
+// lift records that the last restriction ended at the given time, when the counters were c.
+func (x *openIncident) lift(at time.Time, c *Counters) {
+	x.liftedAt = at
+	x.till = *c
+	x.timeline.kept = len(x.timeline.buckets)
+}
+
 // observe records the observation at the end of an interval.
 func (x *openIncident) observe(was, now time.Time, who model.Source, s *Observation) {
-	r, a, took := &x.record, s.Advice, now.Sub(was)
+	r := &x.record
+	a := s.Advice
+	took := now.Sub(was)
 	r.Retries = max(r.Retries, a.RetryMode())
 	x.noteStatus(took, s)
 	if who != model.SourceLocal && r.Decided.IsZero() {
@@ -189,7 +207,8 @@ func (x *openIncident) observe(was, now time.Time, who model.Source, s *Observat
 	}
 	if v := &s.Ejection; v.Share > 0 {
 		if r.Avoided == 0 {
-			r.Fault, x.ejectedOn = v.Fault, v.Evidence
+			r.Fault = v.Fault
+			x.ejectedOn = v.Evidence
 		}
 		r.Avoided += took
 	}
@@ -206,7 +225,9 @@ func (x *openIncident) observe(was, now time.Time, who model.Source, s *Observat
 		}
 		return
 	case nearLowest(a.AdmitRatio, x.lowest):
-		x.lowest, x.lowAt, x.fullAt = min(x.lowest, a.AdmitRatio), now, time.Time{}
+		x.lowest = min(x.lowest, a.AdmitRatio)
+		x.lowAt = now
+		x.fullAt = time.Time{}
 	}
 	r.Dimmed += took
 }
@@ -220,9 +241,13 @@ func nearLowest(ratio, lowest model.Ratio) bool {
 
 // noteOnset records the evidence for the first restriction, which may still be updated.
 func (x *openIncident) noteOnset(a *model.Advice) {
-	switch r := &x.record; {
-	case a.Onset != nil && (x.onset == nil && r.Evidence == (model.Evidence{}) || x.onset != nil && x.onset.At == a.Onset.At):
-		x.onset, r.Evidence = a.Onset, a.Onset.Evidence
+	r := &x.record
+	first := x.onset == nil && r.Evidence == (model.Evidence{})
+	sameOnset := x.onset != nil && a.Onset != nil && x.onset.At == a.Onset.At
+	switch {
+	case first && a.Onset != nil, sameOnset:
+		x.onset = a.Onset
+		r.Evidence = a.Onset.Evidence
 	case r.Evidence == (model.Evidence{}):
 		r.Evidence = a.Evidence
 	}
@@ -231,7 +256,8 @@ func (x *openIncident) noteOnset(a *model.Advice) {
 // end completes the record.
 func (x *openIncident) end() *Record {
 	const unit = time.Millisecond
-	r, from, till := x.record, &x.from, &x.till // a copy, because x is much larger
+	r := x.record // a copy, because x is much larger
+	from, till := &x.from, &x.till
 	lasted := x.liftedAt.Sub(r.Began)
 	decided := r.Decided.Sub(r.Began)
 	r.Began = r.Began.Round(0).Truncate(unit).UTC()
@@ -249,7 +275,9 @@ func (x *openIncident) end() *Record {
 	if r.Dimmed == 0 && x.ejectedOn != (model.Evidence{}) { // the few attempts at an ejected endpoint are poor evidence
 		r.Evidence = x.ejectedOn
 	}
-	r.Dimmed, r.BreakerOpen, r.Avoided = r.Dimmed.Round(unit), r.BreakerOpen.Round(unit), r.Avoided.Round(unit)
+	r.Dimmed = r.Dimmed.Round(unit)
+	r.BreakerOpen = r.BreakerOpen.Round(unit)
+	r.Avoided = r.Avoided.Round(unit)
 	p := bucketOf(0, 0, from, till)
 	r.Calls = Calls{
 		Wanted: till.Demand - from.Demand, Attempts: p.attempts, Failed: p.failed,

@@ -38,7 +38,8 @@ func Register(now time.Duration, service string, entries map[string]string) {
 		maps.DeleteFunc(all, func(_ name, f *registration) bool { return now-time.Duration(f.last.Load()) >= retention })
 		for endpoint, entry := range entries {
 			n := name{service, endpoint}
-			if delete(all, n); entry != endpoint {
+			delete(all, n)
+			if entry != endpoint {
 				all[n] = &registration{entry: entry}
 				all[n].last.Store(int64(now))
 			}

@@ -24,7 +24,8 @@ func generated(name string) bool {
 		ipv4 = ipv4 && g != "" && strings.Trim(g, digits) == ""
 		ipv6 = ipv6 && len(g) <= 4 && strings.Trim(g, hex) == ""
 	}
-	return ipv4 || ipv6 || len(name) >= 12 && strings.Trim(name, hex) == ""
+	hash := len(name) >= 12 && strings.Trim(name, hex) == ""
+	return ipv4 || ipv6 || hash
 }
 
 // SetHostName records that a DNS lookup of host has led to address. It keeps the first label of the

@@ -23,17 +23,26 @@ const (
 // if the record is invalid or has a later version. Such a record could otherwise displace valid
 // ones, or corrupt the output in which it is printed.
 func Read(b []byte, now time.Time) *incident.Record {
-	var r incident.Record
-	if len(b) > incident.MaxHandoverBytes || json.Unmarshal(b, &r) != nil || r.Version < 1 || r.Version > incident.Version {
+	if len(b) > incident.MaxHandoverBytes {
 		return nil
 	}
-	r.Began, r.Ended, r.Course = r.Began.UTC(), r.Ended.UTC(), nil
+	var r incident.Record
+	if err := json.Unmarshal(b, &r); err != nil {
+		return nil
+	}
+	if r.Version < 1 || r.Version > incident.Version {
+		return nil
+	}
+	r.Began = r.Began.UTC()
+	r.Ended = r.Ended.UTC()
+	r.Course = nil
 	lasted := r.Ended.Sub(r.Began)
 	if r.Began.Unix() <= 0 || lasted < 0 || r.Ended.After(now.Add(maxClockSkew)) {
 		return nil
 	}
 	if !r.Decided.IsZero() {
-		if r.Decided = r.Decided.UTC(); r.Decided.Before(r.Began) || r.Decided.After(r.Ended) {
+		r.Decided = r.Decided.UTC()
+		if r.Decided.Before(r.Began) || r.Decided.After(r.Ended) {
 			return nil
 		}
 	}
@@ -42,11 +51,17 @@ func Read(b []byte, now time.Time) *incident.Record {
 			return nil
 		}
 	}
-	e := &r.Evidence
-	if r.LowestPhi < 0 || r.LowestPhi > 1 || r.Borrowed < 0 || e.Reporters < 0 || e.Window < 0 || e.Latency < 0 || e.Baseline < 0 || e.Demand < 0 {
+	if r.LowestPhi < 0 || r.LowestPhi > 1 {
 		return nil
 	}
-	if coord.CheckName(r.Service) != nil || coord.CheckName(r.Endpoint) != nil || r.Member == "" || !strings.HasPrefix(r.ID, r.Member+"/") {
+	e := &r.Evidence
+	if r.Borrowed < 0 || e.Reporters < 0 || e.Window < 0 || e.Latency < 0 || e.Baseline < 0 || e.Demand < 0 {
+		return nil
+	}
+	if coord.CheckName(r.Service) != nil || coord.CheckName(r.Endpoint) != nil {
+		return nil
+	}
+	if r.Member == "" || !strings.HasPrefix(r.ID, r.Member+"/") {
 		return nil
 	}
 	if len(r.Override) > maxTextBytes || len(r.Because) > model.MaxBlames {
