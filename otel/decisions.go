@@ -22,11 +22,14 @@ func (t *Telemetry) refused(ctx context.Context, e *breaker.OpenError) {
 		o := t.targets.get(e.Service, e.Endpoint).with(refusalLabel(e))
 		t.inst.breakerRefusal.Add(ctx, 1, o.add...)
 	}
-	c := t.call(ctx)
-	if c != nil && !c.refused.Swap(true) {
-		c.span.SetAttributes(refusalAttributes(e)...)
+	if c := t.call(ctx); c != nil {
+		refusedBefore := c.refused.Swap(true)
+		if !refusedBefore {
+			c.span.SetAttributes(refusalAttributes(e)...)
+		}
+		return
 	}
-	if span := trace.SpanFromContext(ctx); c == nil && !t.spans.idle() && span.IsRecording() { // a breaker outside retry.Do and a group
+	if span := trace.SpanFromContext(ctx); !t.spans.idle() && span.IsRecording() { // a breaker outside retry.Do and a group
 		span.AddEvent(decisionEvent, trace.WithAttributes(append(refusalAttributes(e), decisionKey.String("rejected"), serviceKey.String(e.Service))...))
 	}
 }

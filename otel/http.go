@@ -63,7 +63,8 @@ func (t *Telemetry) Resends(base http.RoundTripper) http.RoundTripper { return w
 func (t *Telemetry) resend(base http.RoundTripper, req *http.Request) (*http.Response, error) {
 	n, parent := redirectHistory(req)
 	if s := scopeOf(req.Context(), attemptScope{t}); s != nil {
-		n, parent = n+s.number-1, s.Context
+		n += s.number - 1
+		parent = s.Context
 	}
 	if n > 0 {
 		if span := trace.SpanFromContext(req.Context()); span != trace.SpanFromContext(parent) { // otherwise no instrumentation has started a span

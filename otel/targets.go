@@ -69,7 +69,8 @@ func (ts *targets) get(service, endpoint string) *target {
 // incidentSpan. Spans are not aggregated, so their attributes have the actual service and endpoint,
 // even for discovered endpoints and beyond the limit.
 func (ts *targets) span(kind, service, endpoint string) (spanName string, opts []trace.SpanStartOption) {
-	n, t := name{service, endpoint}, ts.get(service, endpoint)
+	n := name{service, endpoint}
+	t := ts.get(service, endpoint)
 	if spanName, opts = kind, t.start; t.name != n {
 		opts = startOptions(attributes(n))
 	}
