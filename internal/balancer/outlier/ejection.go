@@ -85,6 +85,12 @@ func (d *Detector) poolState() (o poolState) {
 // maybeEject ejects an endpoint if it has a fault, and if rule 4 allows that.
 func (d *Detector) maybeEject(s *sibling, base *baseline, o *poolState) {
 	fault := d.findFault(s, base, o.ejected < weakEvidenceShare)
+	if fault == model.FaultNone {
+		return
+	}
+	if base.shortFailureRatio > maxBaselineFailureRatio {
+		return // The siblings fail too.
+	}
 	highLatency, throttled := o.highLatency, o.throttled
 	if s.highLatency {
 		highLatency--
@@ -92,7 +98,10 @@ func (d *Detector) maybeEject(s *sibling, base *baseline, o *poolState) {
 	if s.throttled {
 		throttled = slices.ContainsFunc(d.siblings.All(), func(x *sibling) bool { return x != s && x.admitted == 1 && x.throttled })
 	}
-	if fault == model.FaultNone || base.shortFailureRatio > maxBaselineFailureRatio || throttled || 3*highLatency > o.count || o.ejected+s.share > maxEjectedShare {
+	if throttled || 3*highLatency > o.count {
+		return // The siblings are too busy to take more traffic.
+	}
+	if o.ejected+s.share > maxEjectedShare {
 		return
 	}
 	if o.ejected == 0 && fault != model.FaultSlow && highLatency == 0 {
@@ -100,17 +109,20 @@ func (d *Detector) maybeEject(s *sibling, base *baseline, o *poolState) {
 	}
 	o.ejected += s.share
 	o.count--
-	s.fault, s.persistent = fault, false
+	s.fault = fault
+	s.persistent = false
 	d.setAdmitted(s, d.probeShare(s))
 }
 
 // findFault compares an endpoint with the baseline of its siblings. If little traffic is redirected
 // so far, weakEvidence is set, and a pile-up is a fault even if responses are fast.
 func (d *Detector) findFault(s *sibling, base *baseline, weakEvidence bool) model.Fault {
-	if s.pileUpTicks++; !d.pilesUp(s, base, weakEvidence) {
+	s.pileUpTicks++
+	if !d.pilesUp(s, base, weakEvidence) {
 		s.pileUpTicks = 0
 	}
-	short, least := s.lastTwoTicks(), minShortFailures
+	short := s.lastTwoTicks()
+	least := minShortFailures
 	if base.failureRatio > 0 { // three failures in a row then happen by chance
 		least++
 	}
@@ -143,8 +155,11 @@ func (d *Detector) pilesUp(s *sibling, base *baseline, weakEvidence bool) bool {
 	case s.inFlight <= maxInFlightPerSuccess*s.lastTwoTicks().ok:
 		return false
 	}
+	if weakEvidence && s.inFlight > 10+4*base.inFlight {
+		return true // So many attempts count even if the responses are fast.
+	}
 	fast := last.ok > 0 && last.slowRatio() <= base.slowRatio+slowMargin
-	return !fast && s.inFlight > 5+2*base.inFlight || weakEvidence && s.inFlight > 10+4*base.inFlight
+	return !fast && s.inFlight > 5+2*base.inFlight
 }
 
 // failureThreshold returns the failure ratio among n outcomes above which an endpoint is worse than
@@ -155,6 +170,10 @@ func failureThreshold(usual, margin, n float64) float64 {
 
 // setAdmitted sets the share of its first attempts that an endpoint gets, and resets its counts.
 func (d *Detector) setAdmitted(s *sibling, share float64) {
-	s.admitted, s.since, s.recent, s.pileUpTicks = min(share, 1), d.now, outcomes{}, 0
-	s.last, s.failureStreak = [2]outcomes{}, 0
+	s.admitted = min(share, 1)
+	s.since = d.now
+	s.recent = outcomes{}
+	s.pileUpTicks = 0
+	s.last = [2]outcomes{}
+	s.failureStreak = 0
 }

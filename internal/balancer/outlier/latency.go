@@ -71,7 +71,8 @@ func (p *latencyAverage) add(took time.Duration) (slow bool) {
 // it looked slow, and only a call can show that it has recovered. If it has not, only that call is
 // slow.
 func decayLatencies(siblings []Sibling, dt float64) {
-	sum, n, ended, all := 0., 0., 0., 0.
+	var sum, n float64     // the sum of the logarithms of the known latencies, and their number
+	var ended, all float64 // the attempts that ended in this tier, and its endpoints
 	for _, s := range siblings {
 		if !s.OtherTier {
 			ended += s.Stats.ended

@@ -65,7 +65,8 @@ func (c *Stats) Add(o model.Outcome, took time.Duration) {
 			c.ok.Add(1)
 		}
 	default:
-		if c.failed.Add(1); o == model.Slow {
+		c.failed.Add(1)
+		if o == model.Slow {
 			c.latency.add(took)
 		}
 	}
@@ -124,8 +125,11 @@ const stepInterval = 250 * time.Millisecond
 func (l *Local) Due(now time.Duration) bool {
 	due := l.due.Load()
 	wait := time.Duration(due) - now
-	// The second condition covers the first call, when due is not yet set.
-	return (wait <= 0 || wait > stepInterval) && l.due.CompareAndSwap(due, int64(now+stepInterval))
+	// A wait longer than the interval occurs at the first call, when due is not yet set.
+	if wait > 0 && wait <= stepInterval {
+		return false
+	}
+	return l.due.CompareAndSwap(due, int64(now+stepInterval))
 }
 
 // AnyEjected reports whether this process had ejected any endpoint at the last Step.
@@ -145,7 +149,10 @@ func (l *Local) Step(now time.Duration, siblings []Sibling) (changes []Change) {
 		s.Stats.traffic.count(e.FirstAttempts, dt)
 		s.Stats.ended = e.OK + e.Failed
 		e.HighLatency = s.SlowFrom > 0 && math.Abs(s.Stats.latency.read()) > s.SlowFrom.Seconds()
-		if e.Name, e.Capacity, e.Throttled = s.Name, s.Capacity, s.Restricted; !s.OtherTier {
+		e.Name = s.Name
+		e.Capacity = s.Capacity
+		e.Throttled = s.Restricted
+		if !s.OtherTier {
 			all = append(all, e)
 		}
 	}
@@ -199,6 +206,8 @@ func (c *Stats) read(inFlight int) Endpoint {
 		OK: float64(uint32(d)), SlowOK: float64(d >> slowShift), Failed: float64(failed - c.seenFailed), InFlight: float64(inFlight),
 	}
 	e.FirstAttempts = max(e.OK+e.Failed+float64(inFlight-c.inFlight), 0)
-	c.seenOK, c.seenFailed, c.inFlight = ok, failed, inFlight
+	c.seenOK = ok
+	c.seenFailed = failed
+	c.inFlight = inFlight
 	return e
 }

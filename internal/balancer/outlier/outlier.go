@@ -129,11 +129,13 @@ func (d *Detector) Step(now time.Duration, endpoints []Endpoint) (dt float64) {
 	if dt <= 0 {
 		return 0
 	}
-	d.ticked, d.now = true, now
+	d.ticked = true
+	d.now = now
 	d.record(endpoints, dt)
 	if d.siblings.Len() < 2 {
 		for _, s := range d.siblings.All() { // it may have been ejected before the others went away
-			s.admitted, s.redirected = 1, 0
+			s.admitted = 1
+			s.redirected = 0
 		}
 		return dt
 	}
@@ -241,11 +243,14 @@ func (s *sibling) record(e *Endpoint, rate, dt float64) {
 	s.recent.ok += e.OK
 	s.recent.failed += e.Failed
 	s.recent.slowOK += e.SlowOK
-	if s.failureStreak += e.Failed; e.OK > 0 {
+	s.failureStreak += e.Failed
+	if e.OK > 0 {
 		s.failureStreak = 0
 	}
 	s.inFlight = e.InFlight
-	s.capacity, s.throttled, s.highLatency = e.Capacity, e.Throttled, e.HighLatency
+	s.capacity = e.Capacity
+	s.throttled = e.Throttled
+	s.highLatency = e.HighLatency
 }
 
 // updateShares updates each endpoint's share of the first attempts. Ejected endpoints keep theirs,

@@ -24,12 +24,18 @@ func (d *Detector) probeShare(s *sibling) float64 {
 // evaluateProbes doubles the traffic of an ejected endpoint if its attempts are as good as those of
 // its siblings, and otherwise returns it to the probe share.
 func (d *Detector) evaluateProbes(s *sibling, base *baseline) {
-	age, n := d.now-s.since, s.recent.ended()
-	if age < minStepInterval || n < minStepOutcomes && (age < singleOutcomeAfter || n == 0) {
+	age := d.now - s.since
+	if age < minStepInterval {
 		return
 	}
-	bad := s.recent.failureRatio() > failureThreshold(base.failureRatio, failureMargin, n) || s.recent.ok == 0 || s.recent.slowRatio() > failureThreshold(base.slowRatio, failureMargin, s.recent.ok) || s.inFlight > 3+2*base.inFlight
-	if bad {
+	n := s.recent.ended()
+	if n < minStepOutcomes && (age < singleOutcomeAfter || n == 0) {
+		return // There are too few outcomes to judge.
+	}
+	failing := s.recent.ok == 0 || s.recent.failureRatio() > failureThreshold(base.failureRatio, failureMargin, n)
+	slow := s.recent.slowRatio() > failureThreshold(base.slowRatio, failureMargin, s.recent.ok)
+	pilingUp := s.inFlight > 3+2*base.inFlight
+	if failing || slow || pilingUp {
 		s.persistent = true
 		if least := min(d.probeShare(s), .5); s.admitted > probeHysteresis*least || probeHysteresis*s.admitted < least {
 			d.setAdmitted(s, least)

@@ -28,7 +28,7 @@ func (p *trafficShare) count(got, dt float64) {
 // updateTrafficShares computes the traffic shares of the siblings. A shortfall is reported only for
 // an endpoint with above-average latency, because one that fails occasionally gets fewer calls too.
 func updateTrafficShares(siblings []Sibling) {
-	got, weights, latencies, n := 0., 0., 0., 0.
+	var got, weights, latencies, n float64
 	for _, s := range siblings {
 		if !s.OtherTier {
 			got += s.Stats.traffic.attempts
@@ -38,9 +38,11 @@ func updateTrafficShares(siblings []Sibling) {
 		}
 	}
 	for _, s := range siblings {
-		c, is := s.Stats, 0.
+		c := s.Stats
+		is := 0.0
 		due := got * s.Weight / weights
-		if !s.OtherTier && due-c.traffic.attempts > shortfallDeviations*math.Sqrt(due) && c.traffic.attempts < maxReportedShare*due && c.RecentLatency() > latencies/n {
+		clearShortfall := due-c.traffic.attempts > shortfallDeviations*math.Sqrt(due) && c.traffic.attempts < maxReportedShare*due
+		if !s.OtherTier && clearShortfall && c.RecentLatency() > latencies/n {
 			is = max(c.traffic.attempts/due, .01)
 		}
 		c.traffic.share.Store(math.Float64bits(is))

@@ -91,7 +91,9 @@ func (r *Rebalancer) record(now time.Duration, endpoints []outlier.Endpoint) {
 			l = &endpointLoad{name: e.Name, minInFlight: [2]float64{e.InFlight, e.InFlight}, since: now, speed: 1}
 			r.loads.Set(l)
 		}
-		l.seen, l.Status, l.throttled = true, r.Status(e.Name), e.Throttled
+		l.seen = true
+		l.Status = r.Status(e.Name)
+		l.throttled = e.Throttled
 		l.record(now, e.InFlight)
 	}
 	r.loads.DropFunc(func(l *endpointLoad) bool { return !l.seen })
@@ -99,9 +101,11 @@ func (r *Rebalancer) record(now time.Duration, endpoints []outlier.Endpoint) {
 
 func (l *endpointLoad) record(now time.Duration, inFlight float64) {
 	if now-l.since >= longPollPeriod {
-		l.minInFlight, l.since = [2]float64{l.minInFlight[1], inFlight}, now
+		l.minInFlight = [2]float64{l.minInFlight[1], inFlight}
+		l.since = now
 	}
-	l.inFlight, l.minInFlight[1] = inFlight, min(l.minInFlight[1], inFlight)
+	l.inFlight = inFlight
+	l.minInFlight[1] = min(l.minInFlight[1], inFlight)
 }
 
 // longPolls returns how many attempts have been in flight throughout the recent past. They are no
@@ -124,12 +128,13 @@ func (l *endpointLoad) load() float64 {
 // get fewer calls. A fast endpoint attracts no extra traffic directly, because all members would
 // rush there on stale information.
 func (r *Rebalancer) rebalance() {
-	throttled, shares, weights, load := 0, 0., 0., 0.
+	throttled := 0
 	for _, l := range r.loads.All() {
 		if l.throttled {
 			throttled++
 		}
 	}
+	var shares, weights, load float64
 	for _, l := range r.loads.All() {
 		l.comparable = 3*throttled < r.loads.Len() && !l.Ejected && l.longPolls() <= maxLongPollShare*l.Share*r.Rate()+dampingCalls
 		if l.comparable {
@@ -137,7 +142,9 @@ func (r *Rebalancer) rebalance() {
 			weights += l.Share * (1 - l.redirected)
 			load += l.load()
 		} else {
-			l.speed, l.excess, l.redirected = 1, 0, 0
+			l.speed = 1
+			l.excess = 0
+			l.redirected = 0
 		}
 	}
 	speeds := 0.

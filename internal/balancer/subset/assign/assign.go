@@ -69,9 +69,11 @@ func Rule(fleet func() (self string, all []subset.Member)) subset.Rule {
 			}
 			members = known
 		}
-		if size != hadSize || most != hadMost || !slices.Equal(pods, hadPods) || !slices.Equal(members, hadMembers) {
+		resized := size != hadSize || most != hadMost
+		if resized || !slices.Equal(pods, hadPods) || !slices.Equal(members, hadMembers) {
 			chosen = Choose(subset.Member{Name: self, Zone: zone}, members, pods, size, most)
-			hadMembers, hadPods, hadSize, hadMost = members, pods, size, most
+			hadMembers, hadPods = members, pods
+			hadSize, hadMost = size, most
 		}
 		return chosen
 	}
@@ -150,7 +152,8 @@ func peersInZone(self subset.Member, members []subset.Member, pods []subset.Pod)
 	}
 	keys := []uint64{key(self.Name)}
 	for _, m := range members {
-		if m.Name != self.Name && (m.Zone == zone || !zones[zone] && !zones[m.Zone]) {
+		samePods := m.Zone == zone || !zones[zone] && !zones[m.Zone]
+		if samePods && m.Name != self.Name {
 			keys = append(keys, key(m.Name))
 		}
 	}
@@ -249,7 +252,11 @@ func (d *matcher) take(pairs []uint64) {
 func (d *matcher) swap() {
 	for j := range d.pods {
 		for i := range d.members {
-			for d.free(j) && d.wants(i) && d.swapFor(i, j) {
+			for d.free(j) && d.wants(i) {
+				swapped := d.swapFor(i, j)
+				if !swapped {
+					break
+				}
 			}
 		}
 	}
