@@ -35,7 +35,11 @@ func (c *codec) fail(kind ErrorKind, format string, args ...any) {
 }
 
 // optional starts a run of optional numbers, whose trailing zeros are left out.
-func (c *codec) optional() { c.begin, c.rest, c.last = len(c.b), true, 1 }
+func (c *codec) optional() {
+	c.begin = len(c.b)
+	c.rest = true
+	c.last = 1
+}
 
 // required makes the following fields mandatory again.
 func (c *codec) required() { c.rest = false }
@@ -46,7 +50,9 @@ func (c *codec) trimZeros() {
 	for !c.reads && len(c.b) > c.begin && c.b[len(c.b)-1] == 0 {
 		c.b = c.b[:len(c.b)-1]
 	}
-	if c.rest = false; c.reads && c.err == nil && len(c.b) == 0 && c.last == 0 {
+	c.rest = false
+	fullyRead := c.reads && c.err == nil && len(c.b) == 0
+	if fullyRead && c.last == 0 {
 		c.fail(NonCanonical, "a row ends in zeros")
 	}
 }
@@ -70,7 +76,8 @@ func (c *codec) within(what string, limit uint64) uint64 {
 	case v > limit:
 		c.beyond(what, v, limit)
 	default:
-		c.b, c.last = c.b[n:], v
+		c.b = c.b[n:]
+		c.last = v
 		return v
 	}
 	return 0
@@ -97,7 +104,8 @@ func (c *codec) number(what string, v *uint64) { upTo(c, what, v, math.MaxUint64
 // below reads or writes a number that usually equals full, as its difference from full.
 func below[T ~uint8 | ~uint16](c *codec, what string, v *T, full T) {
 	n := full - *v
-	if upTo(c, what, &n, uint64(full)); c.reads {
+	upTo(c, what, &n, uint64(full))
+	if c.reads {
 		*v = full - n
 	}
 }
@@ -128,7 +136,8 @@ func (c *codec) fixedPoint(what string, v *float64, scale, limit float64) {
 		return
 	}
 	n := uint64(min(*v*scale+.5, limit))
-	if upTo(c, what, &n, uint64(limit)); c.reads {
+	upTo(c, what, &n, uint64(limit))
+	if c.reads {
 		*v = float64(n) / scale
 	}
 }
@@ -164,8 +173,10 @@ func (c *codec) flag(what string, v *bool) {
 	if *v {
 		n = 1
 	}
-	if upTo(c, what, &n, math.MaxUint64); c.reads {
-		*v, c.unknown = n > 0, c.unknown || n > 1
+	upTo(c, what, &n, math.MaxUint64)
+	if c.reads {
+		*v = n > 0
+		c.unknown = c.unknown || n > 1
 	}
 }
 
@@ -199,9 +210,11 @@ func (c *codec) text(what string, s *string, minLen, maxLen int) {
 	case c.reads && !utf8.Valid(c.b[:n]), !c.reads && !utf8.ValidString(*s):
 		c.fail(BadName, "%s is not UTF-8", what)
 	case c.reads:
-		*s, c.b = c.names.of(c.b[:n]), c.b[n:]
+		*s = c.names.of(c.b[:n])
+		c.b = c.b[n:]
 	default:
-		if c.put(n); n > 0 {
+		c.put(n)
+		if n > 0 {
 			c.b = append(c.b, *s...)
 			c.begin = len(c.b) // a name may end in a zero byte, which trimZeros must keep
 		}

@@ -25,7 +25,8 @@ func (d *Decoder) Decode(b []byte) (Message, error) {
 	if err := checkHeader(b); err != nil {
 		return Message{}, err
 	}
-	d.row, d.envelope = codec{reads: true, names: &d.names}, envelope{}
+	d.row = codec{reads: true, names: &d.names}
+	d.envelope = envelope{}
 	m, rest := Message{Kind: Kind(b[0])}, b[headerSize:]
 	var err *Error
 	switch m.Kind {
@@ -33,7 +34,8 @@ func (d *Decoder) Decode(b []byte) (Message, error) {
 		r := &d.report
 		*r = Report{Rows: r.Rows[:0]}
 		err = readSections(d, rest, minReportRow, &r.Rows, &r.Quotas)
-		m.Report, r.Origin = r, d.origin
+		m.Report = r
+		r.Origin = d.origin
 	case KindVerdicts:
 		age, ok := Age(b)
 		if !ok {
@@ -42,7 +44,8 @@ func (d *Decoder) Decode(b []byte) (Message, error) {
 		v := &d.verdicts
 		*v = Verdicts{Age: age, Rows: v.Rows[:0]}
 		err = readSections(d, rest[ageSize:], minVerdictRow, &v.Rows, &v.Levels)
-		m.Verdicts, v.Origin = v, d.origin
+		m.Verdicts = v
+		v.Origin = d.origin
 	case KindAsk, KindLoan:
 		m.Loan = new(Loan)
 		_, err = d.readLoan(m.Kind, rest, m.Loan)
@@ -119,7 +122,8 @@ func (e *envelope) message(b []byte, section func(tag uint64, repeated bool, pay
 			return errorf(Missing, "origin")
 		}
 		repeated := tag == last
-		if last = tag; tag == tagOrigin {
+		last = tag
+		if tag == tagOrigin {
 			if err := e.readOrigin(payload); err != nil {
 				return err
 			}
@@ -151,8 +155,10 @@ func readSections[R, Q any, PR row[R], PQ row[Q]](d *Decoder, b []byte, minRowSi
 	return d.message(b, func(tag uint64, repeated bool, payload []byte) (bool, *Error) {
 		switch {
 		case tag == tagService:
-			r, service := codec{b: payload, reads: true, names: &d.names}, ""
-			if r.name("service", &service, coord.MaxName); r.err != nil {
+			r := codec{b: payload, reads: true, names: &d.names}
+			service := ""
+			r.name("service", &service, coord.MaxName)
+			if r.err != nil {
 				return true, r.err
 			}
 			if service == before {
@@ -178,7 +184,9 @@ func readRows[R any, PR row[R]](d *Decoder, rows *[]R, b []byte, minRowSize int,
 	}
 	*rows = slices.Grow(*rows, n)[:first+n]
 	clear((*rows)[first:])
-	all, c, quota := codec{b: b, reads: true}, &d.row, ""
+	all := codec{b: b, reads: true}
+	c := &d.row
+	quota := ""
 	for i := first; i < first+n; i++ {
 		c.b = all.block("row")
 		row := PR(&(*rows)[i])

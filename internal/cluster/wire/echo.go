@@ -78,7 +78,8 @@ func AppendEcho(dst []byte, e *Echo, size int) ([]byte, error) {
 	e.fields(&c)
 	for i := range e.Policies {
 		before := len(c.b)
-		if e.Policies[i].fields(&c); len(c.b) > space {
+		e.Policies[i].fields(&c)
+		if len(c.b) > space {
 			c.b = c.b[:before]
 			break
 		}
@@ -94,7 +95,8 @@ func AppendEcho(dst []byte, e *Echo, size int) ([]byte, error) {
 
 func (e *Echo) fields(c *codec) {
 	clock := uint64(max(e.Clock.UnixMilli(), 0))
-	if upTo(c, "clock", &clock, maxUnixTime*1000); c.reads {
+	upTo(c, "clock", &clock, maxUnixTime*1000)
+	if c.reads {
 		e.Clock = time.UnixMilli(int64(clock))
 	}
 	upTo(c, "connect", &e.Connect, math.MaxUint8)

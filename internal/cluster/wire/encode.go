@@ -83,7 +83,8 @@ type sharedRow struct {
 // Share encodes a row once for any number of reports, and returns its number.
 func (e *Encoder) Share(row *ReportRow) (int, error) {
 	e.row = codec{b: e.row.b[:0]}
-	if row.fields(&e.row); e.row.err != nil {
+	row.fields(&e.row)
+	if e.row.err != nil {
 		return 0, e.row.err
 	}
 	from := len(e.sharedAll)
@@ -121,7 +122,14 @@ func (e *Encoder) verdicts(v *Verdicts) {
 
 func (e *Encoder) begin(kind Kind, age time.Duration, from Origin) {
 	clear(e.parts)
-	e.kind, e.age, e.origin, e.parts, e.rows, e.quota, e.err, e.msg = kind, age, from, e.parts[:0], 0, "", nil, e.msg[:0]
+	e.kind = kind
+	e.age = age
+	e.origin = from
+	e.parts = e.parts[:0]
+	e.rows = 0
+	e.quota = ""
+	e.err = nil
+	e.msg = e.msg[:0]
 	if e.NextSeq == nil { // in single-message mode there is a message even without rows
 		e.err = e.next()
 	}
@@ -162,7 +170,8 @@ func add[R any, PR row[R]](e *Encoder, rows []R) {
 			if *name <= e.quota {
 				e.row.fail(BadValue, "quotas are not in order")
 			}
-			e.quota, to.service = *name, ""
+			e.quota = *name
+			to.service = ""
 		}
 		e.pack(to, e.row.b, e.row.err)
 	}
@@ -177,7 +186,13 @@ func (e *Encoder) pack(to sectionKey, row []byte, err *Error) {
 	case err != nil:
 	case e.NextSeq == nil:
 		err = e.fit(to, row, MaxMessage)
-	case len(e.msg) == 0 || e.fit(to, row, min(e.Size, MaxMessage)) != nil:
+	default:
+		if len(e.msg) > 0 {
+			err = e.fit(to, row, min(e.Size, MaxMessage))
+			if err == nil {
+				break // The row needs no new message.
+			}
+		}
 		e.origin.Seq = e.NextSeq()
 		if err = e.next(); err == nil {
 			// The limits on names and numbers guarantee that any single row fits.
@@ -202,7 +217,8 @@ func (e *Encoder) next() *Error {
 	}
 	c := codec{b: e.payload[:0]}
 	e.origin.fields(&c)
-	e.open, e.payload = sectionKey{tag: tagOrigin}, c.b
+	e.open = sectionKey{tag: tagOrigin}
+	e.payload = c.b
 	return c.err
 }
 
@@ -222,7 +238,9 @@ var (
 // fit returns an error and leaves it unchanged.
 func (e *Encoder) fit(to sectionKey, row []byte, maxSize int) *Error {
 	head := codec{b: e.head[:0]} // the start of a new section
-	before, payload, rows := len(e.msg), len(e.payload), e.tagged
+	before := len(e.msg)
+	payload := len(e.payload)
+	rows := e.tagged
 	if to != e.open {
 		if to.tag == tagService {
 			head.name("service", &to.service, coord.MaxName)
@@ -230,7 +248,9 @@ func (e *Encoder) fit(to sectionKey, row []byte, maxSize int) *Error {
 		if to.tag != e.open.tag {
 			rows = 0
 		}
-		before, payload, e.head = before+sectionSize(payload), len(head.b), head.b
+		before += sectionSize(payload)
+		payload = len(head.b)
+		e.head = head.b
 	}
 	switch size := before + sectionSize(payload+uvarintLen(uint64(len(row)))+len(row)); {
 	case head.err != nil:
@@ -242,9 +262,11 @@ func (e *Encoder) fit(to sectionKey, row []byte, maxSize int) *Error {
 	}
 	if to != e.open {
 		e.close()
-		e.open, e.payload = to, append(e.payload[:0], head.b...)
+		e.open = to
+		e.payload = append(e.payload[:0], head.b...)
 	}
-	e.payload, e.tagged = appendBlock(e.payload, row), rows+1
+	e.payload = appendBlock(e.payload, row)
+	e.tagged = rows + 1
 	return nil
 }
 
@@ -255,7 +277,8 @@ func (e *Encoder) close() { e.msg = appendSection(e.msg, e.open.tag, e.payload) 
 func (e *Encoder) finish() {
 	if len(e.msg) > 0 {
 		e.close()
-		e.parts, e.msg = append(e.parts, bytes.Clone(e.msg)), e.msg[:0]
+		e.parts = append(e.parts, bytes.Clone(e.msg))
+		e.msg = e.msg[:0]
 	}
 }
 

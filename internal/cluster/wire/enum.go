@@ -29,8 +29,10 @@ func (e enum) compatible(c *codec, v *uint64) {
 	case !c.reads:
 		c.put(n)
 	default:
-		if n = c.next(e.what); n > e.strict {
-			n, c.unknown = e.strict, true
+		n = c.next(e.what)
+		if n > e.strict {
+			n = e.strict
+			c.unknown = true
 		}
 		*v = n
 	}

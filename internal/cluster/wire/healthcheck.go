@@ -15,7 +15,8 @@ import (
 // AppendHealthChecks appends an encoded report to dst. On error it returns dst unchanged.
 func AppendHealthChecks(dst []byte, r *healthcheck.Report) ([]byte, error) {
 	c := codec{b: append(dst, byte(KindHealthChecks), Version)}
-	if healthCheckFields(&c, r); c.err != nil {
+	healthCheckFields(&c, r)
+	if c.err != nil {
 		return dst, c.err
 	}
 	return c.b, nil
@@ -26,8 +27,10 @@ func DecodeHealthChecks(b []byte) (*healthcheck.Report, bool) {
 	if checkHeader(b) != nil || Kind(b[0]) != KindHealthChecks {
 		return nil, false
 	}
-	r, c := new(healthcheck.Report), codec{b: b[headerSize:], reads: true}
-	if healthCheckFields(&c, r); c.err != nil {
+	r := new(healthcheck.Report)
+	c := codec{b: b[headerSize:], reads: true}
+	healthCheckFields(&c, r)
+	if c.err != nil {
 		return nil, false
 	}
 	return r, true
@@ -37,7 +40,8 @@ func healthCheckFields(c *codec, r *healthcheck.Report) {
 	c.name("member", &r.From, MaxMember)
 	c.name("service", &r.Service, coord.MaxName)
 	n := len(r.Rows)
-	if upTo(c, "endpoints", &n, model.MaxEndpoints); c.reads && n > 0 {
+	upTo(c, "endpoints", &n, model.MaxEndpoints)
+	if c.reads && n > 0 {
 		r.Rows = make([]healthcheck.Row, n)
 	}
 	for i := range r.Rows {

@@ -63,7 +63,8 @@ func (e *envelope) readLoan(kind Kind, b []byte, l *Loan) (echo []byte, err *Err
 		e.skipped = e.skipped || len(c.b) > 0
 		return true, c.err
 	})
-	if l.Origin = e.origin; err == nil && l.Service == "" {
+	l.Origin = e.origin
+	if err == nil && l.Service == "" {
 		err = errorf(Missing, "loan")
 	}
 	return echo, err

@@ -42,7 +42,8 @@ func AppendOverrideBody(dst []byte, o *model.Override) ([]byte, error) {
 		return dst, errorf(BadName, "ID is not %d lower-case hexadecimal digits; leave it empty for a new override", 2*overrideID)
 	}
 	c := codec{b: append(dst, id...)}
-	if overrideFields(&c, o); c.err != nil {
+	overrideFields(&c, o)
+	if c.err != nil {
 		return dst, c.err
 	}
 	return c.b, nil
@@ -73,7 +74,8 @@ func (c *codec) unix(what string, t *time.Time) {
 	if c.reads {
 		s = 0
 	}
-	if upTo(c, what, &s, maxUnixTime); c.reads {
+	upTo(c, what, &s, maxUnixTime)
+	if c.reads {
 		*t = time.Unix(int64(s), 0).UTC()
 	}
 }
@@ -93,7 +95,8 @@ func decodeOverrideBody(b []byte) (o *model.Override, unknown bool, err error) {
 	}
 	o = &model.Override{ID: hex.EncodeToString(b[:overrideID])}
 	c := codec{b: b[overrideID:], reads: true}
-	if overrideFields(&c, o); c.err != nil {
+	overrideFields(&c, o)
+	if c.err != nil {
 		return nil, false, c.err
 	}
 	return o, c.unknown || len(c.b) > 0, nil

@@ -124,10 +124,12 @@ func (row *VerdictRow) fields(c *codec) {
 // zones reads or writes the zones of a verdict. None of their fields may be missing.
 func (row *VerdictRow) zones(c *codec) {
 	n := len(row.Zones)
-	if upTo(c, "zones", &n, MaxZones); n == 0 || c.err != nil {
+	upTo(c, "zones", &n, MaxZones)
+	if n == 0 || c.err != nil {
 		return
 	}
-	if c.required(); c.reads {
+	c.required()
+	if c.reads {
 		row.Zones = make([]ZoneShare, n)
 	}
 	for i := range row.Zones {
@@ -186,7 +188,8 @@ func (row *QuotaRow) fields(c *codec) {
 	c.whole("waiting", &r.Waiting)
 	c.trimZeros()
 	if c.reads {
-		row.Next, row.Lately = next, recent
+		row.Next = next
+		row.Lately = recent
 	}
 }
 
@@ -235,10 +238,13 @@ func (c *codec) left(known *bool, v *float64) {
 	default:
 		n = uint64(x)*2 + 1
 	}
-	if upTo(c, "left", &n, 2*maxAmount+1); !c.reads {
+	upTo(c, "left", &n, 2*maxAmount+1)
+	if !c.reads {
 		return
 	}
-	if *known, *v = n > 0, float64(n/2); n%2 == 0 {
+	*known = n > 0
+	*v = float64(n / 2)
+	if n%2 == 0 {
 		*v = -*v
 	}
 }

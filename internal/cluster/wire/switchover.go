@@ -14,7 +14,8 @@ import (
 // AppendSwitchover appends an encoded message to dst. On error it returns dst unchanged.
 func AppendSwitchover(dst []byte, m *switchover.Message) ([]byte, error) {
 	c := codec{b: append(dst, byte(KindSwitchover), Version)}
-	if switchoverFields(&c, m); c.err != nil {
+	switchoverFields(&c, m)
+	if c.err != nil {
 		return dst, c.err
 	}
 	if n := len(c.b) - len(dst); n > MaxMessage {
@@ -38,8 +39,10 @@ func DecodeSwitchover(b []byte) (*switchover.Message, bool) {
 	if checkHeader(b) != nil || Kind(b[0]) != KindSwitchover {
 		return nil, false
 	}
-	m, c := new(switchover.Message), codec{b: b[headerSize:], reads: true}
-	if switchoverFields(&c, m); c.err != nil {
+	m := new(switchover.Message)
+	c := codec{b: b[headerSize:], reads: true}
+	switchoverFields(&c, m)
+	if c.err != nil {
 		return nil, false
 	}
 	return m, true
@@ -64,7 +67,8 @@ func switchoverFields(c *codec, m *switchover.Message) {
 	c.duration("age of the last failure", &r.FailureAge, MaxSpan)
 	c.duration("age of the last success", &r.SuccessAge, MaxSpan)
 	n := len(r.Checks)
-	if upTo(c, "checks", &n, model.MaxEndpoints); c.reads && n > 0 {
+	upTo(c, "checks", &n, model.MaxEndpoints)
+	if c.reads && n > 0 {
 		r.Checks = make([]switchover.Check, n)
 	}
 	for i := range r.Checks {
@@ -73,14 +77,19 @@ func switchoverFields(c *codec, m *switchover.Message) {
 		c.flags("check", &check.Passing, &check.Preferred)
 		c.duration("time of passing checks", &check.PassingFor, MaxSum)
 	}
-	if c.reads && len(c.b) > 0 || !c.reads && len(m.Entries) > 0 {
+	hasServerFields := len(m.Entries) > 0
+	if c.reads {
+		hasServerFields = len(c.b) > 0
+	}
+	if hasServerFields {
 		serverFields(c, m)
 	}
 }
 
 // serverFields are the fields after those of release 614807e9. A message has all or none of them.
 func serverFields(c *codec, m *switchover.Message) {
-	if entryIDs(c, "entries", &m.Entries, model.MaxEndpoints); len(m.Entries) == 0 {
+	entryIDs(c, "entries", &m.Entries, model.MaxEndpoints)
+	if len(m.Entries) == 0 {
 		c.fail(BadValue, "the list of entries is empty")
 	}
 	choice := &m.Choice
@@ -143,7 +152,8 @@ func entryID(c *codec, what string, id *switchover.ID) {
 
 func entryIDs(c *codec, what string, ids *[]switchover.ID, limit uint64) {
 	n := len(*ids)
-	if upTo(c, what, &n, limit); c.reads && n > 0 {
+	upTo(c, what, &n, limit)
+	if c.reads && n > 0 {
 		*ids = make([]switchover.ID, n)
 	}
 	for i := range *ids {
