@@ -132,12 +132,14 @@ func (obs *observation) saturated() bool {
 
 // step updates the admit ratio for one tick and returns the reason for its value.
 func (c *controller) step(now time.Duration, obs *observation) Reason {
-	demand, dt := max(obs.demand, .01), Tick.Seconds()
+	demand := max(obs.demand, .01)
+	dt := Tick.Seconds()
 	if c.slowedDown(obs) {
 		c.baseline, c.latency = obs.latency, obs.latency
 	}
 	if obs.ok > 0 {
-		c.lastSuccess, c.lastLatency = now, obs.latency
+		c.lastSuccess = now
+		c.lastLatency = obs.latency
 	}
 	floor := c.minRatio(now, demand)
 	throughput := c.measureThroughput(obs)
@@ -145,16 +147,19 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 	if obs.ok > 0 && (c.baseline == 0 || obs.latency < c.baseline) {
 		c.baseline = obs.latency
 	}
-	target, queueing := c.baseline+targetFraction*(obs.timeout-c.baseline), c.baseline+queueingFraction*(obs.timeout-c.baseline)
+	target := c.baseline + targetFraction*(obs.timeout-c.baseline)
+	queueing := c.baseline + queueingFraction*(obs.timeout-c.baseline)
 	if obs.ok > 0 && obs.latency > queueing {
 		c.lastQueued = now
 	}
 	inFlight := obs.shortLived(throughput)
+	c.lossRate += (obs.slow/dt - c.lossRate) * 0.1
 	// If latency is within the target, attempts that get no response are lost rather than queued.
-	if c.lossRate += (obs.slow/dt - c.lossRate) * .1; obs.latency <= target {
+	if obs.latency <= target {
 		inFlight = max(inFlight-c.lossRate*obs.timeout, 0)
 	}
-	if c.admitRatio = obs.effectiveRatio; c.admitRatio > 2*floor {
+	c.admitRatio = obs.effectiveRatio
+	if c.admitRatio > 2*floor {
 		c.probingSince = 0
 	} else if c.probingSince == 0 {
 		c.probingSince = now
@@ -168,13 +173,21 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 	if obs.ok > 0 && c.admitRatio == 1 { // the other aggregators have not confirmed a stall
 		c.unresponsiveSince = 0
 	}
-	switch late := obs.rebalanced < rebalancingThreshold && (obs.latency > target || obs.latency > queueing && (c.admitRatio < 1 || inFlight > target*throughput)); {
+	// A queue counts even within the target latency if calls are already throttled, or if the
+	// in-flight attempts will exceed the target.
+	queued := obs.latency > queueing && (c.admitRatio < 1 || inFlight > target*throughput)
+	late := obs.rebalanced < rebalancingThreshold && (obs.latency > target || queued)
+	// The queue may only be due to a pause, and one that drains without timeouts needs no throttling.
+	draining := obs.inFlight < lastInFlight && obs.slow == 0
+	transient := c.slowTicks < pauseTicks || draining
+	switch {
 	case obs.ok == 0 && obs.missing >= minSampleSize && hasQuorum(obs.waiting, obs.present):
 		if c.unresponsiveSince == 0 {
 			c.unresponsiveSince = now
 		}
 		floor = c.minRatio(now, demand)
-		c.admitRatio, reason = floor, Unresponsive
+		c.admitRatio = floor
+		reason = Unresponsive
 		c.soleWitness = obs.present == 1
 	case obs.ok == 0:
 		if obs.slow > 0 && hasQuorum(obs.waiting, obs.present) && c.stoppedWithQueue() {
@@ -184,16 +197,21 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 			reason = Unresponsive
 		}
 	case c.unresponsiveSince > 0 && obs.latency <= target && hasQuorum(obs.succeeding, obs.present):
-		c.unresponsiveSince, c.admitRatio, reason = 0, max(c.admitRatio, resumeFraction*c.capacity/demand), Recovering
+		c.unresponsiveSince = 0
+		c.admitRatio = max(c.admitRatio, resumeFraction*c.capacity/demand)
+		reason = Recovering
 	case late && c.probingSince > 0:
-		if reason = Overloaded; now-c.probingSince > rebaselineAfter+time.Duration(obs.latency*float64(time.Second)) {
-			c.baseline, reason = obs.latency, Recovering
+		reason = Overloaded
+		if now-c.probingSince > rebaselineAfter+time.Duration(obs.latency*float64(time.Second)) {
+			c.baseline = obs.latency
+			reason = Recovering
 		}
-	// The queue may only be due to a pause, and one that drains without timeouts needs no throttling.
-	case late && c.admitRatio == 1 && (c.slowTicks < pauseTicks || obs.inFlight < lastInFlight && obs.slow == 0):
-		c.slowTicks, reason = min(c.slowTicks+1, pauseTicks), Overloaded
+	case late && c.admitRatio == 1 && transient:
+		c.slowTicks = min(c.slowTicks+1, pauseTicks)
+		reason = Overloaded
 	case late:
-		c.capacity, reason = throughput, Overloaded
+		c.capacity = throughput
+		reason = Overloaded
 		c.admitRatio = (throughput + (targetUtilization*target*throughput-inFlight)/max(1, obs.timeout)) / demand
 	case c.admitRatio < 1:
 		growth := fastGrowth
@@ -208,7 +226,8 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 		c.capacity += (throughput - c.capacity) * .1
 	}
 	c.admitRatio = min(max(c.admitRatio, floor), 1)
-	if c.shedding.step(obs); reason == Healthy && c.shedding.bansRetries() {
+	c.shedding.step(obs)
+	if reason == Healthy && c.shedding.bansRetries() {
 		reason = Shedding
 	}
 	return reason
@@ -259,7 +278,8 @@ func (c *controller) measureThroughput(obs *observation) float64 {
 	if n < smoothingSamples && c.throughput > 0 {
 		throughput = c.throughput + (now-c.throughput)*max(n, 1)/(2*smoothingSamples)
 	}
-	c.lastRate, c.throughput = now, throughput
+	c.lastRate = now
+	c.throughput = throughput
 	return throughput
 }
 
@@ -272,9 +292,12 @@ func (c *controller) measureThroughput(obs *observation) float64 {
 // It admits all calls for long enough that all aggregators agree, and reports true during that time.
 func (c *controller) resumesAll(now time.Duration, obs *observation) bool {
 	contradicted := c.soleWitness && obs.present > 1
-	unloaded := c.capacity > 0 && (c.lastQueued == 0 || now-c.lastQueued > queueMemory) && hasQuorum(obs.succeeding, obs.present)
-	if c.unresponsiveSince > 0 && obs.ok > 0 && (contradicted || unloaded) {
-		c.unresponsiveSince, c.admitAllUntil = 0, now+time.Second
+	recentlyQueued := c.lastQueued != 0 && now-c.lastQueued <= queueMemory
+	unloaded := c.capacity > 0 && !recentlyQueued && hasQuorum(obs.succeeding, obs.present)
+	respondsAgain := c.unresponsiveSince > 0 && obs.ok > 0
+	if respondsAgain && (contradicted || unloaded) {
+		c.unresponsiveSince = 0
+		c.admitAllUntil = now + time.Second
 	}
 	if now >= c.admitAllUntil {
 		return false

@@ -141,7 +141,8 @@ func (agg *Aggregator) Step(now time.Duration, rebalanced model.Share, t *Pool) 
 	// While most reporters follow an operator's override, they would not apply a decision. Reset
 	// the state, so that the aggregator starts afresh when the override ends.
 	if 2*t.count(func(r *contribution) bool { return r.present(now) && r.overridden }) > t.present {
-		agg.controller, agg.breaker = newController(), nil
+		agg.controller = newController()
+		agg.breaker = nil
 		agg.backlog = nil
 		return agg.decide(t, Overridden, model.Outage{}, 0)
 	}
@@ -151,7 +152,8 @@ func (agg *Aggregator) Step(now time.Duration, rebalanced model.Share, t *Pool) 
 	releaseRate := agg.stepBacklog(t, &x, outage)
 	// Use the smoothed counts, since a single tick may have no failure by chance.
 	recent := &agg.controller.shedding
-	if agg.last.state == wire.Closed && t.latency.n > 0 && t.slow+t.fast < unhealthyFailureRate*t.ok && recent.fast < unhealthyFailureRate*recent.ok {
+	fewFailures := t.slow+t.fast < unhealthyFailureRate*t.ok && recent.fast < unhealthyFailureRate*recent.ok
+	if agg.last.state == wire.Closed && t.latency.n > 0 && fewFailures {
 		agg.learnBaseline(t)
 	}
 	// While the endpoint is unhealthy, the evidence is that of the last reporters that were
@@ -182,17 +184,22 @@ func (agg *Aggregator) observe(t *Pool, rebalanced model.Share) observation {
 	var most quorum.Largest[float64]
 	for r := range t.all {
 		// The few probes of a stall rarely succeed in the same tick, so earlier successes count too.
-		if since := agg.controller.unresponsiveSince; r.ok > 0 || since > 0 && r.lastSuccess > since && now-r.lastSuccess < confirmWithin {
+		since := agg.controller.unresponsiveSince
+		probeSucceeded := since > 0 && r.lastSuccess > since && now-r.lastSuccess < confirmWithin
+		if r.ok > 0 || probeSucceeded {
 			x.succeeding++
 		}
 		if r.fast > 0 {
 			x.rejected++
 		}
-		missed, late := r.missed.Get(), r.distress.Get().overdue
-		if missed.misses += r.slow; t.ok > 0 {
+		missed := r.missed.Get()
+		late := r.distress.Get().overdue
+		missed.misses += r.slow
+		if t.ok > 0 {
 			missed.misses = 0
 		}
-		if r.missed.Set(missed); !r.present(now) {
+		r.missed.Set(missed)
+		if !r.present(now) {
 			continue
 		}
 		x.inFlight += sub(r.inFlight, late)
@@ -238,12 +245,16 @@ func (agg *Aggregator) decide(t *Pool, reason Reason, outage model.Outage, missi
 	}
 	switch {
 	case d.Phi < model.AdmitAll:
-		d.State, d.Mode, d.CallerTimeout = wire.Throttled, coord.RetryNone, seconds(agg.timeout)
+		d.State = wire.Throttled
+		d.Mode = coord.RetryNone
+		d.CallerTimeout = seconds(agg.timeout)
 	case reason == Overridden:
 	case agg.controller.shedding.bansRetries():
-		d.State, d.Mode = wire.NotLoad, coord.RetryNone
+		d.State = wire.NotLoad
+		d.Mode = coord.RetryNone
 	case w.slow+w.fast > unhealthyFailureRate*w.outcomes() && w.outcomes() >= minSampleSize:
-		d.State, d.Grant = wire.NotLoad, math.Round(2*retriesPerSuccess*w.ok/w.outcomes())/2
+		d.State = wire.NotLoad
+		d.Grant = math.Round(2*retriesPerSuccess*w.ok/w.outcomes()) / 2
 	}
 	if outage.State != model.NoOutage && d.State == wire.Closed {
 		// Members of earlier releases ignore the outage and use their local breakers.
@@ -256,8 +267,11 @@ func (agg *Aggregator) decide(t *Pool, reason Reason, outage model.Outage, missi
 		d.Back = model.ShareOf(agg.controller.shedding.shedRatio)
 	}
 	e := agg.evidence(t, &w, &d, count(missing))
-	d.Failures, d.Outcomes, d.Silent = e.failures, e.outcomes, e.silent
-	d.Latency, d.Window = e.latency, min(t.now-e.from, wire.MaxSpan)
+	d.Failures = e.failures
+	d.Outcomes = e.outcomes
+	d.Silent = e.silent
+	d.Latency = e.latency
+	d.Window = min(t.now-e.from, wire.MaxSpan)
 	agg.last = lastDecision{d.State, int32(d.Reporters), e}
 	return d
 }

@@ -100,8 +100,12 @@ func (agg *Aggregator) stepBreaker(t *Pool, x *observation) model.Outage {
 	if t.fast+t.slow > 0 || stalled || b.bypassed(t) {
 		b.lastFailure = t.now
 	}
+	succeeded := t.ok > 0
+	if !succeeded {
+		succeeded = b.acceptsLoneSuccess(t)
+	}
 	switch {
-	case t.ok > 0 || b.acceptsLoneSuccess(t):
+	case succeeded:
 		if (model.Outage{State: b.state}).Down() {
 			// The failures of an outage, followed by successes, would look like load shedding.
 			agg.controller.shedding = shedDetector{}
@@ -112,27 +116,34 @@ func (agg *Aggregator) stepBreaker(t *Pool, x *observation) model.Outage {
 		b.succeeded(t, x)
 	case t.now-b.lastFailure > evidenceExpiry, b.onlyBlocksRetries(t):
 		b.endStreak(t)
-		b.state, b.last.failed = model.NoOutage, 0
+		b.state = model.NoOutage
+		b.last.failed = 0
 	default:
-		b.fast, b.slow = b.fast+t.fast, b.slow+t.slow
+		b.fast += t.fast
+		b.slow += t.slow
 		b.extendStreak(t, x, stalled, &agg.controller)
 	}
 	if b.state == model.Recovering {
 		b.recover(t.now, x, agg.slowThreshold())
 	}
-	if b.state == model.NoOutage && b.fast+b.slow+b.last.failed == 0 && b.failureRate < negligibleRate && t.now >= b.distrustedUntil {
+	if b.state != model.NoOutage {
+		return b.outage(t.now, x.demand, agg.baseline.value)
+	}
+	noRecentFailures := b.fast+b.slow+b.last.failed == 0 && b.failureRate < negligibleRate
+	if noRecentFailures && t.now >= b.distrustedUntil {
 		agg.breaker = nil
 	}
-	if b.state == model.NoOutage {
-		return agg.noOutage(b.slow > 0)
-	}
-	return b.outage(t.now, x.demand, agg.baseline.value)
+	return agg.noOutage(b.slow > 0)
 }
 
 // bypassed reports whether the breaker is open, and members have calls but offer none as a probe.
 // They do that for up to minutes while another endpoint serves, and the outage must not expire.
 func (b *sharedBreaker) bypassed(t *Pool) bool {
-	return (model.Outage{State: b.state}).Down() && t.demand > 0 && b.probes.gap > 0 && t.count(func(r *contribution) bool { return r.probeDemand > 0 }) == 0
+	if !(model.Outage{State: b.state}).Down() {
+		return false
+	}
+	offersProbes := func(r *contribution) bool { return r.probeDemand > 0 }
+	return t.demand > 0 && b.probes.gap > 0 && t.count(offersProbes) == 0
 }
 
 // noOutage returns the verdict of a closed breaker. Members infer an outage from timeouts and a low
@@ -150,8 +161,13 @@ func (agg *Aggregator) noOutage(timeouts bool) model.Outage {
 // Otherwise it would never close for a server that fails the first request after an idle period but
 // would serve the retry.
 func (b *sharedBreaker) onlyBlocksRetries(t *Pool) bool {
-	return (model.Outage{State: b.state}).Down() && t.now-b.since > retestAfter && t.fast > 0 && t.slow == 0 &&
-		b.calls <= min(probeRate*(t.now-b.since).Seconds(), 2*b.fast)
+	if !(model.Outage{State: b.state}).Down() {
+		return false
+	}
+	openFor := t.now - b.since
+	failsFast := t.fast > 0 && t.slow == 0
+	mostlyProbes := b.calls <= min(probeRate*openFor.Seconds(), 2*b.fast)
+	return openFor > retestAfter && failsFast && mostlyProbes
 }
 
 // MayInherit reports whether the aggregator has no evidence of its own against an outage that began
@@ -208,7 +224,9 @@ func (b *sharedBreaker) extendStreak(t *Pool, x *observation, stalled bool, r *c
 		b.state = kind
 	case queued:
 	case stalled || streak >= streakThreshold(b.failureRate) && !busy:
-		b.state, b.since, b.calls = kind, t.now, 0
+		b.state = kind
+		b.since = t.now
+		b.calls = 0
 	}
 }
 
@@ -227,7 +245,8 @@ func (b *sharedBreaker) acceptsLoneSuccess(t *Pool) bool {
 	}
 	for r := range t.all {
 		if r.ok > 0 && b.trusts(t.now, r.Name()) {
-			b.distrusted, b.distrustedUntil = r.Name(), t.now+distrustFor
+			b.distrusted = r.Name()
+			b.distrustedUntil = t.now + distrustFor
 			return true
 		}
 	}
@@ -260,7 +279,9 @@ func (b *sharedBreaker) succeeded(t *Pool, x *observation) {
 	b.last.ok, b.last.failed = t.ok, t.fast+t.slow
 	b.endStreak(t)
 	if (model.Outage{State: b.state}).Down() {
-		b.state, b.since, b.releases = model.Recovering, t.now, max(minReleases, x.demand*Tick.Seconds())
+		b.state = model.Recovering
+		b.since = t.now
+		b.releases = max(minReleases, x.demand*Tick.Seconds())
 	}
 }
 
@@ -270,7 +291,8 @@ func (b *sharedBreaker) addOutcomes(n, share float64) {
 }
 
 func (b *sharedBreaker) endStreak(t *Pool) {
-	b.streakBegan, b.fast, b.slow = t.now, 0, 0
+	b.streakBegan = t.now
+	b.fast, b.slow = 0, 0
 	for r := range t.all {
 		v := r.missed.Get()
 		v.failedCalls = 0

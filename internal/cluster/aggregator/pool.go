@@ -89,7 +89,8 @@ func (agg *Aggregator) pool(t *Pool) {
 	}
 	for r := range t.all {
 		r.difference(agg.timeout)
-		if r.failingTicks = max(r.failingTicks-1, 0); r.slow+r.fast > 0 {
+		r.failingTicks = max(r.failingTicks-1, 0)
+		if r.slow+r.fast > 0 {
 			r.failingTicks = 2 // ticks, the length of the evidence's rolling window
 		}
 	}
@@ -100,11 +101,14 @@ func (agg *Aggregator) pool(t *Pool) {
 	for r := range t.all {
 		r.demand = min(r.demand, demandMax)
 		t.demand += r.demand
-		if r.shrink(scale(outcomeMax, r.outcomes())); r.ok > 0 {
+		r.shrink(scale(outcomeMax, r.outcomes()))
+		if r.ok > 0 {
 			t.means = append(t.means, mean{r.ok, min(r.latency, r.ok*longest)})
 		}
 		if r != doubted {
-			t.ok, t.slow, t.fast = t.ok+r.ok, t.slow+r.slow, t.fast+r.fast
+			t.ok += r.ok
+			t.slow += r.slow
+			t.fast += r.fast
 		}
 	}
 	t.latency = trimmed(t.means)
@@ -131,10 +135,12 @@ const confirmWithin = 2 * time.Second
 // others get no response, or nil.
 func (t *Pool) crossCheck() (longest float64, doubted *contribution) {
 	var latencies quorum.Largest[float64]
-	now, witnesses, succeeding, missing := t.now, 0, 0, 0
+	now := t.now
+	var witnesses, succeeding, missing int
 	for r := range t.all {
 		if r.ok > 0 {
-			r.lastLatency, r.lastSuccess = r.latency/r.ok, now
+			r.lastLatency = r.latency / r.ok
+			r.lastSuccess = now
 		}
 		missed := r.missed.Get()
 		if r.slow > 0 || r.distress.Get().overdue > 0 {
@@ -155,7 +161,8 @@ func (t *Pool) crossCheck() (longest float64, doubted *contribution) {
 			missing++
 		}
 	}
-	if longest = latencies.Second; witnesses < 2 {
+	longest = latencies.Second
+	if witnesses < 2 {
 		longest = math.Inf(1)
 	}
 	if succeeding != 1 || missing < 2 {

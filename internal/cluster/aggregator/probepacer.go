@@ -48,7 +48,8 @@ func (p *probePacer) observe(t *Pool) {
 		sent += r.sent
 	}
 	if sent != p.sent {
-		p.gap, p.sent = 0, sent
+		p.gap = 0
+		p.sent = sent
 	}
 }
 

@@ -75,7 +75,16 @@ func (r *reporter) present(now time.Duration) bool { return now-r.activeAt < pre
 // record stores a newer row. If first is set, the row's counters become the starting point.
 func (r *reporter) record(now time.Duration, from wire.Origin, row *wire.ReportRow, first bool) {
 	t, p := &row.Totals, &row.Place
-	reported := totals{t.Demand, t.OK, t.FailSlow, t.FailFast, row.Flow.SlowOK, t.Retries - min(t.RetriesOK, t.Retries), t.ProbeDemand, t.OKLatency}
+	reported := totals{
+		demand:        t.Demand,
+		ok:            t.OK,
+		slow:          t.FailSlow,
+		fast:          t.FailFast,
+		slowOK:        row.Flow.SlowOK,
+		failedRetries: t.Retries - min(t.RetriesOK, t.Retries),
+		probeDemand:   t.ProbeDemand,
+		latency:       t.OKLatency,
+	}
 	if first {
 		r.pooled, r.pooledAt = reported, now
 	}
@@ -85,10 +94,20 @@ func (r *reporter) record(now time.Duration, from wire.Origin, row *wire.ReportR
 	if now-r.changedAt <= trafficLinger {
 		r.activeAt = now
 	}
-	r.origin, r.reported, r.receivedAt, r.pending = from, reported, now, true
-	r.inFlight, r.timeout, r.mix, r.overridden = row.Flow.InFlight, row.Timeout, row.Mix, row.Overridden
-	r.usesClasses, r.throttles = row.ShedsByClass, row.AdmitRatio < model.AdmitAll && row.Tagged.Sent > 0
-	r.zone, r.capacity, r.target, r.spillover = p.Zone, p.Capacity, p.Target, p.Spillover
+	r.origin = from
+	r.reported = reported
+	r.receivedAt = now
+	r.pending = true
+	r.inFlight = row.Flow.InFlight
+	r.timeout = row.Timeout
+	r.mix = row.Mix
+	r.overridden = row.Overridden
+	r.usesClasses = row.ShedsByClass
+	r.throttles = row.AdmitRatio < model.AdmitAll && row.Tagged.Sent > 0
+	r.zone = p.Zone
+	r.capacity = p.Capacity
+	r.target = p.Target
+	r.spillover = p.Spillover
 	r.sent = uint16(row.Flow.Sent)
 	r.distress.Set(distress{row.Flow.Late, row.Flow.Backlog, row.Pushback, row.Grounds})
 }
@@ -107,7 +126,11 @@ func (p *contribution) outcomes() float64 { return p.ok + p.slow + p.fast }
 
 // shrink multiplies the outcome counts by f.
 func (p *contribution) shrink(f float64) {
-	p.ok, p.latency, p.slow, p.fast, p.slowOK = p.ok*f, p.latency*f, p.slow*f, p.fast*f, p.slowOK*f
+	p.ok *= f
+	p.latency *= f
+	p.slow *= f
+	p.fast *= f
+	p.slowOK *= f
 	p.failedRetries *= f
 }
 
@@ -125,9 +148,14 @@ func (p *contribution) difference(timeout float64) {
 		return
 	}
 	is, was := p.reported, p.pooled
-	p.pooled, p.pending = is, false
-	p.demand, p.ok, p.slow, p.fast = sub(is.demand, was.demand), sub(is.ok, was.ok), sub(is.slow, was.slow), sub(is.fast, was.fast)
-	p.slowOK, p.failedRetries = sub(is.slowOK, was.slowOK), sub(is.failedRetries, was.failedRetries)
+	p.pooled = is
+	p.pending = false
+	p.demand = sub(is.demand, was.demand)
+	p.ok = sub(is.ok, was.ok)
+	p.slow = sub(is.slow, was.slow)
+	p.fast = sub(is.fast, was.fast)
+	p.slowOK = sub(is.slowOK, was.slowOK)
+	p.failedRetries = sub(is.failedRetries, was.failedRetries)
 	p.probeDemand = sub(is.probeDemand, was.probeDemand) / model.ProbeDemandUnit
 	p.latency = min(max(model.LatencySince(is.latency, was.latency).Seconds(), 0), p.ok*timeout)
 	gap := p.receivedAt - p.pooledAt
@@ -135,7 +163,8 @@ func (p *contribution) difference(timeout float64) {
 		p.catchUp(gap)
 	}
 	p.attempts = p.outcomes()
-	p.gap, p.pooledAt = gap, p.receivedAt
+	p.gap = gap
+	p.pooledAt = p.receivedAt
 }
 
 // catchUp scales down counts that arrive after a gap. The member kept counting while its reports

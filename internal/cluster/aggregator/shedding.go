@@ -52,10 +52,12 @@ func (d *shedDetector) step(obs *observation) {
 	d.ok += (obs.ok - d.ok) * .3
 	d.fast += (obs.fast - d.fast) * .3
 	share := d.rejectionRate()
-	if d.ticks++; onset || share < minRejectionRate/3 {
+	d.ticks++
+	if onset || share < minRejectionRate/3 {
 		d.ticks = 1
 	}
-	sent, weight := obs.ok+obs.fast+obs.slow, max(1/d.ticks, minTickWeight)
+	sent := obs.ok + obs.fast + obs.slow
+	weight := max(1/d.ticks, minTickWeight)
 	d.sent += (sent - d.sent) * weight
 	d.succeeded += (obs.ok - d.succeeded) * weight
 	d.product += (sent*obs.ok - d.product) * weight
@@ -67,7 +69,8 @@ func (d *shedDetector) step(obs *observation) {
 	d.ticksLeft = max(d.ticksLeft-1, 0)
 	switch {
 	case share > outageRejectionRate:
-		d.shedRatio, d.ticksLeft = 0, 0
+		d.shedRatio = 0
+		d.ticksLeft = 0
 	case share > minRejectionRate && slope < (1-share)/4 && hasQuorum(min(obs.succeeding, obs.rejected), obs.present),
 		d.shedRatio > 0 && share > minRejectionRate/3 && slope < (1-share)/4:
 		d.begin()

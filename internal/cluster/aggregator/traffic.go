@@ -46,7 +46,8 @@ func (t *Pool) sumTraffic() {
 	}
 	for i := range x.Zones {
 		z := &x.Zones[i]
-		if z.Preferred = z.preferring > 1 || z.preferring > 0 && z.preferring >= z.spilling; !z.Preferred {
+		z.Preferred = z.preferring > 1 || z.preferring > 0 && z.preferring >= z.spilling
+		if !z.Preferred {
 			z.Demand = 0
 		}
 	}

@@ -30,7 +30,8 @@ func (n *Member) adviseOn(now time.Duration, s *service, v *view) {
 		return
 	}
 	// Copy next here, so that only published advice is allocated.
-	v.compact, v.advice = compactOf(&next), new(next)
+	v.compact = compactOf(&next)
+	v.advice = new(next)
 	n.out.Advice = append(n.out.Advice, Advice{s.name, v.endpoint, v.advice})
 	if next == v.compact.advice() {
 		v.advice = defaultAdvice
@@ -52,10 +53,14 @@ func (s *service) nextAdvice(now time.Duration, v *view, members int) model.Advi
 		if !h.fresh(now) || n == len(fresh) || h.elsewhere(v.target) {
 			continue
 		}
-		if alone, exempt := h.row.Reporters == 1 && !v.reporting(now), aggregator.Exempt(h.row.CallerTimeout, v.timeout); !h.unrestricted() && (alone || exempt) {
+		alone := h.row.Reporters == 1 && !v.reporting(now)
+		exempt := aggregator.Exempt(h.row.CallerTimeout, v.timeout)
+		if !h.unrestricted() && (alone || exempt) {
 			other := &relaxed[n]
 			*other = *h
-			other.row.Phi, other.row.Mode, other.row.Outage = model.AdmitAll, coord.RetryAll, model.Outage{}
+			other.row.Phi = model.AdmitAll
+			other.row.Mode = coord.RetryAll
+			other.row.Outage = model.Outage{}
 			other.row.ReleaseRate = 0
 			// If the endpoint is already ejected, the ejection explains why there is only one
 			// reporter.
@@ -85,7 +90,8 @@ func (s *service) nextAdvice(now time.Duration, v *view, members int) model.Advi
 	l0 := second(func(a, b *CompactVerdict) int { return cmp.Compare(a.L0, b.L0) }).row.L0
 	a := model.Advice{FreshVerdicts: n, RecentlyCoordinated: true}
 	a.HealthyUntil, a.HealthyFrom = v.healthyPeriod(f)
-	a.PeersSucceed, a.Advisory = seenResponding(f, v.selfLimiting), v.selfLimiting
+	a.PeersSucceed = seenResponding(f, v.selfLimiting)
+	a.Advisory = v.selfLimiting
 	v.coordinated, v.coordinatedAt = true, now
 	a.Speed = model.Speed{Lately: second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Latency, a.Latency) }).row.Latency, Usually: l0}
 	a.SlowFrom = second(func(a, b *CompactVerdict) int { return cmp.Compare(a.SlowFrom, b.SlowFrom) }).row.SlowFrom
@@ -96,7 +102,8 @@ func (s *service) nextAdvice(now time.Duration, v *view, members int) model.Advi
 	back := shedRatio(f)
 	if back > 0 && a.AdmitRatio == model.AdmitAll && mixOf(f, model.AdmitAll-back) != (model.Mix{}) {
 		// No member can see on its own how many more critical calls the others make.
-		a.AdmitRatio, a.Advisory = model.AdmitAll-back, false
+		a.AdmitRatio = model.AdmitAll - back
+		a.Advisory = false
 	}
 	// The member's own concurrency limit decides how many retries fit.
 	if a.Advisory && a.AdmitRatio < model.AdmitAll && back == 0 {
@@ -107,7 +114,9 @@ func (s *service) nextAdvice(now time.Duration, v *view, members int) model.Advi
 	}
 	ejection := second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Avoid, a.Avoid) })
 	if was := v.advice; ejection.row.Avoid > 0 {
-		a.Eject, a.Fault, a.Ejection = ejection.row.Avoid, ejection.row.Fault, was.Ejection
+		a.Eject = ejection.row.Avoid
+		a.Fault = ejection.row.Fault
+		a.Ejection = was.Ejection
 		if was.Eject == 0 {
 			a.Ejection = &model.Ejection{EjectedOn: ejection.evidence(), EjectedAt: now}
 		}
@@ -124,10 +133,13 @@ func (s *service) nextAdvice(now time.Duration, v *view, members int) model.Advi
 	a.PushbackUntil = v.until(now, f)
 	if a.InForce() {
 		by := decisive(f, &a)
-		a.Source, a.AsOf, a.Evidence = model.SourceCluster, by.asOf, by.evidence()
+		a.Source = model.SourceCluster
+		a.AsOf = by.asOf
+		a.Evidence = by.evidence()
 	} else if a.PacesBacklog() {
 		by := decisive(f, &a)
-		a.AsOf, a.Evidence = by.asOf, by.evidence()
+		a.AsOf = by.asOf
+		a.Evidence = by.evidence()
 	}
 	if a.AdmitRatio == model.AdmitAll && !a.Advisory && s.own > 1 {
 		a.RecentlyThrottled = v.recentThrottling(now)
@@ -170,7 +182,8 @@ func seenResponding(fresh []*storedVerdict, selfLimiting bool) bool {
 	for _, h := range fresh {
 		r := &h.row
 		lossy := r.Phi == model.AdmitAll && r.Latency <= r.SlowFrom && r.Silent*5 >= r.Outcomes
-		if r.Outcomes > 0 && r.Failures*10 < r.Outcomes*9 && (!selfLimiting || lossy) {
+		responds := r.Outcomes > 0 && r.Failures*10 < r.Outcomes*9
+		if responds && (!selfLimiting || lossy) {
 			n++
 		}
 	}
@@ -227,16 +240,24 @@ func (v *view) healthyPeriod(fresh []*storedVerdict) (at, from time.Duration) {
 // send verdicts. After that the member decides on its own, like a process without a cluster.
 func (v *view) fade(now time.Duration, fresh int, alone bool) model.Advice {
 	a := model.Advice{
-		AdmitRatio: model.AdmitAll, FreshVerdicts: fresh, SlowFrom: v.compact.slowFrom, Speed: v.compact.speed, HealthyUntil: v.compact.healthyAt, HealthyFrom: v.compact.healthySince, PushbackUntil: notYet(now, v.advice.PushbackUntil),
+		AdmitRatio:          model.AdmitAll,
+		FreshVerdicts:       fresh,
+		SlowFrom:            v.compact.slowFrom,
+		Speed:               v.compact.speed,
+		HealthyUntil:        v.compact.healthyAt,
+		HealthyFrom:         v.compact.healthySince,
+		PushbackUntil:       notYet(now, v.advice.PushbackUntil),
 		RecentlyCoordinated: v.coordinated && now-v.coordinatedAt < aggregatorGrace,
 	}
 	if was := v.advice; a.RecentlyCoordinated && !alone {
-		a.Eject, a.Fault, a.Ejection = was.Eject, was.Fault, was.Ejection
+		a.Eject = was.Eject
+		a.Fault = was.Fault
+		a.Ejection = was.Ejection
 	}
 	ok, failed := v.lastTotals.OK, v.lastTotals.FailSlow+v.lastTotals.FailFast
 	lost := v.fading.Get()
 	if !lost.active {
-		lost = fadeState{true, v.advice.AdmitRatio, now, ok, failed}
+		lost = fadeState{active: true, admitRatio: v.advice.AdmitRatio, at: now, ok: ok, failed: failed}
 		if v.compact.informational {
 			lost.admitRatio = model.AdmitAll
 		}
@@ -256,8 +277,12 @@ func (v *view) fade(now time.Duration, fresh int, alone bool) model.Advice {
 		}
 		return a
 	}
-	a.AdmitRatio, a.Mode, a.Source, a.Mix = admitRatio, coord.RetryNone, v.advice.Source, v.advice.Mix
-	a.AsOf, a.Evidence = v.advice.AsOf, v.advice.Evidence
+	a.AdmitRatio = admitRatio
+	a.Mode = coord.RetryNone
+	a.Source = v.advice.Source
+	a.Mix = v.advice.Mix
+	a.AsOf = v.advice.AsOf
+	a.Evidence = v.advice.Evidence
 	a.ReleaseRate = v.advice.ReleaseRate
 	return a
 }

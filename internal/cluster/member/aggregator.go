@@ -64,7 +64,8 @@ func (n *Member) stepEndpoint(now time.Duration, service, program string, d *end
 			row.Zones = append(row.Zones, wire.ZoneShare{Name: z.Zone, Sigma: model.ShareOf(legacySpilloverShare)})
 		}
 	}
-	r.row, d.tickResult = row, r
+	r.row = row
+	d.tickResult = r
 }
 
 // inherit lets a new aggregator take over an outage on which the other two agree.
@@ -76,10 +77,15 @@ func (n *Member) inherit(now time.Duration, s *service, c *programState, d *endp
 	agreeing := 0
 	for i := range v.verdicts {
 		h := &v.verdicts[i]
-		if h.origin.Member == n.self || !h.fresh(now) || !h.row.Outage.Down() || !h.whole.Concerns(c.program) {
+		if h.origin.Member == n.self {
 			continue
 		}
-		if agreeing++; agreeing == 2 {
+		reportsOutage := h.fresh(now) && h.row.Outage.Down() && h.whole.Concerns(c.program)
+		if !reportsOutage {
+			continue
+		}
+		agreeing++
+		if agreeing == 2 {
 			d.agg.Inherit(now, h.row.Outage)
 		}
 	}
@@ -168,9 +174,11 @@ func (s *programState) subscribe(now time.Duration, member string, d *endpointSt
 		s.callers.Set(c)
 		s.callOrder = append(s.callOrder, c)
 	}
-	c.wantsRefresh, c.reportedAt = true, now
+	c.wantsRefresh = true
+	c.reportedAt = now
 	if policy != 0 && policy != c.policy {
-		c.policy, s.recount = policy, true
+		c.policy = policy
+		s.recount = true
 	}
 	if at, ok := c.find(d); !ok {
 		c.endpoints = slices.Insert(c.endpoints, at, subscription{endpointState: d})
@@ -185,8 +193,11 @@ func (n *Member) endpointFor(now time.Duration, s *service, c *programState, end
 	if d != nil {
 		return d
 	}
-	if n.full(s) && !s.evictEndpoint(now, reporter) {
-		return nil
+	if n.full(s) {
+		evicted := s.evictEndpoint(now, reporter)
+		if !evicted {
+			return nil
+		}
 	}
 	d = &endpointState{endpoint: endpoint, agg: aggregator.New(now), sent: verdictSummary{admitRatio: model.AdmitAll}}
 	if v := s.views.Get(endpoint); v != nil {

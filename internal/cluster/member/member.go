@@ -161,7 +161,8 @@ type Listener interface {
 // Listen sets the listener for all further calls, or none if l is nil. Call it before the first
 // Tick or Deliver.
 func (n *Member) Listen(l Listener) {
-	if n.listener = l; l != nil {
+	n.listener = l
+	if l != nil {
 		n.ListDecisions()
 		l.Began(n.self, n.incarnation)
 		l.Met(n.roster)
@@ -171,7 +172,8 @@ func (n *Member) Listen(l Listener) {
 // SetMembers sets the list of live members, self included. The member keeps the roster itself,
 // not a copy.
 func (n *Member) SetMembers(r *Roster) {
-	n.roster, n.replicas = r, r.replicas(n.self)
+	n.roster = r
+	n.replicas = r.replicas(n.self)
 	if n.listener != nil {
 		n.listener.Met(r)
 	}
@@ -228,7 +230,8 @@ type Samples struct {
 func (n *Member) Tick(now time.Duration, samples []Samples, health uint8, quotas ...wire.QuotaRow) *Output {
 	n.out.reset()
 	if !n.ticked { // load is measured from the first tick
-		n.ticked, n.measured = true, now
+		n.ticked = true
+		n.measured = now
 	} else if now-n.tickedAt > MaxProcessPause {
 		for _, s := range n.services.All() {
 			s.resign()

@@ -32,7 +32,8 @@ func pickVictim[N any](now time.Duration, by string, names []N, heard func(name 
 		case 0:
 			return name, true
 		case 1:
-			if count[v.Last]++; count[v.Last] > count[most] {
+			count[v.Last]++
+			if count[v.Last] > count[most] {
 				most = v.Last
 			}
 		}
@@ -42,8 +43,14 @@ func pickVictim[N any](now time.Duration, by string, names []N, heard func(name 
 	}
 	var since time.Duration
 	for _, name := range names {
-		if v := heard(name); v.Since(now-mentionExpiry) == 1 && v.Last == most && (!ok || v.At < since) {
-			victim, since, ok = name, v.At, true
+		v := heard(name)
+		soleMention := v.Since(now-mentionExpiry) == 1 && v.Last == most
+		if !soleMention {
+			continue
+		}
+		if !ok || v.At < since {
+			victim, ok = name, true
+			since = v.At
 		}
 	}
 	return victim, ok
@@ -126,9 +133,12 @@ func (s *service) spareViews() int {
 func (n *Member) remoteView(now time.Duration, s *service, endpoint, aggregatorName string) *view {
 	v := s.views.Get(endpoint)
 	if v == nil {
-		if s.spareViews() <= 0 && !n.evictView(now, s, aggregatorName, s.aggregates(endpoint)) {
-			n.stats.Drop(DropFull)
-			return nil
+		if s.spareViews() <= 0 {
+			evicted := n.evictView(now, s, aggregatorName, s.aggregates(endpoint))
+			if !evicted {
+				n.stats.Drop(DropFull)
+				return nil
+			}
 		}
 		v = s.addView(endpoint)
 	}
@@ -143,7 +153,8 @@ func (n *Member) evictView(now time.Duration, s *service, by string, force bool)
 	others := slices.DeleteFunc(slices.Clone(s.views.All()), func(v *view) bool { return v.own || s.aggregates(v.endpoint) })
 	victim, ok := pickVictim(now, by, others, func(v *view) *quorum.Witnesses { return &v.mentions })
 	if !ok && force && len(others) > 0 {
-		victim, ok = slices.MinFunc(others, func(a, b *view) int { return cmp.Compare(a.mentions.At, b.mentions.At) }), true
+		victim = slices.MinFunc(others, func(a, b *view) int { return cmp.Compare(a.mentions.At, b.mentions.At) })
+		ok = true
 	}
 	if ok {
 		n.forgetView(s, victim)

@@ -81,7 +81,8 @@ func (n *Member) flushReports(now time.Duration, quotas []wire.QuotaRow) {
 			parts, err := n.encoder.Report(n.origin(), l.rows, l.quotas)
 			n.send(l.to, parts, err)
 		}
-		l.rows, l.quotas = l.rows[:0], nil
+		l.rows = l.rows[:0]
+		l.quotas = nil
 	}
 	m.own = wire.Origin{}
 	n.encoder.Reset()

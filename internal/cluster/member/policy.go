@@ -24,19 +24,22 @@ func (s *programState) countPolicies() {
 		return
 	}
 	s.recount = false
-	replicas, told, most := map[uint32]int{}, 0, uint32(0)
+	replicas := map[uint32]int{}
+	told := 0
 	for _, c := range s.callers.All() {
 		if c.policy != 0 {
 			replicas[c.policy]++
 			told++
 		}
 	}
+	var most uint32
 	for policy, n := range replicas {
 		if n > replicas[most] || n == replicas[most] && policy < most {
 			most = policy
 		}
 	}
-	s.policy, s.drifted = most, uint16(min(told-replicas[most], math.MaxUint16))
+	s.policy = most
+	s.drifted = uint16(min(told-replicas[most], math.MaxUint16))
 }
 
 // claim is an aggregator's statement about policy drift in this member's program.

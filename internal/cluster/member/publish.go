@@ -48,21 +48,29 @@ func (n *Member) publish(now time.Duration, s *service, d *endpointState) {
 	if changed {
 		d.sent = is
 	}
-	if was := d.sentShed.Float(); row.Back.Float() > was+shedChangeThreshold || row.Back.Float() < was-shedChangeThreshold || row.Back == 0 && was > 0 {
-		d.sentShed, notify = row.Back, true
+	shed, sentShed := row.Back.Float(), d.sentShed.Float()
+	shedChanged := shed > sentShed+shedChangeThreshold || shed < sentShed-shedChangeThreshold
+	shedEnded := row.Back == 0 && sentShed > 0
+	if shedChanged || shedEnded {
+		d.sentShed = row.Back
+		notify = true
 	}
 	if is, was := row.Outage.ProbeChance.Float(), d.sentProbeChance.Float(); row.Outage.State != model.NoOutage && max(is, was) > (1+probeChanceChangeThreshold)*min(is, was) {
-		d.sentProbeChance, notify = row.Outage.ProbeChance, true
+		d.sentProbeChance = row.Outage.ProbeChance
+		notify = true
 	}
 	if is := float32(row.Spillover); is != d.sentSpillover {
-		d.sentSpillover, notify = is, true
+		d.sentSpillover = is
+		notify = true
 	}
 	if is := float32(row.ReleaseRate); is != d.sentReleaseRate && !row.Outage.Down() {
-		d.sentReleaseRate, notify = is, true
+		d.sentReleaseRate = is
+		notify = true
 	}
 	// Only reporters need this, since the other members make no calls.
 	if row.Relief != d.rebalanced {
-		d.rebalanced, notify = row.Relief, true
+		d.rebalanced = row.Relief
+		notify = true
 	}
 	origin := n.origin()
 	if v := s.views.Get(d.endpoint); v != nil && n.follows(s, row) {
@@ -145,17 +153,21 @@ func addVerdictOnce(post *outbox[wire.VerdictRow], to string, row *wire.VerdictR
 func (s *programState) respond(now time.Duration, c *caller, every time.Duration, unhealthy bool, post *outbox[wire.VerdictRow]) {
 	due := c.wantsRefresh && now-c.refreshedAt >= every
 	if due {
-		c.wantsRefresh, c.refreshedAt = false, now
+		c.wantsRefresh = false
+		c.refreshedAt = now
 	}
 	policy, drift := s.policy, uint64(s.drifted) // only the first row carries them
 	for i := range c.endpoints {
 		d := &c.endpoints[i]
-		again := due && (!unhealthy || now-d.changeSentAt >= every || s.endpoints.Len() <= manyEndpoints)
+		// Among many endpoints, a recently sent change takes the place of the refresh.
+		coveredByChange := unhealthy && now-d.changeSentAt < every && s.endpoints.Len() > manyEndpoints
+		again := due && !coveredByChange
 		if again || d.changed || !d.informed {
 			row := d.row
 			row.Policy, row.Drift = policy, drift
 			post.add(c.member, row)
-			policy, drift, d.informed = 0, 0, true
+			policy, drift = 0, 0
+			d.informed = true
 		}
 	}
 }
@@ -168,7 +180,8 @@ func (s *service) refreshInterval() (every time.Duration, unhealthy bool) {
 		if slices.ContainsFunc(c.endpoints.All(), func(d *endpointState) bool {
 			return d.row.State != wire.Closed || d.row.Pushback > 0 || d.row.Avoid > 0
 		}) {
-			every, unhealthy = refreshUnhealthy, true
+			every = refreshUnhealthy
+			unhealthy = true
 		}
 	}
 	if s.aggregatedCount() > manyEndpoints {
@@ -193,8 +206,13 @@ func (r *CompactVerdict) summary() verdictSummary {
 // ignoring pushback. Fields that only earlier releases follow can wait for the next refresh.
 func (a verdictSummary) differs(b verdictSummary) bool {
 	admitRatio, was := a.admitRatio.Float(), b.admitRatio.Float()
-	return max(admitRatio, was) > (1+admitRatioChangeThreshold)*min(admitRatio, was) || (a.admitRatio == model.AdmitAll) != (b.admitRatio == model.AdmitAll) || a.mode != b.mode || a.throttled != b.throttled || a.ejected != b.ejected ||
-		a.outage != b.outage
+	if max(admitRatio, was) > (1+admitRatioChangeThreshold)*min(admitRatio, was) {
+		return true
+	}
+	if (a.admitRatio == model.AdmitAll) != (b.admitRatio == model.AdmitAll) {
+		return true // Throttling begins or ends, however small the step.
+	}
+	return a.mode != b.mode || a.throttled != b.throttled || a.ejected != b.ejected || a.outage != b.outage
 }
 
 // broadcast sends an aggregator's verdict of the given age to all members.

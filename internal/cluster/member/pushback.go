@@ -64,7 +64,10 @@ func (v *view) until(now time.Duration, fresh []*storedVerdict) time.Duration {
 		ends.Add(h.until())
 	}
 	second := ends.Second
-	if was := v.advice.PushbackUntil; was != 0 && was > now && second >= was && second-was < pushbackTolerance {
+	was := v.advice.PushbackUntil
+	inForce := was != 0 && was > now
+	barelyAdvanced := second >= was && second-was < pushbackTolerance
+	if inForce && barelyAdvanced {
 		second = was
 	}
 	return notYet(now, second)

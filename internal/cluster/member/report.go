@@ -100,7 +100,8 @@ const timeoutMemory = 10 * time.Second
 // until the next call.
 func (n *Member) selectSamples(now time.Duration, s *service, samples []model.Sample) []bool {
 	n.picked = append(n.picked[:0], make([]bool, len(samples))...)
-	told, active := n.picked, false
+	told := n.picked
+	active := false
 	turns := uint64(1)
 	if len(samples) > rotateAbove {
 		turns = uint64(len(samples)+endpointsPerTick-1) / endpointsPerTick
@@ -119,14 +120,20 @@ func (n *Member) selectSamples(now time.Duration, s *service, samples []model.Sa
 			s.demand += wanted
 			told[i] = v.traffic(now, e)
 			if turns > 1 {
-				turn := (n.ticks+uint64(i))%turns == 0
-				told[i] = v.urgent(e) && told[i] || turn && (told[i] || v.unreported)
+				urgent := v.urgent(e) // It must see the sample of every tick.
+				hasTurn := (n.ticks+uint64(i))%turns == 0
+				if hasTurn {
+					told[i] = told[i] || v.unreported
+				} else if !urgent {
+					told[i] = false
+				}
 			}
 			v.unreported = v.unreported && !told[i]
 			active = active || v.seenTraffic && v.quiet <= trailingTicks
 		}
 	}
-	if s.idle++; active {
+	s.idle++
+	if active {
 		s.idle = 0
 	}
 	for i := range samples {
@@ -138,8 +145,11 @@ func (n *Member) selectSamples(now time.Duration, s *service, samples []model.Sa
 		if ejected {
 			v.untilReport = min(v.untilReport, ejectedPollTicks)
 		}
-		if told[i] || v.untilReport <= 0 && (ejected || active && samples[i].Place.Spillover) {
-			told[i], v.untilReport = true, idleTicks
+		polled := ejected || active && samples[i].Place.Spillover
+		pollDue := polled && v.untilReport <= 0
+		if told[i] || pollDue {
+			told[i] = true
+			v.untilReport = idleTicks
 		}
 		v.untilReport--
 	}
@@ -186,7 +196,10 @@ func (n *Member) release(samples []Samples) {
 			return false
 		}
 		n.used--
-		s.used, s.own, s.policy, s.demand = false, 0, 0, 0
+		s.used = false
+		s.own = 0
+		s.policy = 0
+		s.demand = 0
 		for _, v := range s.views.All() {
 			v.release()
 		}
@@ -212,7 +225,8 @@ func (n *Member) releaseEndpoints(s *service, samples []model.Sample) {
 	for _, v := range slices.Clone(s.views.All()) {
 		if v.own && v.sampled != n.ticks {
 			v.release()
-			if s.own--; s.spareViews() < 0 {
+			s.own--
+			if s.spareViews() < 0 {
 				n.forgetView(s, v)
 			}
 		}
@@ -230,11 +244,15 @@ func (v *view) urgent(e *model.Sample) bool {
 	if v.rotation == nil {
 		v.rotation = new(rotationState)
 	}
-	t, failed := v.rotation, e.Totals.FailSlow+e.Totals.FailFast
+	t := v.rotation
+	failed := e.Totals.FailSlow + e.Totals.FailFast
 	news := failed != t.failed || e.Flow.Denied != t.denied || e.Pushback.Left > 0 || !v.seenTraffic
 	moves := e.Flow.InFlight != t.waiting // aggregators use the last value that they received
-	t.failed, t.denied, t.waiting = failed, e.Flow.Denied, e.Flow.InFlight
-	if t.healthy++; news || v.advice.InForce() || v.advice.Eject > 0 {
+	t.failed = failed
+	t.denied = e.Flow.Denied
+	t.waiting = e.Flow.InFlight
+	t.healthy++
+	if news || v.advice.InForce() || v.advice.Eject > 0 {
 		t.healthy = 0
 	}
 	return moves || t.healthy <= trailingTicks
@@ -260,13 +278,19 @@ const ejectedPollTicks = ticks(4 * time.Second / aggregator.Tick)
 func (v *view) traffic(now time.Duration, e *model.Sample) bool {
 	if e.Totals == v.lastTotals {
 		v.quiet++
-		return v.seenTraffic && v.quiet <= trailingTicks ||
-			v.advice.InForce() && (v.quiet <= pollDurationTicks || v.advice.Outage.Down()) && v.quiet%pollIntervalTicks == 0
+		if v.seenTraffic && v.quiet <= trailingTicks {
+			return true
+		}
+		needsVerdicts := v.advice.InForce() && (v.quiet <= pollDurationTicks || v.advice.Outage.Down())
+		return needsVerdicts && v.quiet%pollIntervalTicks == 0
 	}
 	if !v.seenTraffic || v.quiet > presentTicks {
 		v.trafficSince = now
 	}
-	v.lastTotals, v.quiet, v.seenTraffic, v.unreported = e.Totals, 0, true, true
+	v.lastTotals = e.Totals
+	v.quiet = 0
+	v.seenTraffic = true
+	v.unreported = true
 	return true
 }
 

@@ -71,7 +71,8 @@ func (n *Member) receiveBudget(now time.Duration, from wire.Origin, row *wire.Qu
 		n.retryPools.Set(p)
 	}
 	p.mentions.Record(now, from.Member)
-	if p.pool.Report(now, from.Member, from.Incarnation, from.Seq, row.Report); !row.Urgent {
+	p.pool.Report(now, from.Member, from.Incarnation, from.Seq, row.Report)
+	if !row.Urgent {
 		return quota.Allocation{}, false
 	}
 	return p.pool.Allocate(now, from.Member)

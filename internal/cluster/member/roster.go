@@ -38,10 +38,12 @@ func (l List) Roster() *Roster {
 	for _, name := range l.Names {
 		r.has[name] = true
 	}
-	if r.sharers = r.members; len(l.NoQuotas) > 0 {
+	r.sharers = r.members
+	if len(l.NoQuotas) > 0 {
 		r.sharers = slices.DeleteFunc(slices.Clone(r.members), func(m quorum.Member) bool { return slices.Contains(l.NoQuotas, m.Name) })
 	}
-	if r.poolers = r.members; len(l.NoSharedBudget) > 0 {
+	r.poolers = r.members
+	if len(l.NoSharedBudget) > 0 {
 		r.poolers = slices.DeleteFunc(slices.Clone(r.members), func(m quorum.Member) bool { return slices.Contains(l.NoSharedBudget, m.Name) })
 	}
 	return r

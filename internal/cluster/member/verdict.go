@@ -105,9 +105,17 @@ func decisive(fresh []*storedVerdict, a *model.Advice) (by *storedVerdict) {
 			by = h
 		}
 	}
-	for _, h := range fresh { // a newly appointed aggregator only follows its peers
-		if by != nil && by.row.Outcomes == 0 && by.row.Phi < model.AdmitAll && h.row.Phi < model.AdmitAll && h.row.Outcomes > 0 {
-			by = h
+	if by == nil {
+		return nil
+	}
+	// A newly appointed aggregator throttles without evidence, because it only follows its peers.
+	followsPeers := by.row.Outcomes == 0 && by.row.Phi < model.AdmitAll
+	if !followsPeers {
+		return by
+	}
+	for _, h := range fresh {
+		if h.row.Phi < model.AdmitAll && h.row.Outcomes > 0 {
+			return h
 		}
 	}
 	return by
@@ -132,7 +140,8 @@ const maxLegacyProbeRate = 6.5
 // the evidence.
 func (r *CompactVerdict) outage() model.Outage {
 	// The first releases send neither Silent nor CallerTimeout, and throttle only for slow failures.
-	slow := 2*r.Silent > r.Failures || r.Silent == 0 && r.CallerTimeout == 0 && r.State == wire.Throttled
+	legacyThrottling := r.Silent == 0 && r.CallerTimeout == 0 && r.State == wire.Throttled
+	slow := 2*r.Silent > r.Failures || legacyThrottling
 	stalled := r.Outcomes > 0 && 10*r.Failures > 9*r.Outcomes && slow
 	admitted := r.Phi.Float() * float64(r.Demand) / 1000 // calls a second
 	probing := r.Phi <= model.ProbeRatio || r.Phi < model.AdmitAll && admitted <= maxLegacyProbeRate

@@ -56,7 +56,22 @@ type compactAdvice struct {
 }
 
 func compactOf(a *model.Advice) compactAdvice {
-	return compactAdvice{a.HealthyUntil, a.HealthyFrom, a.SlowFrom, a.Speed, a.UsualRate, int32(a.FleetSize), int32(a.FailingMembers), a.Spillover, uint8(a.FreshVerdicts), a.Rebalance, a.Advisory, a.PeersSucceed, a.RecentlyCoordinated, a.OwnCallers}
+	return compactAdvice{
+		healthyAt:     a.HealthyUntil,
+		healthySince:  a.HealthyFrom,
+		slowFrom:      a.SlowFrom,
+		speed:         a.Speed,
+		meanRate:      a.UsualRate,
+		fleet:         int32(a.FleetSize),
+		failing:       int32(a.FailingMembers),
+		spillover:     a.Spillover,
+		fresh:         uint8(a.FreshVerdicts),
+		rebalanced:    a.Rebalance,
+		informational: a.Advisory,
+		responding:    a.PeersSucceed,
+		recent:        a.RecentlyCoordinated,
+		ownCallers:    a.OwnCallers,
+	}
 }
 
 // advice expands p into a model.Advice.

@@ -29,7 +29,8 @@ func (x *Enforcer) Enforce(now time.Duration, a model.Advice, overrides model.Ov
 	if overrides != x.overrides {
 		if !freeze || !freezes(x.overrides) {
 			// A freeze that follows another freeze keeps the frozen advice.
-			x.frozen, x.since = nil, now
+			x.frozen = nil
+			x.since = now
 		}
 		if overrides.Admission != x.overrides.Admission {
 			x.asOf = now
@@ -58,8 +59,11 @@ func (x *Enforcer) Enforce(now time.Duration, a model.Advice, overrides model.Ov
 	if overrides.Admission == nil {
 		return x.reopen(now, is)
 	}
-	if x.throttledBy = nil; is.AdmitRatio < model.AdmitAll {
-		x.throttledBy, x.admitRatio, x.ended = overrides.Admission, is.AdmitRatio, now
+	x.throttledBy = nil
+	if is.AdmitRatio < model.AdmitAll {
+		x.throttledBy = overrides.Admission
+		x.admitRatio = is.AdmitRatio
+		x.ended = now
 	}
 	return is
 }
@@ -91,6 +95,11 @@ func (x *Enforcer) reopen(now time.Duration, a model.Advice) model.Advice {
 		x.throttledBy = nil
 		return a
 	}
-	a.AdmitRatio, a.Source, a.Override, a.AsOf, a.Evidence, a.Advisory = admitRatio, model.SourceOperator, x.throttledBy, x.ended, model.Evidence{}, false
+	a.AdmitRatio = admitRatio
+	a.Source = model.SourceOperator
+	a.Override = x.throttledBy
+	a.AsOf = x.ended
+	a.Evidence = model.Evidence{}
+	a.Advisory = false
 	return a
 }

@@ -107,7 +107,8 @@ func Sign(key ed25519.PrivateKey, cluster string, o model.Override) ([]byte, err
 		return nil, fmt.Errorf("the key has %d bytes; an ed25519 private key has %d; gossip.ParseOperatorPrivate reads one from PEM", len(key), ed25519.PrivateKeySize)
 	}
 	if o.ID == "" {
-		o.ID, o.Version = NewID(), 1
+		o.ID = NewID()
+		o.Version = 1
 	}
 	if err := check(&o, !o.Revoked); err != nil {
 		return nil, err

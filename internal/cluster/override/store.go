@@ -172,9 +172,14 @@ func (b *Store) Accept(now time.Time, signed []byte, source Source) (o *model.Ov
 		return nil, false, b.refuse(Superseded)
 	case now.After(o.Issued.Add(MaxLife + Skew)): // expired, whatever its signature
 		return nil, false, b.refuse(Expired)
-	case source == Gossiped && !b.verifications.AllowN(now, 1):
-		return nil, false, b.refuse(Paced)
-	case !ed25519.Verify(key, signedText(b.cluster, signed[overhead:]), signed[keyIDSize:overhead]):
+	}
+	if source == Gossiped {
+		allowed := b.verifications.AllowN(now, 1)
+		if !allowed {
+			return nil, false, b.refuse(Paced)
+		}
+	}
+	if !ed25519.Verify(key, signedText(b.cluster, signed[overhead:]), signed[keyIDSize:overhead]) {
 		return nil, false, b.refuse(BadSignature)
 	}
 	o.Key = hex.EncodeToString(id[:])
@@ -186,8 +191,11 @@ func (b *Store) Accept(now time.Time, signed []byte, source Source) (o *model.Ov
 	if over && !o.Revoked && source == Placed {
 		return nil, false, b.refuse(Expired)
 	}
-	if !known && !b.reserve(now, over) {
-		return nil, false, b.refuse(Full)
+	if !known {
+		reserved := b.reserve(now, over)
+		if !reserved {
+			return nil, false, b.refuse(Full)
+		}
 	}
 	b.held[o.ID] = e
 	if over && !o.Revoked { // stored anyway, so that older versions are refused
