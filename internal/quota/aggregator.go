@@ -78,7 +78,11 @@ func (s *Aggregator) Report(now time.Duration, member string, life, seq uint64, 
 	if d := Since(now, r.reportedAt); d > 0 {
 		r.rate += (1 - Decay(d, 1)) * (used/d - r.rate)
 	}
-	r.Report, r.life, r.seq, r.active, r.reportedAt = report, life, seq, report.Next > 0, now
+	r.Report = report
+	r.life = life
+	r.seq = seq
+	r.active = report.Next > 0
+	r.reportedAt = now
 	if report.Opens {
 		s.recordReopened(now, r)
 	}
@@ -93,20 +97,27 @@ func (s *Aggregator) Report(now time.Duration, member string, life, seq uint64, 
 		s.nextProbe = now + s.estimator.Window.NextProbe(now, s.acceptingAt)
 	}
 	if now >= s.estimator.at {
-		r.sent, r.refused = r.sent+max(used, 0), r.refused+refused
+		r.sent += max(used, 0)
+		r.refused += refused
 	}
-	if s.estimator.Count(now, max(used, 0), refused, max(s.typicalCost, 1)) && s.endEpoch(now) {
+	epochComplete := s.estimator.Count(now, max(used, 0), refused, max(s.typicalCost, 1))
+	if !epochComplete {
+		return
+	}
+	exhausted := s.endEpoch(now)
+	if exhausted {
 		s.balance = min(s.balance, 0)
 	}
 }
 
 // level returns the rate that each member may send, in units per second.
 func (s *Aggregator) level(now time.Duration) float64 {
-	if s.estimator.Count(now, 0, 0, max(s.typicalCost, 1)) {
+	epochComplete := s.estimator.Count(now, 0, 0, max(s.typicalCost, 1))
+	if epochComplete {
 		s.endEpoch(now)
 	}
 	s.wants = s.wants[:0]
-	sum, greatest, limited := 0., 0., 0.
+	var sum, greatest, limited float64
 	// Missing members keep using their share, as may other unreachable ones.
 	reserved := float64(s.missing) * s.equalShare()
 	grows := now-s.grewAt < 2*Lease
@@ -116,7 +127,8 @@ func (s *Aggregator) level(now time.Duration) float64 {
 	}
 	for _, r := range s.members.All() {
 		age := now - r.reportedAt
-		if r.active = r.active && age < GoneAfter; !r.active {
+		r.active = r.active && age < GoneAfter
+		if !r.active {
 			continue
 		}
 		if age > Lease { // until then the member keeps its level
@@ -143,7 +155,8 @@ func (s *Aggregator) level(now time.Duration) float64 {
 		}
 		// Only capacity that no member wants is saved.
 		s.balance += Since(now, s.at) * max(min(s.estimator.Rate(1), Unlimited/1e3)-sum, 0)
-		s.balance, s.at = min(max(s.balance, 0), s.estimator.Burst(s.burst)), now
+		s.balance = min(max(s.balance, 0), s.estimator.Burst(s.burst))
+		s.at = now
 		if found {
 			s.balance = s.estimator.Burst(s.burst)
 		}
@@ -256,8 +269,11 @@ func (s *Aggregator) decide(now time.Duration) Allocation {
 	a := Allocation{Limit: s.limit, Opens: now-s.reopenedAt < Epoch}
 	if s.concurrency { // each member has a different level
 		s.availableSlots(now)
-	} else if a.Level = s.level(now); s.limit > 0 {
-		a.Others = max(s.limit-s.estimator.Rate(1), 0)
+	} else {
+		a.Level = s.level(now)
+		if s.limit > 0 {
+			a.Others = max(s.limit-s.estimator.Rate(1), 0)
+		}
 	}
 	for _, want := range s.wants {
 		a.Wanted += want

@@ -34,7 +34,8 @@ func (s *Aggregator) availableSlots(now time.Duration) (slots float64) {
 	s.wants = s.wants[:0]
 	for _, r := range s.members.All() {
 		// An active member would have repeated its report.
-		if r.active = r.active && now-r.reportedAt <= refreshInterval; r.active {
+		r.active = r.active && now-r.reportedAt <= refreshInterval
+		if r.active {
 			s.wants = append(s.wants, r.Want)
 		}
 	}
@@ -63,9 +64,11 @@ func (s *Aggregator) slotsFor(now time.Duration, of *memberState) float64 {
 			low = level
 		}
 	}
-	ahead, key := 0., s.rotationKey(now, of) // ahead counts the members that come earlier in the rotation
+	key := s.rotationKey(now, of)
+	ahead := 0.0 // the members that come earlier in the rotation
 	for _, r := range s.members.All() {
-		if r.active && r.Want > low && r.taken() <= low && s.rotationKey(now, r) < key {
+		wantsExtraSlot := r.active && r.Want > low && r.taken() <= low
+		if wantsExtraSlot && s.rotationKey(now, r) < key {
 			ahead++
 		}
 	}

@@ -85,9 +85,12 @@ func (l *Estimator) Burst(burst float64) float64 {
 // nothing about the sustainable rate. It reports whether the pause has revealed the size of the
 // provider's window.
 func (l *Estimator) Pause(now, since time.Duration) (found bool) {
-	// The full window caused the rejections, not the rate.
-	if found = l.Window.recordBlocked(now, since); found {
-		l.Learned, l.trial, l.burstFraction = Unlimited, false, 1
+	found = l.Window.recordBlocked(now, since)
+	if found {
+		// The full window caused the rejections, not the rate.
+		l.Learned = Unlimited
+		l.trial = false
+		l.burstFraction = 1
 	}
 	l.skipEpoch(now)
 	return found
@@ -95,9 +98,12 @@ func (l *Estimator) Pause(now, since time.Duration) (found bool) {
 
 func (l *Estimator) skipEpoch(now time.Duration) {
 	if l.trial {
-		l.trial, l.Learned = false, l.previous
+		l.trial = false
+		l.Learned = l.previous
 	}
-	l.suspected, l.at, l.sent, l.refused = false, now+settleTime, 0, 0
+	l.suspected = false
+	l.at = now + settleTime
+	l.sent, l.refused = 0, 0
 }
 
 // reset discards everything that was learned from rejections.
@@ -112,20 +118,28 @@ func (l *Estimator) Count(now time.Duration, sent, refused, unit float64) (due b
 	if now < l.at {
 		return false
 	}
-	l.sent, l.refused = l.sent+sent, l.refused+refused
+	l.sent += sent
+	l.refused += refused
 	d := now - l.at
 	// Part of an epoch is enough evidence.
 	conclusive := d >= Epoch/4 && l.refused > l.sent/2 && l.sent-l.refused > 20*unit
-	return conclusive || d >= Epoch && (l.sent >= 8*unit || d >= 10*Epoch)
+	// An epoch with few calls is extended.
+	complete := d >= Epoch && (l.sent >= 8*unit || d >= 10*Epoch)
+	return conclusive || complete
 }
 
 // EndEpoch evaluates an epoch. It returns true if too much was sent, so that the provider has no
 // capacity left.
 func (l *Estimator) EndEpoch(now time.Duration, unit float64) (empty bool) {
 	d := (now - l.at).Seconds()
-	n, k, sent, accepted := l.sent/unit, l.refused/unit, l.sent/d, max(l.sent-l.refused, 0)/d
-	l.at, l.sent, l.refused = now, 0, 0
-	fraction, many := k/max(n, k, 1), k > 2+l.backgroundRatio*n+3*math.Sqrt(l.backgroundRatio*n)
+	n := l.sent / unit    // calls sent
+	k := l.refused / unit // calls rejected
+	sent := l.sent / d
+	accepted := max(l.sent-l.refused, 0) / d
+	l.at = now
+	l.sent, l.refused = 0, 0
+	fraction := k / max(n, k, 1)
+	many := k > 2+l.backgroundRatio*n+3*math.Sqrt(l.backgroundRatio*n)
 	// The window is full, regardless of the rate.
 	if many && l.Window.Left(now) < .03*l.Window.Allows() {
 		l.skipEpoch(now)
@@ -141,38 +155,60 @@ func (l *Estimator) EndEpoch(now time.Duration, unit float64) (empty bool) {
 	}
 	l.peak = max(l.peak*Decay(d, 300), accepted*min(d, 1))
 	// Checks again whether these rejections are independent of the rate.
-	recheck := l.backgroundRatio > .05 && now-l.trialEndedAt > time.Minute && k > 2 && accepted > l.peak/2
+	backgroundInDoubt := l.backgroundRatio > 0.05 && now-l.trialEndedAt > time.Minute
+	recheck := backgroundInDoubt && k > 2 && accepted > l.peak/2
 	many = many && accepted > 0 || recheck
-	byBurst := !recheck && l.Limit > 0 && (sent > 1.05*l.Limit/(1-l.backgroundRatio) || accepted > .97*l.Limit)
+	reachedLimit := l.Limit > 0 && (sent > 1.05*l.Limit/(1-l.backgroundRatio) || accepted > 0.97*l.Limit)
+	byBurst := reachedLimit && !recheck
+	mayExtendTrial := l.trial && l.extensions < 4
+	lowerRateMayHelp := accepted > 0 && (accepted > 0.95*l.acceptedBefore || fraction > 0.3)
 	switch {
-	case l.trial && sent > 1.05*l.Learned && l.extensions < 4:
+	case mayExtendTrial && sent > 1.05*l.Learned:
 		// Some members have not received the lower level yet.
 		l.extensions++
 	case l.trial && fraction <= l.ratioBefore/2: // the trial has helped
-		l.trial, l.Learned, l.trialEndedAt, l.holdTime = false, .99*l.candidate, now, min(2*l.holdTime, maxHoldTime)
+		l.trial = false
+		l.Learned = 0.99 * l.candidate
+		l.trialEndedAt = now
+		l.holdTime = min(2*l.holdTime, maxHoldTime)
 		l.backgroundRatio = min(l.backgroundRatio, max(fraction, l.backgroundRatio/4))
-	case l.trial && (accepted > .95*l.acceptedBefore || fraction > .3) && accepted > 0 && l.extensions < 4:
+	case mayExtendTrial && lowerRateMayHelp:
 		// The accepted rate may have included a burst.
-		l.extensions, l.candidate, l.Learned, l.at = l.extensions+2, accepted, .9*accepted, now+settleTime
+		l.extensions += 2
+		l.candidate = accepted
+		l.Learned = 0.9 * accepted
+		l.at = now + settleTime
 	case l.trial:
-		l.trial, l.Learned, l.trialEndedAt, l.burstFraction = false, l.previous, now, min(8*l.burstFraction, 1)
+		l.trial = false
+		l.Learned = l.previous
+		l.trialEndedAt = now
+		l.burstFraction = min(8*l.burstFraction, 1)
 		if accepted > 0 {
 			l.backgroundRatio = min(fraction, .5)
 		}
 	case many && (!l.suspected || accepted < .6*l.candidate):
 		// Chance, an exhausted burst or a window may be the cause; the next epoch decides.
-		l.suspected, l.candidate, l.causedByBurst = true, accepted, byBurst
+		l.suspected = true
+		l.candidate = accepted
+		l.causedByBurst = byBurst
 	case many && (byBurst || l.causedByBurst):
-		l.suspected, l.burstFraction = false, l.burstFraction/8
+		l.suspected = false
+		l.burstFraction /= 8
 		return true
 	case many:
-		l.trial, l.suspected, l.extensions, l.previous, l.ratioBefore, l.acceptedBefore = true, false, 0, l.Learned, fraction, accepted
+		l.trial = true
+		l.suspected = false
+		l.extensions = 0
+		l.previous = l.Learned
+		l.ratioBefore = fraction
+		l.acceptedBefore = accepted
 		if accepted < .8*l.candidate { // reports arrived late
 			accepted = (l.candidate + accepted) / 2
 		}
 		l.candidate = accepted
 		l.burstFraction /= 8
-		l.Learned, l.at = .9*l.candidate, now+settleTime
+		l.Learned = 0.9 * l.candidate
+		l.at = now + settleTime
 		return true
 	default:
 		l.suspected = false
@@ -182,7 +218,9 @@ func (l *Estimator) EndEpoch(now time.Duration, unit float64) (empty bool) {
 		if accepted > 0 && (l.Learned >= Unlimited || calm < 0) {
 			l.backgroundRatio += (min(fraction, max(1.5*l.backgroundRatio, .05), .5) - l.backgroundRatio) / 16
 		}
-		if calm > 0 && k <= 1+l.backgroundRatio*n && l.Learned < Unlimited && sent > .8*l.Learned {
+		fewRejections := k <= 1+l.backgroundRatio*n
+		usesLearnedRate := l.Learned < Unlimited && sent > 0.8*l.Learned
+		if calm > 0 && fewRejections && usesLearnedRate {
 			l.increase(d, calm)
 		}
 	}

@@ -76,9 +76,12 @@ func (r *memberState) clampRejections(now time.Duration, used, refused float64) 
 // endEpoch ends an epoch of the estimator. It returns true if the provider has no capacity left.
 func (s *Aggregator) endEpoch(now time.Duration) (empty bool) {
 	var worst *memberState // the member with the most rejections
-	sent, refused, recent, unit := 0., 0., outcome{}, max(s.typicalCost, 1)
+	var sent, refused float64
+	var recent outcome
+	unit := max(s.typicalCost, 1)
 	for _, r := range s.members.All() {
-		sent, refused = sent+r.sent, refused+r.refused
+		sent += r.sent
+		refused += r.refused
 		left := Decay(Since(now, s.estimator.at), 3)
 		r.recent = outcome{r.recent.sent*left + r.sent, r.recent.refused*left + r.refused}
 		recent = outcome{recent.sent + r.recent.sent, recent.refused + r.recent.refused}
@@ -110,13 +113,17 @@ func (s *Aggregator) electLimit() {
 		}
 	}
 	if len(s.voters) == 0 {
-		s.limit, s.burst, s.concurrency = 0, 1, false
+		s.limit = 0
+		s.burst = 1
+		s.concurrency = false
 	} else {
 		slices.SortFunc(s.voters, func(a, b *memberState) int {
 			return cmp.Or(cmp.Compare(a.Limit, b.Limit), cmp.Compare(a.Burst, b.Burst))
 		})
 		r := s.voters[(len(s.voters)-1)/2]
-		s.limit, s.burst, s.concurrency = r.Limit, max(r.Burst, 1), r.Held
+		s.limit = r.Limit
+		s.burst = max(r.Burst, 1)
+		s.concurrency = r.Held
 		if r.Windows {
 			count = s.burst
 		}
@@ -129,7 +136,8 @@ func (s *Aggregator) electLimit() {
 // pause, and they are most of the members or have most of the demand. A member's demand counts only
 // up to what it was allowed to send.
 func (s *Aggregator) providerBlocked(now time.Duration) bool {
-	n, pausedMembers, paused, all := 0, 0, 0., 0.
+	var n, pausedMembers int
+	var paused, all float64 // the demand of the paused members, and of all
 	for _, r := range s.members.All() {
 		age := now - r.reportedAt
 		if !r.active || age > OverdueAfter {
@@ -166,7 +174,8 @@ func (s *Aggregator) recordReopened(now time.Duration, r *memberState) {
 	r.reopenedAt, s.reopenedAt = now, now
 	s.estimator.Window.Reopened(now)
 	for _, r := range s.members.All() {
-		r.Pause, r.level = 0, 0 // makes the next tick send every member its level
+		r.Pause = 0
+		r.level = 0 // makes the next tick send every member its level
 	}
 }
 

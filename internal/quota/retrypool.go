@@ -114,10 +114,13 @@ func NewRetryPool(now time.Duration) *RetryPool { return &RetryPool{at: now, ref
 // reports of one process.
 func (p *RetryPool) Report(now time.Duration, member string, life, seq uint64, r Report) {
 	b := p.members.Get(member)
-	switch {
-	case b != nil && (life < b.life || life == b.life && seq <= b.seq):
-		return
-	case b == nil || life != b.life || r.Retries.Lent < b.retries.Lent:
+	if b != nil {
+		stale := life < b.life || life == b.life && seq <= b.seq
+		if stale {
+			return
+		}
+	}
+	if b == nil || life != b.life || r.Retries.Lent < b.retries.Lent {
 		// The member's totals start here.
 		b = &borrower{name: member, retries: r.Retries, reportedAt: now, sentAt: now - idleRefresh, grantedAt: now - LongAgo}
 		p.members.Set(b)
@@ -132,11 +135,16 @@ func (p *RetryPool) Report(now time.Duration, member string, life, seq uint64, r
 	p.denied.add(now, max(is.Denied-was.Denied, 0))
 	p.lent.add(now, lent)
 	b.rate.add(now, borrowed)
-	b.retries, b.want, b.limit = r.Retries, r.Want, r.Limit
-	b.life, b.seq, b.reportedAt = life, seq, now
+	b.retries = r.Retries
+	b.want = r.Want
+	b.limit = r.Limit
+	b.life = life
+	b.seq = seq
+	b.reportedAt = now
 	if !p.begun {
 		p.electSettings(now)
-		p.begun, p.tokens = true, p.capacity(now)
+		p.tokens = p.capacity(now)
+		p.begun = true
 	}
 	p.tokens -= borrowed
 	p.deposit(now, lent)
@@ -150,7 +158,8 @@ func (p *RetryPool) deposit(now time.Duration, tokens float64) {
 		tokens = min(tokens, p.credit)
 		p.credit -= tokens
 	}
-	p.tokens, p.at = p.tokens+tokens, now
+	p.tokens += tokens
+	p.at = now
 }
 
 // capacity returns how many tokens the pool may hold. It is small while the fleet makes few retries,
@@ -249,7 +258,8 @@ func (p *RetryPool) Tick(now time.Duration, send func(member string, a Allocatio
 	for _, b := range p.members.All() {
 		was := b.level
 		b.level = min(want(b), level)
-		if b.level > 0 || was > 0 || now-b.sentAt >= every && now-b.reportedAt <= callerExpiry {
+		refreshDue := now-b.sentAt >= every && now-b.reportedAt <= callerExpiry
+		if b.level > 0 || was > 0 || refreshDue {
 			send(b.name, p.allocation(now, b))
 		}
 	}

@@ -40,7 +40,8 @@ func (w *Window) Set(count, rate float64) {
 	if count > 0 && rate > 0 {
 		per = max(time.Duration(count/rate*float64(time.Second)), time.Second)
 	}
-	if w.count = count; near(per.Seconds(), w.per.Seconds()) {
+	w.count = count
+	if near(per.Seconds(), w.per.Seconds()) {
 		return
 	}
 	*w = Window{count: count, per: per}
@@ -52,7 +53,9 @@ func (w *Window) BucketWidth() time.Duration { return w.per / numBuckets }
 func (w *Window) advance(now time.Duration) {
 	for at := int64(now / w.BucketWidth()); w.at < at; w.at++ {
 		if at-w.at > int64(len(w.buckets)) {
-			w.buckets, w.sum, w.at = [numBuckets + 8]float64{}, 0, at
+			w.buckets = [numBuckets + 8]float64{}
+			w.sum = 0
+			w.at = at
 			return
 		}
 		w.sum -= w.buckets[w.index(w.at-numBuckets)]
@@ -74,7 +77,8 @@ func (w *Window) Accepted(now time.Duration, cost float64) {
 // maybeGrow raises the learned amount if the provider has not blocked calls for a long time.
 func (w *Window) maybeGrow(now time.Duration) {
 	if w.learned > 0 && !w.blocked && now-w.confirmedAt > growAfterWindows*w.per {
-		w.learned, w.confirmedAt = 1.05*w.learned, now-(growAfterWindows-1)*w.per
+		w.learned = 1.05 * w.learned
+		w.confirmedAt = now - (growAfterWindows-1)*w.per
 	}
 }
 
@@ -105,9 +109,11 @@ func (w *Window) timeToDrop(now time.Duration) time.Duration {
 	if w.sum < w.last/20 { // the window is not the cause
 		return Forever
 	}
-	width, gone := w.BucketWidth(), 0.
+	width := w.BucketWidth()
+	gone := 0.0
 	for i := int64(0); i <= numBuckets; i++ {
-		if gone += w.buckets[w.index(w.at-numBuckets+i)]; gone > w.sum/20 {
+		gone += w.buckets[w.index(w.at-numBuckets+i)]
+		if gone > w.sum/20 {
 			return time.Duration(i+1)*width - now%width
 		}
 	}
@@ -141,7 +147,8 @@ func (w *Window) recordBlocked(now, since time.Duration) (found bool) {
 		return false
 	}
 	w.advance(now)
-	w.blocked, w.before = true, [2]float64{w.learned, w.last}
+	w.blocked = true
+	w.before = [2]float64{w.learned, w.last}
 	sum := w.sum
 	for at := w.at - numBuckets - 1; at >= max(int64(since/w.BucketWidth())-numBuckets, w.at-int64(len(w.buckets))+1); at-- {
 		sum += w.buckets[w.index(at)]
@@ -150,10 +157,13 @@ func (w *Window) recordBlocked(now, since time.Duration) (found bool) {
 		w.last *= .7
 		return false
 	}
-	if found = near(sum, w.last); found {
+	found = near(sum, w.last)
+	if found {
 		w.learned = min(sum, w.last)
 	}
-	w.last, w.full, w.confirmedAt = sum, sum > .95*w.peak, now
+	w.last = sum
+	w.full = sum > .95*w.peak
+	w.confirmedAt = now
 	return found
 }
 

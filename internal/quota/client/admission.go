@@ -28,13 +28,28 @@ func (m *Member) Take(now time.Duration, cost float64, maxWait time.Duration) (W
 			m.spend(now, cost)
 			return 0, true
 		}
-		if maxWait > 0 && (m.limit.Held() && m.pause.remaining(now) <= maxWait || !m.limit.Held() && m.live > 1 && m.urgent || m.Until(now, cost) <= maxWait) {
+		if m.mayQueue(now, cost, maxWait) {
 			m.sums.Waited += cost
 			return m.queue.join(cost), true
 		}
 	}
 	m.sums.Denied += cost
 	return 0, false
+}
+
+// mayQueue reports whether a call has a chance of being admitted within maxWait.
+func (m *Member) mayQueue(now time.Duration, cost float64, maxWait time.Duration) bool {
+	if maxWait <= 0 {
+		return false
+	}
+	if m.limit.Held() {
+		if m.pause.remaining(now) <= maxWait {
+			return true // A slot may become free at any moment.
+		}
+	} else if m.live > 1 && m.urgent {
+		return true // The aggregators may be about to raise this member's level.
+	}
+	return m.Until(now, cost) <= maxWait
 }
 
 // Try is like Take for a call that cannot wait and has an alternative. If it is not admitted, it
@@ -59,7 +74,13 @@ func (m *Member) recordDemand(now time.Duration, cost float64) {
 // never accept it. A learned limit counts only if the provider has reported it separately from the
 // remaining amount. A limit below 1 is a rate for calls that cost 1.
 func (m *Member) TooExpensive(cost float64) bool {
-	return m.limit.Known() && (!m.learns || m.headers.whole) && !m.limit.Held() && cost > max(m.limit.Count, m.burst, 1)
+	if !m.limit.Known() || m.limit.Held() {
+		return false
+	}
+	if m.learns && !m.headers.whole {
+		return false // The learned limit may be only the remaining amount.
+	}
+	return cost > max(m.limit.Count, m.burst, 1)
 }
 
 // Next returns the ID of the first queued call if that is admitted now. Otherwise it returns 0 and
@@ -126,7 +147,9 @@ func (m *Member) Settle(now time.Duration, expected, actual float64) {
 	if m.limit.Held() {
 		m.inFlight = max(m.inFlight+actual-expected, 0)
 		// Other members may be waiting for the slot.
-		m.urgent = m.urgent || m.live > 1 && m.queue.len() == 0 && now-m.lastAt > minUrgentInterval/10
+		if m.live > 1 && m.queue.len() == 0 && now-m.lastAt > minUrgentInterval/10 {
+			m.urgent = true
+		}
 		return
 	}
 	m.bucket.fill(now)
@@ -176,7 +199,8 @@ func (m *Member) wait(now time.Duration, cost, extra float64) time.Duration {
 	}
 	wait := m.bucket.wait(cost)
 	if m.live > 1 && now-m.lastAt > minUrgentInterval {
-		m.urgent = m.pause.reopened || wait > 0 && !allocated || m.want(now)+extra > 2*m.last.Want+m.equalShare()
+		needsAllocation := wait > 0 && !allocated
+		m.urgent = m.pause.reopened || needsAllocation || m.want(now)+extra > 2*m.last.Want+m.equalShare()
 	}
 	return wait
 }

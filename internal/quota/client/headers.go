@@ -29,7 +29,8 @@ type headerState struct {
 // fall with accepted calls, the headers are stale or describe another limit, and are ignored for a
 // while.
 func (m *Member) learnLimit(now time.Duration, cost float64, s *limits.Status) {
-	t, reset := &m.headers, s.Reset.Seconds()
+	t := &m.headers
+	reset := s.Reset.Seconds()
 	var rate float64
 	switch {
 	case now < t.ignoreUntil:
@@ -49,17 +50,27 @@ func (m *Member) learnLimit(now time.Duration, cost float64, s *limits.Status) {
 		if rate < m.rate && now-t.at < time.Minute {
 			return
 		}
-		t.ends, t.longest, t.whole = 0, 0, false
+		t.ends = 0
+		t.longest = 0
+		t.whole = false
 	}
 	t.whole = t.whole || s.Left < s.Limit
 	t.limit, t.at = s.Limit, now
 	if !s.Fills && s.HasLeft && !s.Refused { // a rejected call does not reduce the remaining amount
-		if end := now + s.Reset; end-t.ends > 2*time.Second || end-t.ends < -2*time.Second || s.Left > t.left {
-			t.ends, t.left, t.used = end, s.Left, 0
-		} else if t.used += cost; t.used > 20*m.typicalCost() && t.left-s.Left < t.used/4 {
-			t.ignoreUntil = now + 10*time.Minute
-			m.adopt(now, limits.Limit{}, 0)
-			return
+		end := now + s.Reset
+		newWindow := (end-t.ends).Abs() > 2*time.Second || s.Left > t.left
+		if newWindow {
+			t.ends = end
+			t.left = s.Left
+			t.used = 0
+		} else {
+			t.used += cost
+			stale := t.used > 20*m.typicalCost() && t.left-s.Left < t.used/4
+			if stale {
+				t.ignoreUntil = now + 10*time.Minute
+				m.adopt(now, limits.Limit{}, 0)
+				return
+			}
 		}
 	}
 	per := s.Per
@@ -117,14 +128,17 @@ func (m *Member) updateSpareRate(now time.Duration, s *limits.Status) {
 	}
 	if d := quota.Since(now, m.spareAt); d >= 0 {
 		spare := 0.
-		if s.HasLeft && s.Reset > 0 && now >= m.headers.ignoreUntil && (m.learns || s.Limit == m.limit.Count) {
-			// The contents of a bucket may be spent at once.
-			if spare = s.Left / (s.Reset + m.limit.Per/10).Seconds(); s.Fills {
+		describesLimit := now >= m.headers.ignoreUntil && (m.learns || s.Limit == m.limit.Count)
+		if describesLimit && s.HasLeft && s.Reset > 0 {
+			spare = s.Left / (s.Reset + m.limit.Per/10).Seconds()
+			if s.Fills {
+				// The contents of a bucket may be spent at once.
 				spare = 12 * max(s.Left-s.Limit/10, 0) / s.Reset.Seconds()
 			}
 			spare = min(spare, maxSpeedup*m.rate)
 		}
-		m.spare, m.spareAt = min(m.spare+(spare-m.spare)*(1-quota.Decay(d, 2)), spare), now
+		m.spare = min(m.spare+(spare-m.spare)*(1-quota.Decay(d, 2)), spare)
+		m.spareAt = now
 	}
 	m.updateEstimator(now)
 }
@@ -139,7 +153,8 @@ func (m *Member) knownLimit() (rate, burst float64) {
 // updateEstimator passes the known limit to the estimator.
 func (m *Member) updateEstimator(now time.Duration) {
 	rate, burst := m.knownLimit()
-	m.estimator.Limit, m.estimatedAt = rate, now-quota.LongAgo
+	m.estimator.Limit = rate
+	m.estimatedAt = now - quota.LongAgo
 	if !usesWindows(m.limit) {
 		burst = 0
 	}

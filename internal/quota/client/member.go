@@ -83,9 +83,13 @@ type Config struct {
 // NewMember returns a standalone member. It has the whole limit until SetMembership adds others.
 func NewMember(now time.Duration, c Config) *Member {
 	m := &Member{safe: c.Safe, seed: c.Seed, live: 1, lastAt: now - quota.LongAgo, calledAt: now - quota.LongAgo, askedAt: now - quota.LongAgo, estimator: quota.NewEstimator(now)}
-	m.headers.at, m.spareAt = now-quota.LongAgo, now
-	m.pause.until, m.partition.until = now, now
-	m.bucket.at, m.demand, m.slowDemand = now, demand{timeConstant: quota.Tick.Seconds(), at: now}, demand{timeConstant: 2, at: now}
+	m.headers.at = now - quota.LongAgo
+	m.spareAt = now
+	m.pause.until = now
+	m.partition.until = now
+	m.bucket.at = now
+	m.demand = demand{timeConstant: quota.Tick.Seconds(), at: now}
+	m.slowDemand = demand{timeConstant: 2, at: now}
 	m.SetLimit(now, c.Limit)
 	return m
 }
@@ -102,7 +106,9 @@ func (m *Member) SetLimit(now time.Duration, l limits.Limit) {
 func (m *Member) adopt(now time.Duration, l limits.Limit, rate float64) {
 	m.bucket.fill(now)
 	first := m.rate == 0
-	m.limit, m.rate, m.burst = l, rate, burst(l)
+	m.limit = l
+	m.rate = rate
+	m.burst = burst(l)
 	m.updateEstimator(now)
 	m.bucket.size = m.bucketSize()
 	if first {
@@ -126,7 +132,10 @@ func (m *Member) SetMembership(now time.Duration, live, missing int, aggregators
 		level, _ := m.level(now)
 		m.partition = prePartition{m.aggregators, level, now + quota.GoneAfter}
 	}
-	m.live, m.missing, m.aggregators, m.estimatedAt = max(live, 1), missing, aggregators, now-quota.LongAgo
+	m.live = max(live, 1)
+	m.missing = missing
+	m.aggregators = aggregators
+	m.estimatedAt = now - quota.LongAgo
 	kept := m.allocations[:0]
 	for _, h := range m.allocations {
 		for _, name := range aggregators {
@@ -227,7 +236,12 @@ func (m *Member) feedEstimator(now time.Duration) {
 	m.estimatedAt = now - quota.LongAgo
 	sent, refused := m.sums.Used-m.estimatorSums.Used, m.sums.Refused-m.estimatorSums.Refused
 	m.estimatorSums = m.sums
-	if m.estimator.Count(now, sent, refused, m.typicalCost()) && m.estimator.EndEpoch(now, m.typicalCost()) {
+	epochComplete := m.estimator.Count(now, sent, refused, m.typicalCost())
+	if !epochComplete {
+		return
+	}
+	exhausted := m.estimator.EndEpoch(now, m.typicalCost())
+	if exhausted {
 		m.bucket.tokens = min(m.bucket.tokens, 0)
 	}
 }
@@ -253,17 +267,20 @@ func (m *Member) bucketSize() float64 {
 // Tick must be called once per tick. It returns false if there is nothing to report.
 func (m *Member) Tick(now time.Duration) (quota.Report, bool) {
 	want := m.want(now)
+	reportDue := now-m.lastAt >= time.Duration(m.last.Next)*quota.Tick-10*time.Millisecond
+	nothingNew := m.queue.len() == 0 && !m.pause.reopened && want <= 2*m.last.Want
 	switch {
 	case now-m.calledAt >= idleAfter && m.queue.len() == 0 && m.inFlight == 0:
 		// An idle member reports that twice, in case a report is lost.
 		if m.last.Next > 0 {
 			m.idleReportsLeft = 2
 		}
+		m.idleReportsLeft--
 		// A late response may show that a call cost more than expected.
-		if m.idleReportsLeft--; m.idleReportsLeft < 0 && m.sums.Used <= m.last.Used {
+		if m.idleReportsLeft < 0 && m.sums.Used <= m.last.Used {
 			return quota.Report{}, false
 		}
-	case m.queue.len() == 0 && !m.pause.reopened && want <= 2*m.last.Want && now-m.lastAt < time.Duration(m.last.Next)*quota.Tick-10*time.Millisecond:
+	case nothingNew && !reportDue:
 		return quota.Report{}, false
 	}
 	return m.report(now, false), true
@@ -284,15 +301,19 @@ func (m *Member) report(now time.Duration, urgent bool) quota.Report {
 		Used: max(m.sums.Used, 0), Refused: m.sums.Refused, Lately: m.sums.Used - m.last.Used,
 		Pause: m.pause.reported(now), Unit: m.typicalCost(), Opens: m.pause.reopened,
 	}
-	switch level, allocated := m.level(now); {
+	level, allocated := m.level(now)
+	lowDemand := m.queue.len() == 0 && r.Want*quota.LowDemandTicks < min(level, m.equalShare())
+	switch {
 	case r.Held:
 		r.Used = m.inFlight
 	case now-m.calledAt >= idleAfter && m.queue.len() == 0:
 		r.Next, r.Want = 0, 0
-	case allocated && m.queue.len() == 0 && r.Want*quota.LowDemandTicks < min(level, m.equalShare()) && m.burst >= m.rate:
+	case allocated && lowDemand && m.burst >= m.rate:
 		r.Next = quota.LowDemandTicks
 	}
-	m.last, m.lastAt, m.urgent, m.pause.reopened = r, now, false, false
+	m.last, m.lastAt = r, now
+	m.urgent = false
+	m.pause.reopened = false
 	if urgent {
 		m.askedAt = now
 	}

@@ -48,7 +48,8 @@ const (
 // which case w chooses when to probe. per is the period of the limit, if known.
 func (s *pause) recordRejection(now, sent, after, per time.Duration, w *quota.Window) {
 	if s.streak == 0 {
-		s.first, s.sent = sent, 1
+		s.first = sent
+		s.sent = 1
 		s.threshold = max(math.Ceil(math.Log(falsePauseProbability)/math.Log(min(s.backgroundRatio, .5))), 2)
 		if s.successes < 5 { // too few calls were accepted to suggest chance
 			s.threshold = 1
@@ -58,12 +59,15 @@ func (s *pause) recordRejection(now, sent, after, per time.Duration, w *quota.Wi
 	if now-s.first < per && per <= quota.Epoch { // such a short window ends at any moment
 		next = minProbeDelay
 	}
-	s.streak, s.latency = s.streak+1, now-sent
+	s.streak++
+	s.latency = now - sent
 	if s.streak < s.threshold || 2*s.streak < s.sent {
 		s.backgroundRatio += (1 - s.backgroundRatio) / ratioSamples
 	} else if !s.confirmed || sent >= s.from { // otherwise the call was in flight when the pause began
-		s.confirmed, s.probing = true, false
-		if s.hasRetryAfter = after > 0; !s.hasRetryAfter {
+		s.confirmed = true
+		s.probing = false
+		s.hasRetryAfter = after > 0
+		if !s.hasRetryAfter {
 			after = next
 		}
 	}
@@ -88,7 +92,10 @@ func (s *pause) recordAccepted(now, sent time.Duration) (opens bool) {
 }
 
 func (s *pause) open(now time.Duration) {
-	s.streak, s.confirmed, s.probing, s.until = 0, false, false, min(s.until, now)
+	s.streak = 0
+	s.confirmed = false
+	s.probing = false
+	s.until = min(s.until, now)
 }
 
 // remaining returns for how long no call is admitted.
@@ -115,7 +122,8 @@ func (s *pause) recordSend(now time.Duration) {
 	if s.confirmed && s.probing {
 		s.confirmed = false
 	} else if s.confirmed {
-		s.probing, s.until = true, now+min(max(2*s.latency, minProbeDelay), quota.MinPause)
+		s.probing = true
+		s.until = now + min(max(2*s.latency, minProbeDelay), quota.MinPause)
 	}
 }
 
@@ -151,8 +159,12 @@ func (m *Member) RecordResponse(now time.Duration, cost float64, s limits.Status
 			last = max(now, m.pause.until-quota.Epoch)
 		}
 		m.bucket.fill(now)
+		foundWindow := false
 		// Shorter pauses only mean that the provider's bucket is empty.
-		if last-m.pause.first > 3*quota.Epoch && m.estimator.Pause(now, m.pause.first) && m.standalone() && m.rate == 0 {
+		if last-m.pause.first > 3*quota.Epoch {
+			foundWindow = m.estimator.Pause(now, m.pause.first)
+		}
+		if foundWindow && m.standalone() && m.rate == 0 {
 			m.bucket.size = m.bucketSize()
 			m.bucket.tokens = m.bucket.size // for the next window
 		} else if !m.pause.hasRetryAfter && m.estimator.Window.Allows() == 0 {

@@ -37,7 +37,8 @@ func (m *Member) Explain(now time.Duration) limits.State {
 				wanted.Add(h.Wanted)
 			}
 		}
-		s.Others, s.FleetWanted = others.Second, max(wanted.Second, s.Wanted)
+		s.Others = others.Second
+		s.FleetWanted = max(wanted.Second, s.Wanted)
 		if s.Rate == 0 {
 			s.Rate = limit.Second
 		}

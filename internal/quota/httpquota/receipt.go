@@ -32,17 +32,27 @@ func (r *receipt) Value(key any) any {
 // redeem reports whether the receipt is valid for req, and uses it up if so. A group between the
 // transports may have changed the host, and put a prefix before the path.
 func (r *receipt) redeem(req *http.Request) bool {
-	return req.Method == r.request.Method && req.URL != nil && r.request.URL != nil &&
-		strings.HasSuffix(req.URL.Path, r.request.URL.Path) && !r.used.Swap(true)
+	if req.URL == nil || r.request.URL == nil {
+		return false
+	}
+	sameRequest := req.Method == r.request.Method && strings.HasSuffix(req.URL.Path, r.request.URL.Path)
+	if !sameRequest {
+		return false
+	}
+	return !r.used.Swap(true)
 }
 
 // withReceipt returns a receipt for the limiters with a copy of req, and those of them that have yet
 // to admit it.
 func withReceipt(req *http.Request, limiters []*limits.Limiter) (_ *receipt, due []*limits.Limiter) {
-	next, due := &receipt{Context: req.Context(), paid: limiters}, limiters
-	if r, ok := req.Context().Value(receiptKey{}).(*receipt); ok && r.redeem(req) {
-		due = slices.DeleteFunc(slices.Clone(limiters), func(l *limits.Limiter) bool { return slices.Contains(r.paid, l) })
-		next.paid = slices.Concat(r.paid, due)
+	next := &receipt{Context: req.Context(), paid: limiters}
+	due = limiters
+	if r, ok := req.Context().Value(receiptKey{}).(*receipt); ok {
+		redeemed := r.redeem(req)
+		if redeemed {
+			due = slices.DeleteFunc(slices.Clone(limiters), func(l *limits.Limiter) bool { return slices.Contains(r.paid, l) })
+			next.paid = slices.Concat(r.paid, due)
+		}
 	}
 	next.request = *req.WithContext(next)
 	return next, due

@@ -18,7 +18,8 @@ func Send(base http.RoundTripper, req *http.Request, limiters []*limits.Limiter)
 	}
 	receipt, limiters := withReceipt(req, limiters)
 	defer receipt.used.Store(true) // it lives on in Response.Request, which the caller may send again
-	if req = &receipt.request; len(limiters) == 0 {
+	req = &receipt.request
+	if len(limiters) == 0 {
 		return base.RoundTrip(req)
 	}
 	call, err := begin(req.Context(), limiters)

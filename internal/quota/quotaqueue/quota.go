@@ -70,7 +70,8 @@ func (q *Quota) Take(now time.Duration, cost float64, maxWait time.Duration) (id
 	id, ok = q.member.Take(now, cost, maxWait)
 	if id != 0 {
 		c := make(chan struct{})
-		q.queue, ready = append(q.queue, waiter{id, c}), c
+		q.queue = append(q.queue, waiter{id, c})
+		ready = c
 		if !q.armed {
 			q.serve(now)
 		}
@@ -91,10 +92,12 @@ func (q *Quota) Try(now time.Duration, cost float64) bool {
 func (q *Quota) Return(now time.Duration, id client.WaitID, cost float64) (waited bool) {
 	q.mu.Lock()
 	defer q.unlock()
-	if id != 0 && q.member.Leave(id) {
+	if id != 0 {
+		waited = q.member.Leave(id)
+	}
+	if waited {
 		at, _ := slices.BinarySearchFunc(q.queue, id, func(p waiter, t client.WaitID) int { return int(p.id) - int(t) })
 		q.queue = slices.Delete(q.queue, at, at+1)
-		waited = true
 	} else {
 		q.member.Settle(now, cost, 0)
 	}

@@ -71,9 +71,12 @@ func (r *reader) mergePolicies() {
 		found := false
 		for i := range limits {
 			l := &limits[i]
-			if strings.EqualFold(l.family, p.family) && strings.EqualFold(l.name, p.name) && (p.name != "" || l.Count == p.Count) {
+			sameName := strings.EqualFold(l.family, p.family) && strings.EqualFold(l.name, p.name)
+			// A policy without a name is matched by its count.
+			if sameName && (p.name != "" || l.Count == p.Count) {
 				found = true
-				l.Count, l.Window = cmp.Or(p.Count, l.Count), cmp.Or(p.Window, l.Window)
+				l.Count = cmp.Or(p.Count, l.Count)
+				l.Window = cmp.Or(p.Window, l.Window)
 				if l.Unit == "" {
 					l.Unit = p.Unit
 				}

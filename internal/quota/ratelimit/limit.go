@@ -28,7 +28,7 @@ type Limit struct {
 // hasUnit reports whether the limit counts the wanted unit.
 func (l *Limit) hasUnit(w Wanted) bool {
 	unit, per := cutPeriod(w.Unit)
-	if sameUnit(l.Unit, unit) && (per == 0 || l.Window == 0 || l.Window == per) {
+	if sameUnit(l.Unit, unit) && l.matchesWindow(per) {
 		return true
 	}
 	return w.Unit != "" && (strings.EqualFold(l.Unit, w.Unit) || strings.EqualFold(l.name, w.Unit))
@@ -36,7 +36,12 @@ func (l *Limit) hasUnit(w Wanted) bool {
 
 // equals reports whether the limit has the wanted count and window.
 func (l *Limit) equals(w Wanted) bool {
-	return w.Count > 0 && l.Count == w.Count && (l.Window == 0 || w.Window == 0 || l.Window == w.Window)
+	return w.Count > 0 && l.Count == w.Count && l.matchesWindow(w.Window)
+}
+
+// matchesWindow reports whether the limit has the given window. An unknown window matches any.
+func (l *Limit) matchesWindow(length time.Duration) bool {
+	return length == 0 || l.Window == 0 || l.Window == length
 }
 
 // fractionLeft returns the remaining fraction of the limit.

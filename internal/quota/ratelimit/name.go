@@ -44,7 +44,12 @@ func cutName(name string) (family, rest string, ok bool) {
 			continue
 		}
 		for _, word := range [...]string{"ratelimit", "rate-limit"} {
-			if end := i + len(word); end <= len(name) && strings.EqualFold(name[i:end], word) && (end == len(name) || name[end] == '-' && end+1 < len(name)) {
+			end := i + len(word)
+			if end > len(name) || !strings.EqualFold(name[i:end], word) {
+				continue
+			}
+			wordFollows := end+1 < len(name) && name[end] == '-'
+			if end == len(name) || wordFollows {
 				return name[:end], strings.TrimPrefix(name[end:], "-"), true
 			}
 		}
@@ -78,7 +83,9 @@ func cutField(rest string) (f field, unit string, per time.Duration, ok bool) {
 // cutPeriod splits a name such as tokens-minute into its unit and its period.
 func cutPeriod(name string) (unit string, per time.Duration) {
 	for _, p := range periods {
-		if n := len(name) - len(p.name); n >= 0 && strings.EqualFold(name[n:], p.name) && (n == 0 || name[n-1] == '-') {
+		n := len(name) - len(p.name)
+		startsWord := n == 0 || n > 0 && name[n-1] == '-'
+		if startsWord && strings.EqualFold(name[n:], p.name) {
 			return name[:max(n-1, 0)], p.is
 		}
 	}

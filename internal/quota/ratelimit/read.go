@@ -26,7 +26,8 @@ func Read(h map[string][]string, w Wanted, now time.Time) (Limit, bool) {
 	for name, lines := range h {
 		if family, rest, ok := cutName(name); ok {
 			if !r.dated {
-				r.now, r.dated = retryafter.ServerTime(h, now), true
+				r.now = retryafter.ServerTime(h, now)
+				r.dated = true
 			}
 			r.header(family, rest, lines)
 		}
@@ -125,7 +126,8 @@ func (r *reader) set(l *Limit, f field, v string) {
 	switch {
 	case f == reset:
 		if d, fills, ok := parseReset(v, r.now); ok && !l.exact {
-			l.Reset, l.Fills = d, fills || strings.EqualFold(l.family, anthropicFamily)
+			l.Reset = d
+			l.Fills = fills || strings.EqualFold(l.family, anthropicFamily)
 		}
 	case !isCount:
 	case f == limit:
@@ -135,7 +137,9 @@ func (r *reader) set(l *Limit, f field, v string) {
 	case f == used:
 		l.used = n
 	case f == resetAfter:
-		l.Reset, l.Fills, l.exact = retryafter.Duration(n), false, true
+		l.Reset = retryafter.Duration(n)
+		l.Fills = false
+		l.exact = true
 	case f == window:
 		l.length = retryafter.Duration(n)
 	case f == windowMS:
@@ -154,7 +158,9 @@ func (l *Limit) complete() {
 	}
 	l.Window = max(l.Window, l.length)
 	if l.refill > 0 && l.length > 0 {
-		l.Burst, l.Count, l.Fills = l.Count, l.refill, true
+		l.Burst = l.Count
+		l.Count = l.refill
+		l.Fills = true
 	}
 }
 

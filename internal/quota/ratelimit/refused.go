@@ -28,7 +28,10 @@ func Refused(status int, h map[string][]string, body *io.ReadCloser, length int6
 	if status != 400 && retryafter.Header(h, "Retry-After", "retry-after") != "" {
 		return true
 	}
-	return *body != nil && length != 0 && mentionsQuota(peek(body, length))
+	if *body == nil || length == 0 {
+		return false
+	}
+	return mentionsQuota(peek(body, length))
 }
 
 const (
@@ -47,8 +50,9 @@ func peek(body *io.ReadCloser, length int64) []byte {
 		defer close(b.done)
 		start := make([]byte, peekBytes)
 		n, err := io.ReadAtLeast(b.rest, start, int(min(max(length, 1), peekBytes)))
-		// Otherwise the server has sent less than it announced.
-		if b.start = start[:n]; err != io.ErrUnexpectedEOF {
+		b.start = start[:n]
+		// ErrUnexpectedEOF means that the server has sent less than it announced.
+		if err != io.ErrUnexpectedEOF {
 			b.err = err
 		}
 	}()

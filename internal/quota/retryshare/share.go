@@ -90,9 +90,11 @@ func New(now time.Duration, a *budget.Budget, ask func()) *Share {
 func (s *Share) SetMembership(now time.Duration, replicas int, aggregators []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.replicas, s.aggregators = int32(replicas), aggregators
+	s.replicas = int32(replicas)
+	s.aggregators = aggregators
 	s.allocations = slices.DeleteFunc(s.allocations, func(a received) bool { return !slices.Contains(aggregators, a.by) })
-	if s.configure(now); !s.hasFleet() {
+	s.configure(now)
+	if !s.hasFleet() {
 		end(&s.sent)
 		end(&s.next)
 	}
@@ -117,10 +119,13 @@ func (s *Share) Tick(now time.Duration) (r quota.Report, news bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if elapsed := quota.Since(now, s.tickedAt); elapsed > 0 {
-		earned, weight := s.account.Totals().Earned, 1-quota.Decay(elapsed, wantSeconds)
+		earned := s.account.Totals().Earned
+		weight := 1 - quota.Decay(elapsed, wantSeconds)
 		s.want += weight * (s.wanted/elapsed - s.want)
 		s.earning += weight * ((earned-s.earned).Float()/elapsed - s.earning)
-		s.wanted, s.earned, s.tickedAt = 0, earned, now
+		s.wanted = 0
+		s.earned = earned
+		s.tickedAt = now
 	}
 	if s.sent != nil && now-s.sent.at >= quota.Tick {
 		s.finish(now)
@@ -128,7 +133,8 @@ func (s *Share) Tick(now time.Duration) (r quota.Report, news bool) {
 	s.configure(now)
 	was := s.reported
 	r = s.report()
-	return r, s.hasFleet() && (r.Retries != was || !s.established || now < s.fallbackUntil)
+	needsAllocation := !s.established || now < s.fallbackUntil
+	return r, s.hasFleet() && (r.Retries != was || needsAllocation)
 }
 
 // Urgent returns a report that asks for tokens, or false if no retry waits for one to be sent.
@@ -140,9 +146,11 @@ func (s *Share) Urgent(now time.Duration) (quota.Report, bool) {
 	}
 	s.requests++
 	s.sent, s.next = s.next, nil
-	s.sent.number, s.sent.at = s.requests, now
+	s.sent.number = s.requests
+	s.sent.at = now
 	r := s.report()
-	r.Urgent, r.Retries.Waiting = true, s.sent.tokens
+	r.Urgent = true
+	r.Retries.Waiting = s.sent.tokens
 	return r, true
 }
 
@@ -168,7 +176,7 @@ func (s *Share) Apply(now time.Duration, by string, a quota.Allocation) {
 	}
 	s.allocations = append(slices.DeleteFunc(s.allocations, func(a received) bool { return a.by == by }), received{by, now, a.Level, a.Limit, a.Retries})
 	var level, allowance quorum.Largest[float64]
-	fresh, replies, refusals := 0, 0, 0
+	var fresh, replies, refusals int
 	for _, a := range s.allocations {
 		if now-a.at >= leaseExpiry {
 			continue
@@ -177,7 +185,8 @@ func (s *Share) Apply(now time.Duration, by string, a quota.Allocation) {
 		level.Add(a.level)
 		allowance.Add(a.Allowance)
 		if s.sent != nil && a.Request == s.sent.number {
-			if replies++; a.Allowance < s.borrowed+1 {
+			replies++
+			if a.Allowance < s.borrowed+1 {
 				refusals++
 			}
 		}
@@ -187,7 +196,8 @@ func (s *Share) Apply(now time.Duration, by string, a quota.Allocation) {
 	}
 	s.lease(now, level.Second, allowance.Second-s.borrowed)
 	if !s.established || now < s.fallbackUntil {
-		s.established, s.fallbackUntil = true, now
+		s.established = true
+		s.fallbackUntil = now
 		s.configure(now)
 	}
 	if replies-refusals >= 2 || refusals >= 2 || replies == len(s.aggregators) {
@@ -199,8 +209,10 @@ func (s *Share) Apply(now time.Duration, by string, a quota.Allocation) {
 func (s *Share) lease(now time.Duration, level, tokens float64) {
 	burst := max(math.Ceil(level*quota.Tick.Seconds()), tokens)
 	tokens = min(max(tokens, s.tokens(now)), burst)
-	if s.limiter = nil; burst >= 1 {
-		s.limiter, s.leasedAt = tokenbucket.New(level*centi, int(burst*centi)), now
+	s.limiter = nil
+	if burst >= 1 {
+		s.limiter = tokenbucket.New(level*centi, int(burst*centi))
+		s.leasedAt = now
 		s.limiter.AllowN(instant(now), int(burst*centi)-int(tokens*centi)) // a new limiter is full
 	}
 }
@@ -251,7 +263,11 @@ func end(r **request) {
 func (s *Share) Borrow(now time.Duration, price budget.Tokens) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.tokens(now) < price.Float() || !s.limiter.AllowN(instant(now), int(price.Float()*centi)) {
+	if s.tokens(now) < price.Float() {
+		return false
+	}
+	taken := s.limiter.AllowN(instant(now), int(price.Float()*centi))
+	if !taken {
 		return false
 	}
 	s.borrowed += price.Float()
