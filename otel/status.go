@@ -38,7 +38,8 @@ func statusGauges(m *meter, metricName func(service, endpoint string) string) fu
 				if _, known := healthy[n]; !known && len(healthy) >= maxTargets {
 					continue
 				}
-				if healthy[n] += boolToInt(e.Cause == "" && e.Serving); e.Cause != "" {
+				healthy[n] += boolToInt(e.Cause == "" && e.Serving)
+				if e.Cause != "" {
 					faults[unhealthySeries{n, e.Cause, e.DecidedBy}]++
 				}
 			}

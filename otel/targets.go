@@ -71,7 +71,9 @@ func (ts *targets) get(service, endpoint string) *target {
 func (ts *targets) span(kind, service, endpoint string) (spanName string, opts []trace.SpanStartOption) {
 	n := name{service, endpoint}
 	t := ts.get(service, endpoint)
-	if spanName, opts = kind, t.start; t.name != n {
+	spanName = kind
+	opts = t.start
+	if t.name != n {
 		opts = startOptions(attributes(n))
 	}
 	if ts.descriptiveNames {
