@@ -30,7 +30,8 @@ const maxBodyBytes = 8 << 10 // bytes of the body of a POST
 func Bearer(tokens map[string]string) func(*http.Request) (author string, err error) {
 	sums := map[[sha256.Size]byte]string{}
 	for author, token := range tokens {
-		if token = textutil.TrimVariable(token); token != "" {
+		token = textutil.TrimVariable(token)
+		if token != "" {
 			sums[sha256.Sum256([]byte(token))] = author
 		}
 	}
@@ -107,7 +108,8 @@ func (h *handler) change(w http.ResponseWriter, r *http.Request) {
 			"service", o.Service, "endpoint", o.Endpoint, "revoked", o.Revoked, "id", o.ID)
 	}
 	if err != nil {
-		if h.logLimiter.Allow() || author != "" {
+		withinLimit := h.logLimiter.Allow()
+		if withinLimit || author != "" {
 			h.log.Warn("console: a request to place or revoke an override was refused", "by", author, "from", r.RemoteAddr, "error", err)
 		}
 		status := http.StatusUnprocessableEntity

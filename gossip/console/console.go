@@ -170,7 +170,8 @@ func (h *handler) route(r *http.Request) (at string, known bool) {
 		return ours, true
 	}
 	for more := r.Pattern == "" || strings.ContainsAny(mount, "{*"); more; {
-		if _, p, more = strings.Cut(p, "/"); more && h.routes[p] != nil {
+		_, p, more = strings.Cut(p, "/")
+		if more && h.routes[p] != nil {
 			return p, true
 		}
 	}

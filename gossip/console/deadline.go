@@ -24,7 +24,8 @@ func (p *deadlineWriter) Write(b []byte) (n int, err error) {
 	for part := range slices.Chunk(b, writeChunkSize) {
 		_ = rc.SetWriteDeadline(time.Now().Add(writeTimeout)) // if the writer does not support it, the server's WriteTimeout applies
 		wrote, err := p.ResponseWriter.Write(part)
-		if n += wrote; err != nil {
+		n += wrote
+		if err != nil {
 			p.err = err
 			return n, err
 		}

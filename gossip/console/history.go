@@ -44,9 +44,13 @@ func (h *handler) history(w http.ResponseWriter, r *http.Request) {
 		q := series{s.Service, s.Endpoint, make([]int64, n), column(0), column(1), column(2), column(3), column(4), column(5), column(6)}
 		for j, p := range s.Points {
 			q.At[j] = p.At.UnixMilli()
-			q.Phi[j], q.Wanted[j], q.OK[j] = float32(p.Phi), float32(p.Wanted), float32(p.OK)
+			q.Phi[j] = float32(p.Phi)
+			q.Wanted[j] = float32(p.Wanted)
+			q.OK[j] = float32(p.OK)
 			q.Rejected[j] = float32(p.Rejected)
-			q.Failed[j], q.Retries[j], q.Demand[j] = float32(p.Failed), float32(p.Retries), float32(p.Demand)
+			q.Failed[j] = float32(p.Failed)
+			q.Retries[j] = float32(p.Retries)
+			q.Demand[j] = float32(p.Demand)
 		}
 		all.Series[i] = q
 	}

@@ -9,7 +9,8 @@ import (
 
 // incidents serves the finished incidents and, on request, the ongoing ones.
 func (h *handler) incidents(w http.ResponseWriter, r *http.Request) {
-	q, all := r.URL.Query(), h.c.Incidents()
+	q := r.URL.Query()
+	all := h.c.Incidents()
 	if q.Get("ongoing") == "true" || q.Has("id") {
 		all = append(h.c.OngoingIncidents(), all...)
 	}

@@ -80,17 +80,21 @@ func buildSnapshot(c *gossip.Cluster, seq uint64, now time.Time) *snapshot {
 		s.Ongoing[i].Course = nil
 	}
 	if all := c.Incidents(); len(all) > 0 {
-		s.Incidents, s.LastIncident = len(all), all[0].ID
+		s.Incidents = len(all)
+		s.LastIncident = all[0].ID
 	}
 	if n := len(s.Members) - maxListed; n > 0 {
-		s.Members, s.MembersLeftOut = s.Members[:maxListed], n
+		s.Members = s.Members[:maxListed]
+		s.MembersLeftOut = n
 	}
 	if n := len(s.Endpoints) - maxListed; n > 0 {
 		slices.SortStableFunc(s.Endpoints, func(a, b endpoint) int { return cmp.Compare(a.sortKey(), b.sortKey()) })
-		s.Endpoints, s.EndpointsLeftOut = s.Endpoints[:maxListed], n
+		s.Endpoints = s.Endpoints[:maxListed]
+		s.EndpointsLeftOut = n
 		for i := range s.Services {
 			status := &s.Services[i]
-			status.Endpoints, status.Serving = status.Endpoints[:0], status.Serving[:min(len(status.Serving), maxServing)]
+			status.Endpoints = status.Endpoints[:0]
+			status.Serving = status.Serving[:min(len(status.Serving), maxServing)]
 		}
 	}
 	return s
@@ -181,7 +185,8 @@ func (h *handler) snapshot(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (h *handler) decisions(w http.ResponseWriter, r *http.Request) {
-	service, n := r.URL.Query().Get("service"), maxDecisions
+	service := r.URL.Query().Get("service")
+	n := maxDecisions
 	if service != "" {
 		n = allDecisions
 	}

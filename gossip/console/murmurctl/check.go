@@ -68,7 +68,8 @@ func check(ctx context.Context, args []string, out, errs io.Writer) error {
 
 func split(list string) (all []string) {
 	for s := range strings.SplitSeq(list, ",") {
-		if s = textutil.TrimSpace(s); s != "" {
+		s = textutil.TrimSpace(s)
+		if s != "" {
 			all = append(all, s)
 		}
 	}
@@ -161,7 +162,10 @@ func inspect(ctx context.Context, c gossip.Config, wait time.Duration) (*checkRe
 // loopbackBind returns a loopback address for gossip.Config.Bind if all seeds are loopback
 // addresses and the user has set no address. Otherwise it returns "".
 func loopbackBind(c *gossip.Config) string {
-	if c.Bind != gossip.DefaultBind || c.Advertise != "" || len(c.Seeds) == 0 || slices.ContainsFunc(c.Seeds, func(s string) bool { return !isLoopback(s) }) {
+	if c.Bind != gossip.DefaultBind || c.Advertise != "" {
+		return "" // The user has set an address.
+	}
+	if len(c.Seeds) == 0 || slices.ContainsFunc(c.Seeds, func(s string) bool { return !isLoopback(s) }) {
 		return ""
 	}
 	host, _, _ := net.SplitHostPort(strings.TrimPrefix(c.Seeds[0], "dns+"))
@@ -220,7 +224,9 @@ func joinAndProbe(ctx context.Context, c gossip.Config, wait time.Duration) (*ch
 	if err := awaitKey(ctx, m, c.Keys); err != nil {
 		return nil, err
 	}
-	found.Address, found.Members, found.key = m.Addr(), members(), m.Health().Key
+	found.Address = m.Addr()
+	found.Members = members()
+	found.key = m.Health().Key
 	found.diagnoseBind(c.Advertise, probed.Ahead)
 	found.diagnose(m.Health(), probed)
 	return found, nil

@@ -84,7 +84,7 @@ func (r *checkResult) diagnoseBind(advertise string, responded map[string]time.D
 	}
 	_, port, _ := net.SplitHostPort(r.inUse)
 	own, _, _ := net.SplitHostPort(r.Address)
-	isReplica, wasAsked, others := false, false, false
+	var isReplica, wasAsked, others bool
 	for _, m := range r.Members {
 		host, p, _ := net.SplitHostPort(m.Addr)
 		_, ok := responded[m.Name]
@@ -187,7 +187,9 @@ func (r *checkResult) diagnoseClocks(ahead map[string]time.Duration) {
 		if d.Abs() <= maxClockSkew {
 			continue
 		}
-		whose, way, others := r.member(name), "ahead of", "that of most members"
+		whose := r.member(name)
+		way := "ahead of"
+		others := "that of most members"
 		if name == this {
 			whose = "this host"
 		}
@@ -207,9 +209,11 @@ func (r *checkResult) diagnosePolicies(drifts []gossip.Drift) {
 		if len(d.Odd) > 1 {
 			differ = "differ"
 		}
-		who, apart := "the replicas of "+d.Program, "give each a gossip.Config.Program of its own"
+		who := "the replicas of " + d.Program
+		apart := "give each a gossip.Config.Program of its own"
 		if d.Program == "" {
-			who, apart = "the members of earlier releases", "update them, because only later releases tell programs apart"
+			who = "the members of earlier releases"
+			apart = "update them, because only later releases tell programs apart"
 		}
 		r.addProblem("wait if a rollout is in progress; otherwise compare "+list(d.Settings)+" in the failover.Config of that service, which must be the same for all of them. If they are different programs, "+apart,
 			"%s call the service %s with different policies: %s %s from the others", who, d.Service, r.members(d.Odd), differ)
@@ -244,7 +248,8 @@ func (r *checkResult) noteVersions(first []string) {
 			versions = append(versions, m.Version)
 		}
 	}
-	if slices.Sort(versions); len(versions) > 1 {
+	slices.Sort(versions)
+	if len(versions) > 1 {
 		r.Notes = append(r.Notes, "members run different versions, as during a rollout: "+strings.Join(versions, ", "))
 	}
 	var earlier []string
@@ -266,11 +271,11 @@ func (r *checkResult) noteVersions(first []string) {
 func (r *checkResult) noteUnchecked(p gossip.Probed) {
 	var unchecked []string
 	for _, m := range r.Members {
+		if m.Self || slices.Contains(p.FirstRelease, m.Name) {
+			continue // No response is expected.
+		}
 		_, responded := p.Ahead[m.Name]
-		unreachable := slices.ContainsFunc(p.Unreachable, func(u gossip.Unreachable) bool {
-			return u.Member == m.Name && u.Protocol == "udp" && !u.Inbound && u.Bytes == 0
-		})
-		if !responded && !unreachable && !m.Self && !slices.Contains(p.FirstRelease, m.Name) {
+		if !responded && !isUnreachableOver("udp", p.Unreachable, m.Name) {
 			unchecked = append(unchecked, m.Name)
 		}
 	}

@@ -74,7 +74,8 @@ func (f *flags) parseInterspersed(args []string) error {
 			f.files = append(f.files, rest...)
 			return nil
 		}
-		f.files, args = append(f.files, rest[0]), rest[1:]
+		f.files = append(f.files, rest[0])
+		args = rest[1:]
 	}
 }
 

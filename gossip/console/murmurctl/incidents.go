@@ -53,7 +53,8 @@ func (s *source) read(ctx context.Context, now time.Time) (all []gossip.Incident
 		return nil, nil, nil, fmt.Errorf("-days is %d; it must be from 1 to 3660", *s.days)
 	}
 	var set records.Set
-	consoles, logs := split(*s.consoles), []string{}
+	consoles := split(*s.consoles)
+	logs := []string{}
 	for _, name := range s.files {
 		if strings.HasPrefix(name, "http://") || strings.HasPrefix(name, "https://") {
 			consoles = append(consoles, strings.TrimSuffix(name, ",")) // from a list such as "a, b"
@@ -63,7 +64,8 @@ func (s *source) read(ctx context.Context, now time.Time) (all []gossip.Incident
 	}
 	sources := len(consoles) + len(logs)
 	if sources == 0 {
-		sources, logs = 1, []string{"-"}
+		sources = 1
+		logs = []string{"-"}
 		if info, err := os.Stdin.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 {
 			return nil, nil, nil, errors.New("there is nothing to read: name consoles with -console, or log files, or pipe a log to standard input")
 		}
@@ -72,7 +74,8 @@ func (s *source) read(ctx context.Context, now time.Time) (all []gossip.Incident
 	for _, name := range logs {
 		if name == "-" {
 			in := &countingReader{in: os.Stdin}
-			if failures = append(failures, set.Read("standard input", in)); in.n == 0 {
+			failures = append(failures, set.Read("standard input", in))
+			if in.n == 0 {
 				notes = append(notes, "standard input was empty; if another command should have filled it, see whether that one failed")
 			}
 			continue
@@ -96,7 +99,9 @@ func (s *source) read(ctx context.Context, now time.Time) (all []gossip.Incident
 	}
 	if len(all) == 0 {
 		outages = slices.DeleteFunc(logsummary.Merge(set.Warnings), func(t *logsummary.Outage) bool {
-			return *s.service != "" && t.Service != *s.service || t.Began.Year() > 0 && t.Began.Before(now.AddDate(0, 0, -*s.days))
+			otherService := *s.service != "" && t.Service != *s.service
+			tooOld := t.Began.Year() > 0 && t.Began.Before(now.AddDate(0, 0, -*s.days))
+			return otherService || tooOld
 		})
 	}
 	if len(all) == 0 && set.WarningCount > 0 {

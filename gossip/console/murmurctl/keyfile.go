@@ -58,7 +58,8 @@ func readKey(file string, notes io.Writer) (all []keyDecoding, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if all = decodeKey(b); len(all) == 0 {
+	all = decodeKey(b)
+	if len(all) == 0 {
 		return nil, fmt.Errorf("%s holds no key: a key has 16, 24 or 32 bytes, as they are or in hex or base64, and this file has %d bytes", file, len(b))
 	}
 	return all, nil

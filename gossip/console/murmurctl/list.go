@@ -87,7 +87,9 @@ func (s *overrideState) print(out io.Writer, now time.Time) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "ID\tKIND\tSCOPE\tAUTHOR\tENDS IN\tREASON")
 	line := func(kind string, o *listedOverride) {
-		scope, author, reason := textutil.Printable(model.Scope(&o.Override)), textutil.Printable(o.Author), textutil.Printable(o.Reason)
+		scope := textutil.Printable(model.Scope(&o.Override))
+		author := textutil.Printable(o.Author)
+		reason := textutil.Printable(o.Reason)
 		if o.OverruledBy != "" {
 			kind += ", overruled by " + o.OverruledBy[:min(len(o.OverruledBy), shortID)] + " (" + o.OverruledByAuthor + ")"
 		}

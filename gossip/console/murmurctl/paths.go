@@ -22,7 +22,8 @@ type pathKind struct {
 
 // diagnosePaths reports each kind of path failure once, however many members it affects.
 func (r *checkResult) diagnosePaths(faults []gossip.Unreachable) {
-	concerned, first := map[pathKind][]string{}, map[pathKind]gossip.Unreachable{}
+	concerned := map[pathKind][]string{}
+	first := map[pathKind]gossip.Unreachable{}
 	var kinds []pathKind
 	for _, u := range faults {
 		k := pathKind{u.Protocol, u.Inbound, u.To, u.Bytes, u.OthersReach}
@@ -33,7 +34,8 @@ func (r *checkResult) diagnosePaths(faults []gossip.Unreachable) {
 			k.protocol = ""
 		}
 		if concerned[k] == nil {
-			kinds, first[k] = append(kinds, k), u
+			kinds = append(kinds, k)
+			first[k] = u
 		}
 		concerned[k] = append(concerned[k], u.Member)
 	}
@@ -47,12 +49,20 @@ func (r *checkResult) diagnosePaths(faults []gossip.Unreachable) {
 
 // isUnreachable reports whether a member responds to this host over neither TCP nor UDP.
 func isUnreachable(faults []gossip.Unreachable, member string) bool {
-	fails := func(protocol string) bool {
-		return slices.ContainsFunc(faults, func(u gossip.Unreachable) bool {
-			return u.Member == member && u.Protocol == protocol && !u.Inbound && u.Bytes == 0
-		})
-	}
-	return fails("tcp") && fails("udp")
+	return isUnreachableOver("tcp", faults, member) && isUnreachableOver("udp", faults, member)
+}
+
+// isUnreachableOver reports whether a member does not respond to this host over a protocol.
+func isUnreachableOver(protocol string, faults []gossip.Unreachable, member string) bool {
+	return slices.ContainsFunc(faults, func(u gossip.Unreachable) bool {
+		return u.Member == member && blocksOutbound(&u, protocol)
+	})
+}
+
+// blocksOutbound reports whether a fault stops all outbound traffic of a protocol, and not only
+// large datagrams.
+func blocksOutbound(u *gossip.Unreachable, protocol string) bool {
+	return u.Protocol == protocol && !u.Inbound && u.Bytes == 0
 }
 
 // failureDetectionTime is the longest time until the cluster removes a replica that has exited
@@ -89,7 +99,8 @@ func (r *checkResult) diagnosePath(k pathKind, members []string, why string) {
 	_, here, _ := net.SplitHostPort(r.Address)
 	but, look := "", ""
 	if k.othersReach {
-		but, look = ", although other members reach it", "; other hosts get through, so look for a firewall rule or a route that leaves this one out"
+		but = ", although other members reach it"
+		look = "; other hosts get through, so look for a firewall rule or a route that leaves this one out"
 		if len(members) > 1 {
 			but = ", although other members reach them"
 		}
@@ -168,7 +179,8 @@ func (r *checkResult) ports(members []string) string {
 			all = append(all, port)
 		}
 	}
-	if slices.Sort(all); len(all) > 1 {
+	slices.Sort(all)
+	if len(all) > 1 {
 		return "ports " + list(all)
 	}
 	return "port " + strings.Join(all, "")

@@ -45,7 +45,8 @@ func (r *checkResult) noteRotation(files []string, decodings []keyDecoding) {
 func (r *checkResult) diagnoseKeys(undecrypted uint64, faults []gossip.Unreachable) (others []gossip.Unreachable) {
 	var suspects []string
 	for _, u := range faults {
-		if undecrypted > 0 && u.Protocol == "udp" && !u.Inbound && u.To == "" && u.Bytes == 0 && !isUnreachable(faults, u.Member) {
+		onlyUDPFails := blocksOutbound(&u, "udp") && u.To == "" && !isUnreachable(faults, u.Member)
+		if undecrypted > 0 && onlyUDPFails {
 			suspects = append(suspects, u.Member)
 		} else {
 			others = append(others, u)

@@ -46,7 +46,8 @@ func Read(text []byte) (l Line, found bool) {
 	m := begins.FindSubmatchIndex(text)
 	over := m == nil
 	if over {
-		if m = ends.FindSubmatchIndex(text); m == nil {
+		m = ends.FindSubmatchIndex(text)
+		if m == nil {
 			return Line{}, false
 		}
 	}
@@ -66,10 +67,15 @@ func Read(text []byte) (l Line, found bool) {
 		logged, _ = time.Parse("2006-01-02 15:04:05", l.logged[:4]+"-"+l.logged[5:7]+"-"+l.logged[8:10]+" "+l.logged[11:19])
 	}
 	n := len(m)/2 - 5 // the first group of callCounts
-	l.Service, l.Failed, l.Calls, l.Refused = part(1), count(n), count(n+1), count(n+2)
+	l.Service = part(1)
+	l.Failed = count(n)
+	l.Calls = count(n + 1)
+	l.Refused = count(n + 2)
 	l.Waited = count(n+3) + count(n+4)
 	if !over {
-		l.Condition, l.Began, l.Why = part(2), nearestTime(part(3), logged), part(4)
+		l.Condition = part(2)
+		l.Began = nearestTime(part(3), logged)
+		l.Why = part(4)
 		return l, true
 	}
 	l.Began, l.Ended = nearestTime(part(2), logged), nearestTime(part(3), logged)

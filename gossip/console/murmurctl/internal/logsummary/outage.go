@@ -30,7 +30,10 @@ type sum struct {
 }
 
 func (s *sum) add(l *Line) {
-	s.lines, s.failed, s.calls, s.refused = s.lines+1, s.failed+l.Failed, s.calls+l.Calls, s.refused+l.Refused
+	s.lines++
+	s.failed += l.Failed
+	s.calls += l.Calls
+	s.refused += l.Refused
 	s.waited += l.Waited
 }
 
@@ -80,10 +83,13 @@ func (t *Outage) String() string {
 	if len(wordings) > 0 {
 		is = wordings[0]
 	}
-	lasts, calls, whose := " for "+clock.Format(t.last.Sub(t.Began)), t.over, ""
+	lasts := " for " + clock.Format(t.last.Sub(t.Began))
+	calls := t.over
+	whose := ""
 	switch {
 	case calls.lines == 0: // it is not over
-		lasts, calls = " since "+t.Began.Format(time.TimeOnly), t.begun
+		lasts = " since " + t.Began.Format(time.TimeOnly)
+		calls = t.begun
 	case calls.lines > 1:
 		whose = fmt.Sprintf(" of %d replicas", calls.lines)
 	}

@@ -31,7 +31,8 @@ func parseBlames(text string) (all []model.Blame, err error) {
 				if end < 0 {
 					return nil, errBlames
 				}
-				if name, rest = rest[:end], rest[end:]; name == model.NoneOfItsCalls {
+				name, rest = rest[:end], rest[end:]
+				if name == model.NoneOfItsCalls {
 					break
 				}
 			}
@@ -42,7 +43,8 @@ func parseBlames(text string) (all []model.Blame, err error) {
 		if b.Answers, err = strconv.ParseUint(strings.TrimPrefix(count, " ("), 10, 64); err != nil || !found {
 			return nil, errBlames
 		}
-		all, rest = append(all, b), strings.TrimPrefix(after, " ")
+		all = append(all, b)
+		rest = strings.TrimPrefix(after, " ")
 	}
 	return all, nil
 }

@@ -11,7 +11,8 @@ import (
 // Decoder returns a transformer to UTF-8 for a file that begins with head. It detects the encoding
 // by the byte-order mark, or else by the zero bytes that UTF-16 has in ASCII characters.
 func Decoder(head []byte) transform.Transformer {
-	little, big := unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM), unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
+	little := unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
+	big := unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
 	switch {
 	case bytes.HasPrefix(head, []byte("\xff\xfe\x00\x00")):
 		return utf32.UTF32(utf32.LittleEndian, utf32.UseBOM).NewDecoder()

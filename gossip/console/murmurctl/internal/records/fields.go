@@ -1,7 +1,6 @@
 package records
 
 import (
-	"bytes"
 	"encoding"
 	"encoding/json"
 	"errors"
@@ -85,11 +84,17 @@ func (p pairs) add(group string, fields map[string]json.RawMessage) {
 }
 
 func unwrapScalar(value json.RawMessage) json.RawMessage {
-	var all []json.RawMessage
-	if value[0] == '[' && json.Unmarshal(value, &all) == nil && len(all) == 1 && !bytes.ContainsRune([]byte("{["), rune(all[0][0])) {
-		return all[0]
+	if value[0] != '[' {
+		return value
 	}
-	return value
+	var all []json.RawMessage
+	if err := json.Unmarshal(value, &all); err != nil || len(all) != 1 {
+		return value
+	}
+	if first := all[0][0]; first == '{' || first == '[' {
+		return value // The element is not a scalar.
+	}
+	return all[0]
 }
 
 // pairsOf splits a line into its key=value pairs. group is the prefix that slog groups add to keys.
@@ -108,7 +113,8 @@ func pairsOf(line string) (all pairs, group string) {
 		line = line[end+1:]
 		var value string
 		if quoted, err := strconv.QuotedPrefix(line); err == nil && quoted[0] == '"' { // slog uses no other quotes
-			if value = quoted; utf8.ValidString(quoted) { // Unquote would mask invalid UTF-8
+			value = quoted
+			if utf8.ValidString(quoted) { // Unquote would mask invalid UTF-8
 				value, _ = strconv.Unquote(quoted)
 			}
 			line = line[len(quoted):]
@@ -206,7 +212,12 @@ func (x *filler) fill(to reflect.Value, group string) error {
 			if err := x.set(field, text); err != nil {
 				return fmt.Errorf("%s is %.40q: %w", name, text, err)
 			}
-		} else if field.Kind() == reflect.Struct && field.Type() != reflect.TypeFor[time.Time]() && (option == "" || x.pairs.hasGroup(group+name+".")) {
+			continue
+		}
+		if field.Kind() != reflect.Struct || field.Type() == reflect.TypeFor[time.Time]() {
+			continue // The field is not a group of further fields.
+		}
+		if required := option == ""; required || x.pairs.hasGroup(group+name+".") {
 			if err := x.fill(field, group+name+"."); err != nil {
 				return err
 			}

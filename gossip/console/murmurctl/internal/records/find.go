@@ -194,10 +194,12 @@ func inLine(line []byte, depth int) (f findings) {
 	if depth > maxNesting {
 		return oneRecord(gossip.Incident{}, errDamaged)
 	}
-	if f = withJSON(line, depth); !f.empty() {
+	f = withJSON(line, depth)
+	if !f.empty() {
 		return f
 	}
-	if f = inRow(line, depth); !f.empty() {
+	f = inRow(line, depth)
+	if !f.empty() {
 		return f
 	}
 	return withPairs(line)

@@ -41,12 +41,16 @@ func (l *lines) next() ([]byte, error) {
 		text, err := l.nextRaw()
 		if long := errors.Is(err, errLong); err == nil || long {
 			j.add(logLine{text: text, number: l.count, tooLong: long})
-		} else if j.flush(); len(j.ready) == 0 {
+			continue
+		}
+		j.flush()
+		if len(j.ready) == 0 {
 			return nil, err
 		}
 	}
 	line := j.ready[0]
-	j.ready, l.n = j.ready[1:], line.number
+	j.ready = j.ready[1:]
+	l.n = line.number
 	if line.tooLong {
 		l.tooLong(line.number)
 		return line.text, errLong
@@ -77,7 +81,8 @@ func (l *lines) read() (line []byte, err error) {
 	long := false
 	for {
 		part, err := l.in.ReadSlice('\n')
-		if long = long || len(line)+len(part) > maxLine; !long {
+		long = long || len(line)+len(part) > maxLine
+		if !long {
 			line = append(line, part...)
 		}
 		if errors.Is(err, bufio.ErrBufferFull) {
@@ -137,7 +142,8 @@ func (f *lineFeeder) Read(p []byte) (n int, err error) {
 			return 0, err
 		}
 		f.left = line
-		if f.size += len(line); f.size > maxLine {
+		f.size += len(line)
+		if f.size > maxLine {
 			f.l.tooLong(f.start)
 			return 0, errLong
 		}

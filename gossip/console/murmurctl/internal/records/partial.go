@@ -51,7 +51,10 @@ func parseCRI(line []byte) (e entry, ok bool) {
 	name, rest, _ := bytes.Cut(line[at+1:], []byte(" "))
 	tags, content, _ := bytes.Cut(trimLineEnd(rest), []byte(" "))
 	tag, _, _ := bytes.Cut(tags, []byte(":"))
-	if string(name) != "stdout" && string(name) != "stderr" || string(tag) != "P" && string(tag) != "F" {
+	if string(name) != "stdout" && string(name) != "stderr" {
+		return e, false
+	}
+	if string(tag) != "P" && string(tag) != "F" {
 		return e, false
 	}
 	stamp := criTime.FindIndex(line[:at])
@@ -110,8 +113,10 @@ func (j *joiner) add(line logLine) {
 		j.ready = append(j.ready, line)
 		return
 	}
-	short := e.stream.docker && e.partial && len(e.content) < dockerPartSize && (open == nil || open.shortParts != nil)
-	if short && len(inLine(e.content, 1).records) > 0 { // It is a complete line after all.
+	short := e.stream.docker && e.partial && len(e.content) < dockerPartSize
+	followsFullPart := open != nil && open.shortParts == nil
+	mayBeComplete := short && !followsFullPart
+	if mayBeComplete && len(inLine(e.content, 1).records) > 0 { // It is a complete line after all.
 		if open != nil {
 			j.abandon(open)
 		}
@@ -133,10 +138,11 @@ func (j *joiner) add(line logLine) {
 	switch {
 	case !e.partial:
 		j.finish(open)
-	case !short:
+	case !mayBeComplete:
 		open.shortParts = nil
 	default:
-		if open.shortParts = append(open.shortParts, line); len(open.shortParts) == maxShortParts {
+		open.shortParts = append(open.shortParts, line)
+		if len(open.shortParts) == maxShortParts {
 			j.abandon(open)
 		}
 	}
@@ -145,7 +151,8 @@ func (j *joiner) add(line logLine) {
 // parse returns the entry in a line. If no line is open, it skips entries that are clearly complete,
 // as almost all are.
 func (j *joiner) parse(line logLine) (e entry, ok bool) {
-	text, idle := line.text, len(j.open) == 0
+	text := line.text
+	idle := len(j.open) == 0
 	switch {
 	case line.tooLong:
 		return e, false
@@ -161,7 +168,8 @@ func (j *joiner) parse(line logLine) (e entry, ok bool) {
 }
 
 func (j *joiner) extend(open *openLine, part []byte) {
-	if open.tooLong = open.tooLong || j.size+len(part) > maxLine; !open.tooLong {
+	open.tooLong = open.tooLong || j.size+len(part) > maxLine
+	if !open.tooLong {
 		open.text = append(open.text, part...)
 		j.size += len(part)
 	}

@@ -97,7 +97,12 @@ func validCourse(course []gossip.IncidentPoint) bool {
 	const most = 1e9 // attempts per second
 	at := time.Duration(0)
 	for _, p := range course {
-		if p.At < at || min(p.Phi, p.Attempts, p.Failed, p.Refused, p.Spared) < 0 || p.Phi > 1 || max(p.Attempts, p.Failed, p.Refused, p.Spared) > most {
+		if p.At < at {
+			return false
+		}
+		negative := min(p.Phi, p.Attempts, p.Failed, p.Refused, p.Spared) < 0
+		tooLarge := p.Phi > 1 || max(p.Attempts, p.Failed, p.Refused, p.Spared) > most
+		if negative || tooLarge {
 			return false
 		}
 		at = p.At
@@ -115,10 +120,13 @@ func (s *Set) Read(name string, file io.Reader) error {
 
 func (s *Set) text(name string, text *bufio.Reader) error {
 	head, _ := text.Peek(headLength) // an error recurs when the rest is read
-	kind, elsewhere := binaryKind(head), consoleResponseKind(head)
-	last, some := 0, false
+	kind := binaryKind(head)
+	elsewhere := consoleResponseKind(head)
+	last := 0
+	some := false
 	err := scan(text, 0, func(line int, f findings) {
-		last, some = line, some || !f.empty()
+		last = line
+		some = some || !f.empty()
 		if f.tooLong {
 			s.TooLong++
 			s.FirstTooLong = cmp.Or(s.FirstTooLong, fmt.Sprintf("%s, line %d", name, line))
@@ -132,7 +140,8 @@ func (s *Set) text(name string, text *bufio.Reader) error {
 				if s.warningFile == nil {
 					s.warningFile = map[logsummary.Line]string{}
 				}
-				s.warningFile[l], s.Warnings = name, append(s.Warnings, l)
+				s.warningFile[l] = name
+				s.Warnings = append(s.Warnings, l)
 			}
 		}
 		for i := range f.records {

@@ -39,7 +39,8 @@ func tableOf(line []byte) *table {
 
 func cells(line []byte, comma rune) []string {
 	r := csv.NewReader(bytes.NewReader(line))
-	r.Comma, r.LazyQuotes = comma, true
+	r.Comma = comma
+	r.LazyQuotes = true
 	all, err := r.Read()
 	if err != nil {
 		return nil
@@ -61,12 +62,14 @@ func (t *table) row(line []byte) (f findings, ok bool) {
 	if len(values) != len(t.names) {
 		return oneRecord(gossip.Incident{}, errDamaged), t.isTruncatedRecord(values)
 	}
-	if f = inRow(line, 0); !f.empty() { // another cell has the whole line
+	f = inRow(line, 0)
+	if !f.empty() { // another cell has the whole line
 		return f, true
 	}
 	all := pairs{}
 	for i, name := range t.names {
-		if all[name] = strings.TrimSpace(values[i]); all[name] == "-" { // Kibana's placeholder for a missing value
+		all[name] = strings.TrimSpace(values[i])
+		if all[name] == "-" { // Kibana's placeholder for a missing value
 			all[name] = ""
 		}
 	}
@@ -103,13 +106,15 @@ func (t *table) inLine(line []byte, depth int) findings {
 // rows returns the row that begins with line, joining further lines if its cells contain line
 // breaks. If the lines do not form a row, it returns them separately.
 func (t *table) rows(line []byte, l *lines) [][]byte {
-	read, row := [][]byte{line}, slices.Clone(line)
+	read := [][]byte{line}
+	row := slices.Clone(line)
 	for bytes.Count(row, []byte(`"`))%2 != 0 {
 		next, err := l.next()
 		if err != nil || len(read) == maxRowLines {
 			return read
 		}
-		read, row = append(read, next), append(row, next...)
+		read = append(read, next)
+		row = append(row, next...)
 	}
 	if len(t.cells(row)) != len(t.names) {
 		return read

@@ -51,12 +51,26 @@ func unpack(name string, file io.Reader, depth int, read func(name string, text 
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		return unpack(name, z, depth+1, read)
-	case begins("BZh") && len(head) > 9 && (string(head[4:10]) == "1AY&SY" || string(head[4:10]) == "\x17\x72\x45\x38\x50\x90"):
+	case isBzip2(head):
 		return unpack(name, bzip2.NewReader(in), depth+1, read)
 	case begins("PK\x03\x04"), begins("PK\x05\x06"):
 		return unzip(name, in, depth+1, read)
 	}
 	return read(name, bufio.NewReaderSize(transform.NewReader(in, Decoder(head)), 64<<10))
+}
+
+// isBzip2 reports whether a file that begins with head is compressed by bzip2. Plain text may begin
+// with its signature too, so the magic number after the block size is also checked.
+func isBzip2(head []byte) bool {
+	const (
+		blockMagic = "1AY&SY"
+		endMagic   = "\x17\x72\x45\x38\x50\x90" // comes first if the stream is empty
+	)
+	if len(head) < 10 || !bytes.HasPrefix(head, []byte("BZh")) {
+		return false
+	}
+	magic := string(head[4:10])
+	return magic == blockMagic || magic == endMagic
 }
 
 // unzip unpacks each file of an archive.

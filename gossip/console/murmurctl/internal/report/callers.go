@@ -28,7 +28,8 @@ func (x *Incident) countCallers() {
 	runs := map[string]run{}   // by member
 	for i := range x.Records { // in the order in which they began
 		r := &x.Records[i]
-		last, c := runs[r.Member], r.Callers.Counts()
+		last := runs[r.Member]
+		c := r.Callers.Counts()
 		if !r.Began.Before(last.ended) {
 			x.Callers.Add(last.calls)
 			last = run{}
@@ -37,8 +38,10 @@ func (x *Incident) countCallers() {
 			last.ended = r.Ended
 		}
 		l := &last.calls
-		l.Succeeded, l.Failed = max(l.Succeeded, c.Succeeded), max(l.Failed, c.Failed)
-		l.Rejected, l.Waited = max(l.Rejected, c.Rejected), max(l.Waited, c.Waited)
+		l.Succeeded = max(l.Succeeded, c.Succeeded)
+		l.Failed = max(l.Failed, c.Failed)
+		l.Rejected = max(l.Rejected, c.Rejected)
+		l.Waited = max(l.Waited, c.Waited)
 		runs[r.Member] = last
 	}
 	for _, last := range runs {
@@ -110,7 +113,8 @@ func (r *Report) lead() (paragraphs []string) {
 	ongoing := 0
 	for _, x := range slices.Backward(r.Incidents) {
 		if x.Ongoing() {
-			if ongoing++; ongoing <= maxOngoingListed {
+			ongoing++
+			if ongoing <= maxOngoingListed {
 				paragraphs = append(paragraphs, describe("Ongoing since", x))
 			}
 		}

@@ -13,7 +13,8 @@ import (
 
 // causeParagraph lists the downstream dependencies that failed responses named as their cause.
 func (x *Incident) causeParagraph() string {
-	responses, sum := map[string]uint64{}, uint64(0)
+	responses := map[string]uint64{}
+	sum := uint64(0)
 	for i := range x.Records {
 		for _, b := range x.Records[i].Because {
 			responses[textutil.Printable(causechain.Clause(b.Services))] += b.Answers

@@ -16,7 +16,8 @@ import (
 // Headline summarizes an incident: what was wrong, what callers experienced if that is known, for
 // how long, and where to look.
 func (x *Incident) Headline() string {
-	lasted, because := clock.Format(x.Ended.Sub(x.Began)), x.rootCause()
+	lasted := clock.Format(x.Ended.Sub(x.Began))
+	because := x.rootCause()
 	if x.Ongoing() {
 		lasted = "ongoing, " + lasted + " so far"
 	}
@@ -30,14 +31,16 @@ func (x *Incident) Headline() string {
 	// Records of earlier releases have no summary, so the fault is inferred from their evidence.
 	fault := x.fault()
 	at := x.endpoints(func(r *gossip.Incident) bool { return fault == model.FaultNone || faultOf(r) == fault })
-	state, where, pod := monitor.FaultPhrase(fault), "", ""
+	state := monitor.FaultPhrase(fault)
+	var where, pod string
 	switch {
 	case because != nil:
 		state = monitor.FaultPhrase(model.FaultFails)
 	case len(at) > 1:
 		where = fmt.Sprintf(" on %d pods", len(at))
 	case x.firstEjection() != nil:
-		where, pod = " on 1 pod", at[0]
+		where = " on 1 pod"
+		pod = at[0]
 	case at[0] != x.Service:
 		where = " at " + at[0]
 	}
@@ -84,7 +87,8 @@ func faultOf(r *gossip.Incident) model.Fault {
 // rootCause returns the chain of downstream dependencies that caused the failures, if most failed
 // responses name the same chain and there are enough of them.
 func (x *Incident) rootCause() []string {
-	names, failed := map[string]uint64{}, x.Enforcing.Failed+x.Shadow.Failed
+	names := map[string]uint64{}
+	failed := x.Enforcing.Failed + x.Shadow.Failed
 	for i := range x.Records {
 		for _, b := range x.Records[i].Because {
 			names[strings.Join(b.Services, model.ChainSeparator)] += b.Answers

@@ -64,7 +64,8 @@ func (x *Incident) Plot() *Plot {
 		{Class: "attempts", Name: "attempts"}, {Class: "failed", Name: "failed"},
 		{Class: "refused", Name: "rejected"}, {Class: "spared", Name: "attempts that would have been rejected"},
 	} {
-		if line.Points = points(rates[q][:], most); line.Points != "" {
+		line.Points = points(rates[q][:], most)
+		if line.Points != "" {
 			p.Lines = append(p.Lines, line)
 		}
 	}

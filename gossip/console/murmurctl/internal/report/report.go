@@ -88,7 +88,8 @@ func (r *Report) shadowSummary() string {
 		s += fmt.Sprintf(" They sent %s to another endpoint by themselves, of which %s would have sent %s to the unhealthy one and rejected the others. So outside shadow mode, up to %s would have failed that succeeded.",
 			count(m.Sent+m.Lost, "call"), r.Who(), number(m.Sent), count(r.Lost(), "call"))
 	}
-	if n += all(r.Would.Hold); n > 0 {
+	n += all(r.Would.Hold)
+	if n > 0 {
 		s += fmt.Sprintf(" The endpoints would have been spared %s of %s.", number(n), count(r.Shadow.Attempts, "attempt"))
 	}
 	return s + byClass(all(r.Would.Refuse), "calls that would have been rejected", &r.Would.ByClass)

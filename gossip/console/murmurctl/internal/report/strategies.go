@@ -40,11 +40,16 @@ func (s *Sums) coordinated() Strategy {
 		w.Name = "No replica is in shadow mode"
 	}
 	if s.Shadow.Members() == 0 {
-		w.Attempts, w.Succeeded, w.Basis = number(s.attempts()), number(s.ok()), "that is what happened"
+		w.Attempts = number(s.attempts())
+		w.Succeeded = number(s.ok())
+		w.Basis = "that is what happened"
 		return w
 	}
-	attempts, ok := clampedSub(s.attempts(), all(s.Would.Refuse)+all(s.Would.Hold)), clampedSub(s.ok(), s.Would.Refuse.OK+s.Would.Hold.OK)
-	w.Attempts, w.Succeeded, w.Basis = number(attempts), number(ok), sameResponses
+	attempts := clampedSub(s.attempts(), all(s.Would.Refuse)+all(s.Would.Hold))
+	ok := clampedSub(s.ok(), s.Would.Refuse.OK+s.Would.Hold.OK)
+	w.Attempts = number(attempts)
+	w.Succeeded = number(ok)
+	w.Basis = sameResponses
 	if own := s.Shadow.Refused; own > 0 {
 		// A replica's own rejections also hide an endpoint's recovery from the cluster, so a
 		// restriction ends later in shadow mode than it would otherwise.
@@ -52,7 +57,8 @@ func (s *Sums) coordinated() Strategy {
 		if own > s.Shadow.ByBreaker {
 			who = "the replicas in shadow mode"
 		}
-		w.Attempts, w.Succeeded = fmt.Sprintf("%s to %s", number(attempts), number(attempts+own)), fmt.Sprintf("%s to %s", number(ok), number(ok+clampedSub(own, s.Shadow.RejectedWhileDown)))
+		w.Attempts = fmt.Sprintf("%s to %s", number(attempts), number(attempts+own))
+		w.Succeeded = fmt.Sprintf("%s to %s", number(ok), number(ok+clampedSub(own, s.Shadow.RejectedWhileDown)))
 		w.Basis = fmt.Sprintf("%s rejected %s, which %s would have admitted as soon as the endpoint had recovered; and only %s", who, count(own, "call"), s.Who(), sameResponses)
 		if s.Shadow.RejectedWhileDown > 0 {
 			w.Basis = fmt.Sprintf("%s rejected %s, %s of them while no call succeeded. %s would have admitted these as soon as the endpoint had recovered; and only %s", who, count(own, "call"), number(s.Shadow.RejectedWhileDown), Capital(s.Who()), sameResponses)
@@ -74,9 +80,12 @@ func (s *Sums) standalone() Strategy {
 	kept := refused + s.Enforcing.Held
 	switch seen := all(s.Would.Refuse); {
 	case s.Enforcing.Members() == 0:
-		w.Attempts, w.Succeeded, w.Basis = number(s.attempts()), number(s.ok()), "that is what happened, since all replicas were in shadow mode"
+		w.Attempts = number(s.attempts())
+		w.Succeeded = number(s.ok())
+		w.Basis = "that is what happened, since all replicas were in shadow mode"
 	case kept == 0:
-		w.Attempts, w.Succeeded = "up to "+number(s.attempts()), "up to "+number(s.ok())
+		w.Attempts = "up to " + number(s.attempts())
+		w.Succeeded = "up to " + number(s.ok())
 		w.Basis = s.Who() + " rejected nothing; local breakers, which are suspended meanwhile, might have"
 	case s.Overridden > 0: // unlike the cluster, an override may reject calls to a healthy endpoint
 		w.Attempts, w.Succeeded = unknown, unknown
@@ -99,8 +108,10 @@ func (s *Sums) standalone() Strategy {
 // withoutRetries estimates the outcome if each call had made a single attempt.
 func (s *Sums) withoutRetries() Strategy {
 	w := Strategy{Name: "No retries", Attempts: number(clampedSub(s.attempts(), s.Retries())), Basis: sameResponses}
-	least, most := clampedSub(s.ok(), s.Retries()), min(clampedSub(s.ok(), s.Would.Hold.OK), clampedSub(s.attempts(), s.Retries()))
-	if w.Succeeded = number(least); least < most {
+	least := clampedSub(s.ok(), s.Retries())
+	most := min(clampedSub(s.ok(), s.Would.Hold.OK), clampedSub(s.attempts(), s.Retries()))
+	w.Succeeded = number(least)
+	if least < most {
 		w.Succeeded = fmt.Sprintf("%s to %s", number(least), number(most))
 		w.Basis = "the records do not say which successes were retries; and only " + sameResponses
 	}

@@ -154,7 +154,11 @@ func (s *Sums) add(o *Sums) {
 // rejectedWhileDown returns the number of calls that a member rejected while all its attempts
 // failed. It returns 0 for a record without a time series.
 func rejectedWhileDown(r *gossip.Incident) uint64 {
-	n, down, from := 0., false, time.Duration(0)
+	var (
+		n    float64
+		down bool
+		from time.Duration
+	)
 	for _, p := range r.Course {
 		if p.Attempts > 0 {
 			down = p.Failed >= p.Attempts
