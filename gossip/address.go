@@ -72,7 +72,8 @@ func (c *cluster) addressChooser() func(ctx context.Context, seeds []netip.AddrP
 			return
 		}
 		ip, seed := routeToSeed(seeds, c.bind)
-		if g.settled = ip.IsValid(); g.settled && ip != c.advertisedAddr().Addr() {
+		g.settled = ip.IsValid()
+		if g.settled && ip != c.advertisedAddr().Addr() {
 			c.changeAddress(ctx, netip.AddrPortFrom(ip, c.advertisedAddr().Port()), bySeed+seed.String())
 		}
 	}
@@ -88,7 +89,9 @@ func (c *cluster) changeAddress(ctx context.Context, to netip.AddrPort, chosen s
 		c.nodeLock.Unlock()
 		return
 	}
-	others, old, from := c.roster.Members(), c.ml.Load(), c.advertisedAddr()
+	others := c.roster.Members()
+	old := c.ml.Load()
+	from := c.advertisedAddr()
 	_ = old.Leave(time.Second) // on error, peers just take longer to notice
 	c.addr.Store(&to)
 	c.roster.Forget()
@@ -316,7 +319,8 @@ func permanentIn(table string, ip netip.Addr) netip.Addr {
 			continue
 		}
 		e := entry{netip.PrefixFrom(netip.AddrFrom16([16]byte(a)), int(bits)), f[1], flags}
-		if all = append(all, e); e.network.Addr() == ip && flags&flagTemporary != 0 {
+		all = append(all, e)
+		if e.network.Addr() == ip && flags&flagTemporary != 0 {
 			temporary = &e
 		}
 	}

@@ -50,7 +50,8 @@ func leaveBudget(now time.Duration, s *usedService) {
 // because a retry is waiting.
 func (d *driver) budgetReports(now time.Duration, report budgetReport) (rows []wire.QuotaRow) {
 	for _, s := range d.used.All() {
-		if d.joinBudget(now, s); s.budget == nil {
+		d.joinBudget(now, s)
+		if s.budget == nil {
 			continue
 		}
 		if r, ok := report(s.budget.Share, now); ok {

@@ -261,6 +261,7 @@ func (c *cluster) standaloneCauses() (left bool, s standaloneCauses) {
 	s = standaloneCauses{seeds: c.cfg.Seeds, decrypt: c.decryptFailures(), labels: c.labelMismatches()}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s.tried, s.last = c.tried || len(s.seeds) == 0, c.lastRound
+	s.tried = c.tried || len(s.seeds) == 0
+	s.last = c.lastRound
 	return c.left, s
 }

@@ -291,7 +291,8 @@ func (c Config) withDefaults() Config {
 	if c.Logger == nil {
 		// Incident records are meant for machines. If the program has configured neither a logger
 		// nor a handler, its log is probably read by people.
-		if c.Logger = slog.Default(); fmt.Sprintf("%T", c.Logger.Handler()) == "*slog.defaultHandler" {
+		c.Logger = slog.Default()
+		if fmt.Sprintf("%T", c.Logger.Handler()) == "*slog.defaultHandler" {
 			c.recordLevel = slog.LevelDebug
 		}
 	}

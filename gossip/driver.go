@@ -209,8 +209,12 @@ func (d *driver) handle(now time.Duration, data []byte) {
 
 // applyBetweenTicks executes output that the node has produced between two ticks.
 func (d *driver) applyBetweenTicks(now time.Duration, out *member.Output) {
-	newAdvice, newVerdicts := d.noteAdvice(out.Advice), len(out.Broadcasts) > 0
-	scan := (newAdvice || newVerdicts) && d.watcher.extraScans.AllowN(time.Unix(0, int64(now)), 1)
+	newAdvice := d.noteAdvice(out.Advice)
+	newVerdicts := len(out.Broadcasts) > 0
+	scan := false
+	if newAdvice || newVerdicts {
+		scan = d.watcher.extraScans.AllowN(time.Unix(0, int64(now)), 1)
+	}
 	if scan && newAdvice {
 		d.watcher.observe(now, &d.driverState)
 	}

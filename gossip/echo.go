@@ -64,7 +64,9 @@ type echoResponse struct {
 // arrives in time.
 func (c *cluster) echo(ctx context.Context, m Member, request wire.Echo, bytes int) *echoResponse {
 	e := &request
-	e.Member, e.Nonce, e.Clock = c.name, random.Uint64(), time.Now()
+	e.Member = c.name
+	e.Nonce = random.Uint64()
+	e.Clock = time.Now()
 	data, err := wire.AppendEcho(nil, e, bytes-c.echoOverhead())
 	if err != nil {
 		return nil
@@ -101,7 +103,10 @@ func (d *driver) handleEcho(e *wire.Echo, bytes int) {
 		return
 	}
 	addr, ok := d.addrs[e.Member]
-	if !ok || !d.echoes.Allow() {
+	if !ok {
+		return
+	}
+	if !d.echoes.Allow() {
 		return
 	}
 	response := &wire.Echo{Response: true, Member: d.c.name, Nonce: e.Nonce, Clock: time.Now(), First: min(e.First, d.used.Len()), Total: d.used.Len()}
@@ -119,7 +124,8 @@ func (d *driver) handleEcho(e *wire.Echo, bytes int) {
 	}
 	to := Member{Name: e.Member, Addr: addr}
 	if e.To != "" {
-		if to = (Member{Name: e.To, Addr: d.addrs[e.To]}); to.Addr == "" {
+		to = Member{Name: e.To, Addr: d.addrs[e.To]}
+		if to.Addr == "" {
 			reply()
 			return
 		}

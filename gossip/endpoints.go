@@ -36,7 +36,9 @@ func (c *cluster) Endpoints() []Endpoint {
 // describeEndpoint takes the state, the admit ratio, the retry mode and their sources from the
 // endpoint's Status, as errors, metrics and the log do. The other fields are supporting detail.
 func describeEndpoint(now time.Duration, service string, ep *upstream.Endpoint) Endpoint {
-	status, a, limit := ep.Status(now), ep.Advice(), ep.LimiterState(now)
+	status := ep.Status(now)
+	a := ep.Advice()
+	limit := ep.LimiterState(now)
 	given := a.Advised()
 	e := Endpoint{
 		Service: service, Name: ep.Name(),
@@ -60,7 +62,8 @@ func describeEndpoint(now time.Duration, service string, ep *upstream.Endpoint) 
 		e.Spill = 1
 	}
 	if a.InForce() {
-		e.Evidence, e.Age = a.Evidence, max(now-a.AsOf, 0)
+		e.Evidence = a.Evidence
+		e.Age = max(now-a.AsOf, 0)
 		e.Began, e.For = a.OnsetEvidence(now)
 	}
 	return e

@@ -70,8 +70,10 @@ func checkSpelling(environ []string) error {
 	}
 	for _, v := range environ {
 		name, value, _ := strings.Cut(v, "=")
-		if is := ours[plain(name)]; is != "" && is != name && value != "" && os.Getenv(is) == "" {
-			return fmt.Errorf("gossip: %s is set, but the variable is called %s", name, is)
+		meant := ours[plain(name)]
+		misspelled := meant != "" && meant != name
+		if misspelled && value != "" && os.Getenv(meant) == "" {
+			return fmt.Errorf("gossip: %s is set, but the variable is called %s", name, meant)
 		}
 	}
 	return nil

@@ -27,14 +27,21 @@ const (
 func (c *cluster) setHealth(h Health, s member.Stats, pruned uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.health, c.stats, c.pruned = h, s, pruned
+	c.health = h
+	c.stats = s
+	c.pruned = pruned
 }
 
 func (c *cluster) Health() Health {
 	c.mu.Lock()
-	h, stats, pruned, r, closed := c.health, c.stats, c.pruned, c.lastRound, c.closed
+	h := c.health
+	stats := c.stats
+	pruned := c.pruned
+	r := c.lastRound
+	closed := c.closed
 	c.mu.Unlock()
-	h.Key, h.Shadow = c.keys.Current(), c.shadowReason()
+	h.Key = c.keys.Current()
+	h.Shadow = c.shadowReason()
 	h.Seeds = append([]Seed(nil), r.seeds...)
 	if r.err != nil {
 		h.SeedError = r.err.Error()
@@ -49,7 +56,8 @@ func (c *cluster) Health() Health {
 		h.Dropped[member.Drop(d).String()] = n
 	}
 	c.overrides.fillHealth(&h)
-	d, t := c.delegate, c.transport.Traffic()
+	d := c.delegate
+	t := c.transport.Traffic()
 	h.Dropped[dropOverflow] = d.overflow.Load()
 	h.Dropped[dropOversized] = d.oversized.Load()
 	h.Dropped[dropMembers] = c.roster.Refused()
@@ -60,9 +68,13 @@ func (c *cluster) Health() Health {
 	h.PacketsIn, h.PacketsOut = t.PacketsIn, t.PacketsOut
 	h.BytesIn, h.BytesOut = t.BytesIn, t.BytesOut
 	h.ClockBehind = c.clocks.Behind()
-	h.DecryptFailures, h.LabelMismatches = c.decryptFailures(), c.labelMismatches()
+	h.DecryptFailures = c.decryptFailures()
+	h.LabelMismatches = c.labelMismatches()
 	if closed {
-		h.Mode, h.Reason, h.Members, h.Coverage = ModeAlone, "this member is closed; working with local rules", 1, 0
+		h.Mode = ModeAlone
+		h.Reason = "this member is closed; working with local rules"
+		h.Members = 1
+		h.Coverage = 0
 	}
 	return h
 }
@@ -89,7 +101,13 @@ func retryMode(v *member.Verdict) coord.Mode {
 }
 
 func differ(o, p Opinion) bool {
-	return o.Retries != p.Retries || (o.Phi < 1) != (p.Phi < 1) || o.Phi > p.Phi*disagreementFactor || p.Phi > o.Phi*disagreementFactor
+	if o.Retries != p.Retries {
+		return true
+	}
+	if (o.Phi < 1) != (p.Phi < 1) {
+		return true // Only one of them throttles.
+	}
+	return o.Phi > p.Phi*disagreementFactor || p.Phi > o.Phi*disagreementFactor
 }
 
 const (
@@ -113,12 +131,14 @@ type verdictSummary struct {
 // verdicts that are unanimous.
 func (t *verdictSummary) add(service, endpoint string, verdicts []member.Verdict) {
 	counts := func(v *member.Verdict) bool { return v.Fresh && !v.Elsewhere }
-	ratios, modes := make([]model.Ratio, 0, quorum.Aggregators), make([]coord.Mode, 0, quorum.Aggregators)
+	ratios := make([]model.Ratio, 0, quorum.Aggregators)
+	modes := make([]coord.Mode, 0, quorum.Aggregators)
 	for i := range verdicts {
 		v := &verdicts[i]
 		t.ages = append(t.ages, v.Age)
 		if counts(v) {
-			ratios, modes = append(ratios, v.Row.Phi), append(modes, retryMode(v))
+			ratios = append(ratios, v.Row.Phi)
+			modes = append(modes, retryMode(v))
 		}
 	}
 	if len(ratios) < 2 {

@@ -79,7 +79,8 @@ func (l *checkLink) setMembers(live []roster.Member) {
 	var addrs []memberlist.Address
 	for _, m := range live {
 		if !m.Self && !m.Leaving && m.Checks.MayHave(l.service) {
-			names, addrs = append(names, m.Name), append(addrs, memberlist.Address{Addr: m.Addr, Name: m.Name})
+			names = append(names, m.Name)
+			addrs = append(addrs, memberlist.Address{Addr: m.Addr, Name: m.Name})
 		}
 	}
 	if was := l.peers.Load(); was == nil || !slices.Equal(was.addrs, addrs) {

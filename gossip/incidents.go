@@ -25,7 +25,8 @@ func (w *watcher) recordOngoing(k *driverState) {
 	for u := range k.endpoints {
 		if r := w.endpoint.Ongoing(&u.notes.Endpoint); r != nil {
 			r.ID = r.Member + "/ongoing/" + r.Service + "/" + r.Endpoint
-			if all = append(all, *r); len(all) == maxIncidents {
+			all = append(all, *r)
+			if len(all) == maxIncidents {
 				break
 			}
 		}

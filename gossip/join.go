@@ -197,7 +197,9 @@ func start(ctx context.Context, c Config) (*cluster, *joiner, error) {
 	c.Logger.Info("gossip: started", "name", cl.name, "address", adv.String(), "chosen", chosen)
 	until, _ := ctx.Deadline()
 	var choose func(context.Context, []netip.AddrPort)
-	if c.Advertise == "" && !bind.concrete() && !noAddress && !strings.HasPrefix(chosen, bySeed) && cl.transport.Sockets() {
+	configured := c.Advertise != "" || bind.concrete()
+	guessed := !configured && !noAddress && !strings.HasPrefix(chosen, bySeed)
+	if guessed && cl.transport.Sockets() {
 		choose = cl.addressChooser()
 	}
 	return cl, &joiner{
@@ -234,8 +236,13 @@ func (c *cluster) memberlistConfig() *memberlist.Config {
 	m.BindPort = int(c.bind.port)
 	m.AdvertiseAddr = c.advertisedAddr().Addr().String()
 	m.AdvertisePort = int(c.advertisedAddr().Port())
-	m.Delegate, m.Events, m.Alive, m.Ping = c.delegate, c.roster, c.roster, pings{&c.clocks, &c.transport.Paths}
-	m.DelegateProtocolMin, m.DelegateProtocolMax, m.DelegateProtocolVersion = 1, 1, 1
+	m.Delegate = c.delegate
+	m.Events = c.roster
+	m.Alive = c.roster
+	m.Ping = pings{&c.clocks, &c.transport.Paths}
+	m.DelegateProtocolMin = 1
+	m.DelegateProtocolMax = 1
+	m.DelegateProtocolVersion = 1
 	m.Logger = c.bridge.Logger()
 	m.EnableCompression = false
 	m.GossipInterval = gossipInterval
@@ -254,7 +261,8 @@ func (c *cluster) memberlistConfig() *memberlist.Config {
 func (c *cluster) noteRound(r round) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.lastRound, c.tried = r, true
+	c.lastRound = r
+	c.tried = true
 }
 
 // noSeedError returns the error of Join for a member that has found no peer.

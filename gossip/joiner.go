@@ -133,12 +133,16 @@ func (j *joiner) round(ctx context.Context, lookup time.Duration) (r round) {
 	r.tried = len(addrs)
 	defer func() { j.keys.Tried(j.alone()) }()
 	for turn := 0; len(addrs) > 0 && (turn == 0 || j.alone()); turn++ {
-		if j.alone() && !j.keys.Try(turn) {
-			break
+		if j.alone() {
+			hasKey := j.keys.Try(turn)
+			if !hasKey {
+				break
+			}
 		}
 		var own int
 		addrs, own, r.err = j.joinAny(ctx, addrs, r.err)
-		if r.tried -= own; r.err == nil {
+		r.tried -= own
+		if r.err == nil {
 			break
 		}
 	}
@@ -150,7 +154,8 @@ func (j *joiner) round(ctx context.Context, lookup time.Duration) (r round) {
 func (j *joiner) pick(addrs []netip.AddrPort) (picked []netip.AddrPort, untried int) {
 	addrs = slices.DeleteFunc(addrs, func(a netip.AddrPort) bool { return j.contacted[a] })
 	picked = addrs[:min(len(addrs), seedsPerRound)]
-	if j.passed = j.passed || len(picked) == len(addrs) || !j.alone(); j.passed {
+	j.passed = j.passed || len(picked) == len(addrs) || !j.alone()
+	if j.passed {
 		j.contacted = nil
 		return picked, 0
 	}
@@ -184,7 +189,8 @@ func (j *joiner) joinAny(ctx context.Context, addrs []netip.AddrPort, last error
 				own++
 				continue
 			}
-			if last = a.err; last == nil {
+			last = a.err
+			if last == nil {
 				return nil, own, nil
 			}
 			if memberlistlog.Classify(last.Error()) == memberlistlog.Key {

@@ -25,7 +25,9 @@ type unrelatedPrograms struct {
 // setUses records what this process uses, and reports whether to announce it now.
 func (s *unrelatedPrograms) setUses(now time.Duration, live []roster.Member, program, uses string) (announce bool) {
 	if uses != s.uses {
-		s.uses, s.since, s.announced = uses, now, false
+		s.uses = uses
+		s.since = now
+		s.announced = false
 	}
 	if s.announced || now-s.since < usesStableAfter {
 		return false
@@ -53,7 +55,12 @@ func (d *driver) announceUses(now time.Duration) {
 		names = append(names, "quota "+q.Name())
 	}
 	uses := roster.UsesOf(names)
-	if d.unrelated.setUses(now, d.members, d.c.cfg.Program, uses) && d.c.delegate.updateMeta(func(m *roster.Meta) { m.Uses = uses }) {
+	announce := d.unrelated.setUses(now, d.members, d.c.cfg.Program, uses)
+	if !announce {
+		return
+	}
+	changed := d.c.delegate.updateMeta(func(m *roster.Meta) { m.Uses = uses })
+	if changed {
 		d.c.metadataChanged()
 	}
 }
@@ -71,7 +78,8 @@ func (w *watcher) checkUnrelated(k *driverState, h *Health) {
 	if slices.Equal(h.Strangers, w.unrelated) {
 		return
 	}
-	if w.unrelated = h.Strangers; len(w.unrelated) > 0 {
+	w.unrelated = h.Strangers
+	if len(w.unrelated) > 0 {
 		w.c.cfg.Logger.Info("gossip: other programs in this cluster call no service that this one calls; if they belong to something else, give each side a Config.Cluster and Config.Keys of its own",
 			"programs", strings.Join(w.unrelated, ", "), "program", w.c.cfg.Program, "cluster", w.c.cfg.Cluster)
 	}

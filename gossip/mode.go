@@ -54,10 +54,13 @@ func (m *modeTracker) logChange(log *slog.Logger, now time.Duration, changed boo
 		return
 	}
 	level := slog.LevelWarn
-	if m.mode == ModeCoordinated || s.left || m.mode == ModeAlone && !s.alone.hadPeer && len(s.alone.seeds) == 0 {
+	expectsNoPeers := m.mode == ModeAlone && !s.alone.hadPeer && len(s.alone.seeds) == 0
+	if m.mode == ModeCoordinated || s.left || expectsNoPeers {
 		level = slog.LevelInfo
 	}
-	m.logged, m.loggedAt, m.loggedReason = true, now, m.reason
+	m.logged = true
+	m.loggedAt = now
+	m.loggedReason = m.reason
 	what := "gossip: mode is " + m.mode.String()
 	if s.left {
 		what = "gossip: this process is stopping"

@@ -40,7 +40,8 @@ func newOverrideSet(c Config, verdictQueue *memberlist.TransmitLimitedQueue) *ov
 		log: c.Logger, verdictQueue: verdictQueue, changed: syncutil.NewSignal(), dropped: syncutil.NewSignal(),
 		store: override.NewStore(c.Cluster, c.Operators),
 	}
-	o.queue.RetransmitMult, o.queue.NumNodes = overrideRetransmitMult, verdictQueue.NumNodes
+	o.queue.RetransmitMult = overrideRetransmitMult
+	o.queue.NumNodes = verdictQueue.NumNodes
 	o.queue.QueueBroadcast(queueAnchor{})
 	o.inForce.Store(&[]*model.Override{})
 	return o
@@ -130,7 +131,13 @@ const rejectionLogInterval = 10 * time.Minute
 // keys are logged, because members with other keys may apply the override.
 func (o *overrideSet) shouldLogRejection(now time.Time, err error) bool {
 	var e *override.Error
-	if !errors.As(err, &e) || e.Refusal != override.NoOperators && e.Refusal != override.UnknownKey || now.Sub(o.loggedAt[e.Refusal]) < rejectionLogInterval {
+	if !errors.As(err, &e) {
+		return false
+	}
+	if e.Refusal != override.NoOperators && e.Refusal != override.UnknownKey {
+		return false
+	}
+	if now.Sub(o.loggedAt[e.Refusal]) < rejectionLogInterval {
 		return false
 	}
 	o.loggedAt[e.Refusal] = now

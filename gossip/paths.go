@@ -64,10 +64,14 @@ func (c *cluster) probeMTU(ctx context.Context) {
 		if m.Self {
 			continue
 		}
-		if fault, _ := c.probeUDP(ctx, m); fault == nil || fault.Bytes == 0 {
+		fault, _ := c.probeUDP(ctx, m)
+		if fault == nil || fault.Bytes == 0 {
 			lost = 0
 			c.transport.Paths.SetMTUFault(nil)
-		} else if lost++; lost > 1 {
+			continue
+		}
+		lost++
+		if lost > 1 {
 			c.transport.Paths.SetMTUFault(fault)
 		}
 	}

@@ -22,7 +22,8 @@ const (
 )
 
 func (c *cluster) Probe(ctx context.Context) (p Probed) {
-	p.Seeds, p.Ahead = c.probeSeeds(ctx), map[string]time.Duration{}
+	p.Seeds = c.probeSeeds(ctx)
+	p.Ahead = map[string]time.Duration{}
 	var mu sync.Mutex
 	policies := map[string][]wire.PolicyOf{}
 	others := slices.DeleteFunc(c.members(), func(m Member) bool { return m.Self })
@@ -46,7 +47,8 @@ func (c *cluster) Probe(ctx context.Context) (p Probed) {
 		case response.FirstRelease:
 			p.FirstRelease = append(p.FirstRelease, m.Name)
 		default:
-			policies[m.Name], p.Ahead[m.Name] = response.Policies, response.ahead
+			policies[m.Name] = response.Policies
+			p.Ahead[m.Name] = response.ahead
 			if !c.onSameHost(m) {
 				remote = append(remote, m)
 			}
@@ -254,12 +256,16 @@ func (c *cluster) compareReach(ctx context.Context, remote []Member, faults []Un
 			if m.Name == name {
 				continue
 			}
-			if asked++; asked > maxIndirectProbes {
+			asked++
+			if asked > maxIndirectProbes {
 				return
 			}
 			got := c.probeIndirect(ctx, m, name)
+			onlyTCP := got == wire.ProbeFailed
 			for _, u := range unreachable[name] {
-				u.OthersReach = u.OthersReach || got == wire.ConnectDone || got == wire.ProbeFailed && u.Protocol == "tcp"
+				if got == wire.ConnectDone || onlyTCP && u.Protocol == "tcp" {
+					u.OthersReach = true
+				}
 			}
 			if got == wire.ConnectDone {
 				return

@@ -34,7 +34,10 @@ func (c *cluster) HoldQuota(name string, create func() limits.Quota) (q limits.Q
 		setQuotaMembers(now, q, c.rosterOf(c.roster.Members(), c.roster.Missing(now)))
 		return q
 	})
-	if full && c.refusedQuotas.Add(1) == 1 {
+	if !full {
+		return q, done
+	}
+	if c.refusedQuotas.Add(1) == 1 {
 		c.cfg.Logger.Warn("gossip: too many quotas are in use, so this one and any further ones are enforced locally only: "+
 			"close limiters that are no longer used, and give those for the same quota the same name", "quota", name, "in_use", member.MaxUsed)
 	}

@@ -35,7 +35,8 @@ type resolver interface {
 // b:7960," at its commas.
 func trimSeeds(seeds []string) (list []string) {
 	for _, s := range seeds {
-		if s = textutil.TrimSpace(s); s != "" {
+		s = textutil.TrimSpace(s)
+		if s != "" {
 			list = append(list, s)
 		}
 	}
@@ -127,7 +128,8 @@ func (s seed) resolve(ctx context.Context, r resolver) ([]netip.AddrPort, error)
 		return nil, err
 	}
 	records = slices.DeleteFunc(records[:min(len(records), maxSeedAddrs)], func(rec *net.SRV) bool { return rec.Port == 0 })
-	found, errs := make([][]netip.AddrPort, len(records)), make([]error, len(records))
+	found := make([][]netip.AddrPort, len(records))
+	errs := make([]error, len(records))
 	var wg sync.WaitGroup
 	free := make(chan struct{}, lookupConcurrency)
 	for i, rec := range records {

@@ -20,7 +20,10 @@ const keepIdle = 10 * time.Second
 
 func (c *cluster) HoldService(name string) (s *upstream.Service, done func()) {
 	s, done, full := hold(c, &c.services, name, func() *upstream.Service { return c.newService(name) })
-	if full && c.refusedServices.Add(1) == 1 {
+	if !full {
+		return s, done
+	}
+	if c.refusedServices.Add(1) == 1 {
 		c.cfg.Logger.Warn("gossip: too many services are in use, so calls to this one and to any further ones follow local rules only: "+
 			"close groups and breakers that are no longer used, and give those for the same service the same name",
 			"service", name, "in_use", member.MaxUsed)

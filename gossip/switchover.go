@@ -96,11 +96,13 @@ func (s *switchovers) setMembers(now time.Duration, live []roster.Member) {
 
 func (l *switchoverLink) setMembers(now time.Duration, members []roster.Member) {
 	var peers switchover.Peers
-	was, mark := l.known, roster.UsesOf([]string{l.service})
+	was := l.known
+	mark := roster.UsesOf([]string{l.service})
 	l.known = map[string]switchoverPeer{}
 	inUse := map[string]bool{}
 	for _, m := range members {
-		if inUse[m.Addr] = true; !m.Self && roster.HasMark(m.Switchovers, mark) {
+		inUse[m.Addr] = true
+		if !m.Self && roster.HasMark(m.Switchovers, mark) {
 			l.known[m.Name] = switchoverPeer{addr: m.Addr, leaving: m.Leaving}
 			if !m.Leaving {
 				peers.Live = append(peers.Live, m.Name)
@@ -108,14 +110,16 @@ func (l *switchoverLink) setMembers(now time.Duration, members []roster.Member) 
 		}
 	}
 	maps.DeleteFunc(was, func(_ string, p switchoverPeer) bool {
-		return p.leaving || inUse[p.addr] || p.lostAt != 0 && now-p.lostAt > lostPeerExpiry
+		expired := p.lostAt != 0 && now-p.lostAt > lostPeerExpiry
+		return p.leaving || inUse[p.addr] || expired
 	})
 	for name, p := range was {
 		if _, alive := l.known[name]; !alive {
 			if p.lostAt == 0 {
 				p.lostAt = now
 			}
-			l.known[name], peers.Lost = p, append(peers.Lost, name)
+			l.known[name] = p
+			peers.Lost = append(peers.Lost, name)
 		}
 	}
 	slices.SortFunc(peers.Lost, func(a, b string) int { return int((l.known[b].lostAt - l.known[a].lostAt) / time.Second) })
@@ -149,7 +153,8 @@ func (c *cluster) Active() []Active {
 	for _, l := range slices.Backward(s.links) {
 		if a := l.active.Load(); a != nil && !slices.ContainsFunc(all, func(b Active) bool { return b.Service == l.service }) {
 			all = append(all, *a)
-			all[len(all)-1].Endpoints, all[len(all)-1].Deposed = slices.Clone(a.Endpoints), slices.Clone(a.Deposed)
+			all[len(all)-1].Endpoints = slices.Clone(a.Endpoints)
+			all[len(all)-1].Deposed = slices.Clone(a.Deposed)
 		}
 	}
 	slices.SortFunc(all, func(a, b Active) int { return strings.Compare(a.Service, b.Service) })

@@ -94,7 +94,8 @@ func (w *watcher) track(now time.Duration, u *usedEndpoint, sample *model.Sample
 		if n.busy == 0 {
 			n.from = now
 		}
-		n.busy, n.last = idleTicks, now
+		n.busy = idleTicks
+		n.last = now
 	case n.busy > 0:
 		n.busy--
 	}
@@ -103,7 +104,9 @@ func (w *watcher) track(now time.Duration, u *usedEndpoint, sample *model.Sample
 
 // observe updates Health, and reports changes to the log and the hooks.
 func (w *watcher) observe(now time.Duration, k *driverState) {
-	missing, members, delay := w.c.roster.Missing(now), max(len(k.members), 1), slices.Max(k.delays[:])
+	missing := w.c.roster.Missing(now)
+	members := max(len(k.members), 1)
+	delay := slices.Max(k.delays[:])
 	h := Health{
 		Name: w.c.name, Members: members, Services: k.used.Len(), Missing: missing, SplitSuspected: roster.IsSplit(missing, members),
 		Trust: trustOf(delay), TickDelay: delay, LateTicks: k.counted.lateTicks, LostTicks: k.counted.lostTicks,
@@ -144,7 +147,9 @@ func (w *watcher) observe(now time.Duration, k *driverState) {
 	if changed {
 		w.since = time.Now()
 	}
-	h.Mode, h.Reason, h.Since = w.mode.mode, w.mode.reason, w.since
+	h.Mode = w.mode.mode
+	h.Reason = w.mode.reason
+	h.Since = w.since
 	w.c.setHealth(h, k.node.Stats(), k.counted.prunedBroadcasts)
 	w.mode.logChange(w.c.cfg.Logger, now, changed, from, &s)
 	if f := w.c.cfg.Hooks.ModeChange; f != nil && changed {

@@ -77,7 +77,8 @@ func (c *Cluster) Well(service, endpoint string) { c.set(service, endpoint, heal
 // admitted and those below it are all refused, unless through is 0 or 1.
 func (c *Cluster) Dim(service, endpoint string, through float64) {
 	a := restricted()
-	if a.AdmitRatio = model.RatioOf(min(max(through, 0), 1)); a.AdmitRatio == 0 { // an outage, so siblings take the calls
+	a.AdmitRatio = model.RatioOf(min(max(through, 0), 1))
+	if a.AdmitRatio == 0 { // an outage, so siblings take the calls
 		a.Evidence.Failures = a.Evidence.Outcomes
 	}
 	// The other classes are negligible, so the admit ratio applies to critical calls.
@@ -96,7 +97,8 @@ type Fault = model.Fault
 // Avoid ejects an endpoint as an outlier: nearly all first attempts go to its siblings.
 func (c *Cluster) Avoid(service, endpoint string, fault Fault) {
 	a := healthy()
-	a.Eject, a.Fault = model.RatioOf(.97), fault
+	a.Eject = model.RatioOf(.97)
+	a.Fault = fault
 	a.Ejection = &model.Ejection{EjectedOn: evidence(), EjectedAt: clock.Now()}
 	c.set(service, endpoint, a)
 }

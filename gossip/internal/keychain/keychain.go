@@ -62,8 +62,10 @@ func New(cluster string, keys [][]byte, r *roster.Roster, log *slog.Logger) *Key
 	}
 	k := &Keychain{roster: r, label: []byte(cluster), log: log}
 	k.ring, _ = memberlist.NewKeyring(keys, keys[0])
-	k.given, k.keys = keys, choices(keys)
-	k.wanted, k.logged = len(k.keys), k.keys[0].fingerprint
+	k.given = keys
+	k.keys = choices(keys)
+	k.wanted = len(k.keys)
+	k.logged = k.keys[0].fingerprint
 	userhash.Share(k.keys[0].bytes)
 	r.SetKeys(k.fingerprints())
 	return k
@@ -102,7 +104,10 @@ func (k *Keychain) Set(now time.Duration, keys [][]byte) bool {
 			list = append(list, old)
 		}
 	}
-	k.given, k.set, k.keys, k.wanted = keys, now, list, wanted
+	k.given = keys
+	k.set = now
+	k.keys = list
+	k.wanted = wanted
 	k.inUse = slices.IndexFunc(list, func(k key) bool { return same(k, used) })
 	k.roster.SetKeys(k.fingerprints())
 	return true
@@ -212,7 +217,10 @@ func (k *Keychain) Choose(now time.Duration) (changed bool) {
 	}
 	c := k.roster.ChooseKey(now, k.inUse, k.since)
 	k.use(now, c.Key)
-	if !standalone && k.inUse < k.wanted && c.Stays && c.Lacking == 0 && now-max(k.since, k.set) >= dropSettled || now-k.set >= dropDeadline {
+	allHoldWantedKey := !standalone && k.inUse < k.wanted && c.Lacking == 0
+	settled := c.Stays && now-max(k.since, k.set) >= dropSettled
+	overdue := now-k.set >= dropDeadline
+	if allHoldWantedKey && settled || overdue {
 		changed = k.drop(now)
 	}
 	was := k.logged

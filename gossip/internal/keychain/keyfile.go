@@ -34,6 +34,8 @@ func ReadFile(name string) (content []byte, exposed bool, err error) {
 	}
 	s, err := f.Stat()
 	hasModeBits := runtime.GOOS != "windows"
-	exposed = err == nil && hasModeBits && s.Mode().IsRegular() && s.Mode().Perm()&0o004 != 0
+	if err == nil && hasModeBits {
+		exposed = s.Mode().IsRegular() && s.Mode().Perm()&0o004 != 0
+	}
 	return content, exposed, nil
 }

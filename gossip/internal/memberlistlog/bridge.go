@@ -114,7 +114,10 @@ func (b *Bridge) allow(now time.Time, text string) bool {
 	key := ports.ReplaceAllString(text, "$1") // a peer's port changes with each connection
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if at, ok := b.forwarded[key]; ok && now.Sub(at) < Pause || !b.limit.AllowN(now, 1) {
+	if at, ok := b.forwarded[key]; ok && now.Sub(at) < Pause {
+		return false
+	}
+	if !b.limit.AllowN(now, 1) {
 		return false
 	}
 	if len(b.forwarded) >= maxRemembered {

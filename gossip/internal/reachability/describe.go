@@ -14,11 +14,13 @@ func Describe(faults []Fault, peers int, own uint16) string {
 		inbound  bool
 		bytes    int
 	}
-	count, first := map[kind]int{}, map[kind]Fault{}
+	count := map[kind]int{}
+	first := map[kind]Fault{}
 	var order []kind
 	for _, f := range faults {
 		w := kind{f.Protocol, f.Inbound, f.Bytes}
-		if count[w]++; count[w] == 1 {
+		count[w]++
+		if count[w] == 1 {
 			first[w] = f
 			order = append(order, w)
 		}

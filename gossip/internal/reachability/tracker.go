@@ -144,7 +144,8 @@ func (b *Tracker) Faults(now time.Duration, live []Peer) (faults []Fault, again 
 	addrs, names := map[netip.AddrPort]bool{}, map[string]bool{}
 	tried := now // when the address in again was last tried
 	for _, p := range live {
-		addrs[p.Addr], names[p.Name] = true, true
+		addrs[p.Addr] = true
+		names[p.Name] = true
 		f := Fault{Member: p.Name, Addr: p.Addr.String()}
 		if _, ok := b.known[p.Addr]; !ok {
 			b.known[p.Addr] = now
@@ -152,9 +153,11 @@ func (b *Tracker) Faults(now time.Duration, live []Peer) (faults []Fault, again 
 		x, failed := b.failed[p.Addr]
 		since := x.first // the member may just have died
 		if failed && x.last-x.first >= minFaultTime {
-			f.Protocol, f.Error = "tcp", x.why
+			f.Protocol = "tcp"
+			f.Error = x.why
 			faults = append(faults, f)
-			f.Error, since = "", x.last
+			f.Error = ""
+			since = x.last
 		}
 		if failed && now-since >= minFaultTime && x.last < tried {
 			again, tried = p.Addr, x.last

@@ -111,7 +111,8 @@ func decodeMeta(b []byte) (m Meta) {
 		case metaPools:
 			m.Pools = true
 		case metaSwitches:
-			if m.CanSwitch = true; n <= MaxSwitchovers*markSize && n%markSize == 0 {
+			m.CanSwitch = true
+			if n <= MaxSwitchovers*markSize && n%markSize == 0 {
 				m.Switchovers = string(b[2 : 2+n])
 			}
 		case metaChecks:

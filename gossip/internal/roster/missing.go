@@ -40,7 +40,8 @@ type death struct {
 // because it may replace one whose death has not been detected yet.
 func (l *losses) firstContact(now time.Duration) {
 	if l.met == 0 {
-		l.met, l.newcomers = now, []time.Duration{now}
+		l.met = now
+		l.newcomers = []time.Duration{now}
 	}
 }
 
@@ -63,7 +64,8 @@ func (l *losses) joins(now time.Duration, name, addr string) {
 
 // leaves records that a member has left. It reports whether a newcomer has already replaced it.
 func (l *losses) leaves(now time.Duration) (replaced bool) {
-	if l.forget(now); len(l.newcomers) == 0 {
+	l.forget(now)
+	if len(l.newcomers) == 0 {
 		return false
 	}
 	l.newcomers = l.newcomers[1:]
@@ -88,7 +90,9 @@ func (l *losses) missing(now time.Duration) int {
 
 func (l *losses) oldest() (name string, ok bool) {
 	for n, d := range l.dead {
-		if !ok || d.at < l.dead[name].at || d.at == l.dead[name].at && n < name {
+		oldestAt := l.dead[name].at
+		older := d.at < oldestAt || d.at == oldestAt && n < name
+		if !ok || older {
 			name, ok = n, true
 		}
 	}

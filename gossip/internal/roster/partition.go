@@ -30,14 +30,16 @@ type healing struct {
 // recordArrival records that a member is alive. The caller holds the lock and has not yet added the
 // member to the list.
 func (r *Roster) recordArrival(name string) {
-	now, m := clock.Now(), &r.healing
+	now := clock.Now()
+	m := &r.healing
 	_, known := r.live[name]
 	_, dead := r.losses.dead[name]
 	if known || !dead && now-m.startedAt < startupPeriod {
 		return
 	}
 	if now-m.began > arrivalBurst {
-		m.began, m.arrived = now, 0
+		m.began = now
+		m.arrived = 0
 	}
 	m.arrived++
 	if IsSplit(m.arrived, len(r.live)+1) {

@@ -121,7 +121,8 @@ func (r *Roster) put(n *memberlist.Node) {
 		r.losses.joins(clock.Now(), m.Name, m.Addr)
 		r.losses.firstContact(clock.Now())
 	}
-	p.Member, p.keys = m, cmp.Or(m.Keys, p.keys)
+	p.Member = m
+	p.keys = cmp.Or(m.Keys, p.keys)
 	r.holders.add(addr, &p)
 	r.live[m.Name] = p
 	r.addrs[addr]++
@@ -175,7 +176,8 @@ func (r *Roster) drop(name string) {
 	}
 	delete(r.live, name)
 	if a, err := netip.ParseAddrPort(m.Addr); err == nil {
-		if r.addrs[a]--; r.addrs[a] <= 0 {
+		r.addrs[a]--
+		if r.addrs[a] <= 0 {
 			delete(r.addrs, a)
 		}
 		r.holders.remove(a, &m)

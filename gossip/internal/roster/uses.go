@@ -38,7 +38,8 @@ func UsesOf(names []string) string {
 		all[i] = string([]byte{byte(sum>>8 ^ sum>>24), byte(sum ^ sum>>16)})
 	}
 	slices.Sort(all)
-	if all = slices.Compact(all); len(all) > maxMarks {
+	all = slices.Compact(all)
+	if len(all) > maxMarks {
 		return ""
 	}
 	return strings.Join(all, "")
@@ -66,13 +67,15 @@ func UnrelatedPrograms(members []Member, program, own string) (unrelated []strin
 			with[all[i:i+markSize]] = append(with[all[i:i+markSize]], name)
 		}
 	}
-	related, queue := map[string]bool{program: true, "": true}, []string{program}
+	related := map[string]bool{program: true, "": true}
+	queue := []string{program}
 	for ; len(queue) > 0; queue = queue[1:] {
 		all := marks[queue[0]]
 		for i := 0; i+markSize <= len(all); i += markSize {
 			for _, name := range with[all[i:i+markSize]] {
 				if !related[name] {
-					related[name], queue = true, append(queue, name)
+					related[name] = true
+					queue = append(queue, name)
 				}
 			}
 			delete(with, all[i:i+markSize])

@@ -239,7 +239,8 @@ func (c *inboundConn) Read(b []byte) (int, error) {
 	if part != nil && len(c.head) < maxLabelHeader {
 		return n, err
 	}
-	if c.labelRead = true; label != c.t.label {
+	c.labelRead = true
+	if label != c.t.label {
 		c.t.foreign.Add(1)
 	}
 	c.head = nil
