@@ -172,7 +172,8 @@ func NewBudget(c BudgetConfig) *Budget {
 func newBudget(c BudgetConfig, shared coord.Service) *Budget {
 	rules := budget.Rules{Ratio: c.Ratio, MaxRatio: c.MaxRatio, Burst: c.Burst, BaseRate: c.Stipend, MaxMembers: c.MaxMembers, PerSecond: max(c.PerSecond, 0)}
 	b := &Budget{service: c.Service, reports: shared != nil}
-	b.budget.Budget, b.budget.Shared = budget.New(clock.Now(), rules, shared), cmp.Or[coord.Service](shared, coord.NoCluster)
+	b.budget.Budget = budget.New(clock.Now(), rules, shared)
+	b.budget.Shared = cmp.Or[coord.Service](shared, coord.NoCluster)
 	b.budget.Coordinator = coord.CoordinatorOf(b.budget.Shared)
 	if h := c.Hooks; h.Burned != nil || h.Lent != nil || h.Borrowed != nil {
 		b.budget.Hooks = &budget.Hooks{Burned: b.tokenHook(h.Burned), Lent: b.tokenHook(h.Lent), Borrowed: b.tokenHook(h.Borrowed)}

@@ -41,11 +41,21 @@ const (
 
 // report sends the result of an attempt of Do or Value to the cluster. ctx is the caller's context.
 func (b *Budget) report(ctx context.Context, r *attempts.Result, at coord.Attempt) {
-	if !b.reports || r.Err != nil && (ctx.Err() != nil || r.Rejected || errors.Is(r.Err, context.Canceled)) {
+	if !b.reports {
 		return
 	}
-	// A permanent error shows a working server.
-	if at.Pushback, at.Failed, at.TimedOut = r.Pause, r.Err != nil && !r.Permanent, r.TimedOut && !r.AtProxy; at.Failed {
+	if r.Err != nil {
+		if r.Rejected {
+			return // A rejection is not a response from the server.
+		}
+		if ctx.Err() != nil || errors.Is(r.Err, context.Canceled) {
+			return // The caller has given up, which says nothing about the server.
+		}
+	}
+	at.Pushback = r.Pause
+	at.Failed = r.Err != nil && !r.Permanent // A permanent error shows a working server.
+	at.TimedOut = r.TimedOut && !r.AtProxy
+	if at.Failed {
 		b.budget.LastFailure.Store(int64(clock.Now()))
 	}
 	b.budget.Coordinator.Attempted(at)
@@ -54,7 +64,10 @@ func (b *Budget) report(ctx context.Context, r *attempts.Result, at coord.Attemp
 // reportFailure counts a call of Do or Value that has ended with r as failed, unless the error is a
 // valid response or the caller has cancelled the call. b may be nil.
 func (b *Budget) reportFailure(ctx context.Context, r *attempts.Result, sent bool) {
-	if b != nil && b.reports && !r.Permanent && !errors.Is(ctx.Err(), context.Canceled) {
+	if b == nil || !b.reports {
+		return
+	}
+	if !r.Permanent && !errors.Is(ctx.Err(), context.Canceled) {
 		b.budget.Coordinator.GaveUp(sent)
 	}
 }

@@ -152,7 +152,8 @@ func (c *Call) started(ctx context.Context) *call.Loop {
 // record ends the current attempt with err.
 func (c *Call) record(ctx context.Context, err error) {
 	r := attempts.Classify(ctx, err, false, c.policy.Retryable)
-	r.Late, c.hung = c.hung, false
+	r.Late = c.hung
+	c.hung = false
 	c.started(ctx).Failed(&r, call.Condition{})
 }
 

@@ -17,7 +17,10 @@ func (l *limiter) AllowN(n int) bool { return l.try(context.Background(), cost(n
 
 // try admits a call now or rejects it.
 func (l *limiter) try(ctx context.Context, cost float64) error {
-	if _, _, ok := l.shared.Take(clock.Now(), cost, 0); ok || l.shadowed(cost) {
+	if _, _, ok := l.shared.Take(clock.Now(), cost, 0); ok {
+		return nil
+	}
+	if l.shadowed(cost) {
 		return nil
 	}
 	if l.config.Hooks.Refused == nil && ctx == context.Background() {
@@ -36,7 +39,8 @@ func (l *limiter) tryQuietly(cost float64) error {
 	}
 	e := &Error{Quota: l.Name(), Cost: cost, Wait: l.shared.Until(clock.Now(), cost), State: l.Explain(), Err: errNotNow}
 	if l.shared.TooExpensive(cost) {
-		e.Wait, e.Err = 0, limits.ErrTooExpensive
+		e.Wait = 0
+		e.Err = limits.ErrTooExpensive
 	}
 	return e
 }

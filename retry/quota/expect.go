@@ -44,7 +44,8 @@ func (e *expected) Settle(n int) {
 	defer e.mu.Unlock()
 	if e.sent > 0 && !e.limiter.shared.IsConcurrency() {
 		e.limiter.shared.Settle(clock.Now(), e.counted, cost(n))
-		e.counted, e.settled = cost(n), true
+		e.counted = cost(n)
+		e.settled = true
 	}
 }
 
@@ -76,7 +77,8 @@ func (e *expected) recordSend() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.settled { // the context is used for another call
-		e.sent, e.settled = 0, false
+		e.sent = 0
+		e.settled = false
 	}
 	e.sent++
 	e.counted = e.cost

@@ -64,7 +64,10 @@ func (l *limiter) ReserveN(n int) *Reservation {
 	maxWait, _ := l.maxWait(context.Background())
 	r.id, r.ready, r.ok = l.shared.Take(r.began, r.cost, maxWait)
 	if l.config.Shadow {
-		r.ready, r.ok = nil, r.ok || l.shadowed(r.cost)
+		r.ready = nil
+		if !r.ok {
+			r.ok = l.shadowed(r.cost)
+		}
 	}
 	return limits.NewReservation(r)
 }

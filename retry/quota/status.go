@@ -18,8 +18,12 @@ func (l *limiter) readStatus(header map[string][]string, refused bool, now time.
 	s := limits.Status{Refused: refused}
 	parsed, known := ratelimit.Read(header, ratelimit.Wanted{Unit: l.config.Unit, Count: limit.Count, Window: limit.Per}, now)
 	if known {
-		s.HasLeft, s.Left = parsed.Left >= 0, max(parsed.Left, 0)
-		s.Limit, s.Per, s.Reset, s.Fills = parsed.Count, parsed.Window, max(parsed.Reset, 0), parsed.Fills
+		s.HasLeft = parsed.Left >= 0
+		s.Left = max(parsed.Left, 0)
+		s.Limit = parsed.Count
+		s.Per = parsed.Window
+		s.Reset = max(parsed.Reset, 0)
+		s.Fills = parsed.Fills
 	}
 	other, sure := l.isOther(resource{ratelimit.Resource(header), parsed.Count}, limit.Count)
 	if !refused {

@@ -51,7 +51,8 @@ func (w *writer) setFailureHeaders(status int) {
 	delete(h, Because) // a proxy may have copied it
 	// Once the context has ended, a downstream call may still be in flight, so the server does not
 	// claim the failure as its own.
-	if w.internal && chain != "" && (chain != causechain.Own || w.ctx.Err() == nil) {
+	uncertain := chain == causechain.Own && w.ctx.Err() != nil
+	if w.internal && chain != "" && !uncertain {
 		h.Set(Because, chain)
 	}
 }
