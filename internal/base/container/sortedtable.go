@@ -69,12 +69,14 @@ func (t *SortedTable[V]) lookUp(name string) (at int, found bool) {
 		}
 	}
 	hint := h.of(name)
-	if at = int(*hint); at >= len(t.all) || t.all[at].Name() != name {
+	at = int(*hint)
+	if at >= len(t.all) || t.all[at].Name() != name {
 		if at, found = t.find(name); !found {
 			return at, false
 		}
 	}
-	h.last, *hint = at, uint16(at)
+	h.last = at
+	*hint = uint16(at)
 	return at, true
 }
 

@@ -73,7 +73,8 @@ func newDefault(global http.RoundTripper, adapt Adapter) *Default {
 func (d *Default) Current() http.RoundTripper { return d.choose().use }
 
 func (d *Default) choose() *choice {
-	global, c := http.DefaultTransport, d.latest.Load()
+	global := http.DefaultTransport
+	c := d.latest.Load()
 	// Comparing the interfaces would panic for a function type, which many mocks have.
 	if reflect.ValueOf(global) != reflect.ValueOf(c.global) {
 		c = d.newChoice(global)
@@ -137,9 +138,11 @@ const maxVisits = 8
 
 // RoundTrip implements http.RoundTripper.
 func (d *Default) RoundTrip(r *http.Request) (*http.Response, error) {
-	c, depth := d.choose(), 0
+	c := d.choose()
+	depth := 0
 	if v, ok := r.Context().Value(d).(*visit); ok && !v.ended.Load() {
-		if depth = v.depth + 1; Same(v.sent, r) || depth == maxVisits {
+		depth = v.depth + 1
+		if Same(v.sent, r) || depth == maxVisits {
 			d.latest.Store(&choice{global: c.global, use: d.initial.use})
 			restored, err := v.restore(r)
 			if err != nil {

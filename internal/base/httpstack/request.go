@@ -19,8 +19,13 @@ const HealthCheckTag = "murmuration health check"
 // Same reports whether r is the tagged request sent, as wrappers have passed it on: a copy for the
 // same host, or a new request with the same method, host and path. A redirect is another request.
 func Same(sent, r *http.Request) bool {
-	return SameHost(sent, r) && r.Method == sent.Method && (r.Response == nil || r.Response == sent.Response) &&
-		(r.Pattern == sent.Pattern || r.URL.Path == sent.URL.Path)
+	if !SameHost(sent, r) || r.Method != sent.Method {
+		return false
+	}
+	if r.Response != nil && r.Response != sent.Response {
+		return false // The request follows a redirect.
+	}
+	return r.Pattern == sent.Pattern || r.URL.Path == sent.URL.Path
 }
 
 // SameHost reports whether the URLs of two requests have the same host and port.
