@@ -75,7 +75,8 @@ func Wrap(dial Dial) Dial {
 	}
 	peak := new(peakDialTime)
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		limit, began := peak.timeout(ctx), time.Now()
+		limit := peak.timeout(ctx)
+		began := time.Now()
 		notAccepted := fmt.Errorf("the connection was not accepted within %v: %w", limit.Round(time.Millisecond), context.DeadlineExceeded)
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)

@@ -97,10 +97,13 @@ func (p *Pods) Update(now time.Duration, random float64, names []string) {
 	for _, name := range names {
 		listed[name] = true
 	}
-	changed, missing := false, 0
+	changed := false
+	missing := 0
 	for name, q := range p.all {
 		if q.missing == listed[name] { // it has gone, or is back
-			changed, q.missing, q.missingSince = true, !q.missing, now
+			changed = true
+			q.missing = !q.missing
+			q.missingSince = now
 		}
 		if q.missing {
 			missing++
@@ -121,7 +124,8 @@ func (p *Pods) Update(now time.Duration, random float64, names []string) {
 		since = now - Warmup
 	}
 	if p.all == nil {
-		p.all, p.replaced = make(map[string]*pod, len(listed)), map[string]time.Duration{}
+		p.all = make(map[string]*pod, len(listed))
+		p.replaced = map[string]time.Duration{}
 	}
 	for name := range listed {
 		if p.all[name] == nil {
@@ -139,12 +143,17 @@ func (p *Pods) sampled(now time.Duration, listed map[string]bool) bool {
 		return listed[name] || now-at >= SampledGrace
 	})
 	p.stable = (p.stable || now-p.changedAt >= StableAfter) && !p.rotating
-	return len(listed) > 1 && p.rotating || len(listed) == SampleSize && p.maxListed == SampleSize && !p.stable
+	if p.rotating && len(listed) > 1 {
+		return true // Pods that seemed to have been replaced have returned.
+	}
+	capped := len(listed) == SampleSize && p.maxListed == SampleSize
+	return capped && !p.stable
 }
 
 // drop drops the missing pods that rules 2 to 4 do not keep.
 func (p *Pods) drop(now time.Duration, sampled bool, missing, listed int) {
-	complete, few := listed >= len(p.all), 3*missing <= len(p.all)
+	complete := listed >= len(p.all)
+	few := 3*missing <= len(p.all)
 	maps.DeleteFunc(p.all, func(name string, q *pod) bool {
 		switch {
 		case !q.missing:
@@ -177,7 +186,8 @@ func (p *Pods) schedule(now time.Duration, random float64, failed, changed bool)
 	} else {
 		p.fruitless = 0
 	}
-	p.lastLookup, p.urgent = now, false
+	p.lastLookup = now
+	p.urgent = false
 	p.wait = Interval
 	if failed {
 		p.wait = p.retryDelay()

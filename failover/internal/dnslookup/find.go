@@ -43,7 +43,8 @@ func (n *Name) Find(ctx context.Context, r *net.Resolver, again bool) ([]Server,
 		lenient <- found
 	}(*n)
 	list, err := n.Servers(strictCtx, strict, again)
-	if n.strictOK = err == nil; n.strictOK {
+	n.strictOK = err == nil
+	if n.strictOK {
 		n.DiscardOld = n.DiscardOld || n.usedLenient
 	} else if failed(err) && !time.Now().Before(until) {
 		if found := <-lenient; len(found) > 0 {

@@ -77,7 +77,8 @@ func (n *Name) bySRV(ctx context.Context, r Resolver, again bool) ([]Server, err
 			defer func() { <-free }()
 			four, six, err := addresses(ctx, r, target, n.family)
 			if err != nil {
-				found[i], faults[i] = n.targets[target], err // its last addresses, if there are any
+				found[i] = n.targets[target] // its last addresses, if there are any
+				faults[i] = err
 				return
 			}
 			found[i] = cachedTarget{slices.Concat(four, six), time.Now()}
@@ -107,7 +108,8 @@ func (n *Name) rank(records []*net.SRV) []Server {
 	addrs := make([][]netip.Addr, len(records))
 	for i, s := range records {
 		four, six := split(n.targets[s.Target].addrs)
-		if addrs[i] = n.family.of(four, six); len(addrs[i]) == 0 {
+		addrs[i] = n.family.of(four, six)
+		if len(addrs[i]) == 0 {
 			addrs[i] = slices.Concat(four, six) // this server has only the other family
 		}
 		if servers := float64(len(addrs[i])); servers > 0 {
@@ -165,7 +167,8 @@ func failed(err error) bool {
 // split returns the IPv4 and the IPv6 addresses in a list, each sorted and without duplicates.
 func split(addrs []netip.Addr) (four, six []netip.Addr) {
 	for _, ip := range addrs {
-		if ip = ip.Unmap().WithZone(""); ip.Is4() {
+		ip = ip.Unmap().WithZone("")
+		if ip.Is4() {
 			four = append(four, ip)
 		} else if ip.IsValid() {
 			six = append(six, ip)

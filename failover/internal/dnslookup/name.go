@@ -107,7 +107,8 @@ func Parse(s string) (*Name, error) {
 			}
 			host = strings.TrimPrefix(u.Path, "/")
 		} else {
-			n.url, host = u, u.Host
+			n.url = u
+			host = u.Host
 		}
 	}
 	if n.url != nil {
@@ -132,7 +133,8 @@ func Parse(s string) (*Name, error) {
 		return nil, err
 	}
 	n.absolute = strings.ToLower(host)
-	n.Direct, n.NeedsSRV = n.direct(port), srv && port == ""
+	n.Direct = n.direct(port)
+	n.NeedsSRV = srv && port == ""
 	return n, nil
 }
 

@@ -31,7 +31,8 @@ func (l *List) Add(err error) {
 			l.count += inner.count - len(inner.first)
 		}
 	default:
-		if l.count++; len(l.first) < maxKept {
+		l.count++
+		if len(l.first) < maxKept {
 			l.first = append(l.first, err)
 		}
 	}

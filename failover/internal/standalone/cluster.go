@@ -62,7 +62,8 @@ func (c *Cluster) startTicking() {
 	if c.ticking.Swap(true) {
 		return
 	}
-	if c.activityAt = clock.Now(); c.reporter != nil {
+	c.activityAt = clock.Now()
+	if c.reporter != nil {
 		c.reporter.Next()
 	}
 	after(random.N(tickInterval), c.tick)
@@ -106,7 +107,8 @@ func (c *Cluster) unlockAndNotify(r *reporter) {
 // have been recent calls.
 func (c *Cluster) step(now time.Duration) bool {
 	c.service.Forget(now - endpointRetention)
-	present, r := c.service.Endpoints(), c.reporter
+	present := c.service.Endpoints()
+	r := c.reporter
 	if r != nil {
 		r.begin(present)
 	}
@@ -139,14 +141,17 @@ func (c *Cluster) step(now time.Duration) bool {
 // publish updates the advice of an endpoint with the admit ratio of its concurrency limit. Without
 // recent calls nothing is being shed, so the advice reports no throttling.
 func publish(e *upstream.Endpoint, now time.Duration, active bool) {
-	w, was := e.LimiterState(now), e.Advice().Advised()
+	w := e.LimiterState(now)
+	was := e.Advice().Advised()
 	throttled := active && w.AdmitRatio < 1
 	if !throttled && was.AdmitRatio == model.AdmitAll {
 		return
 	}
 	a := upstream.Standalone
 	if throttled {
-		a.AdmitRatio, a.AsOf, a.Evidence = min(max(model.RatioOf(w.AdmitRatio), 1), model.AdmitAll-1), now, e.LocalEvidence()
+		a.AdmitRatio = min(max(model.RatioOf(w.AdmitRatio), 1), model.AdmitAll-1)
+		a.AsOf = now
+		a.Evidence = e.LocalEvidence()
 	}
 	e.Publish(a)
 }
@@ -156,7 +161,9 @@ func (c *Cluster) Close() {
 	c.mu.Lock()
 	r := c.reporter
 	defer c.unlockAndNotify(r)
-	if c.reporter, c.closed = nil, true; r != nil {
+	c.reporter = nil
+	c.closed = true
+	if r != nil {
 		r.end(clock.Now(), c.ticking.Load())
 	}
 }

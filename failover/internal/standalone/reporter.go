@@ -74,7 +74,8 @@ func (r *reporter) begin(present []*upstream.Endpoint) {
 func (r *reporter) track(e *upstream.Endpoint, sample *model.Sample) {
 	i := slices.IndexFunc(r.endpoints, func(known *monitor.Endpoint) bool { return known.Endpoint == e })
 	if i < 0 {
-		i, r.endpoints = len(r.endpoints), append(r.endpoints, &monitor.Endpoint{Endpoint: e, Service: &r.service})
+		i = len(r.endpoints)
+		r.endpoints = append(r.endpoints, &monitor.Endpoint{Endpoint: e, Service: &r.service})
 	}
 	r.Track(r.endpoints[i], sample)
 }

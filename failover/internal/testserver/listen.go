@@ -13,7 +13,9 @@ import (
 func Listen(tb testing.TB, n int) (listeners []net.Listener, ips []string, port int) {
 	tb.Helper()
 	for range 10 { // the port may be in use at another address
-		listeners, ips, port = nil, nil, 0
+		listeners = nil
+		ips = nil
+		port = 0
 		for i := range n {
 			ip := fmt.Sprintf("127.0.0.%d", i+2)
 			l, err := new(net.ListenConfig).Listen(tb.Context(), "tcp", fmt.Sprintf("%s:%d", ip, port))
@@ -24,7 +26,8 @@ func Listen(tb testing.TB, n int) (listeners []net.Listener, ips []string, port 
 				break
 			}
 			port = l.Addr().(*net.TCPAddr).Port
-			listeners, ips = append(listeners, l), append(ips, ip)
+			listeners = append(listeners, l)
+			ips = append(ips, ip)
 		}
 		if len(listeners) == n {
 			return listeners, ips, port

@@ -25,7 +25,8 @@ func RefuseFirst(c net.Conn, n int) {
 		if _, ok := got.(*http2.HeadersFrame); !ok {
 			return nil
 		}
-		if n--; n >= 0 {
+		n--
+		if n >= 0 {
 			return f.WriteRSTStream(got.Header().StreamID, http2.ErrCodeRefusedStream)
 		}
 		ok := []byte{0x88} // :status 200
