@@ -25,12 +25,17 @@ func End(ctx context.Context, failed bool) (downstream bool, cause string) {
 		return false, ""
 	}
 	var causes []causechain.Cause
-	paused, now := false, clock.Now()
+	paused := false
+	now := clock.Now()
 	for _, c := range calls {
 		failureRate, optional := dependencies.record(now, failureKind{c.Service, c.Final}, failed)
-		downstream = downstream || failed && failureRate > blameThreshold && !optional
-		if failed && failureRate >= namingThreshold && !optional && !c.Uncertain {
-			causes = append(causes, causechain.Cause{Service: c.Service, Downstream: c.Cause})
+		if failed && !optional {
+			if failureRate > blameThreshold {
+				downstream = true
+			}
+			if failureRate >= namingThreshold && !c.Uncertain {
+				causes = append(causes, causechain.Cause{Service: c.Service, Downstream: c.Cause})
+			}
 		}
 		paused = paused || c.Timeout > 0 && procpause.LongestDelay(now, pauseLookback(&c)) > c.Timeout/2
 	}

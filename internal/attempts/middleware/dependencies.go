@@ -50,7 +50,8 @@ func (n *dependencyTracker) record(now time.Duration, kind failureKind, failed b
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	k, seen := n.stats[kind]
-	failureRate, optional = 1-k.successRate, now < k.optionalUntil
+	failureRate = 1 - k.successRate
+	optional = now < k.optionalUntil
 	k.successRate *= 1 - sampleWeight
 	if !failed {
 		k.successRate += sampleWeight

@@ -57,12 +57,15 @@ func ServeClass(ctx context.Context, values ...string) context.Context {
 		return ctx
 	}
 	trusted := attempts.Of(ctx).Priority.Trusted
-	class, known, hash := trusted, trusted > criticality.Critical, criticality.UserHash(0)
+	class := trusted
+	known := trusted > criticality.Critical
+	var hash criticality.UserHash
 	for _, value := range values {
 		for word := range strings.SplitSeq(value, ";") { // a later release may add more words
 			word = strings.ToLower(strings.TrimSpace(word))
 			if c, ok := criticality.ParseClass(word); ok && c >= trusted {
-				class, known = max(c, class), true
+				class = max(c, class)
+				known = true
 			}
 			if number, ok := strings.CutPrefix(word, attempts.UserHashPrefix); ok && trusted == criticality.CriticalPlus {
 				n, _ := strconv.ParseUint(number, 10, 16) // 0 if it is not a number
@@ -75,13 +78,16 @@ func ServeClass(ctx context.Context, values ...string) context.Context {
 	}
 	return attempts.WithPriority(ctx, func(p *attempts.Priority) {
 		if hash > 0 {
-			p.UserHash, p.HashFromClient = hash, true
+			p.UserHash = hash
+			p.HashFromClient = true
 		}
 		if known {
 			if p.HasClass {
 				class = max(class, p.Class)
 			}
-			p.Class, p.MaxClass, p.HasClass = class, class, true
+			p.Class = class
+			p.MaxClass = class
+			p.HasClass = true
 		}
 	})
 }

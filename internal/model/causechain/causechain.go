@@ -71,12 +71,17 @@ func Read(values []string) string {
 	for call := range strings.SplitSeq(value, ", ") {
 		hops := 0
 		for name := range strings.SplitSeq(call, " ") {
+			hops++
+			if hops > maxHops {
+				return ""
+			}
 			raw, err := url.QueryUnescape(name)
-			if hops++; err != nil || !isName(raw) || url.QueryEscape(raw) != name || hops > maxHops {
+			if err != nil || !isName(raw) || url.QueryEscape(raw) != name {
 				return ""
 			}
 		}
-		if calls++; calls > maxCalls {
+		calls++
+		if calls > maxCalls {
 			return ""
 		}
 	}

@@ -48,7 +48,9 @@ func (c *ClusterSize) Record(now time.Duration, rate uint64, members int) {
 		c.joinedAt, c.began = now, now
 	}
 	if now-c.began > 10*time.Minute {
-		c.before, c.now, c.began = c.now, 0, now
+		c.before = c.now
+		c.now = 0
+		c.began = now
 	}
 	c.now = max(c.now, int32(members))
 	if few := max(c.now, c.before) <= maxSmallCluster; few != c.small.Load() {

@@ -47,13 +47,16 @@ func Top(members []Member, service string) []string {
 		name  string
 		score uint64
 	}
+	outranks := func(a, b ranked) bool {
+		return a.score > b.score || a.score == b.score && a.name < b.name
+	}
 	var top [Aggregators]ranked
 	n := 0
 	h := Hash(service)
 	for _, m := range members {
 		r := ranked{m.Name, Mix(m.hash ^ h)}
 		i := n // insert after all that rank higher
-		for i > 0 && (r.score > top[i-1].score || r.score == top[i-1].score && r.name < top[i-1].name) {
+		for i > 0 && outranks(r, top[i-1]) {
 			i--
 		}
 		if i == Aggregators {

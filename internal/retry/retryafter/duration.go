@@ -27,7 +27,8 @@ func withUnits(s string) (time.Duration, bool) {
 			return 0, false
 		}
 		total += n * unit.Seconds()
-		if s = rest[end:]; s == "" {
+		s = rest[end:]
+		if s == "" {
 			return Duration(total), true
 		}
 	}
@@ -38,7 +39,13 @@ func withColons(s string) (time.Duration, bool) {
 	var total float64
 	for i, field := range strings.Split(s, ":") {
 		n, ok := Seconds(field)
-		if !ok || i > 0 && n >= 60 || i < 2 && strings.Contains(field, ".") {
+		if !ok {
+			return 0, false
+		}
+		if i > 0 && n >= 60 { // Only the hours are unbounded.
+			return 0, false
+		}
+		if i < 2 && strings.Contains(field, ".") { // Only the seconds may have a fraction.
 			return 0, false
 		}
 		total = 60*total + n
