@@ -3,12 +3,10 @@ package failoverhttp
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"net/http/httptrace"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
@@ -335,8 +333,10 @@ func (s *connTrace) queueTime() time.Duration {
 // connection, as servers do when they shut down. A spare connection was dialed but never used.
 // net/http resends a request by itself only on a reused connection, and treats a spare one as new.
 func (s *connTrace) hitClosedSpare(err error) bool {
-	return s.read().spare && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) ||
-		strings.HasSuffix(err.Error(), "server closed idle connection"))
+	if !s.read().spare {
+		return false
+	}
+	return attempts.ClosedByPeer(err) || strings.HasSuffix(err.Error(), "server closed idle connection")
 }
 
 // minUnresponsiveTime is how long a connection must have been unresponsive before the caller's
