@@ -160,7 +160,8 @@ const (
 func (a *attempt) classifyError(sent *http.Request, err error) error {
 	a.missedResponse.Store(true)
 	gone := a.callerGone()
-	if a.trace.timedOutOnReusedConn(a.loop, gone) && a.health.recordTimeout(a.trace.connTime(), a.trace.multiplexes()) {
+	held := !gone && a.timedOutInWrapper(sent)
+	if !held && a.trace.timedOutOnReusedConn(a.loop, gone) && a.health.recordTimeout(a.trace.connTime(), a.trace.multiplexes()) {
 		a.pools.renew(a.endpoint, a.via)
 		// Unless this request has already asked for one.
 		a.health.closeNext.Store(a.pools.needsClose(sent.URL) && !sent.Close)
@@ -179,6 +180,9 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 		return attempts.Mark{NoFault: a.trace.mostlyQueued()}.On(err)
 	case a.trace.read().refused:
 		err, m.Unreached, kind = refusedStreamError(err), true, errorRewritten
+	case held:
+		err, kind = timeoutError(context.Cause(a.loop), err), errorRewritten
+		m.NoFault = true
 	case a.loop.Err() != nil:
 		err, m.Unreached, m.NoFault = timeoutError(context.Cause(a.loop), err), a.trace.dialTimedOut(a.loop), a.trace.mostlyQueued()
 		kind, m.Stalled = errorRewritten, !a.trace.read().reused
@@ -200,6 +204,9 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 		}
 	}
 	unsent := a.trace.nothingSent(err, m)
+	if held && !a.idempotent {
+		unsent = a.withdraw(sent) || unsent
+	}
 	if a.loop.Err() == nil && !a.trace.read().refused {
 		m.LostConnAt, m.Unreached = a.trace.connTime(), m.Unreached || a.trace.hitClosedSpare(err)
 	}

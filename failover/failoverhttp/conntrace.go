@@ -52,6 +52,8 @@ type progress struct {
 	trace *httptrace.ClientTrace // nil until the base has looked for a trace
 
 	arrived           bool // the attempt has passed all wrappers
+	late              bool // the wrappers passed it on only after its context had ended
+	withdrawn         bool // it must not arrive any more, because another attempt may replace it
 	nested            bool // the reports come from another call, which may make many attempts
 	asked             bool // the base has asked for a connection
 	got               bool // it has got the last one that it asked for
@@ -66,6 +68,7 @@ type progress struct {
 	spare             bool // conn was idle, and no request had used it
 	idleConnBroke     bool // an idle connection has turned out to be broken
 
+	addr    string        // the last address for which the base asked for a connection
 	conn    net.Conn      // the last connection that the base got
 	gotAt   time.Duration // when the base got conn
 	askedAt time.Duration // when the base asked for conn, if it may have had to queue
@@ -109,6 +112,7 @@ func (s *connTrace) clientTrace() *httptrace.ClientTrace {
 		}
 		if s.pools.httpTransport == nil {
 			s.hooks.GotFirstResponseByte = s.firstByte
+			s.late = s.Err() != nil // Such a base has no poolSelector that would call arrive.
 		}
 		s.trace = &s.hooks
 		if httptrace.ContextClientTrace(s.Context) != nil { // call the caller's own trace too
@@ -132,6 +136,7 @@ func (s *connTrace) getConn(addr string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.asked, s.dials = true, false
+	s.addr = addr
 	if !s.pools.canCopy() {
 		s.askedAt = clock.Now()
 	}
@@ -231,17 +236,35 @@ func (s *connTrace) beginNestedCall() {
 	s.nested = true
 }
 
-// arrive records that the attempt has reached the *http.Transport. Earlier reports were about the
-// wrappers' own requests, and are dropped.
-func (s *connTrace) arrive() {
+// arrive records that the attempt has reached the *http.Transport with the context ctx. Earlier
+// reports were about the wrappers' own requests, and are dropped. If the attempt comes too late,
+// arrive returns an error, and the request must not be sent.
+func (s *connTrace) arrive(ctx context.Context) error {
 	if s == nil {
-		return
+		return nil
 	}
+	ended := context.Cause(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.arrived {
-		s.progress = progress{trace: s.trace, arrived: true}
+	switch {
+	case s.arrived:
+		return nil
+	case ended != nil:
+		s.late = true
+		return ended
+	case s.withdrawn: // A wrapper has detached the request from the attempt's timeout.
+		return context.DeadlineExceeded
 	}
+	s.progress = progress{trace: s.trace, arrived: true}
+	return nil
+}
+
+// withdraw keeps the attempt from arriving. It returns false if the attempt has already arrived.
+func (s *connTrace) withdraw() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.withdrawn = !s.arrived
+	return s.withdrawn
 }
 
 // read returns what the base has reported so far.
@@ -281,8 +304,13 @@ func (c *connPools) untraced() bool {
 // connections, whether it reaches the endpoint without a proxy, and that a reused connection is
 // responsive. The checks before the writes spare most calls a write to shared memory.
 func (c *connPools) recordResponse(s *connTrace, health *connHealth) {
-	p, flag := s.read(), &c.skipsTrace
-	if p.trace != nil {
+	p := s.read()
+	reported := p.trace != nil
+	if c.httpTransport != nil {
+		reported = p.arrived // Other reports come from a transport of the wrappers' own.
+	}
+	flag := &c.skipsTrace
+	if reported {
 		flag = &c.traces
 	}
 	if !flag.Load() {

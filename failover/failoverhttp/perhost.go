@@ -215,9 +215,7 @@ func (p *PerHost) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	h, err := p.cache.acquire(o)
 	if err != nil {
-		if req.Body != nil {
-			_ = req.Body.Close()
-		}
+		closeBody(req)
 		return nil, err
 	}
 	defer p.cache.release(h)

@@ -58,3 +58,10 @@ func hasIdempotencyKey(r *http.Request) bool {
 func (x *exchange) mayHedge() bool {
 	return x.idempotent && x.canRewind() && !hasHeader(x.req, "Upgrade", "Expect") && len(x.req.Trailer) == 0
 }
+
+// closeBody closes the body of a request that will not be sent, as a RoundTripper must.
+func closeBody(r *http.Request) {
+	if r.Body != nil {
+		_ = r.Body.Close()
+	}
+}

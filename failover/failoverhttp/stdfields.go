@@ -58,3 +58,9 @@ func isInMemory(body io.ReadCloser) bool {
 	}
 	return false
 }
+
+// unreadBytes returns how much is left of a body for which isInMemory is true.
+func unreadBytes(body io.ReadCloser) int64 {
+	reader := reflect.ValueOf(body).Field(0).Interface().(interface{ Len() int })
+	return int64(reader.Len())
+}

@@ -19,6 +19,11 @@ import (
 // A nil base means http.DefaultTransport. The RoundTripper that around returns must send a request
 // at most once, with a context derived from the request's. Wrap and NewTransport each call around
 // once.
+//
+// If an attempt times out before the wrapper has called next, for example while it waits for an
+// access token, even a POST may be retried; see "Timeouts" at Transport. A wrapper that sends some
+// requests by other means than next must therefore read their Body before it returns, and not a copy
+// from GetBody.
 func Wrap(base http.RoundTripper, around func(next http.RoundTripper) http.RoundTripper) http.RoundTripper {
 	base = httpstack.OrDefault(base)
 	return &wrapped{around(base), base, around}
@@ -127,7 +132,10 @@ func (s poolSelector) RoundTrip(r *http.Request) (*http.Response, error) {
 	case h.pools.original != s.Transport: // an opaque wrapper hides s from the sender
 		return sendVia(s.Transport, h.from.poolsOf(s.Transport).forHost(h.host).base, h.host, r)
 	case same:
-		h.trace.arrive()
+		if err := h.trace.arrive(r.Context()); err != nil {
+			closeBody(r)
+			return nil, err
+		}
 	}
 	return sendVia(s.Transport, h.via, h.host, r)
 }
