@@ -59,7 +59,8 @@ func (c *call) classify(loop context.Context, a *attempt, at stage, err error) e
 			cut, err = true, errCutShort
 		}
 	}
-	queued := a.timedOutInQueue(loop)
+	awaitedCredentials := a.timedOutInCredentials(loop, err)
+	queued := !awaitedCredentials && a.timedOutInQueue(loop)
 	if queued && a.link != nil {
 		a.link.links.renew(a.link)
 	}
@@ -69,7 +70,7 @@ func (c *call) classify(loop context.Context, a *attempt, at stage, err error) e
 		e.recordContextError(c.ctx)
 		e.final = a.saw(seenStatus) && e.ctx == nil && !c.shouldRetry(a, at, e.status, false)
 		return e
-	case code == codes.DeadlineExceeded || code == codes.Canceled && loop.Err() != nil:
+	case awaitedCredentials, code == codes.DeadlineExceeded, code == codes.Canceled && loop.Err() != nil:
 		e.markTimeout(loop)
 	}
 	code := e.status.Code()
@@ -90,7 +91,7 @@ func (c *call) classify(loop context.Context, a *attempt, at stage, err error) e
 	case a.refusedUnprocessed(e.status):
 		m.Unreached = true
 	case !a.unsent() || a.saw(seenStatus):
-	case a.saw(seenHandler) && !a.madeStream() && loop.Err() == nil && a.ready():
+	case awaitedCredentials, a.saw(seenHandler) && !a.madeStream() && loop.Err() == nil && a.ready():
 		// There is a connection, but no credentials were available.
 		m = attempts.Mark{NoFault: true}
 	case queued: // it waited behind other calls of this process, which is not the server's fault

@@ -14,7 +14,8 @@
 // Within the group's policy and retry budget, a unary call is retried if an attempt ended in one of
 // these ways:
 //
-//   - with UNAVAILABLE or DEADLINE_EXCEEDED, before any part of the request was sent;
+//   - with UNAVAILABLE or DEADLINE_EXCEEDED, before any part of the request was sent, which
+//     includes an AttemptTimeout during the wait for per-RPC credentials;
 //   - because the server refused it unprocessed, as a server does that is at its stream limit or
 //     shutting down;
 //   - with UNAVAILABLE as the entire response of the server, or of a proxy in front of it. If an
