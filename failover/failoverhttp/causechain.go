@@ -23,7 +23,7 @@ func takeCauseChain(resp *http.Response, code int, internal bool) (chain string)
 	}
 	delete(resp.Header, httpheader.Because)
 	delete(resp.Trailer, httpheader.Because)
-	if !internal || code < 500 && code != http.StatusTooManyRequests {
+	if !internal || !mayHaveCause(code) {
 		return ""
 	}
 	chain = causechain.Read(values)

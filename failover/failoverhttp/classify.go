@@ -33,8 +33,16 @@ func (e *StatusError) GatewayTimeout() bool { return e.StatusCode == http.Status
 
 // isFailure reports whether a status counts as a failure of the endpoint.
 func isFailure(code int) bool {
-	return code >= 500 && code <= 599 &&
-		code != http.StatusNotImplemented && code != http.StatusHTTPVersionNotSupported
+	if code == http.StatusNotImplemented || code == http.StatusHTTPVersionNotSupported {
+		return false // The request is at fault.
+	}
+	return code >= 500 && code <= 599
+}
+
+// mayHaveCause reports whether an internal endpoint may attach a cause chain to a status, or forbid
+// its retry.
+func mayHaveCause(code int) bool {
+	return code >= 500 || code == http.StatusTooManyRequests
 }
 
 // isTransient reports whether a status means that the same request may succeed later.
@@ -50,13 +58,14 @@ func isGateway(code int) bool {
 // classifyResponse returns the error that represents a response in the retry loop and the breaker,
 // or nil for a success. Only internal endpoints may signal that a retry is useless or that a
 // downstream dependency is at fault. These headers are removed from all other responses, so that no
-// upstream service obeys them.
+// upstream service obeys them. hasReserved is false if the response has no such header.
 func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, internal, hasReserved bool) error {
 	if !internal && hasReserved {
 		delete(resp.Header, httpheader.Retry)
 		delete(resp.Header, httpheader.Fault)
 	}
-	if a.recordExternalWait(resp.Header, internal); hasReserved {
+	a.recordExternalWait(resp.Header, internal)
+	if hasReserved {
 		delete(resp.Header, httpheader.Waited)
 	}
 	code := resp.StatusCode
@@ -76,7 +85,10 @@ func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, intern
 	if a.t.RetryResponse != nil {
 		wanted = a.t.wantsRetry(resp)
 	}
-	if code == http.StatusSwitchingProtocols || code >= 200 && code <= 399 && !wanted {
+	if code == http.StatusSwitchingProtocols {
+		return nil
+	}
+	if code >= 200 && code <= 399 && !wanted {
 		return nil
 	}
 	var err error = &StatusError{StatusCode: resp.StatusCode}
@@ -92,29 +104,40 @@ func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, intern
 		m.Postponed = httpheader.Postponed(resp.Header) && dialtimeout.MayWait(a.ctx, a.group)
 	}
 	err = m.On(err)
-	if (code >= 500 || code == http.StatusTooManyRequests) && httpheader.Refused(resp.Header) && !m.Postponed && !a.callerGone() {
+	forbidsRetry := mayHaveCause(code) && httpheader.Refused(resp.Header) && !m.Postponed
+	if forbidsRetry && !a.callerGone() {
 		return retry.After(err, -1)
 	}
-	retryable := isTransient(code) || wanted
-	switch {
-	case a.t.RetryResponse != nil:
-		retryable = wanted
-	case a.t.RetryStatus != nil:
-		retryable = a.t.RetryStatus(code)
-	}
-	retryable = retryable || a.conflictsWithEarlierAttempt(code) || isFailure(code) && a.serverTimedOut(sent)
+	retryable := a.isRetryable(code, wanted, sent)
 	if retryable || isTransient(code) {
 		if d, ok := retryafter.Read(resp.Header, time.Now()); ok {
 			// Even if this call cannot be retried, because other members honor it too.
 			err = retry.After(err, d)
 		}
 	}
-	if !retryable || !a.idempotent || !a.rewindable(true) || a.callerGone() {
+	repeatable := a.idempotent && a.rewindable(true)
+	if !retryable || !repeatable || a.callerGone() {
 		return retry.Permanent(err)
 	}
 	a.retryable = true
 	a.watchCancel()
 	return err
+}
+
+// isRetryable reports whether a response with this status is worth another attempt. wanted is the
+// choice of RetryResponse or, if that is not set, of a transport in the base.
+func (a *attempt) isRetryable(code int, wanted bool, sent http.Header) bool {
+	selected := isTransient(code) || wanted
+	switch {
+	case a.t.RetryResponse != nil:
+		selected = wanted
+	case a.t.RetryStatus != nil:
+		selected = a.t.RetryStatus(code)
+	}
+	if selected || a.conflictsWithEarlierAttempt(code) {
+		return true
+	}
+	return isFailure(code) && a.serverTimedOut(sent)
 }
 
 // recordExternalWait records the part of an attempt's latency that its endpoint did not cause: the
@@ -134,9 +157,17 @@ func (a *attempt) recordExternalWait(h http.Header, internal bool) {
 // expired. The server's response, often a 500, then stands for a timeout and is retried like one.
 func (a *attempt) serverTimedOut(sent http.Header) bool {
 	ms, err := strconv.Atoi(sent.Get(httpheader.Timeout))
-	until, ok := a.loop.Deadline()
+	if err != nil {
+		return false
+	}
+	deadline, ok := a.loop.Deadline()
+	if !ok {
+		return false
+	}
+	// The server was told the attempt's timeout less a margin of up to 1/20, in whole milliseconds.
 	told := time.Duration(ms) * time.Millisecond
-	return err == nil && ok && time.Until(until) <= attempts.Margin(told+told/19)+time.Millisecond
+	timeout := told + told/19
+	return time.Until(deadline) <= attempts.Margin(timeout)+time.Millisecond
 }
 
 // conflictsWithEarlierAttempt reports whether a request with an Idempotency-Key got a 409 because
@@ -161,10 +192,8 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 	a.missedResponse.Store(true)
 	gone := a.callerGone()
 	held := !gone && a.timedOutInWrapper(sent)
-	if !held && a.trace.timedOutOnReusedConn(a.loop, gone) && a.health.recordTimeout(a.trace.connTime(), a.trace.multiplexes()) {
-		a.pools.renew(a.endpoint, a.via)
-		// Unless this request has already asked for one.
-		a.health.closeNext.Store(a.pools.needsClose(sent.URL) && !sent.Close)
+	if !held && a.trace.timedOutOnReusedConn(a.loop, gone) {
+		a.recordUnresponsiveConn(sent)
 	}
 	var m attempts.Mark
 	kind := errorFromBase
@@ -179,14 +208,19 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 		}
 		return attempts.Mark{NoFault: a.trace.mostlyQueued()}.On(err)
 	case a.trace.read().refused:
-		err, m.Unreached, kind = refusedStreamError(err), true, errorRewritten
+		err, kind = refusedStreamError(err), errorRewritten
+		m.Unreached = true
 	case held:
 		err, kind = timeoutError(context.Cause(a.loop), err), errorRewritten
 		m.NoFault = true
 	case a.loop.Err() != nil:
-		err, m.Unreached, m.NoFault = timeoutError(context.Cause(a.loop), err), a.trace.dialTimedOut(a.loop), a.trace.mostlyQueued()
-		kind, m.Stalled = errorRewritten, !a.trace.read().reused
-	case isInvalid(sent), attempts.NotSent(err) && !a.trace.connected():
+		err, kind = timeoutError(context.Cause(a.loop), err), errorRewritten
+		m.Unreached = a.trace.dialTimedOut(a.loop)
+		m.NoFault = a.trace.mostlyQueued()
+		m.Stalled = !a.trace.read().reused
+	case isInvalid(sent):
+		return &attempts.UnsentError{Err: err}
+	case attempts.NotSent(err) && !a.trace.connected():
 		// A breaker or a quota in the base has rejected it.
 		return &attempts.UnsentError{Err: err}
 	case a.body.causedFailure(), unwritable(sent, err):
@@ -195,7 +229,8 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 		m.NoFault = true
 	case errors.Is(err, context.Canceled):
 		// net/http may close a connection for one request after handing it to the next.
-		err, m.NoFault, kind = fmt.Errorf("%w (%s)", errConnClosedByOther, err.Error()), true, errorRewritten
+		err, kind = fmt.Errorf("%w (%s)", errConnClosedByOther, err.Error()), errorRewritten
+		m.NoFault = true
 	case attempts.IsHopeless(err):
 		m.Hopeless = true
 	default:
@@ -205,17 +240,24 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 	}
 	unsent := a.trace.nothingSent(err, m)
 	if held && !a.idempotent {
-		unsent = a.withdraw(sent) || unsent
+		withdrawn := a.withdraw(sent)
+		unsent = unsent || withdrawn
 	}
 	if a.loop.Err() == nil && !a.trace.read().refused {
-		m.LostConnAt, m.Unreached = a.trace.connTime(), m.Unreached || a.trace.hitClosedSpare(err)
+		m.LostConnAt = a.trace.connTime()
+		m.Unreached = m.Unreached || a.trace.hitClosedSpare(err)
 	}
-	m.Unreached = m.Unreached || !m.NoFault && attempts.NoConnection(err)
+	if !m.NoFault && attempts.NoConnection(err) {
+		m.Unreached = true
+	}
 	if features.Hedges(a.group) { // the other attempt may have got a response
 		m.Holder = a.exchange
 	}
 	err = m.On(err)
-	if !a.idempotent && !unsent || !a.rewindable(false) {
+	if !a.idempotent && !unsent {
+		return retry.Permanent(err) // The server may have processed the request.
+	}
+	if !a.rewindable(false) {
 		return retry.Permanent(err)
 	}
 	if m.Unreached && a.outer.canFailOver() {
@@ -224,6 +266,18 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 	a.resend = a.trace.read().resendable
 	a.watchCancel()
 	return err
+}
+
+// recordUnresponsiveConn records a timeout on a reused connection, and replaces the endpoint's
+// connections if that is due.
+func (a *attempt) recordUnresponsiveConn(sent *http.Request) {
+	replace := a.health.recordTimeout(a.trace.connTime(), a.trace.multiplexes())
+	if !replace {
+		return
+	}
+	a.pools.renew(a.endpoint, a.via)
+	// The next request need not ask for a new connection if this one already has.
+	a.health.closeNext.Store(a.pools.needsClose(sent.URL) && !sent.Close)
 }
 
 // causeError is the error of an attempt whose caller was canceled because another call had been
@@ -265,14 +319,22 @@ func timeoutError(cause, err error) error {
 // the transport writes to it, and may still do so while the attempt is being abandoned. If the base
 // does not report its connections, nothingSent is true only for connection errors.
 func (s *connTrace) nothingSent(err error, m attempts.Mark) bool {
-	told, asked, got := s.seen()
-	return !got && (told && asked || m.Unreached || attempts.NoConnection(err)) || s.read().refused
+	traced, asked, got := s.seen()
+	switch {
+	case s.read().refused:
+		return true
+	case got:
+		return false
+	case traced && asked: // The base was still waiting for a connection.
+		return true
+	}
+	return m.Unreached || attempts.NoConnection(err)
 }
 
 // neverAsked reports whether the base failed before it asked for a connection to the endpoint,
 // for example because it could not get an access token, or because it rejects the request. If
 // untraced is set, the base never reports its connections, and may have asked for one all the same.
 func (s *connTrace) neverAsked(untraced bool) bool {
-	told, asked, _ := s.seen()
-	return !asked && (told || !untraced)
+	traced, asked, _ := s.seen()
+	return !asked && (traced || !untraced)
 }

@@ -150,7 +150,9 @@ func (s *connTrace) getConn(addr string) {
 	// An *http.Transport asks for another connection only if the request is idempotent or the
 	// server has not processed it, so whatever was sent before does not count. (net/http treats a
 	// stream that was reset with PROTOCOL_ERROR as unprocessed.)
-	s.got, s.accepted, s.spare = false, false, false
+	s.got = false
+	s.accepted = false
+	s.spare = false
 	if s.cut != nil && s.pools.multiplexes(s.conn) {
 		s.refused, s.resendable = true, true
 		s.cut()
@@ -177,11 +179,12 @@ func (s *connTrace) gotConn(c httptrace.GotConnInfo) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.conn == nil, s.nested:
+	case s.conn == nil, s.nested: // This is not a resend by net/http.
 	case s.pools.httpTransport == nil:
 		// Without TLS the connection may use HTTP/2, but then the previous one is unlikely to have
 		// been idle.
-		if s.askedEndpointLast && s.idle && c.Reused && c.WasIdle && !speaksHTTP2(c.Conn) {
+		bothIdle := s.idle && c.Reused && c.WasIdle
+		if s.askedEndpointLast && bothIdle && !speaksHTTP2(c.Conn) {
 			s.beforeResend(c.Conn)
 		}
 	case s.cut != nil && s.pools.multiplexes(s.conn):
@@ -199,7 +202,9 @@ func (s *connTrace) gotConn(c httptrace.GotConnInfo) {
 	if s.pools.httpTransport != nil || s.askedEndpointLast {
 		s.conn = c.Conn
 	}
-	s.reused, s.idle, s.spare = c.Reused, c.Reused && c.WasIdle, c.WasIdle && !c.Reused
+	s.reused = c.Reused
+	s.idle = c.WasIdle && c.Reused
+	s.spare = c.WasIdle && !c.Reused
 }
 
 // beforeResend is called when a request is about to be resent on an idle connection, before
@@ -280,9 +285,12 @@ func (s *connTrace) read() progress {
 // seen returns what the base has done for the endpoint. traced is whether it has looked up a trace,
 // as net/http does. asked and got are whether it asked for a connection and got one.
 func (s *connTrace) seen() (traced, asked, got bool) {
+	if s == nil {
+		return false, false, false
+	}
 	p := s.read()
 	// All of its connections were to other hosts.
-	if s != nil && s.endpoint != nil && !p.askedEndpoint && s.endpoint.direct.Load() {
+	if s.endpoint != nil && !p.askedEndpoint && s.endpoint.direct.Load() {
 		return p.trace != nil, false, false
 	}
 	return p.trace != nil, p.asked, p.got
@@ -328,8 +336,14 @@ func (c *connPools) recordResponse(s *connTrace, health *connHealth) {
 // accepted, as happens with an unreachable address.
 func (s *connTrace) dialTimedOut(ctx context.Context) bool {
 	p := s.read()
-	return p.asked && !p.got && !p.accepted && errors.Is(context.Cause(ctx), context.DeadlineExceeded) && !s.mostlyQueued() &&
-		!dialsTLS(s.pools.httpTransport) // a custom TLS dialer does not report its handshake
+	connecting := p.asked && !p.got && !p.accepted
+	if !connecting || s.mostlyQueued() {
+		return false
+	}
+	if dialsTLS(s.pools.httpTransport) {
+		return false // A custom TLS dialer does not report its handshake, so the peer may have accepted.
+	}
+	return errors.Is(context.Cause(ctx), context.DeadlineExceeded)
 }
 
 // mostlyQueued reports whether the attempt has spent most of its time waiting for a free connection
@@ -340,8 +354,10 @@ func (s *connTrace) mostlyQueued() bool {
 	}
 	p := s.read()
 	if p.got || p.dials {
-		return p.queued > clock.Now()-p.askedAt-p.queued
+		sinceQueue := clock.Now() - p.askedAt - p.queued
+		return p.queued > sinceQueue
 	}
+	// An attempt without a dial is still queued, provided that the base reports its dials.
 	return p.asked && (s.pools.httpTransport != nil || s.pools.reportsDials.Load())
 }
 
@@ -375,8 +391,13 @@ const minUnresponsiveTime = time.Second
 // connection. callEnded means that the whole call has ended, and not only the attempt.
 func (s *connTrace) timedOutOnReusedConn(ctx context.Context, callEnded bool) bool {
 	p := s.read()
-	return p.got && p.reused && errors.Is(context.Cause(ctx), context.DeadlineExceeded) &&
-		(!callEnded || clock.Now()-p.gotAt >= minUnresponsiveTime)
+	if !p.got || !p.reused {
+		return false
+	}
+	if callEnded && clock.Now()-p.gotAt < minUnresponsiveTime {
+		return false
+	}
+	return errors.Is(context.Cause(ctx), context.DeadlineExceeded)
 }
 
 // multiplexes reports whether the attempt's connection may carry other requests.

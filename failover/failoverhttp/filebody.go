@@ -31,11 +31,11 @@ func fileOf(req *http.Request) *fileBody {
 		return nil
 	}
 	at, reads := req.Body.(io.ReaderAt)
-	place, seeks := req.Body.(io.Seeker)
+	seeker, seeks := req.Body.(io.Seeker)
 	if !reads || !seeks {
 		return nil
 	}
-	from, err := place.Seek(0, io.SeekCurrent)
+	from, err := seeker.Seek(0, io.SeekCurrent)
 	if err != nil {
 		return nil
 	}
@@ -49,7 +49,8 @@ func fileOf(req *http.Request) *fileBody {
 func (f *fileBody) send(t *Transport, req *http.Request, outer *handoff) (*http.Response, error) {
 	defer func() { _ = f.release() }()
 	out := req.WithContext(req.Context()) // a copy, because a RoundTripper must not change the caller's
-	out.Body, out.GetBody = f.open(), func() (io.ReadCloser, error) { return f.open(), nil }
+	out.Body = f.open()
+	out.GetBody = func() (io.ReadCloser, error) { return f.open(), nil }
 	resp, err := t.roundTrip(out, outer)
 	if resp != nil && resp.Request == out {
 		resp.Request = req

@@ -49,7 +49,8 @@ func (a *attempt) statusOfGRPC(resp *http.Response) string {
 	b := &grpcBody{ReadCloser: resp.Body, trailer: &resp.Trailer, web: newFrameParser(resp), peeked: make(chan struct{})}
 	resp.Body = b
 	go b.peek()
-	if await(b.peeked, drainGrace) && (b.web == nil && len(b.ahead) == 0 && b.err == io.EOF || b.web != nil && b.status() != "") {
+	peeked := await(b.peeked, drainGrace)
+	if peeked && b.peekedTrailer() {
 		return b.status()
 	}
 	x, endpoint := a.exchange, a.endpoint
@@ -79,10 +80,19 @@ func (b *grpcBody) peek() {
 		b.ahead = b.first[:n]
 		return
 	}
-	for part := make([]byte, 512); b.err == nil && !b.web.known() && len(b.ahead) < maxWebTrailerBytes; {
+	part := make([]byte, 512)
+	for b.err == nil && !b.web.known() && len(b.ahead) < maxWebTrailerBytes {
 		n, b.err = b.read(part)
 		b.ahead = append(b.ahead, part[:n]...)
 	}
+}
+
+// peekedTrailer reports whether peek has found the call's result.
+func (b *grpcBody) peekedTrailer() bool {
+	if b.web != nil {
+		return b.status() != ""
+	}
+	return len(b.ahead) == 0 && b.err == io.EOF
 }
 
 func (b *grpcBody) read(p []byte) (int, error) {
@@ -110,7 +120,8 @@ func (b *grpcBody) Read(p []byte) (n int, err error) {
 	default:
 		<-b.peeked
 		n = copy(p, b.ahead)
-		if b.ahead = b.ahead[n:]; len(b.ahead) == 0 {
+		b.ahead = b.ahead[n:]
+		if len(b.ahead) == 0 {
 			b.peeked, err = nil, b.err
 		}
 	}

@@ -48,7 +48,8 @@ func (f *frameParser) feed(p []byte) {
 		return
 	}
 	for _, c := range p {
-		if f.group = append(f.group, c); len(f.group) == 4 {
+		f.group = append(f.group, c)
+		if len(f.group) == 4 {
 			var plain [3]byte
 			// The caller's own decoder reports errors.
 			n, _ := base64.StdEncoding.Decode(plain[:], f.group)
@@ -74,10 +75,15 @@ func (f *frameParser) parse(p []byte) {
 			}
 			f.left, p = f.left-int64(n), p[n:]
 		}
-		if f.have == len(f.head) && f.left == 0 && f.head[0]&webTrailerFlag == 0 {
+		if f.inMessage() && f.left == 0 {
 			f.have, f.sawMessage = 0, true
 		}
 	}
+}
+
+// inMessage reports whether the current frame is known to be a message.
+func (f *frameParser) inMessage() bool {
+	return f.have == len(f.head) && f.head[0]&webTrailerFlag == 0
 }
 
 // ended reports whether the trailer is complete. Anything after it is ignored.
@@ -87,7 +93,7 @@ func (f *frameParser) ended() bool {
 
 // known reports whether the first frame is a message, or a trailer that is complete.
 func (f *frameParser) known() bool {
-	return f.sawMessage || f.ended() || f.have == len(f.head) && f.head[0]&webTrailerFlag == 0
+	return f.sawMessage || f.inMessage() || f.ended()
 }
 
 // status returns the grpc-status in the trailer, or "". The only supported compression is gzip.

@@ -18,8 +18,10 @@ func (x *exchange) header(loop context.Context, internal, mayShare bool) http.He
 		_, limited := loop.Deadline()
 		describe = limited || retry.Previous(loop) > 0 || attempts.Of(loop).PriorityHeader() != ""
 	}
-	if mayShare && !describe && (x.noHeaders || !hasHeader(x.req, reservedHeaders...)) {
-		return x.req.Header
+	if mayShare && !describe {
+		if x.noHeaders || !hasHeader(x.req, reservedHeaders...) {
+			return x.req.Header // Nothing has to be added or removed.
+		}
 	}
 	h := http.Header{}
 	if !x.noHeaders {
@@ -62,7 +64,7 @@ const maxScannedHeaders = 8
 
 // scanHeaders returns which kinds of header resp may have.
 func (t *Transport) scanHeaders(resp *http.Response) (has responseHeaders) {
-	if len(resp.Header) > maxScannedHeaders || len(resp.Trailer) > 0 || t.RetryResponse != nil { // which may add headers
+	if len(resp.Header) > maxScannedHeaders || len(resp.Trailer) > 0 || t.RetryResponse != nil { // RetryResponse may add headers.
 		return responseHeaders{reserved: true, references: true}
 	}
 	for name := range resp.Header {

@@ -24,7 +24,8 @@ func (c *connPools) forHost(host string) *connPools {
 	h := c.hosts.All()[host]
 	if h == nil {
 		c.hosts.Update(func(all map[string]*connPools) {
-			if h = all[host]; h == nil {
+			h = all[host]
+			if h == nil {
 				h = newConnPools(c.group, withServerName(c.httpTransport, host), c.original)
 				putBounded(all, host, h)
 			}
@@ -38,11 +39,12 @@ func (c *connPools) forHost(host string) *connPools {
 func withServerName(t *http.Transport, host string) *http.Transport {
 	c := clone(t)
 	proxies := secureProxies{base: t}
-	open := func(proxy *url.URL) *url.URL { return proxy }
+	rewriteProxy := func(proxy *url.URL) *url.URL { return proxy }
 	if c.Dial == nil || c.DialContext != nil { //nolint:staticcheck // programs may still set Dial
 		c.DialContext = dialtimeout.Wrap(c.DialContext)
 		if !dialsTLS(c) { // a custom TLS dialer connects to https proxies itself
-			c.DialContext, open = proxies.wrapDial(c.DialContext), proxies.asPlainHTTP
+			c.DialContext = proxies.wrapDial(c.DialContext)
+			rewriteProxy = proxies.asPlainHTTP
 		}
 	}
 	if c.TLSClientConfig == nil {
@@ -53,10 +55,12 @@ func withServerName(t *http.Transport, host string) *http.Transport {
 	}
 	if proxy := c.Proxy; proxy != nil {
 		c.Proxy = func(r *http.Request) (*url.URL, error) { // NO_PROXY lists names rather than addresses
-			named, to := *r, *r.URL
-			to.Host, named.URL = host, &to
-			by, err := proxy(&named)
-			return open(by), err
+			to := *r.URL
+			to.Host = host
+			named := *r
+			named.URL = &to
+			proxyURL, err := proxy(&named)
+			return rewriteProxy(proxyURL), err
 		}
 	}
 	return c

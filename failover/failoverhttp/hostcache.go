@@ -59,11 +59,15 @@ type cachedHost struct {
 	slot      int          // index in hostCache.ring
 }
 
+// retain adds a user. It returns false if the last one has already closed the group.
 func (h *cachedHost) retain() bool {
 	for {
 		n := h.users.Load()
-		if n == 0 || h.users.CompareAndSwap(n, n+1) {
-			return n != 0
+		if n == 0 {
+			return false
+		}
+		if h.users.CompareAndSwap(n, n+1) {
+			return true
 		}
 	}
 }
@@ -108,9 +112,12 @@ func (c *hostCache) find(o origin) *cachedHost {
 // acquire returns the host for a request. Call release when the request has returned.
 func (c *hostCache) acquire(o origin) (*cachedHost, error) {
 	h := c.find(o)
-	if h != nil && h.untilBusy.Load() > 0 && h.untilBusy.Add(-1) == 0 {
-		c.promote(h)
-		h = c.find(o)
+	if h != nil && h.untilBusy.Load() > 0 {
+		left := h.untilBusy.Add(-1)
+		if left == 0 {
+			c.promote(h)
+			h = c.find(o)
+		}
 	}
 	if h == nil || !h.retain() {
 		return c.add(o)
@@ -153,7 +160,8 @@ func (c *hostCache) add(o origin) (*cachedHost, error) {
 		return nil, err
 	}
 	h := &cachedHost{origin: o, transport: t}
-	if h.users.Store(1); !named {
+	h.users.Store(1)
+	if !named {
 		h.untilBusy.Store(busyRequests - 1)
 	}
 	kept, dropped := c.insert(h)
@@ -171,22 +179,26 @@ func (c *hostCache) add(o origin) (*cachedHost, error) {
 func (c *hostCache) insert(h *cachedHost) (kept, dropped *cachedHost) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if kept = c.find(h.origin); kept != nil || c.closed {
-		if kept != nil {
-			kept.retain()
-		}
-		return kept, h
+	if existing := c.find(h.origin); existing != nil {
+		existing.retain()
+		return existing, h
+	}
+	if c.closed {
+		return nil, h
 	}
 	if len(c.ring) < c.capacity {
-		h.slot, c.ring = len(c.ring), append(c.ring, h)
+		h.slot = len(c.ring)
+		c.ring = append(c.ring, h)
 	} else {
 		dropped = c.victim()
 		c.hosts.Delete(dropped.origin)
-		h.slot, c.ring[dropped.slot] = dropped.slot, h
+		h.slot = dropped.slot
+		c.ring[h.slot] = h
 	}
 	h.retain()
 	c.inUse[h] = true
-	if c.hosts.Store(h.origin, h); c.sweeper == nil {
+	c.hosts.Store(h.origin, h)
+	if c.sweeper == nil {
 		c.sweeper = time.AfterFunc(c.idleTimeout/idleSweeps, c.sweep)
 	}
 	return h, dropped
@@ -196,7 +208,9 @@ func (c *hostCache) insert(h *cachedHost) (kept, dropped *cachedHost) {
 func (c *hostCache) victim() *cachedHost {
 	for passed := 0; ; passed++ {
 		c.hand = (c.hand + 1) % len(c.ring)
-		if h := c.ring[c.hand]; !h.reused.Swap(false) || passed == len(c.ring) {
+		h := c.ring[c.hand]
+		reused := h.reused.Swap(false)
+		if !reused || passed == len(c.ring) { // Requests may set the bits as fast as the hand clears them.
 			return h
 		}
 	}
@@ -205,14 +219,20 @@ func (c *hostCache) victim() *cachedHost {
 // remove takes a host out of the cache. The caller releases it once it has unlocked mu.
 func (c *hostCache) remove(h *cachedHost) {
 	last := c.ring[len(c.ring)-1]
-	last.slot, c.ring[h.slot] = h.slot, last
+	last.slot = h.slot
+	c.ring[last.slot] = last
 	c.ring = slices.Delete(c.ring, len(c.ring)-1, len(c.ring))
 	c.hosts.Delete(h.origin)
 }
 
 // sweep evicts the hosts that have been idle for the timeout.
 func (c *hostCache) sweep() {
-	c.evict(func(h *cachedHost) bool { return h.users.Load() == 1 && h.sweeps.Add(1) > idleSweeps })
+	c.evict(func(h *cachedHost) bool {
+		if h.users.Load() != 1 {
+			return false // A request is in flight.
+		}
+		return h.sweeps.Add(1) > idleSweeps
+	})
 }
 
 // close closes all groups at once, which ends the waits of their calls.

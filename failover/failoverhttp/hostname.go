@@ -38,7 +38,9 @@ func canonicalName(name string) string { return strings.ToLower(strings.TrimSuff
 // [::1]:8080.
 func parseHostPattern(pattern string) (origin, error) {
 	u, err := url.Parse("//" + pattern)
-	if err != nil || u.Host != pattern || u.Hostname() == "" || strings.Contains(pattern, "*") || strings.Count(pattern, ":") > 1 && pattern[0] != '[' {
+	onlyHost := err == nil && u.Host == pattern && u.Hostname() != ""
+	unbracketedIPv6 := strings.Count(pattern, ":") > 1 && pattern[0] != '['
+	if !onlyHost || unbracketedIPv6 || strings.Contains(pattern, "*") {
 		return origin{}, fmt.Errorf("%q is not a host; write a name with an optional port, such as api.example.com or api.example.com:8443", redacted(pattern))
 	}
 	if _, err := strconv.ParseUint(u.Port(), 10, 16); err != nil && u.Port() != "" {

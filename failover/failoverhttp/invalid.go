@@ -11,7 +11,10 @@ import (
 // isInvalid reports whether http.Transport refuses to send a request because it is invalid. The
 // checks are repeated here because http.Transport has no special error for this.
 func isInvalid(r *http.Request) bool {
-	if r.URL.Scheme != "http" && r.URL.Scheme != "https" || r.URL.Host == "" || r.Header == nil {
+	if r.URL.Scheme != "http" && r.URL.Scheme != "https" {
+		return true
+	}
+	if r.URL.Host == "" || r.Header == nil {
 		return true
 	}
 	if r.Method != "" && !isToken(r.Method) {

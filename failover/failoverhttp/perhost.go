@@ -171,7 +171,9 @@ func (c *PerHostConfig) transportFor(o origin, named bool) (*Transport, error) {
 		service = otherHosts
 		settings.Shadow = settings.Shadow && settings.Cluster == nil
 		settings.Cluster, settings.Logger = nil, nil
-		settings.Hooks.Made, settings.Hooks.Incident, settings.Budget.Hooks.Made = nil, nil, nil
+		settings.Hooks.Made = nil
+		settings.Hooks.Incident = nil
+		settings.Budget.Hooks.Made = nil
 	}
 	g, err := failover.New(service, settings)
 	if err != nil {

@@ -26,8 +26,10 @@ const (
 // would therefore include the backoff. A bare *http.Transport has no such span.
 func (a *attempt) prefetch(resp *http.Response) *http.Response {
 	limit := min(orDefault(a.t.DrainBytes, defaultDrainBytes), math.MaxInt64-1)
-	if a.bare || resp.Body == http.NoBody || resp.ContentLength > limit ||
-		limit == 0 || a.t.DrainTimeout < 0 {
+	if limit == 0 || a.t.DrainTimeout < 0 {
+		return resp // The program has turned draining off.
+	}
+	if a.bare || resp.Body == http.NoBody || resp.ContentLength > limit {
 		return resp
 	}
 	// net/http writes the trailer when a read reaches the end of the body. The caller may be

@@ -14,9 +14,11 @@ import (
 // equivalent of its grpc-status.
 func (a *attempt) reportToQuotas(resp *http.Response, code int) {
 	c := limits.TicketOf(a.loop)
-	// The quotahttp.Transport has already reported to the same Call.
-	if c == nil || a.quotas.acquired() != nil && a.quotas.paid != nil {
+	if c == nil {
 		return
+	}
+	if a.quotas.acquired() != nil && a.quotas.paid != nil {
+		return // The quotahttp.Transport has already reported to the same Ticket.
 	}
 	if code != http.StatusTooManyRequests { // in gRPC no other code is a quota rejection
 		code = resp.StatusCode
@@ -34,9 +36,9 @@ type quotaContext struct {
 	paid []*limits.Limiter
 
 	mu     sync.Mutex
-	asked  bool
+	asked  bool // Begin has been called
 	ticket limits.Ticket
-	full   error
+	full   error // set if the last Begin found a quota full
 }
 
 // withQuotas gives the request of an attempt a quotaContext.
@@ -68,10 +70,13 @@ func (b *quotaContext) Begin(ctx context.Context, all []*limits.Limiter, sameCos
 	first := !b.asked
 	b.asked, b.full = true, nil
 	switch {
-	case first && slices.Equal(all, b.paid):
+	case !first:
+		return nil, nil
+	case slices.Equal(all, b.paid):
 		b.ticket = limits.TicketOf(b.Context)
-	case first && b.paid == nil && b.untouched() && sameCost(ctx, b.Context, all):
-		if _, b.ticket, _, err = limits.Try(ctx, all); err != nil {
+	case b.paid == nil && b.untouched() && sameCost(ctx, b.Context, all):
+		_, b.ticket, _, err = limits.Try(ctx, all)
+		if err != nil {
 			b.full = &limits.FullError{Quotas: slices.Clone(all), Err: err}
 		}
 	default:

@@ -123,7 +123,8 @@ func (b *streamedBody) fill() {
 		n, err := b.source.Read(space)
 		b.mu.Lock()
 		a.buf.extend(n)
-		if a.err = err; err == io.EOF {
+		a.err = err
+		if err == io.EOF {
 			a.endedAt = time.Now()
 		}
 	}
@@ -158,11 +159,13 @@ func (b *streamedBody) Read(p []byte) (int, error) {
 	n, err := b.readBuffered(p)
 	if n == 0 && err == nil {
 		<-a.filled
-		if n, err = b.readBuffered(p); n == 0 && err == nil {
+		n, err = b.readBuffered(p)
+		if n == 0 && err == nil {
 			n, err = b.source.Read(p)
 		}
 	}
-	if grace := b.advance(n, err); grace > 0 {
+	grace := b.advance(n, err)
+	if grace > 0 {
 		await(b.req.Context().Done(), grace)
 	}
 	if cause := context.Cause(b.req.Context()); cause != nil {
@@ -189,7 +192,8 @@ func (b *streamedBody) advance(n int, err error) time.Duration {
 	defer b.mu.Unlock()
 	a := b.ahead
 	a.offset += int64(n)
-	if last := err == io.EOF || n > 0 && a.offset == b.req.ContentLength; !last {
+	last := err == io.EOF || n > 0 && a.offset == b.req.ContentLength
+	if !last {
 		return 0
 	}
 	if a.endedAt.IsZero() {
@@ -201,7 +205,8 @@ func (b *streamedBody) advance(n int, err error) time.Duration {
 // Close closes the source. During a read by fill it does so in the background, because the Close of
 // an inbound body waits for that read.
 func (b *streamedBody) Close() error {
-	if a := b.stop(); a != nil && !isClosed(a.filled) {
+	a := b.stop()
+	if a != nil && !isClosed(a.filled) {
 		go func() { _ = b.source.Close() }()
 		return nil
 	}

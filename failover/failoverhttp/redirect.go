@@ -36,10 +36,16 @@ func (t *Transport) leftGroup(req *http.Request) bool {
 	if from == nil || from.Request == nil {
 		return false
 	}
+	if from.Request.Context().Value(outsideKey{t}) != nil {
+		return true
+	}
 	// If a wrapper was applied twice, only the outer Transport has seen the redirect.
 	outer, _ := req.Context().Value(markerKey{}).(*Transport)
-	return outer != nil && outer.group.Service() == t.group.Service() && (t.only == nil || outer.only != nil) ||
-		from.Request.Context().Value(outsideKey{t}) != nil
+	if outer == nil || outer.group.Service() != t.group.Service() {
+		return false
+	}
+	// An outer Transport for all hosts does not decide for one that has listed this host.
+	return t.only == nil || outer.only != nil
 }
 
 func (t *Transport) markOutside(req *http.Request) *http.Request {
@@ -74,10 +80,12 @@ func (t *Transport) sendOutside(req *http.Request) (*http.Response, error) {
 }
 
 // translate rewrites the URLs in an endpoint's response headers so that the caller can use them.
+// sent and host are the URL and the Host header of the attempt.
 func (x *exchange) translate(resp *http.Response, e *failover.Endpoint, sent *url.URL, host string) {
 	if l := resp.Header["Location"]; len(l) > 0 && l[0] != "" {
 		var stays bool
-		if l[0], stays = x.translateRef(l[0], e, sent, host); !stays {
+		l[0], stays = x.translateRef(l[0], e, sent, host)
+		if !stays {
 			resp.Request = x.t.markOutside(x.req)
 		}
 	}
@@ -132,7 +140,7 @@ func (x *exchange) callerUsesPlainHTTP() bool {
 // translateCookie rewrites a Set-Cookie header for the caller, which uses a different host and a
 // path without the endpoint's prefix. It changes only the attributes Path and Domain, and removes
 // Secure if the caller uses http and the endpoint https.
-func (b *baseURL) translateCookie(header, caller string, open bool) string {
+func (b *baseURL) translateCookie(header, caller string, plainHTTP bool) string {
 	parts := strings.Split(header, ";")
 	kept := parts[:1]
 	for _, part := range parts[1:] {
@@ -140,11 +148,11 @@ func (b *baseURL) translateCookie(header, caller string, open bool) string {
 		value = strings.TrimSpace(value)
 		switch strings.ToLower(strings.TrimSpace(name)) {
 		case "secure":
-			if open && b.scheme == "https" {
+			if plainHTTP && b.scheme == "https" {
 				continue
 			}
 		case "path":
-			if path, below := strings.CutPrefix(value, b.prefix); b.prefix != "" && below && (path == "" || path[0] == '/') {
+			if path, below := cutPathPrefix(value, b.prefix); below && b.prefix != "" {
 				part = " Path=" + cmp.Or(path, "/")
 			}
 		case "domain": // a client rejects cookies for a host other than the one it requested
@@ -169,17 +177,20 @@ func (x *exchange) translateRef(ref string, e *failover.Endpoint, sent *url.URL,
 	if err != nil {
 		return ref, true // the http.Client reports the error
 	}
-	bare, relative := u.Scheme == "" && u.Host == "", u.Scheme == ""
+	relative := u.Scheme == ""
+	hostless := relative && u.Host == ""
 	u = sent.ResolveReference(u)
 	if e.URL == "" { // requests to this endpoint keep their own URL
 		return ref, x.t.perHost || sameHost(u, x.req.URL.Scheme, x.req.URL.Host)
 	}
 	b := x.t.parsed(e).forRequest(x.req.URL)
+	atCallerOrigin := u.Scheme == x.req.URL.Scheme && sameHost(u, u.Scheme, x.req.URL.Host)
+	resolvesToCaller := hostless || !relative && atCallerOrigin
 	switch {
 	case b.matches(u, host):
 		path, below := strings.CutPrefix(u.EscapedPath(), b.escaped)
 		switch {
-		case b.escaped == "" && (bare || !relative && u.Scheme == x.req.URL.Scheme && sameHost(u, u.Scheme, x.req.URL.Host)):
+		case b.escaped == "" && resolvesToCaller: // Neither the host nor the path has to change.
 			return ref, true
 		case below && (b.escaped == "" || strings.HasPrefix(path, "/")):
 			return x.reference(cmp.Or(path, "/"), u, relative || x.hasCallerHost(u)), true
@@ -187,7 +198,7 @@ func (x *exchange) translateRef(ref string, e *failover.Endpoint, sent *url.URL,
 			return x.reference("", u, relative || x.hasCallerHost(u)), true
 		}
 		u.Scheme, u.Host = b.scheme, b.name
-	case u.Scheme == x.req.URL.Scheme && sameHost(u, x.req.URL.Scheme, x.req.URL.Host):
+	case atCallerOrigin:
 		return ref, true // the endpoint has used the caller's own host
 	}
 	return u.String(), false
@@ -221,8 +232,14 @@ func (x *exchange) reference(path string, u *url.URL, relative bool) string {
 // terminates TLS may believe that it serves http, and following its URL literally would only lose
 // the encryption.
 func (b *baseURL) matches(u *url.URL, host string) bool {
-	return u.User == nil && (u.Scheme == b.scheme || u.Scheme == "http" && b.scheme == "https") &&
-		(sameHost(u, b.scheme, b.host) || sameHost(u, b.scheme, b.name) || sameHost(u, b.scheme, host))
+	if u.User != nil {
+		return false
+	}
+	downgraded := u.Scheme == "http" && b.scheme == "https"
+	if u.Scheme != b.scheme && !downgraded {
+		return false
+	}
+	return sameHost(u, b.scheme, b.host) || sameHost(u, b.scheme, b.name) || sameHost(u, b.scheme, host)
 }
 
 // sameHost compares hosts and ports. The default port of a scheme may be left out.

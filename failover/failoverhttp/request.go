@@ -46,7 +46,10 @@ func (t *Transport) mayRepeat(r *http.Request) bool {
 	case "", http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace:
 		return true
 	}
-	return hasIdempotencyKey(r) || r.Context().Value(resendKey{}) != nil || t.Resend != nil && t.Resend(r)
+	if hasIdempotencyKey(r) || r.Context().Value(resendKey{}) != nil {
+		return true
+	}
+	return t.Resend != nil && t.Resend(r)
 }
 
 // hasIdempotencyKey reports whether a request has a key by which the server detects duplicates.
@@ -56,7 +59,10 @@ func hasIdempotencyKey(r *http.Request) bool {
 
 // mayHedge reports whether two attempts of the request may be in flight at the same time.
 func (x *exchange) mayHedge() bool {
-	return x.idempotent && x.canRewind() && !hasHeader(x.req, "Upgrade", "Expect") && len(x.req.Trailer) == 0
+	if !x.idempotent || !x.canRewind() {
+		return false
+	}
+	return !hasHeader(x.req, "Upgrade", "Expect") && len(x.req.Trailer) == 0
 }
 
 // closeBody closes the body of a request that will not be sent, as a RoundTripper must.

@@ -76,7 +76,10 @@ func (x *exchange) isSmallBody(body io.ReadCloser) bool {
 // uploads reports whether the request has a body that may take time to send.
 func (x *exchange) uploads() bool {
 	body := x.req.Body
-	return body != nil && body != http.NoBody && (x.req.GetBody == nil || !x.isSmallBody(body))
+	if body == nil || body == http.NoBody {
+		return false
+	}
+	return x.req.GetBody == nil || !x.isSmallBody(body)
 }
 
 // canRewind reports whether the request can be sent any number of times: it has no body, or a
@@ -105,7 +108,7 @@ type requestBody struct {
 	length int64 // Request.ContentLength; 0 or less if unknown
 
 	mu    sync.Mutex
-	read  bool
+	read  bool  // the base has called Read
 	size  int64 // bytes read so far
 	empty bool  // the body has been read to its end, and was empty
 	ended bool  // closed by the base, or recalled
@@ -128,12 +131,13 @@ func (b *requestBody) Read(p []byte) (int, error) {
 	b.up.beforeRead()
 	n, err := b.inner.Read(p)
 	b.mu.Lock()
-	disturbed := b.ended
+	readFailed := err != nil && err != io.EOF && !b.ended // An error after Close is not the body's fault.
 	b.size += int64(n)
-	wrong := b.length > 0 && (b.size > b.length || err == io.EOF && b.size < b.length)
+	tooLong := b.length > 0 && b.size > b.length
+	tooShort := err == io.EOF && b.size < b.length
 	b.empty = b.length <= 0 && err == io.EOF && b.size == 0
 	b.mu.Unlock()
-	b.up.afterRead(n, err == io.EOF, wrong || err != nil && err != io.EOF && !disturbed)
+	b.up.afterRead(n, err == io.EOF, readFailed || tooLong || tooShort)
 	return n, err
 }
 
@@ -147,10 +151,10 @@ func (b *requestBody) detach() {
 
 func (b *requestBody) Close() error {
 	b.mu.Lock()
-	through := !b.ended && (b.read || b.final)
+	closing := !b.ended && (b.read || b.final)
 	b.ended = true
 	b.mu.Unlock()
-	if through {
+	if closing {
 		return b.inner.Close()
 	}
 	return nil

@@ -68,14 +68,14 @@ func (t *Transport) guardOf(r *http.Request) *handoff {
 	switch {
 	case h == nil:
 		return nil
-	case !same:
+	case !same: // A wrapper has made a request of its own.
 	case t.anyHost:
 		return h
 	case h.routed:
 		if h.from.group.Service() == t.group.Service() || h.from.lists(r.URL) || !t.isAlias(r.URL) {
 			return h
 		}
-	case h.from.anyHost || slices.ContainsFunc(startup.Endpoints(t.group), func(e startup.Endpoint) bool { return e.URL != "" }):
+	case h.from.anyHost || t.hasEndpointURLs():
 		h.claimedBy.Store(t)
 	default:
 		return h
@@ -84,15 +84,21 @@ func (t *Transport) guardOf(r *http.Request) *handoff {
 	return nil
 }
 
+// hasEndpointURLs reports whether t may send a request to another URL than its own.
+func (t *Transport) hasEndpointURLs() bool {
+	return slices.ContainsFunc(startup.Endpoints(t.group), func(e startup.Endpoint) bool { return e.URL != "" })
+}
+
 // lists reports whether the host of u was named in Only, Hosts or Groups.
 func (t *Transport) lists(u *url.URL) bool { return t.only != nil && t.serves(u) }
 
 // isAlias reports whether the host of u is a name for t's group and not the address of one of its
 // endpoints, so that only t can deliver a request for it. Without Only, that name is the service's.
 func (t *Transport) isAlias(u *url.URL) bool {
-	return (t.lists(u) || u.Hostname() == t.group.Service()) && !slices.ContainsFunc(startup.Endpoints(t.group), func(e startup.Endpoint) bool {
-		return leadsTo(e.URL, u)
-	})
+	if !t.lists(u) && u.Hostname() != t.group.Service() {
+		return false
+	}
+	return !slices.ContainsFunc(startup.Endpoints(t.group), func(e startup.Endpoint) bool { return leadsTo(e.URL, u) })
 }
 
 // transportBelow returns the visible transport in a base that was set up for the host o of r, or nil.

@@ -17,9 +17,10 @@ type stallGuard struct {
 }
 
 func (s *stallGuard) Read(p []byte) (int, error) {
-	late := time.AfterFunc(s.within, s.cut)
+	timer := time.AfterFunc(s.within, s.cut)
 	n, err := s.ReadCloser.Read(p)
-	if !late.Stop() && err != nil && err != io.EOF {
+	stalled := !timer.Stop()
+	if stalled && err != nil && err != io.EOF {
 		err = errStalled
 	}
 	return n, err

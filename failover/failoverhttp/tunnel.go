@@ -41,7 +41,10 @@ func reportTunnelStatus(t *http.Transport) {
 // reason phrase of the proxy's own, it switches to a copy of the base, so that the next attempt can
 // tell.
 func (a *attempt) tunnelStatus(err error) int {
-	if _, asked, got := a.trace.seen(); !asked || got || attempts.NoConnection(err) || attempts.Broke(err) {
+	if _, asked, got := a.trace.seen(); !asked || got {
+		return 0 // The attempt was not connecting.
+	}
+	if attempts.NoConnection(err) || attempts.Broke(err) {
 		return 0
 	}
 	for errors.Unwrap(err) != nil {
@@ -50,8 +53,9 @@ func (a *attempt) tunnelStatus(err error) int {
 	if e, ok := err.(*tunnelError); ok {
 		return e.status
 	}
-	for status, reason := http.StatusMultipleChoices, err.Error(); reason != "" && status <= http.StatusNetworkAuthenticationRequired; status++ {
-		if strings.EqualFold(reason, http.StatusText(status)) {
+	reason := err.Error()
+	for status := http.StatusMultipleChoices; status <= http.StatusNetworkAuthenticationRequired; status++ {
+		if reason != "" && strings.EqualFold(reason, http.StatusText(status)) {
 			return status
 		}
 	}

@@ -20,11 +20,11 @@ const (
 
 // flushTime estimates how long it may take to send the bytes that have been read so far.
 func (u *upload) flushTime() time.Duration {
-	most := sendBufferBytes
+	bufferBytes := sendBufferBytes
 	if u.all {
-		most = finalBufferBytes
+		bufferBytes = finalBufferBytes
 	}
-	return time.Duration(min(max(u.bytes-instantBytes, 0), most)) * time.Second / uploadBytesPerSecond
+	return time.Duration(min(max(u.bytes-instantBytes, 0), bufferBytes)) * time.Second / uploadBytesPerSecond
 }
 
 // upload tracks how far the request body has been sent in one attempt, over all copies of the
@@ -55,7 +55,8 @@ func (u *upload) afterRead(n int, last, failed bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.bytes += n
-	u.all, u.failed = u.all || last, u.failed || failed
+	u.all = u.all || last
+	u.failed = u.failed || failed
 	u.resume()
 }
 

@@ -109,7 +109,9 @@ func parseBase(raw string) *baseURL {
 	}
 	b.addr = net.JoinHostPort(u.Hostname(), port)
 	if s, ok := strings.CutSuffix(b.escaped, "/"); ok {
-		b.prefix, b.escaped, b.slash = b.prefix[:len(b.prefix)-1], s, "/"
+		b.prefix = b.prefix[:len(b.prefix)-1]
+		b.escaped = s
+		b.slash = "/"
 	}
 	return b
 }
@@ -118,9 +120,15 @@ func parseBase(raw string) *baseURL {
 // payments:8080/v1.
 func isHost(raw string) bool {
 	host, _, _ := strings.Cut(raw, "/")
+	if !strings.Contains(host, ":") {
+		return host != ""
+	}
 	name, port, err := net.SplitHostPort(host)
-	_, portErr := strconv.ParseUint(port, 10, 16)
-	return host != "" && !strings.Contains(host, ":") || err == nil && name != "" && (portErr == nil || isPortTooHigh(port))
+	if err != nil || name == "" {
+		return false
+	}
+	_, err = strconv.ParseUint(port, 10, 16)
+	return err == nil || isPortTooHigh(port) // parseBase reports a port that is too high.
 }
 
 func isPortTooHigh(port string) bool {
@@ -130,7 +138,9 @@ func isPortTooHigh(port string) bool {
 
 // setHost sets the name that requests use for the endpoint; see failover.Endpoint.Host.
 func (b *baseURL) setHost(host string) {
-	b.endpointHost, b.header, b.name = host, host, host
+	b.endpointHost = host
+	b.header = host
+	b.name = host
 	if port := (&url.URL{Host: b.host}).Port(); port != "" && (&url.URL{Host: host}).Port() == "" {
 		b.name = host + ":" + port
 	}
@@ -147,7 +157,8 @@ func (t *Transport) target(r *http.Request, e *failover.Endpoint, b *baseURL, st
 	case e.URL == "":
 		return r.URL, r.Host, nil
 	}
-	if b = b.forRequest(r.URL); b.problem != "" {
+	b = b.forRequest(r.URL)
+	if b.problem != "" {
 		return nil, "", t.urlError(e.Name, b)
 	}
 	host := r.Host
@@ -170,7 +181,10 @@ func (b *baseURL) join(from, u *url.URL) *url.URL {
 		u.Opaque = "//" + b.host + b.escaped + "/" + path
 		return u
 	}
-	if b.escaped == "" || u.Opaque != "" || u.Path == "*" || b.isResolved(from) {
+	if u.Opaque != "" || u.Path == "*" {
+		return u // There is no path that could take a prefix.
+	}
+	if b.escaped == "" || b.isResolved(from) {
 		return u
 	}
 	slash := ""
@@ -193,8 +207,14 @@ func (b *baseURL) isResolved(u *url.URL) bool {
 	if u.Scheme != b.scheme || !sameHost(u, b.scheme, b.host) && !sameHost(u, b.scheme, b.name) {
 		return false
 	}
-	path, below := strings.CutPrefix(u.EscapedPath(), b.escaped)
-	return below && (path == "" || path[0] == '/')
+	_, below := cutPathPrefix(u.EscapedPath(), b.escaped)
+	return below
+}
+
+// cutPathPrefix is strings.CutPrefix for whole path segments: /v1 is no prefix of /v10.
+func cutPathPrefix(path, prefix string) (rest string, found bool) {
+	rest, found = strings.CutPrefix(path, prefix)
+	return rest, found && (rest == "" || rest[0] == '/')
 }
 
 // redacted hides everything before the @ in raw, which may not be a valid URL.

@@ -78,12 +78,16 @@ type link = httpstack.Link
 // layers returns the RoundTrippers in a result of withSelector, down to the first opaque one.
 func layers(rt http.RoundTripper) iter.Seq[http.RoundTripper] {
 	return func(yield func(http.RoundTripper) bool) {
-		for n := 0; rt != nil && n < httpstack.MaxLayers && yield(rt); n++ {
+		for n := 0; rt != nil && n < httpstack.MaxLayers; n++ {
+			if !yield(rt) {
+				return
+			}
 			rt = below(rt)
 		}
 	}
 }
 
+// below returns the RoundTripper that rt wraps, or nil if that is not visible.
 func below(rt http.RoundTripper) http.RoundTripper {
 	switch rt := rt.(type) {
 	case *httpstack.Default:
