@@ -48,7 +48,7 @@ func (c *call) classify(loop context.Context, a *attempt, at stage, err error) e
 	if errors.As(err, &fault) {
 		return c.unconnected(a, fault)
 	}
-	cut := false
+	cutShort := false // See errCutShort.
 	if err == io.EOF && at == stageUnary && a.saw(seenHandler) {
 		switch {
 		case loop.Err() != nil:
@@ -56,7 +56,7 @@ func (c *call) classify(loop context.Context, a *attempt, at stage, err error) e
 		case a.saw(seenSent):
 			err = errNoReply
 		default:
-			cut, err = true, errCutShort
+			cutShort, err = true, errCutShort
 		}
 	}
 	awaitedCredentials := a.timedOutInCredentials(loop, err)
@@ -82,30 +82,35 @@ func (c *call) classify(loop context.Context, a *attempt, at stage, err error) e
 	case a.internal && retrygrpc.FaultBelow(a.trailer):
 		m = attempts.Mark{NoFault: true, Downstream: true}
 	}
-	switch waited := code == codes.DeadlineExceeded && (c.waits() || a.saw(seenWaits)); {
+	waited := code == codes.DeadlineExceeded && (c.waits() || a.saw(seenWaits))
+	waitDeferred := c.startWaiting != nil && c.waits()
+	switch {
 	case code == codes.ResourceExhausted: // it may be one customer's quota, like a 429 in HTTP
 		m = attempts.Mark{NoFault: true}
-	case cut && a.saw(seenStatus):
+	case cutShort && a.saw(seenStatus):
 		// An unknown status, which may mean a fault of the caller, such as bad credentials.
 		m = attempts.Mark{Unreached: true, NoFault: true}
 	case a.refusedUnprocessed(e.status):
 		m.Unreached = true
 	case !a.unsent() || a.saw(seenStatus):
-	case awaitedCredentials, a.saw(seenHandler) && !a.madeStream() && loop.Err() == nil && a.ready():
+		// The call may have reached the server. The remaining cases explain why it has not.
+	case awaitedCredentials, loop.Err() == nil && a.connectedWithoutStream():
 		// There is a connection, but no credentials were available.
 		m = attempts.Mark{NoFault: true}
 	case queued: // it waited behind other calls of this process, which is not the server's fault
 		m = attempts.Mark{NoFault: true}
-	case waited, c.waitsInConn(), c.startWaiting != nil && c.waits():
+	case waited, c.waitsInConn(), waitDeferred:
 		// It waited for a connection because of WaitForReady.
 		m = attempts.Mark{Unreached: true, NoFault: true}
-		if a.waitCutShort = c.startWaiting != nil && c.waits(); a.waitCutShort || c.allUnreachable() {
-			return retry.Permanent(m.On(out))
+		a.waitCutShort = waitDeferred
+		if waitDeferred || c.allUnreachable() {
+			return retry.Permanent(m.On(out)) // awaitRestart continues the call.
 		}
 	case code == codes.Unavailable, code == codes.DeadlineExceeded:
 		m.Unreached, m.Hopeless = true, cannotEverConnect(e.status)
 	}
-	m.Cause, m.Unavailable = a.causeChain(code), code == codes.Unavailable
+	m.Cause = a.causeChain(code)
+	m.Unavailable = code == codes.Unavailable
 	m.Throttled = code == codes.ResourceExhausted && !a.failedLocally(code)
 	m.Postponed = m.Downstream && slices.Contains(a.trailer[attempts.RetryTrailer], attempts.RetryLater) && dialtimeout.MayWait(c.ctx, c.group)
 	out = m.On(out)
@@ -200,7 +205,10 @@ var errNoReply = status.Error(codes.Internal, "the server ended the call with OK
 // message shows the refusal. If the server itself has sent that message, it has processed the call,
 // and is forwarding the error of a downstream call.
 func (a *attempt) refusedUnprocessed(s *status.Status) bool {
-	if s.Code() != codes.Unavailable || !a.saw(seenHandler) || a.saw(seenStatus) && a.saw(seenSent) {
+	if s.Code() != codes.Unavailable || !a.saw(seenHandler) {
+		return false
+	}
+	if a.saw(seenStatus) && a.saw(seenSent) { // The message is the server's own.
 		return false
 	}
 	switch s.Message() {

@@ -39,7 +39,9 @@ func (c *Conn) adopt(id identity) {
 		if len(seen) == maxIdentities {
 			clear(seen)
 		}
-		conflict = !seen[id] && !c.links.adopt(id)
+		if !seen[id] {
+			conflict = !c.links.adopt(id)
+		}
 		seen[id] = true
 	})
 	if conflict {

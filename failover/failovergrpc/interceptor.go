@@ -103,7 +103,10 @@ var errSeveralEndpoints = errors.New("the group has several endpoints, but every
 // checkEndpoints logs once that the group has endpoints that the interceptor cannot reach. Every
 // call checks, because an update or a lookup can add endpoints later.
 func (i *interceptor) checkEndpoints() {
-	if dialtimeout.HasSeveralEndpoints(i.group) && !i.warned.Load() && !i.warned.Swap(true) {
+	if !dialtimeout.HasSeveralEndpoints(i.group) || i.warned.Load() {
+		return
+	}
+	if i.warned.CompareAndSwap(false, true) {
 		startup.LogError(i.group, "failovergrpc: calls to "+i.group.Service()+" cannot fail over", errSeveralEndpoints)
 	}
 }
@@ -139,7 +142,8 @@ func (i *interceptor) stream(ctx context.Context, desc *grpc.StreamDesc, cc *grp
 	var release func()
 	if stopTimeout := call.configure(i.configs.of(cc)); stopTimeout != nil {
 		ctx, cancel := context.WithCancelCause(call.ctx)
-		call.ctx, release = ctx, func() {
+		call.ctx = ctx
+		release = func() {
 			cancel(errStreamEnded)
 			stopTimeout()
 		}

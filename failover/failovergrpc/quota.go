@@ -30,7 +30,8 @@ func (c *call) reportToQuotas(a *attempt, err error) {
 // gotResponse reports whether the server has sent headers or a status. Without a statsHandler only
 // their metadata shows that.
 func (a *attempt) gotResponse() bool {
-	return a.saw(seenHeaders|seenStatus) || len(a.header) > 0 || a.madeStream() && len(a.trailer) > 0
+	hasTrailer := a.madeStream() && len(a.trailer) > 0
+	return a.saw(seenHeaders|seenStatus) || len(a.header) > 0 || hasTrailer
 }
 
 // reportToQuotas passes the first response of a stream, or its end, to the group's quotas.

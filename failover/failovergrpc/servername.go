@@ -93,8 +93,8 @@ func (l *link) renameIfRejected(ctx context.Context) {
 
 // serverName says which name a link dials with. The link's replacements inherit it.
 type serverName struct {
-	own       bool // It ignores links.authority.
-	keepUntil time.Duration
+	own       bool          // It ignores links.authority.
+	keepUntil time.Duration // The name does not change before this clock.Now.
 }
 
 func isNameMismatch(err error) bool {

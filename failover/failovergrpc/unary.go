@@ -76,7 +76,10 @@ func waitModeOf(mode waitMode, opts []grpc.CallOption) waitMode {
 
 // waits reports whether the call waits for a connection, by an option or by the service config.
 func (c *call) waits() bool {
-	return c.wait == waitUntilReady || c.wait == waitUnset && c.pending != nil && c.pending.waits.Load()
+	if c.wait != waitUnset {
+		return c.wait == waitUntilReady
+	}
+	return c.pending != nil && c.pending.waits.Load()
 }
 
 // withoutReservedMetadata returns the caller's context without the number of previous attempts and
@@ -143,6 +146,7 @@ func (u *unaryCall) excludeConnectWait(cc *grpc.ClientConn) {
 	}
 }
 
+// run makes the call, and delivers its reply and outputs to the caller.
 func (u *unaryCall) run() error {
 	if features.Hedges(u.group) && u.MayRepeat() {
 		u.newReply = replyFactory(u.reply)

@@ -34,18 +34,26 @@ func (c *call) deferWaiting(excludeConnectWait func()) {
 // awaitRestart reports whether a call that has ended with err should go through the group again,
 // and waits until it may. a is its last attempt, if there was one.
 func (c *call) awaitRestart(a *attempt, err error) bool {
-	// Only if nothing is admitted, because repeated requests would defeat throttling.
-	if open, ok := err.(*breaker.OpenError); ok && c.waits() && open.Source == breaker.SourceLocal && open.Phi == 0 && !c.awaitsBreaker {
+	if err == nil {
+		return false
+	}
+	if rejectsAllLocally(err) && c.waits() && !c.awaitsBreaker {
 		c.awaitsBreaker = true
 		return true
 	}
-	if err != nil && a != nil && a.waitCutShort && !hasEnded(c.ctx) {
+	if a == nil {
+		return false
+	}
+	if a.waitCutShort && !hasEnded(c.ctx) {
 		c.startWaiting()
 		c.startWaiting = nil
 		return true
 	}
-	if err == nil || !c.waitsInConn() || a == nil || !a.unsent() || a.ready() {
+	if !c.waitsInConn() {
 		return false
+	}
+	if !a.unsent() || a.ready() {
+		return false // The attempt did not fail for lack of a connection.
 	}
 	if code := status.Code(err); code != codes.Unavailable && code != codes.DeadlineExceeded {
 		return false
@@ -58,6 +66,13 @@ func (c *call) awaitRestart(a *attempt, err error) bool {
 		return false
 	}
 	return true
+}
+
+// rejectsAllLocally reports whether err comes from a breaker of this process that admits no calls. A
+// call waits only for such a breaker, because repeated requests would defeat throttling.
+func rejectsAllLocally(err error) bool {
+	open, ok := err.(*breaker.OpenError)
+	return ok && open.Source == breaker.SourceLocal && open.Phi == 0
 }
 
 // groupContext returns the context with which the call goes through the group. It tells the group
@@ -102,6 +117,7 @@ func (c *Conn) awaitReady(ctx context.Context) {
 	}
 }
 
+// watchReady closes c.ready once an endpoint is reachable or the Conn is closed.
 func (c *Conn) watchReady() {
 	for found := false; !found && c.life.Err() == nil; {
 		c.links.each(func(l *link) {
