@@ -34,14 +34,17 @@ func skipWithRaceDetector(t *testing.T) {
 	}
 }
 
-func TestWorlds(t *testing.T) {
+func TestWorlds(t *testing.T) { compareWorlds(t, draw, "worlds", *worlds) }
+
+// compareWorlds compares the clients in count worlds. countFlag is the flag that sets that number.
+func compareWorlds(t *testing.T, draw func(seed uint64) world, countFlag string, count uint64) {
 	skipWithRaceDetector(t)
 	filter, err := regexp.Compile(*only)
 	if err != nil {
 		t.Fatal(err)
 	}
 	rows, overloads := summary{}, goodput{}
-	for i := range *worlds {
+	for i := range count {
 		w := draw(*firstSeed + i)
 		if !filter.MatchString(w.String()) {
 			continue
@@ -49,10 +52,11 @@ func TestWorlds(t *testing.T) {
 		c := compare(t, w)
 		rows.add(c)
 		overloads.add(c)
-		if c.verdict > level || *worlds == 1 {
-			fmt.Println(c)
+		if c.verdict > level || count == 1 {
+			fmt.Print(c)
+			fmt.Printf("\tgo test ./internal/testutil/comparison -v -run %s -%s 1 -seed %d\n", t.Name(), countFlag, w.seed)
 		}
-		if *worlds == 1 {
+		if count == 1 {
 			fmt.Printf("failed calls by second since the fault began:\n\tours   %v\n\tsimple %v\n", c.ours.failedAt, c.simple.failedAt)
 		}
 	}
@@ -60,7 +64,7 @@ func TestWorlds(t *testing.T) {
 
 	all := rows[allWorlds]
 	if all.worlds == 0 {
-		t.Fatal("no world matches")
+		t.Skip("no world matches") // the filter may be meant for another test
 	}
 	for v, limit := range map[verdict]int{farBehind: 0, behind: all.worlds / 300, slow: all.worlds / 100} {
 		if n := all.verdicts[v]; n > limit {
@@ -109,7 +113,7 @@ type comparison struct {
 }
 
 func compare(t *testing.T, w world) comparison {
-	c := comparison{world: w, ours: run(t, w, ours), simple: runSimple(t, w)}
+	c := comparison{world: w, ours: runOurs(t, w), simple: runSimple(t, w)}
 	c.verdict = confirm(t, w, c.simple, judge(c.ours, c.simple))
 	for _, gap := range knownGaps {
 		if c.verdict < behind || !gap.applies(w) {
@@ -126,7 +130,7 @@ func compare(t *testing.T, w world) comparison {
 // confirm runs a lost world again, and returns the mildest verdict.
 func confirm(t *testing.T, w world, simple result, v verdict) verdict {
 	for i := 0; i < confirmations && v > unconfirmed; i++ {
-		v = max(unconfirmed, min(v, judge(run(t, w, ours), simple)))
+		v = max(unconfirmed, min(v, judge(runOurs(t, w), simple)))
 	}
 	return v
 }

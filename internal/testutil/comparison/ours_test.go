@@ -1,6 +1,7 @@
 package comparison
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"testing"
@@ -16,13 +17,26 @@ import (
 
 const serviceName = "service"
 
-// ours is the fleet that uses the library. It also checks what each replica reports; see views.
-func ours(t *testing.T, w world) (clients []client) {
-	reports := make([]*views, w.replicas)
-	for i := range reports {
-		reports[i] = newViews(t)
-		t.Cleanup(func() { reports[i].checkFinalLog(t, w) })
+// runOurs runs a world with the library. It also checks what each replica reports; see views.
+func runOurs(t *testing.T, w world) result {
+	var reports []*views
+	r := run(t, w, func(t *testing.T, w world) []client {
+		for range w.replicas {
+			reports = append(reports, newViews(t))
+		}
+		return startOurs(t, w, reports)
+	})
+	// A failure within the bubble would end the test, and hide the remaining worlds.
+	for _, v := range reports {
+		if err := errors.Join(v.mismatch, v.checkFinalLog(), v.checkCauses(w)); err != nil {
+			t.Errorf("seed %d: %v\n\t%v", w.seed, err, w)
+			break
+		}
 	}
+	return r
+}
+
+func startOurs(t *testing.T, w world, reports []*views) (clients []client) {
 	members := []*gossip.Cluster{nil}
 	if w.replicas > 1 {
 		members = joinCluster(t, w, reports)
@@ -33,9 +47,9 @@ func ours(t *testing.T, w world) (clients []client) {
 		if w.check != noCheck {
 			config.HealthCheck = p.healthCheck(t, all)
 		}
-		config.Logger, config.Hooks = slog.New(reports[i]), reports[i].Failover()
+		config.Logger, config.Hooks = slog.New(reports[i]), reports[i].hooks()
 		group := newGroup(t, config)
-		clients = append(clients, reports[i].watch(t, w, group, p.guarded(t, all, group)))
+		clients = append(clients, reports[i].watch(t, group, p.guarded(t, all, group)))
 	}
 	return clients
 }

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
@@ -66,9 +67,20 @@ func (httpProtocol) healthCheck(*testing.T, servers) failover.HealthCheck {
 func (httpProtocol) serve(t *testing.T, s *server) {
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
-		if err := s.handle(r.Context(), r.URL.Path == healthPath); errors.Is(err, errThrottled) {
+		err := s.handle(r.Context(), r.URL.Path == healthPath)
+		switch {
+		case errors.Is(err, errThrottled):
+			if pause := s.retryAfter(); pause > 0 {
+				w.Header().Set("Retry-After", fmt.Sprint(pause.Seconds()))
+			}
 			w.WriteHeader(http.StatusTooManyRequests)
-		} else if err != nil {
+		case errors.Is(err, errCut):
+			http.NewResponseController(w).Flush()
+			time.Sleep(roundTrip)
+			panic(http.ErrAbortHandler)
+		case errors.Is(err, errNoCheck):
+			w.WriteHeader(http.StatusUnauthorized)
+		case err != nil:
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	})}
@@ -120,6 +132,12 @@ func (httpProtocol) send(ctx context.Context, transport http.RoundTripper, url s
 	if response.StatusCode != http.StatusOK {
 		return errors.New(response.Status)
 	}
+	if op == checkHealth {
+		return nil // the status decides, as in the library's check
+	}
+	if _, err := io.Copy(io.Discard, response.Body); err != nil {
+		return fmt.Errorf("%w: %w", errCut, err)
+	}
 	return nil
 }
 
@@ -141,7 +159,7 @@ func (grpcProtocol) serve(t *testing.T, s *server) {
 		method, _ := grpc.MethodFromServerStream(stream)
 		isCheck := method == healthpb.Health_Check_FullMethodName
 		if err := s.handle(stream.Context(), isCheck); err != nil {
-			return grpcStatus(err)
+			return failStream(s, stream, err)
 		}
 		if isCheck {
 			return stream.SendMsg(&healthpb.HealthCheckResponse{Status: healthpb.HealthCheckResponse_SERVING})
@@ -152,12 +170,22 @@ func (grpcProtocol) serve(t *testing.T, s *server) {
 	t.Cleanup(server.Stop)
 }
 
-func grpcStatus(err error) error {
-	if errors.Is(err, errUnavailable) {
+// failStream sends the metadata that belongs to an error of the server, and returns its status.
+func failStream(s *server, stream grpc.ServerStream, err error) error {
+	switch {
+	case errors.Is(err, errUnavailable):
 		return status.Error(codes.Unavailable, err.Error())
-	}
-	if errors.Is(err, errThrottled) {
+	case errors.Is(err, errThrottled):
+		if pause := s.retryAfter(); pause > 0 {
+			stream.SetTrailer(metadata.Pairs("grpc-retry-pushback-ms", fmt.Sprint(pause.Milliseconds())))
+		}
 		return status.Error(codes.ResourceExhausted, err.Error())
+	case errors.Is(err, errCut):
+		stream.SendHeader(nil)
+		time.Sleep(roundTrip)
+		return status.Error(codes.Unavailable, err.Error())
+	case errors.Is(err, errNoCheck):
+		return status.Error(codes.Unimplemented, err.Error())
 	}
 	return status.FromContextError(err).Err()
 }
@@ -186,6 +214,9 @@ func (p grpcProtocol) plain(t *testing.T, all servers) sender {
 		err := conns[host].Invoke(ctx, method, &emptypb.Empty{}, &emptypb.Empty{}, grpc.Peer(&reached))
 		if err != nil && reached.Addr == nil {
 			return fmt.Errorf("%w: %w", errRefused, err)
+		}
+		if status.Convert(err).Message() == errCut.Error() {
+			return errCut
 		}
 		return err
 	}
@@ -246,14 +277,32 @@ func (funcProtocol) plain(_ *testing.T, all servers) sender {
 func (p funcProtocol) guarded(t *testing.T, all servers, group *failover.Group) client {
 	send := p.plain(t, all)
 	return func(ctx context.Context, op operation) error {
-		return group.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
+		var cutAt string
+		err := group.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
 			err := send(ctx, e.URL, op)
+			if errors.Is(err, errCut) {
+				cutAt = e.URL
+				return nil // the caller finds out when it reads the result
+			}
+			if pause := all[e.URL].retryAfter(); pause > 0 && errors.Is(err, errThrottled) {
+				err = retry.After(err, pause)
+			}
 			if err != nil && !mayRepeat(op, err) {
 				return retry.Permanent(err)
 			}
 			return err
 		})
+		if cutAt != "" {
+			group.Report(cutAt, errCut)
+			return errCut
+		}
+		return err
 	}
 }
 
-func mayRepeat(op operation, err error) bool { return op == read || errors.Is(err, errRefused) }
+func mayRepeat(op operation, err error) bool {
+	if errors.Is(err, errCut) {
+		return false // the caller already has a part of the response
+	}
+	return op == read || errors.Is(err, errRefused)
+}

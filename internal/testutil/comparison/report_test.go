@@ -19,7 +19,6 @@ func (c comparison) String() string {
 	if c.ours.lastError != nil {
 		fmt.Fprintf(&b, "\tlast error: %.300v\n", c.ours.lastError)
 	}
-	fmt.Fprintf(&b, "\tgo test ./internal/testutil/comparison -v -run Worlds -worlds 1 -seed %d", c.world.seed)
 	return b.String()
 }
 

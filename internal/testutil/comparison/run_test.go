@@ -23,6 +23,22 @@ type result struct {
 	failedAt      map[int]int // failed calls by the second in which they began; the fault begins at 0
 }
 
+// record counts a call. Its times are relative to the start of the fault.
+func (r *result) record(w world, began, ended time.Duration, err error) {
+	r.calls++
+	r.took += ended - began
+	if began < 0 {
+		r.early++
+	}
+	if err != nil {
+		r.failed++
+		r.failedAt[int(math.Floor(began.Seconds()))]++
+		r.lastError = err
+	} else if w.inFault(ended) {
+		r.servedInFault++
+	}
+}
+
 // losesMoreThan allows for two calls, two standard deviations, and one call in a hundred.
 func (r result) losesMoreThan(other result) bool {
 	return float64(r.failed-other.failed) > 2+2*math.Sqrt(float64(r.failed+other.failed))+0.01*float64(r.calls)
@@ -68,18 +84,20 @@ func runSimple(t *testing.T, w world) (best result) {
 	return best
 }
 
-// drive makes the calls of a world, which are the same for every fleet.
+// drive makes the calls of a world, which are the same for every fleet. The result omits the calls
+// of callers that mean to leave, even if they end before that.
 func drive(w world, clients []client) result {
 	var (
 		mu       sync.Mutex
 		inFlight sync.WaitGroup
 	)
-	r := result{calls: w.calls(), failedAt: map[int]int{}}
+	r := result{failedAt: map[int]int{}}
+	departures := stream(w.seed, "departures")
 	random, faultBegins := stream(w.seed, "calls"), time.Now().Add(w.before)
 	pool := make(chan struct{}, int(math.Ceil(w.rate*w.median.Seconds())))
 	ownWork := seconds(float64(cap(pool))/w.rate) - w.median // what a worker does between two calls
 	time.Sleep(seconds(random.Float64()))
-	for n := range r.calls {
+	for n := range w.calls() {
 		switch {
 		case w.traffic == steady:
 			time.Sleep(seconds(random.ExpFloat64() / w.rateAt(time.Since(faultBegins))))
@@ -88,28 +106,24 @@ func drive(w world, clients []client) result {
 		case n > 0 && n%int(w.rate*batchInterval.Seconds()) == 0:
 			time.Sleep(batchInterval)
 		}
-		if time.Now().Before(faultBegins) {
-			r.early++
-		}
 		call, op := oneOf(random, clients...), read
 		if random.Float64() < w.writes {
 			op = write
 		}
+		leaveAfter := w.leaveAfter(departures)
 		inFlight.Go(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), w.deadline)
 			defer cancel()
-			began := time.Now()
-			err := call(ctx, op)
-			mu.Lock()
-			r.took += time.Since(began)
-			if err != nil {
-				r.failed++
-				r.failedAt[int(math.Floor(began.Sub(faultBegins).Seconds()))]++
-				r.lastError = err
-			} else if w.inFault(time.Since(faultBegins)) {
-				r.servedInFault++
+			if leaveAfter > 0 {
+				defer time.AfterFunc(leaveAfter, cancel).Stop()
 			}
-			mu.Unlock()
+			began := time.Since(faultBegins)
+			err := call(ctx, op)
+			if leaveAfter == 0 {
+				mu.Lock()
+				r.record(w, began, time.Since(faultBegins), err)
+				mu.Unlock()
+			}
 			if w.traffic == workers {
 				time.Sleep(ownWork)
 				<-pool

@@ -1,6 +1,7 @@
 package comparison
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -17,11 +18,15 @@ const (
 	roundTrip     = time.Millisecond       // the time that a dial or an error response takes
 	shedAfter     = 100 * time.Millisecond // the expected wait beyond which a server sheds
 	rejectionCost = 0.25                   // the share of a request's work that its rejection takes under shedsAtCost
+
+	slowCheckLatency = 900 * time.Millisecond // longer than the default timeout of a check
 )
 
 var (
 	errUnavailable = errors.New("service unavailable")
 	errThrottled   = errors.New("too many requests")
+	errCut         = errors.New("the response broke after its headers")
+	errNoCheck     = errors.New("the health check is not available to this client")
 	errRefused     = &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
 	errReset       = &net.OpError{Op: "read", Net: "tcp", Err: os.NewSyscallError("read", syscall.ECONNRESET)}
 )
@@ -30,6 +35,7 @@ var (
 type server struct {
 	world        world
 	fault        fault
+	check        healthCheck
 	begins, ends time.Time // of the fault
 	distance     time.Duration
 	handlers     chan struct{}
@@ -54,7 +60,7 @@ func startServers(t *testing.T, w world) servers {
 			own = w.sizedFor(w.throughput[i])
 		}
 		s := &server{
-			world: own, fault: none, begins: begins, ends: begins.Add(w.lasts),
+			world: own, fault: none, check: w.checkAt(i), begins: begins, ends: begins.Add(w.lasts),
 			handlers: make(chan struct{}, own.handlers), listener: newListener(), random: stream(w.seed, host),
 		}
 		if i == 0 || w.fault == overload {
@@ -104,18 +110,16 @@ func (s *server) connect() error {
 	return errRefused
 }
 
-// handle serves a request. It returns nil, errUnavailable, errThrottled or the error of ctx.
+// handle serves a request. The protocol turns its error into a response.
 func (s *server) handle(ctx context.Context, isCheck bool) error {
 	if s.faultAt(time.Now()) != none {
 		s.inFault.Add(1)
 	}
-	if !isCheck || s.world.check == deepCheck {
-		if err := s.injectFault(ctx); err != nil {
-			return err
-		}
-	}
 	if isCheck {
-		return sleep(ctx, s.distance+roundTrip)
+		return s.handleCheck(ctx)
+	}
+	if err := s.injectFault(ctx); err != nil {
+		return err
 	}
 	if err := sleep(ctx, s.distance+s.joinBacklog()); err != nil {
 		return err
@@ -133,6 +137,33 @@ func (s *server) handle(ctx context.Context, isCheck bool) error {
 	default:
 		return s.serveUnlessAbandoned(ctx)
 	}
+}
+
+func (s *server) handleCheck(ctx context.Context) error {
+	latency := s.distance + roundTrip
+	inFault := s.world.inFault(time.Since(s.begins))
+	switch {
+	case s.check == shallowCheck:
+		return sleep(ctx, latency)
+	case s.check == unusableCheck:
+		time.Sleep(latency)
+		return errNoCheck
+	case s.check == wrongCheck && inFault:
+		time.Sleep(latency)
+		return errUnavailable
+	case s.check == slowCheck && inFault:
+		latency = slowCheckLatency
+	}
+	if err := s.injectFault(ctx); err != nil {
+		return err
+	}
+	return sleep(ctx, latency)
+}
+
+// retryAfter returns the pause to ask for with errThrottled, or zero. It is in whole seconds, and
+// ends within a second of the fault at the latest.
+func (s *server) retryAfter() time.Duration {
+	return min(s.world.retryAfter, time.Until(s.ends).Truncate(time.Second)+time.Second)
 }
 
 // shouldShed reports whether the server rejects a request. At least two requests may always wait.
@@ -199,6 +230,8 @@ func (s *server) injectFault(ctx context.Context) error {
 	case f == throttled:
 		time.Sleep(roundTrip)
 		return errThrottled
+	case f == cut:
+		return cmp.Or(sleep(ctx, roundTrip), errCut)
 	case f == unavailable, f == flaky && luck < 0.2, f == lossy && luck < 0.07:
 		time.Sleep(roundTrip)
 		return errUnavailable

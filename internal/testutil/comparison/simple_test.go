@@ -13,8 +13,9 @@ import (
 
 // A tuning has the choices of the simple client that a world's settings leave open.
 type tuning struct {
-	breakers bool
-	retries  bool
+	breakers     bool
+	retries      bool
+	ignoresCheck bool
 }
 
 // tunings returns the reasonable tunings for a world. The one that loses the fewest calls counts.
@@ -22,6 +23,12 @@ func tunings(w world) []tuning {
 	// A breaker at an only endpoint usually just prolongs an outage, so it is left out unless the
 	// program asks for one.
 	usual := tuning{breakers: w.topology != single || w.settings.configuresBreaker(), retries: true}
+	if w.badChecks > 0 {
+		// A health check must not make a service worse than it is without one.
+		unchecked := usual
+		unchecked.ignoresCheck = true
+		return []tuning{unchecked, usual}
+	}
 	if w.fault != overload && w.fault != coldStart {
 		return []tuning{usual}
 	}
@@ -34,6 +41,9 @@ func (s settings) configuresBreaker() bool { return s.consecutiveFailures > 0 ||
 // fleet starts a simple client for each replica.
 func (tune tuning) fleet(t *testing.T, w world) (clients []client) {
 	all := startServers(t, w)
+	if tune.ignoresCheck {
+		w.check = noCheck
+	}
 	for range w.replicas {
 		c := &simple{world: w, tuning: tune, hosts: w.hosts(), send: protocols[w.entry].plain(t, all)}
 		c.down = make([]atomic.Bool, len(c.hosts))
@@ -99,7 +109,11 @@ func (c *simple) call(ctx context.Context, op operation) (err error) {
 func (c *simple) attempt(ctx context.Context, host string, op operation) error {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.world.timeout, c.world.deadline))
 	defer cancel()
-	return c.send(ctx, host, op)
+	err := c.send(ctx, host, op)
+	if err != nil && hasLeft(ctx) {
+		return context.Canceled // gRPC's error does not match it
+	}
+	return err
 }
 
 // watch checks the health of an endpoint with the library's default interval, timeout and
@@ -140,7 +154,8 @@ func (c *simple) schedule() []time.Duration {
 func (c *simple) newBreaker() *gobreaker.TwoStepCircuitBreaker[any] {
 	s := c.world.settings
 	config := gobreaker.Settings{
-		Timeout: cmp.Or(s.openTimeout, 10*time.Second),
+		Timeout:    cmp.Or(s.openTimeout, 10*time.Second),
+		IsExcluded: func(err error) bool { return errors.Is(err, context.Canceled) },
 		ReadyToTrip: func(n gobreaker.Counts) bool {
 			inARow := int(n.ConsecutiveFailures) >= cmp.Or(s.consecutiveFailures, 6)
 			ended := int(n.TotalFailures + n.TotalSuccesses)

@@ -26,20 +26,25 @@ const (
 )
 
 // views compares the status, the metrics and the log of one replica with the failures that its
-// callers have counted.
+// callers have counted, and with the endpoints that its attempts went to.
 type views struct {
 	*otel.Telemetry
-	metrics *sdkmetric.ManualReader
+	metrics  *sdkmetric.ManualReader
+	mismatch error // the first that watch has found; it may be read once the world has ended
 
 	mu             sync.Mutex
 	failed         []time.Time // when each failed call returned
 	lastSuccess    time.Time
 	loggedFailures int  // the latest total in the log
 	warned         bool // a warning has had the impact "failing"
+
+	attempts    map[string]int  // so far, by endpoint
+	loggedCause map[string]bool // by the endpoint that the line names, or "" for the whole service
+	samples     []sample        // one for each viewInterval
 }
 
 func newViews(t *testing.T) *views {
-	v := &views{metrics: sdkmetric.NewManualReader()}
+	v := &views{metrics: sdkmetric.NewManualReader(), attempts: map[string]int{}, loggedCause: map[string]bool{}}
 	var err error
 	if v.Telemetry, err = otel.New(otel.WithMeterProvider(sdkmetric.NewMeterProvider(sdkmetric.WithReader(v.metrics)))); err != nil {
 		t.Fatal(err)
@@ -49,15 +54,15 @@ func newViews(t *testing.T) *views {
 
 // watch returns a client that counts the failures of call. It compares the views with that count
 // while the world runs, and again when its calls have ended.
-func (v *views) watch(t *testing.T, w world, group *failover.Group, call client) client {
+func (v *views) watch(t *testing.T, group *failover.Group, call client) client {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		// The offset leads to instants at which no call ends.
 		for last := false; !last; {
 			last = sleep(t.Context(), viewInterval+7*time.Nanosecond) != nil
-			if err := v.compare(group.Status()); err != nil {
-				t.Errorf("seed %d: %v\n\t%v", w.seed, err, w)
+			if err := v.compare(group); err != nil {
+				v.mismatch = err
 				return
 			}
 		}
@@ -67,22 +72,24 @@ func (v *views) watch(t *testing.T, w world, group *failover.Group, call client)
 		err := call(ctx, op)
 		v.mu.Lock()
 		defer v.mu.Unlock()
-		if err != nil {
-			v.failed = append(v.failed, time.Now())
-		} else {
+		if err == nil {
 			v.lastSuccess = time.Now()
+		} else if !hasLeft(ctx) {
+			v.failed = append(v.failed, time.Now())
 		}
 		return err
 	}
 }
 
-func (v *views) compare(status failover.Status) error {
+func (v *views) compare(group *failover.Group) error {
+	status, explanation := group.Status(), group.Explain()
 	var collected metricdata.ResourceMetrics
 	if err := v.metrics.Collect(context.Background(), &collected); err != nil {
 		return err
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	v.addSample(status, explanation, &collected)
 	if n := sumOf(&collected, "murmuration.client.call.failure"); n != len(v.failed) {
 		return fmt.Errorf("%d calls have failed, and the metric says %d", len(v.failed), n)
 	}
@@ -110,16 +117,24 @@ func (v *views) failedWithin(d time.Duration) int {
 }
 
 // checkFinalLog must be called once the replica is closed.
-func (v *views) checkFinalLog(t *testing.T, w world) {
+func (v *views) checkFinalLog() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.loggedFailures != len(v.failed) {
-		t.Errorf("seed %d: %d calls have failed, and the log says %d\n\t%v", w.seed, len(v.failed), v.loggedFailures, w)
+		return fmt.Errorf("%d calls have failed, and the log says %d", len(v.failed), v.loggedFailures)
 	}
+	return nil
 }
 
 // sumOf adds up all series of an integer metric.
 func sumOf(collected *metricdata.ResourceMetrics, name string) (sum int) {
+	for _, point := range seriesOf(collected, name) {
+		sum += int(point.Value)
+	}
+	return sum
+}
+
+func seriesOf(collected *metricdata.ResourceMetrics, name string) (series []metricdata.DataPoint[int64]) {
 	for _, scope := range collected.ScopeMetrics {
 		for _, m := range scope.Metrics {
 			if m.Name != name {
@@ -127,12 +142,10 @@ func sumOf(collected *metricdata.ResourceMetrics, name string) (sum int) {
 			}
 			counter, _ := m.Data.(metricdata.Sum[int64])
 			gauge, _ := m.Data.(metricdata.Gauge[int64])
-			for _, point := range slices.Concat(counter.DataPoints, gauge.DataPoints) {
-				sum += int(point.Value)
-			}
+			series = slices.Concat(series, counter.DataPoints, gauge.DataPoints)
 		}
 	}
-	return sum
+	return series
 }
 
 // The following methods implement slog.Handler.
@@ -144,6 +157,7 @@ func (v *views) WithGroup(string) slog.Handler                    { return v }
 func (v *views) Handle(_ context.Context, line slog.Record) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	v.recordLoggedCause(line)
 	for field := range line.Attrs {
 		switch field.Key {
 		case "total_failed":
@@ -166,7 +180,7 @@ func TestViewsOfLostCalls(t *testing.T) {
 		if w.fault == lossy {
 			w.writes = 1
 		}
-		if r := run(t, w, ours); r.failed == 0 {
+		if r := runOurs(t, w); r.failed == 0 {
 			t.Errorf("seed %d: no call has failed\n\t%v", w.seed, w)
 		}
 	}

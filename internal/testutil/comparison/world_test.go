@@ -41,6 +41,11 @@ const (
 	noCheck      healthCheck = "no"
 	deepCheck    healthCheck = "deep"    // fails or hangs as calls do, but does not queue behind them
 	shallowCheck healthCheck = "shallow" // passes whenever the server accepts connections
+
+	// Only drawSignals draws these. They are deep checks, except at the first world.badChecks endpoints.
+	wrongCheck    healthCheck = "wrong"    // gets 503 during the fault, whatever calls get
+	slowCheck     healthCheck = "slow"     // takes slowCheckLatency during the fault
+	unusableCheck healthCheck = "unusable" // always gets 401 or UNIMPLEMENTED
 )
 
 // A fault affects only the first endpoint, except for overload.
@@ -57,7 +62,8 @@ const (
 	coldStart   fault = "cold start"  // like refused, and then slow during the warmUp
 	overload    fault = "overload"    // all endpoints together can serve only a part of the calls
 
-	// These are not drawn; see TestViewsOfLostCalls.
+	// Only drawSignals or TestViewsOfLostCalls use these.
+	cut       fault = "cut"       // every response breaks after its headers
 	throttled fault = "throttled" // every request gets 429 or its equivalent
 	lossy     fault = "lossy"     // 7 % of the requests get 503
 
@@ -82,7 +88,13 @@ const (
 )
 
 // isOutage reports whether the endpoint serves nothing during the fault.
-func (f fault) isOutage() bool { return f.refuses() || f == unavailable || f == hang }
+func (f fault) isOutage() bool {
+	switch f {
+	case unavailable, hang, throttled, cut:
+		return true
+	}
+	return f.refuses()
+}
 
 func (f fault) refuses() bool { return f == refused || f == lateStart || f == coldStart }
 
@@ -147,6 +159,11 @@ type world struct {
 	fault                fault
 	before, lasts, after time.Duration // the phases of a run: before, during and after the fault
 	capacity             float64       // the share of the calls that can be served in an overload
+
+	// Only drawSignals sets these.
+	retryAfter time.Duration // the longest pause that a throttled server asks for, or zero
+	badChecks  int           // how many endpoints have a wrong, slow or unusable check
+	leaving    float64       // the share of calls that their callers cancel
 
 	// Only drawFleet sets these.
 	throughput   []float64 // the requests a second that each endpoint can serve
@@ -306,6 +323,15 @@ func (w world) String() string {
 	}
 	if w.maxWait > 0 {
 		fmt.Fprintf(&b, ", MaxWait %v", w.maxWait)
+	}
+	if w.retryAfter > 0 {
+		fmt.Fprintf(&b, "; Retry-After %v", w.retryAfter)
+	}
+	if w.badChecks > 0 {
+		fmt.Fprintf(&b, "; the check is %s at %d of %d", w.check, w.badChecks, len(w.hosts()))
+	}
+	if w.leaving > 0 {
+		fmt.Fprintf(&b, "; %.0f %% leave", 100*w.leaving)
 	}
 	return b.String()
 }
