@@ -118,6 +118,9 @@ func (v *views) checkCauses(w world) error {
 
 // hasUnevenLatency reports whether working endpoints can differ in latency for a long time.
 func (w world) hasUnevenLatency() bool {
+	if slices.ContainsFunc(w.beside, flow.takesLong) {
+		return true
+	}
 	return w.fault == slower || w.fault == overload
 }
 

@@ -1,6 +1,7 @@
 package comparison
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -49,16 +50,27 @@ func startOurs(t *testing.T, w world, reports []*views) (clients []client) {
 		}
 		config.Logger, config.Hooks = slog.New(reports[i]), reports[i].hooks()
 		group := newGroup(t, config)
-		clients = append(clients, reports[i].watch(t, group, p.guarded(t, all, group)))
+		call := withFlowTimeouts(w, p.guarded(t, all, group))
+		clients = append(clients, reports[i].watch(t, group, call))
 	}
 	return clients
+}
+
+// withFlowTimeouts gives slow calls their own AttemptTimeout, as the documentation asks.
+func withFlowTimeouts(w world, call client) client {
+	return func(ctx context.Context, op operation) error {
+		if timeout := w.asFlow(op.flow).timeout; timeout != w.timeout {
+			ctx = retry.WithAttemptTimeout(ctx, timeout)
+		}
+		return call(ctx, op)
+	}
 }
 
 func groupConfig(w world, cluster *gossip.Cluster) failover.Config {
 	s := w.settings
 	config := failover.Config{
 		Cluster: cluster,
-		Queue:   failover.QueueConfig{MaxWait: w.maxWait},
+		Queue:   failover.QueueConfig{MaxWait: w.maxWait, MaxCalls: s.maxCalls},
 		Retry:   retry.Policy{AttemptTimeout: w.timeout, MaxAttempts: s.maxAttempts, BaseDelay: s.baseDelay, MaxDelay: s.maxDelay},
 		Breaker: breaker.Config{
 			ConsecutiveFailures: s.consecutiveFailures, FailureRatio: s.failureRatio,

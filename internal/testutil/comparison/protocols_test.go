@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -27,13 +28,33 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-type operation int
+type action int
 
 const (
-	read  operation = iota
-	write           // must not be repeated once it was sent
+	read  action = iota
+	write        // must not be repeated once it was sent
 	checkHealth
 )
+
+// An operation is what a call asks of the server.
+type operation struct {
+	action action
+	flow   int // see world.asFlow
+}
+
+// flowHeader carries operation.flow in HTTP and gRPC. It is absent for flow 0.
+const flowHeader = "flow"
+
+// received returns the operation of a request as far as a server needs it.
+func received(isCheck bool, flowValues []string) (op operation) {
+	if isCheck {
+		op.action = checkHealth
+	}
+	if len(flowValues) > 0 {
+		op.flow, _ = strconv.Atoi(flowValues[0])
+	}
+	return op
+}
 
 // A client makes a call, with all its attempts.
 type client func(context.Context, operation) error
@@ -67,7 +88,7 @@ func (httpProtocol) healthCheck(*testing.T, servers) failover.HealthCheck {
 func (httpProtocol) serve(t *testing.T, s *server) {
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
-		err := s.handle(r.Context(), r.URL.Path == healthPath)
+		err := s.handle(r.Context(), received(r.URL.Path == healthPath, r.Header.Values(flowHeader)))
 		switch {
 		case errors.Is(err, errThrottled):
 			if pause := s.retryAfter(); pause > 0 {
@@ -80,6 +101,8 @@ func (httpProtocol) serve(t *testing.T, s *server) {
 			panic(http.ErrAbortHandler)
 		case errors.Is(err, errNoCheck):
 			w.WriteHeader(http.StatusUnauthorized)
+		case errors.Is(err, errInternal):
+			w.WriteHeader(http.StatusInternalServerError)
 		case err != nil:
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
@@ -114,7 +137,7 @@ func (httpProtocol) transport(t *testing.T, all servers) *http.Transport {
 
 func (httpProtocol) send(ctx context.Context, transport http.RoundTripper, url string, op operation) error {
 	method, body := http.MethodGet, io.Reader(nil)
-	switch op {
+	switch op.action {
 	case write:
 		method, body = http.MethodPost, strings.NewReader("{}")
 	case checkHealth:
@@ -124,6 +147,9 @@ func (httpProtocol) send(ctx context.Context, transport http.RoundTripper, url s
 	if err != nil {
 		return err
 	}
+	if op.flow > 0 {
+		request.Header.Set(flowHeader, strconv.Itoa(op.flow))
+	}
 	response, err := transport.RoundTrip(request)
 	if err != nil {
 		return err
@@ -132,7 +158,7 @@ func (httpProtocol) send(ctx context.Context, transport http.RoundTripper, url s
 	if response.StatusCode != http.StatusOK {
 		return errors.New(response.Status)
 	}
-	if op == checkHealth {
+	if op.action == checkHealth {
 		return nil // the status decides, as in the library's check
 	}
 	if _, err := io.Copy(io.Discard, response.Body); err != nil {
@@ -158,7 +184,8 @@ func (grpcProtocol) serve(t *testing.T, s *server) {
 		}
 		method, _ := grpc.MethodFromServerStream(stream)
 		isCheck := method == healthpb.Health_Check_FullMethodName
-		if err := s.handle(stream.Context(), isCheck); err != nil {
+		op := received(isCheck, metadata.ValueFromIncomingContext(stream.Context(), flowHeader))
+		if err := s.handle(stream.Context(), op); err != nil {
 			return failStream(s, stream, err)
 		}
 		if isCheck {
@@ -186,6 +213,8 @@ func failStream(s *server, stream grpc.ServerStream, err error) error {
 		return status.Error(codes.Unavailable, err.Error())
 	case errors.Is(err, errNoCheck):
 		return status.Error(codes.Unimplemented, err.Error())
+	case errors.Is(err, errInternal):
+		return status.Error(codes.Internal, err.Error())
 	}
 	return status.FromContextError(err).Err()
 }
@@ -207,11 +236,11 @@ func (p grpcProtocol) plain(t *testing.T, all servers) sender {
 	}
 	return func(ctx context.Context, host string, op operation) error {
 		method := grpcMethod
-		if op == checkHealth {
+		if op.action == checkHealth {
 			method = healthpb.Health_Check_FullMethodName
 		}
 		var reached peer.Peer
-		err := conns[host].Invoke(ctx, method, &emptypb.Empty{}, &emptypb.Empty{}, grpc.Peer(&reached))
+		err := conns[host].Invoke(p.withFlow(ctx, op), method, &emptypb.Empty{}, &emptypb.Empty{}, grpc.Peer(&reached))
 		if err != nil && reached.Addr == nil {
 			return fmt.Errorf("%w: %w", errRefused, err)
 		}
@@ -230,11 +259,18 @@ func (p grpcProtocol) guarded(t *testing.T, all servers, group *failover.Group) 
 	t.Cleanup(func() { conn.Close() })
 	return func(ctx context.Context, op operation) error {
 		mark := failovergrpc.WithResend
-		if op == write {
+		if op.action == write {
 			mark = failovergrpc.WithoutResend
 		}
-		return conn.Invoke(mark(ctx), grpcMethod, &emptypb.Empty{}, &emptypb.Empty{})
+		return conn.Invoke(mark(p.withFlow(ctx, op)), grpcMethod, &emptypb.Empty{}, &emptypb.Empty{})
 	}
+}
+
+func (grpcProtocol) withFlow(ctx context.Context, op operation) context.Context {
+	if op.flow == 0 {
+		return ctx
+	}
+	return metadata.AppendToOutgoingContext(ctx, flowHeader, strconv.Itoa(op.flow))
 }
 
 func (grpcProtocol) options(all servers) []grpc.DialOption {
@@ -248,7 +284,9 @@ func (funcProtocol) url(host string) string { return host }
 
 func (p funcProtocol) healthCheck(t *testing.T, all servers) failover.HealthCheck {
 	send := p.plain(t, all)
-	return failover.HealthCheck{Check: func(ctx context.Context, e failover.Endpoint) error { return send(ctx, e.URL, checkHealth) }}
+	return failover.HealthCheck{Check: func(ctx context.Context, e failover.Endpoint) error {
+		return send(ctx, e.URL, operation{action: checkHealth})
+	}}
 }
 
 func (funcProtocol) serve(*testing.T, *server) {}
@@ -266,7 +304,7 @@ func (funcProtocol) plain(_ *testing.T, all servers) sender {
 			ctx, cancel = context.WithDeadlineCause(ctx, crash, errReset)
 			defer cancel()
 		}
-		err = s.handle(ctx, op == checkHealth)
+		err = s.handle(ctx, op)
 		if err != nil && errors.Is(context.Cause(ctx), errReset) {
 			return errReset
 		}
@@ -304,5 +342,5 @@ func mayRepeat(op operation, err error) bool {
 	if errors.Is(err, errCut) {
 		return false // the caller already has a part of the response
 	}
-	return op == read || errors.Is(err, errRefused)
+	return op.action == read || errors.Is(err, errRefused)
 }

@@ -1,6 +1,7 @@
 package comparison
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"sync"
@@ -85,30 +86,55 @@ func runSimple(t *testing.T, w world) (best result) {
 }
 
 // drive makes the calls of a world, which are the same for every fleet. The result omits the calls
-// of callers that mean to leave, even if they end before that.
+// of broken flows, and those of callers that mean to leave, even if they end before that.
 func drive(w world, clients []client) result {
 	var (
-		mu       sync.Mutex
-		inFlight sync.WaitGroup
+		mu    sync.Mutex
+		flows sync.WaitGroup
 	)
 	r := result{failedAt: map[int]int{}}
-	departures := stream(w.seed, "departures")
-	random, faultBegins := stream(w.seed, "calls"), time.Now().Add(w.before)
-	pool := make(chan struct{}, int(math.Ceil(w.rate*w.median.Seconds())))
-	ownWork := seconds(float64(cap(pool))/w.rate) - w.median // what a worker does between two calls
+	for n := range len(w.beside) + 1 {
+		record := func(began, ended time.Duration, err error) {
+			if w.flowFault(n) != none {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			r.record(w, began, ended, err)
+		}
+		flows.Go(func() { driveFlow(w.asFlow(n), clients, record) })
+	}
+	flows.Wait()
+	return r
+}
+
+// driveFlow makes the calls of one flow, and records those whose callers stay.
+func driveFlow(w world, clients []client, record func(began, ended time.Duration, err error)) {
+	var inFlight sync.WaitGroup
+	random, departures := stream(w.seed, "calls"), stream(w.seed, "departures")
+	faultBegins := time.Now().Add(w.before)
+	interval := cmp.Or(w.batchEvery, batchInterval)
+	parallel := cmp.Or(w.parallel, w.calls())
+	var ownWork time.Duration // what a worker does between two calls
+	if w.traffic == workers {
+		parallel = int(math.Ceil(w.rate * w.median.Seconds()))
+		ownWork = seconds(float64(parallel)/w.rate) - w.median
+	}
+	pool := make(chan struct{}, parallel)
 	time.Sleep(seconds(random.Float64()))
 	for n := range w.calls() {
-		switch {
-		case w.traffic == steady:
+		switch w.traffic {
+		case steady:
 			time.Sleep(seconds(random.ExpFloat64() / w.rateAt(time.Since(faultBegins))))
-		case w.traffic == workers:
-			pool <- struct{}{}
-		case n > 0 && n%int(w.rate*batchInterval.Seconds()) == 0:
-			time.Sleep(batchInterval)
+		case batches:
+			if n > 0 && n%int(w.rate*interval.Seconds()) == 0 {
+				time.Sleep(interval)
+			}
 		}
-		call, op := oneOf(random, clients...), read
+		pool <- struct{}{}
+		call, op := oneOf(random, clients...), operation{action: read, flow: w.flow}
 		if random.Float64() < w.writes {
-			op = write
+			op.action = write
 		}
 		leaveAfter := w.leaveAfter(departures)
 		inFlight.Go(func() {
@@ -120,16 +146,11 @@ func drive(w world, clients []client) result {
 			began := time.Since(faultBegins)
 			err := call(ctx, op)
 			if leaveAfter == 0 {
-				mu.Lock()
-				r.record(w, began, time.Since(faultBegins), err)
-				mu.Unlock()
+				record(began, time.Since(faultBegins), err)
 			}
-			if w.traffic == workers {
-				time.Sleep(ownWork)
-				<-pool
-			}
+			time.Sleep(ownWork)
+			<-pool
 		})
 	}
 	inFlight.Wait()
-	return r
 }

@@ -25,6 +25,7 @@ const (
 var (
 	errUnavailable = errors.New("service unavailable")
 	errThrottled   = errors.New("too many requests")
+	errInternal    = errors.New("internal error")
 	errCut         = errors.New("the response broke after its headers")
 	errNoCheck     = errors.New("the health check is not available to this client")
 	errRefused     = &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
@@ -91,6 +92,15 @@ func (s *server) faultAt(now time.Time) fault {
 	return s.fault
 }
 
+// faultFor returns the fault that a request meets now: that of its flow, or else that of the server.
+func (s *server) faultFor(op operation) fault {
+	f := s.world.flowFault(op.flow)
+	if f != none && s.world.inFault(time.Since(s.begins)) {
+		return f
+	}
+	return s.faultAt(time.Now())
+}
+
 // nextCrash returns when the server will next break its connections, or false if it will not.
 func (s *server) nextCrash() (time.Time, bool) {
 	since := time.Since(s.begins)
@@ -111,31 +121,31 @@ func (s *server) connect() error {
 }
 
 // handle serves a request. The protocol turns its error into a response.
-func (s *server) handle(ctx context.Context, isCheck bool) error {
+func (s *server) handle(ctx context.Context, op operation) error {
 	if s.faultAt(time.Now()) != none {
 		s.inFault.Add(1)
 	}
-	if isCheck {
+	if op.action == checkHealth {
 		return s.handleCheck(ctx)
 	}
-	if err := s.injectFault(ctx); err != nil {
+	if err := s.injectFault(ctx, s.faultFor(op)); err != nil {
 		return err
 	}
 	if err := sleep(ctx, s.distance+s.joinBacklog()); err != nil {
 		return err
 	}
 	if s.shouldShed() {
-		return s.shed()
+		return s.shed(op)
 	}
 	switch s.world.discipline {
 	case works, sheds, shedsAtCost:
 		select {
-		case <-s.enqueue(1):
+		case <-s.enqueue(op, 1):
 		case <-ctx.Done():
 		}
 		return ctx.Err()
 	default:
-		return s.serveUnlessAbandoned(ctx)
+		return s.serveUnlessAbandoned(ctx, op)
 	}
 }
 
@@ -154,7 +164,7 @@ func (s *server) handleCheck(ctx context.Context) error {
 	case s.check == slowCheck && inFault:
 		latency = slowCheckLatency
 	}
-	if err := s.injectFault(ctx); err != nil {
+	if err := s.injectFault(ctx, s.faultAt(time.Now())); err != nil {
 		return err
 	}
 	return sleep(ctx, latency)
@@ -177,9 +187,9 @@ func (s *server) shouldShed() bool {
 	return s.queued > max(2, float64(w.handlers)*shedAfter.Seconds()/w.median.Seconds())
 }
 
-func (s *server) shed() error {
+func (s *server) shed(op operation) error {
 	if s.world.discipline == shedsAtCost {
-		s.enqueue(rejectionCost)
+		s.enqueue(op, rejectionCost)
 	}
 	time.Sleep(roundTrip)
 	return errUnavailable
@@ -187,13 +197,13 @@ func (s *server) shed() error {
 
 // enqueue gives the handlers a share of a request's work, which no caller can cancel. The channel
 // is closed when the work is done.
-func (s *server) enqueue(share float64) <-chan struct{} {
+func (s *server) enqueue(op operation, share float64) <-chan struct{} {
 	done := make(chan struct{})
 	s.addQueued(share)
 	go func() {
 		s.handlers <- struct{}{}
 		s.addQueued(-share)
-		time.Sleep(s.work(share))
+		time.Sleep(s.work(op, share))
 		<-s.handlers
 		close(done)
 	}()
@@ -206,22 +216,22 @@ func (s *server) addQueued(requests float64) {
 	s.queued += requests
 }
 
-func (s *server) serveUnlessAbandoned(ctx context.Context) error {
+func (s *server) serveUnlessAbandoned(ctx context.Context, op operation) error {
 	select {
 	case s.handlers <- struct{}{}:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	work := s.work(1)
+	work := s.work(op, 1)
 	time.AfterFunc(work, func() { <-s.handlers }) // the handler stays busy if the caller leaves
 	return sleep(ctx, work)
 }
 
-func (s *server) injectFault(ctx context.Context) error {
+func (s *server) injectFault(ctx context.Context, f fault) error {
 	s.mu.Lock()
 	luck := s.random.Float64()
 	s.mu.Unlock()
-	switch f := s.faultAt(time.Now()); {
+	switch {
 	case f == delayed:
 		return sleep(ctx, networkDelay)
 	case f == hang, f == dropped && luck < 0.3:
@@ -230,9 +240,12 @@ func (s *server) injectFault(ctx context.Context) error {
 	case f == throttled:
 		time.Sleep(roundTrip)
 		return errThrottled
+	case f == internalError:
+		time.Sleep(roundTrip)
+		return errInternal
 	case f == cut:
 		return cmp.Or(sleep(ctx, roundTrip), errCut)
-	case f == unavailable, f == flaky && luck < 0.2, f == lossy && luck < 0.07:
+	case f == unavailable, f == flaky && luck < 0.2, f == lossy && luck < 0.07, f == mostlyFailing && luck < 0.8:
 		time.Sleep(roundTrip)
 		return errUnavailable
 	}
@@ -240,7 +253,7 @@ func (s *server) injectFault(ctx context.Context) error {
 }
 
 // work draws the time for which a share of a request's work occupies a handler.
-func (s *server) work(share float64) time.Duration {
+func (s *server) work(op operation, share float64) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	factor := 1.0
@@ -252,10 +265,14 @@ func (s *server) work(share float64) time.Duration {
 		factor = 2
 	case s.faultAt(time.Now()) == stall:
 		pause = time.Until(s.ends)
+	case s.faultAt(time.Now()) == pauses:
+		pause = max(pauseLength-time.Since(s.begins)%pausePeriod, 0)
+	case s.faultFor(op) == expensive:
+		return seconds(share * s.world.expensiveWork().Seconds())
 	case s.fault == coldStart && 0 <= uptime && uptime < warmUp:
 		factor = 4 - 3*uptime.Seconds()/warmUp.Seconds()
 	}
-	return pause + seconds(share*factor*s.world.latency(s.random).Seconds())
+	return pause + seconds(share*factor*s.world.asFlow(op.flow).latency(s.random).Seconds())
 }
 
 // joinBacklog returns how long a request waits at the bottleneck of an overloaded server. That is

@@ -11,6 +11,20 @@ import (
 	"github.com/sony/gobreaker/v2"
 )
 
+// A rival is the variant of the simple client with which the library is compared.
+type rival int
+
+const (
+	simpleClient rival = iota
+	plainCalls         // one attempt, with the same timeouts
+	patientCalls       // one attempt, which only the deadline ends
+	plainRetries       // attempts until the deadline, without a breaker
+)
+
+var rivalNames = [...]string{"the simple client", "plain calls", "plain calls without an attempt timeout", "plain retries"}
+
+func (r rival) String() string { return rivalNames[r] }
+
 // A tuning has the choices of the simple client that a world's settings leave open.
 type tuning struct {
 	breakers     bool
@@ -20,6 +34,9 @@ type tuning struct {
 
 // tunings returns the reasonable tunings for a world. The one that loses the fewest calls counts.
 func tunings(w world) []tuning {
+	if w.rival != simpleClient {
+		return []tuning{{retries: w.rival == plainRetries}}
+	}
 	// A breaker at an only endpoint usually just prolongs an outage, so it is left out unless the
 	// program asks for one.
 	usual := tuning{breakers: w.topology != single || w.settings.configuresBreaker(), retries: true}
@@ -43,6 +60,13 @@ func (tune tuning) fleet(t *testing.T, w world) (clients []client) {
 	all := startServers(t, w)
 	if tune.ignoresCheck {
 		w.check = noCheck
+	}
+	switch w.rival {
+	case patientCalls:
+		w.timeout = 0
+	case plainRetries:
+		w.settings = settings{baseDelay: 100 * time.Millisecond, maxDelay: time.Second}
+		w.maxWait = w.deadline
 	}
 	for range w.replicas {
 		c := &simple{world: w, tuning: tune, hosts: w.hosts(), send: protocols[w.entry].plain(t, all)}
@@ -107,7 +131,8 @@ func (c *simple) call(ctx context.Context, op operation) (err error) {
 }
 
 func (c *simple) attempt(ctx context.Context, host string, op operation) error {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.world.timeout, c.world.deadline))
+	callers := c.world.asFlow(op.flow)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(callers.timeout, callers.deadline))
 	defer cancel()
 	err := c.send(ctx, host, op)
 	if err != nil && hasLeft(ctx) {
@@ -122,7 +147,7 @@ func (c *simple) watch(ctx context.Context, at int) {
 	failedBefore := false
 	for tick := time.Tick(500 * time.Millisecond); ctx.Err() == nil; <-tick {
 		ctx, cancel := context.WithTimeout(ctx, 700*time.Millisecond)
-		failed := c.send(ctx, c.hosts[at], checkHealth) != nil
+		failed := c.send(ctx, c.hosts[at], operation{action: checkHealth}) != nil
 		cancel()
 		if failed == failedBefore {
 			c.down[at].Store(failed)

@@ -75,6 +75,14 @@ const (
 	blips     fault = "blips"         // like unavailable, for a blipLength in each blipPeriod
 	delayed   fault = "delayed"       // the network adds networkDelay, whatever the load
 	dropped   fault = "dropped"       // 30 % of the requests get no response, whatever the load
+
+	// Only flows have these.
+	internalError fault = "internal error" // every request gets 500 or its equivalent
+	expensive     fault = "expensive"      // every request occupies a handler beyond the deadline
+
+	// Only TestOthers uses these.
+	mostlyFailing fault = "mostly failing" // 80 % of the requests get 503
+	pauses        fault = "pauses"         // like stall, for a pauseLength in each pausePeriod
 )
 
 // A discipline is what a server does with requests that find no free handler.
@@ -108,6 +116,8 @@ const (
 	flapPeriod   = 6 * time.Second
 	blipPeriod   = 3300 * time.Millisecond
 	blipLength   = 700 * time.Millisecond
+	pausePeriod  = 5 * time.Second
+	pauseLength  = 1500 * time.Millisecond
 	networkDelay = 550 * time.Millisecond
 )
 
@@ -120,6 +130,7 @@ type settings struct {
 	failureRatio        float64
 	minRequests         int
 	openTimeout         time.Duration
+	maxCalls            int
 }
 
 var (
@@ -165,7 +176,14 @@ type world struct {
 	badChecks  int           // how many endpoints have a wrong, slow or unusable check
 	leaving    float64       // the share of calls that their callers cancel
 
-	// Only drawFleet sets these.
+	// Only TestMixedTraffic and TestOthers set these.
+	rival      rival
+	beside     []flow
+	flow       int           // of the callers; see asFlow
+	batchEvery time.Duration // replaces batchInterval, unless it is zero
+	parallel   int           // how many calls of a batch run at once, or zero for all
+
+	// Only drawFleet and TestOthers set these.
 	throughput   []float64 // the requests a second that each endpoint can serve
 	discipline   discipline
 	uneven       bool // the n-th replica gets a share of the calls of about 1/n times that of the first
@@ -292,7 +310,7 @@ func (w world) hosts() []string {
 
 // kinds returns the rows of the summary in which the world counts.
 func (w world) kinds() []string {
-	return []string{
+	kinds := []string{
 		"entry: " + string(w.entry),
 		"topology: " + string(w.topology),
 		"fault: " + string(w.fault),
@@ -305,6 +323,10 @@ func (w world) kinds() []string {
 		fmt.Sprint("AttemptTimeout: ", w.timeout > 0),
 		fmt.Sprint("rate: up to ", max(10, math.Pow(10, math.Ceil(math.Log10(w.rate))))),
 	}
+	for _, f := range w.beside {
+		kinds = append(kinds, fmt.Sprintf("beside: %s, fault: %s", f.name, f.fault))
+	}
+	return kinds
 }
 
 func (w world) String() string {
@@ -332,6 +354,9 @@ func (w world) String() string {
 	}
 	if w.leaving > 0 {
 		fmt.Fprintf(&b, "; %.0f %% leave", 100*w.leaving)
+	}
+	for _, f := range w.beside {
+		fmt.Fprintf(&b, "; beside %v", f)
 	}
 	return b.String()
 }
