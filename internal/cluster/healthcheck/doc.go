@@ -9,6 +9,7 @@
 //  2. A checker's status of an endpoint changes after two equal results in a row.
 //  3. A checker follows its own status. Any other member follows two of the three checkers, and
 //     keeps its last decision while no two agree.
+//  4. Each member checks an endpoint on its own machine, and exchanges no reports about it.
 //
 // Choosing the checkers from the member list alone was rejected: the list does not say which pods a
 // member knows, whether it can run the check, or whether its reports arrive. Rule 1 covers subsets,

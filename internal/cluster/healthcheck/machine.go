@@ -26,6 +26,9 @@ var (
 	// ErrCannotRun is the result of a check that says nothing about the endpoint. The member then
 	// leaves the endpoint to other checkers.
 	ErrCannotRun = errors.New("the health check cannot run")
+	// ErrRejected marks a result that objects to the check itself, such as status 401. It is a
+	// failure unless it is also ErrCannotRun.
+	ErrRejected = errors.New("the check is not accepted")
 	// ErrTimeout is the result of a check that has not returned in time.
 	ErrTimeout = errors.New("the check has not returned within its timeout")
 )
@@ -33,6 +36,7 @@ var (
 // Input is what a Machine needs to know for a step. All of it may change at any time.
 type Input struct {
 	Endpoints         []Key
+	Local             []Key // those of the Endpoints that are a different server for each member
 	Interval, Timeout time.Duration
 	Ranking           Ranking
 }
@@ -66,6 +70,7 @@ type Machine struct {
 
 type endpoint struct {
 	key       Key
+	local     bool          // see Input.Local
 	votes     []vote        // of the other checkers, highest rank first
 	coveredAt time.Duration // when it was added, or last had enough checkers of a higher rank
 	failing   bool          // the decision in force
@@ -81,6 +86,7 @@ type endpoint struct {
 type findings struct {
 	checking     bool
 	unable       bool // the last result was ErrCannotRun
+	unsent       bool // it has not reached the server either
 	status, last Status
 	err          error // of the last failure
 }
@@ -105,7 +111,7 @@ func (m *Machine) Step(now time.Duration, in Input) Output {
 		if m.elect(now, e); e.own.checking {
 			m.schedule(now, e, in, &out)
 		}
-		if e.own.checking && !e.own.unable {
+		if e.own.checking && !e.own.unable && !e.local {
 			rows = append(rows, Row{key, e.own.status})
 		}
 		if e.decide(); e.failing {
@@ -125,7 +131,7 @@ func (m *Machine) setEndpoints(now time.Duration, in Input) {
 	}
 	for _, key := range in.Endpoints {
 		if m.endpoints[key] == nil {
-			m.endpoints[key] = &endpoint{key: key, coveredAt: now, began: now - in.Interval}
+			m.endpoints[key] = &endpoint{key: key, local: slices.Contains(in.Local, key), coveredAt: now, began: now - in.Interval}
 		}
 	}
 	maps.DeleteFunc(m.endpoints, func(key Key, e *endpoint) bool {
@@ -144,7 +150,7 @@ func (m *Machine) elect(now time.Duration, e *endpoint) {
 	switch {
 	case len(e.votes) == checkers && r.Peers[e.votes[checkers-1].from] < r.Self:
 		e.coveredAt, e.own = now, findings{}
-	case now-e.coveredAt >= wait:
+	case e.local || now-e.coveredAt >= wait:
 		e.own.checking = true
 	}
 }
@@ -152,6 +158,9 @@ func (m *Machine) elect(now time.Duration, e *endpoint) {
 // schedule starts a check or times it out. An endpoint never has two at a time, so a function that
 // ignores its context cannot pile up goroutines: it fails again and again until it returns.
 func (m *Machine) schedule(now time.Duration, e *endpoint, in Input, out *Output) {
+	if e.own.unsent {
+		in.Interval = min(in.Interval, Tick) // The interval limits the load on the server, which had none.
+	}
 	switch {
 	case !e.running && now-e.began >= in.Interval:
 		e.running, e.overdue, e.began, e.deadline = true, false, now, now+in.Timeout
@@ -180,7 +189,8 @@ func (m *Machine) record(e *endpoint, err error) {
 	m.results = append(m.results, Result{e.key, err})
 	if errors.Is(err, ErrCannotRun) {
 		// No result of its own will end the last decision, so only the votes can uphold it.
-		e.own, e.failing = findings{checking: true, unable: true}, false
+		e.own = findings{checking: true, unable: true, unsent: !errors.Is(err, ErrRejected)}
+		e.failing = false
 		return
 	}
 	result := Passing
@@ -190,7 +200,8 @@ func (m *Machine) record(e *endpoint, err error) {
 	if result == e.own.last {
 		e.own.status = result
 	}
-	e.own.last, e.own.unable = result, false
+	e.own.last = result
+	e.own.unable, e.own.unsent = false, false
 }
 
 // decide applies rule 3.
@@ -227,7 +238,7 @@ func (m *Machine) Deliver(now time.Duration, r *Report) {
 	rank, isPeer := m.ranking.Peers[r.From]
 	for _, row := range r.Rows {
 		e := m.endpoints[row.Endpoint]
-		if e == nil || !isPeer {
+		if e == nil || e.local || !isPeer {
 			continue
 		}
 		if row.Status > Failing {

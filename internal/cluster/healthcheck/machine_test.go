@@ -123,7 +123,7 @@ func TestOthersTakeOver(t *testing.T) {
 	f := newFleet(100)
 	f.err = errDown
 	f.run(2 * time.Second)
-	f.members[0].dead, f.members[1].dead, f.members[2].err = true, true, ErrCannotRun
+	f.members[0].dead, f.members[1].dead, f.members[2].err = true, true, errors.Join(ErrCannotRun, ErrRejected)
 	for range 20 {
 		if f.run(interval); f.checks[0] > 2*checkers || len(f.members[99].out.Failing) == 0 {
 			t.Fatalf("at %v: %d checks in an interval, and %v fail", f.now, f.checks[0], f.members[99].out.Failing)
@@ -177,4 +177,28 @@ func TestLostReportsAddFewChecks(t *testing.T) {
 	f.err = errDown
 	f.run(2 * interval)
 	f.wantFailing(t, 100)
+}
+
+func TestEachMemberChecksItsLocalEndpoint(t *testing.T) {
+	f := newFleet(8)
+	for _, m := range f.members[:3] { // These report, as earlier releases do.
+		m.err = errDown
+	}
+	for _, m := range f.members[3:] {
+		m.in.Local = m.in.Endpoints
+	}
+	f.members[7].err = errDown
+	f.run(time.Second)
+	f.wantFailing(t, 4)
+}
+
+func TestOnlyASentCheckUsesUpTheInterval(t *testing.T) {
+	for want, err := range map[int]error{10: ErrCannotRun, 2: errors.Join(ErrCannotRun, ErrRejected)} {
+		f := newFleet(1)
+		f.err = err
+		f.run(time.Second)
+		if f.checks[0] != want {
+			t.Errorf("%v: %d checks, want %d", err, f.checks[0], want)
+		}
+	}
 }
