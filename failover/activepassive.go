@@ -37,6 +37,8 @@ type ActivePassive struct {
 	// entry that is a DNS name is healthy if one of three of its servers is.
 	//
 	// Without it, the fleet fails over to the next entry untested, and never fails back by itself.
+	// The same holds while it fails at all entries although they work, unless OneWay or
+	// CheckStandbysOnly is set, or it returns ErrStandby.
 	//
 	// The fields that are set in Config.HealthCheck replace this one and the next two.
 	HealthCheck func(ctx context.Context, e Endpoint) error

@@ -27,12 +27,15 @@ const (
 	Passing         // the endpoint is eligible
 	Standby         // it fails because it follows another endpoint, so it is no longer deposed
 	Untested        // the check could not run
+	Rejected        // it fails because the server objects to the check itself
 )
 
 // checkState is the result of the health checks of one endpoint.
 type checkState struct {
 	passing     bool
 	standby     bool   // the last result was Standby
+	rejected    bool   // the last result was Rejected
+	conclusive  bool   // since it last passed, it has been Standby, or has kept failing while another entry passed
 	failures    uint64 // in a row
 	served      bool   // a call has succeeded between two of them
 	since, last time.Duration
@@ -65,19 +68,40 @@ func (m *Machine) ToCheck(now, interval time.Duration) (entries []Entry, _ time.
 	if m.shouldCheck(now) {
 		entries = m.entries
 	}
-	if c := m.checks[m.ids[m.active]]; !m.joined && m.first && m.view.Called {
+	switch {
+	case !m.joined && m.first && m.view.Called:
 		interval = min(interval, Tick)
-	} else if c.known() && c.last < m.doubted && c.failures < minFailures-1 {
+	case m.comeback.pending:
+		interval = min(interval, urgentInterval, max(m.config.Grace/4, Tick))
+	case m.pollNeedsCheck(now):
 		interval = min(interval, urgentInterval, max(m.config.Grace, Tick))
 	}
 	return entries, interval
 }
 
+// pollNeedsCheck reports whether a poll has lacked a newer result than this member has.
+func (m *Machine) pollNeedsCheck(now time.Duration) bool {
+	for i, id := range m.ids {
+		c := m.checks[id]
+		if !c.known() || c.last >= m.doubted {
+			continue
+		}
+		if i == m.active && c.failures < minFailures-1 {
+			return true
+		}
+		if m.passIsPremature(now, i) {
+			return true
+		}
+	}
+	return false
+}
+
 // Checked records the result of a health check.
 func (m *Machine) Checked(now time.Duration, e Entry, h Health) {
+	failed := h == Failing || h == Rejected
 	switch i := slices.Index(m.entries, e); {
 	case i < 0 || !m.shouldCheck(now):
-	case h == Failing && i == m.active && m.config.CheckStandbysOnly:
+	case failed && i == m.active && m.config.CheckStandbysOnly:
 		delete(m.checks, m.ids[i])
 	case h != Untested:
 		m.recordCheck(now, i, h)
@@ -90,6 +114,7 @@ func (m *Machine) Checked(now time.Duration, e Entry, h Health) {
 }
 
 func (m *Machine) recordCheck(now time.Duration, i int, h Health) {
+	m.trackComeback(now, i, h)
 	c := m.checks[m.ids[i]]
 	if passed := h == Passing; !c.known() || c.passing != passed {
 		if c.failures > 0 && c.failures < persistentChecks {
@@ -101,14 +126,17 @@ func (m *Machine) recordCheck(now time.Duration, i int, h Health) {
 		c.failures++
 	}
 	c.standby = h == Standby
+	c.rejected = h == Rejected
+	c.conclusive = c.standby || c.conclusive && !c.passing
 	c.served = !c.passing && i == m.active && m.evidence.succeeded && m.evidence.lastSuccess > c.since+lateSuccess
 	m.checks[m.ids[i]] = c
+	m.judgeCheck(h)
 	switch r := &m.evidence.streak; {
 	case h == Standby && m.deposed(i):
 		m.choice.Deposed, m.poll = m.without(m.choice.Deposed, i), nil
 		m.revise(now)
 	case i != m.active:
-	case !c.passing:
+	case !c.passing && !m.checkIsBroken():
 		m.evidence.add(now, failureWeight)
 	case r.calls == 0: // a check may pass although calls fail
 		*r, m.blocked = streak{}, ""
@@ -122,9 +150,13 @@ func (m *Machine) dropStaleChecks(now time.Duration) {
 			delete(m.checks, id)
 		}
 	}
+	if len(m.checks) == 0 {
+		m.comeback = comeback{}
+		m.checkRefuted = false
+	}
 }
 
 // keepsFailingCheck reports whether the active endpoint does so at this member.
 func (m *Machine) keepsFailingCheck() bool {
-	return m.checks[m.ids[m.active]].persistent(m.config.Grace)
+	return m.checks[m.ids[m.active]].persistent(m.config.Grace) && !m.checkIsBroken()
 }

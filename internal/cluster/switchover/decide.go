@@ -131,6 +131,15 @@ func (m *Machine) failOver(now time.Duration, p *poll) {
 	if p.succeededAfter(m.evidence.carriedSince) {
 		m.evidence.carried = 0 // A peer's success ends a chronic failure too.
 	}
+	if !f.passes {
+		m.refuteCheck(f.lastSuccess) // A checker may make no calls itself.
+	}
+	if m.firstEntry(func(i int) bool { return m.excused(p, i) }) >= 0 { // Only calls count (rule 7).
+		f.ineligible = false
+		if f.calls == 0 {
+			return
+		}
+	}
 	demoted := f.ineligible && f.failsServed
 	if f.ineligible && !demoted { // the checkers' own network paths may be broken
 		slices.Sort(f.served)
@@ -180,7 +189,7 @@ func (m *Machine) down(now time.Duration, f *findings) bool {
 		if own.weight >= m.evidence.significant(1) && (alone || f.worked) {
 			m.blocked = model.BlockedByOwnPath
 		}
-	case !m.enoughFailed(f):
+	case !m.enoughFailed(now, f):
 	case alone && len(m.peers) > 0 && (f.worked || now-own.first < longGrace):
 		m.blocked = model.BlockedUnconfirmed
 	default:
@@ -209,9 +218,13 @@ func (m *Machine) needsOwnCheck(f *findings) bool {
 }
 
 // enoughFailed reports whether the failures are more than chance or a few bad calls would explain.
-func (m *Machine) enoughFailed(f *findings) bool {
+func (m *Machine) enoughFailed(now time.Duration, f *findings) bool {
 	lasted := f.lastFailure - m.evidence.streak.first
+	passingSince := now - f.passingFor
+	recovered := f.passes && passingSince > m.evidence.streak.first
 	switch {
+	case recovered && f.lastFailure-passingSince < longGrace:
+		return false // The failures belong to an outage that is over.
 	case m.evidence.chronic():
 		return true
 	case f.passes && (f.calls < manyCalls || lasted < longGrace):
@@ -237,8 +250,14 @@ func (m *Machine) standby(now time.Duration, p *poll, f *findings) int {
 	}
 	for k := range m.ids {
 		i := (m.active + k) % len(m.ids)
+		if !m.available(i) || held(i) {
+			continue
+		}
+		if m.excused(p, i) {
+			return i
+		}
 		untestable := !m.view.Checks || m.checks[m.ids[i]].untested > 0
-		if untestable && m.available(i) && m.votes(p, i, fails) == 0 && !held(i) {
+		if untestable && m.votes(p, i, fails) == 0 {
 			return i
 		}
 	}

@@ -26,6 +26,11 @@
 //     the ports differ.
 //  5. A member makes no call before it knows the Choice, or that there is none. The Choice of a
 //     minority is vetoed by as many members whose endpoint works.
+//  6. An outage of all endpoints is no evidence against the active one. Another one must pass its
+//     check while the active one fails, and after a common outage the grace period begins again.
+//  7. A check that fails everywhere is disregarded if the servers reject it, or calls succeed
+//     meanwhile. That does not apply with Config.OneWay, or to an endpoint that the check has told
+//     apart from the others.
 //
 // A failback needs two of the three members that run the health checks to agree.
 //

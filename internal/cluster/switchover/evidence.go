@@ -133,17 +133,33 @@ func (m *Machine) report(now time.Duration) Report {
 	if e.streak.current(now) || e.chronic() {
 		r.Failures, r.Calls, r.FailureAge = e.streak.weight, e.streak.calls, max(now-e.streak.last, 0)
 	}
-	for i, id := range m.ids {
-		if c := m.checks[id]; c.known() {
-			check := Check{Endpoint: id.Name, Server: id.Server, Passing: c.passing, Preferred: i < m.active}
-			if c.passing {
-				check.PassingFor = c.last - c.since
-			} else {
-				check.Failures, check.Persistent = c.failures, c.persistent(m.config.Grace)
-				check.Served = i == m.active && c.served
-			}
-			r.Checks = append(r.Checks, check)
-		}
-	}
+	r.Checks = m.reportChecks(now)
 	return r
+}
+
+// reportChecks returns this member's results without the premature passes. It also leaves out the
+// passes that rank below such a one, so that the fleet does not skip an entry for a faster check.
+func (m *Machine) reportChecks(now time.Duration) (checks []Check) {
+	premature := false
+	for i, id := range m.ids {
+		c := m.checks[id]
+		premature = premature || m.passIsPremature(now, i)
+		check := Check{Endpoint: id.Name, Server: id.Server, Passing: c.passing, Preferred: i < m.active, Failures: c.failures}
+		switch {
+		case !c.known():
+			continue
+		case c.passing && premature && i != m.active:
+			continue
+		case c.passing:
+			check.PassingFor = c.last - c.since
+		case i == m.active:
+			check.Persistent = m.keepsFailingCheck()
+			check.Served = c.served
+		default:
+			check.Persistent = c.persistent(m.config.Grace)
+			check.Served = m.failureIsMeaningless(i)
+		}
+		checks = append(checks, check)
+	}
+	return checks
 }

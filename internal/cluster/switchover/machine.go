@@ -83,6 +83,8 @@ type Machine struct {
 
 	evidence     evidence
 	checks       map[ID]checkState
+	comeback     comeback
+	checkRefuted bool          // calls have succeeded while the check failed at all entries, as it still does
 	doubted      time.Duration // when a poll last needed a check of the active endpoint
 	recheckUntil time.Duration
 	poll         *poll
@@ -138,6 +140,7 @@ func (m *Machine) selectActive(was ID) {
 	}
 	if m.ids[m.active] != was {
 		m.evidence, m.blocked, m.poll, m.recheckUntil = evidence{}, "", nil, 0
+		m.comeback = comeback{}
 	}
 }
 

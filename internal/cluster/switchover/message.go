@@ -116,7 +116,11 @@ type Check struct {
 	Server     uint32 // see ID
 	Failures   uint64 // in a row
 	Persistent bool   // they outweigh calls that succeed
-	Served     bool   // a call of the member has succeeded there between two of them
+
+	// Served says that the failures do not show an outage. At the active endpoint, a call of the
+	// member has succeeded between two of them. At any other, the member finds the check broken;
+	// releases up to 33f80cc8 neither set nor read it there.
+	Served bool
 }
 
 // Send is a message that is to be sent.

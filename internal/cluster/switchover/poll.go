@@ -94,15 +94,17 @@ type findings struct {
 	calls       uint64        // different calls among them
 	witnesses   int           // members that have only failures
 	lastFailure time.Duration // the latest failure of any witness
+	lastSuccess time.Duration // the latest success of any member; 0 if there is none
 	succeeds    bool          // a member has had a success since this member's first failure
 	worked      bool          // a member without failures has had a success within idleAfter
 	served      []string      // the peers with a success within freshSuccess
 
-	failedChecks uint64 // in a row, summed over the members
-	passes       bool   // the check passes at some member
-	reachable    bool   // it does so at a member without failures
-	ineligible   bool   // it keeps failing at some member, and passes at none
-	failsServed  bool   // it fails at a member whose calls succeed, so no network path is the cause
+	failedChecks uint64        // in a row, summed over the members
+	passes       bool          // the check passes at some member
+	passingFor   time.Duration // the longest time for which it has done so
+	reachable    bool          // it does so at a member without failures
+	ineligible   bool          // it keeps failing at some member, and passes at none
+	failsServed  bool          // it fails at a member whose calls succeed, so no network path is the cause
 }
 
 func (m *Machine) findings(now time.Duration, p *poll) (f findings) {
@@ -112,6 +114,9 @@ func (m *Machine) findings(now time.Duration, p *poll) (f findings) {
 			f.lastFailure = max(f.lastFailure, r.at-r.FailureAge)
 		}
 		success := r.at - r.SuccessAge
+		if r.Succeeded {
+			f.lastSuccess = max(f.lastSuccess, success)
+		}
 		served := r.Succeeded && now-success < freshSuccess
 		if served && r.from != m.config.Self {
 			f.served = append(f.served, r.from)
@@ -131,6 +136,7 @@ func (f *findings) addCheck(c *Check, r *Report) {
 	case c == nil:
 	case c.Passing:
 		f.passes, f.reachable = true, f.reachable || r.Failures == 0
+		f.passingFor = max(f.passingFor, c.PassingFor)
 	default:
 		f.failedChecks += max(c.Failures, 1)
 		f.ineligible, f.failsServed = f.ineligible || c.Persistent, f.failsServed || c.Served

@@ -89,6 +89,9 @@ func (m *Machine) initialEntry(now time.Duration) (entry int, known bool) {
 	if !m.view.Checks || m.config.CheckStandbysOnly {
 		return 0, true
 	}
+	if m.comeback.pending && now-m.firstAt < MaxStart {
+		return 0, false
+	}
 	for i, id := range m.ids {
 		c := m.checks[id]
 		if c.passing || c.untested >= startChecks {
