@@ -5,11 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
-	"github.com/murmuration-go/murmuration/failover/internal/startup"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck/checklink"
@@ -24,8 +25,8 @@ import (
 // never closes a breaker. An active/passive group uses the results as ActivePassive describes,
 // and takes the default times from there.
 //
-// In a Cluster, three replicas check each endpoint, and the others follow two of them. A group with
-// a check runs a goroutine until Close.
+// In a Cluster, three replicas check each endpoint, and the others follow two of them. Each replica
+// checks an endpoint on its own machine itself. A group with a check runs a goroutine until Close.
 type HealthCheck struct {
 	// Check returns nil if e can take calls. It must be safe for concurrent use, and return when ctx
 	// ends: an endpoint has only one check at a time, and fails while that is overdue. A panic counts
@@ -41,6 +42,10 @@ type HealthCheck struct {
 
 	// Timeout limits each check. Zero means 700 ms.
 	Timeout time.Duration
+
+	// Port is the port to which a ready-made check connects, with the scheme and the TLS settings of
+	// the calls. Zero means the endpoint's own port.
+	Port int
 }
 
 // FailingCheck describes an endpoint that fails its health check.
@@ -62,7 +67,7 @@ func (c *Config) healthCheck() HealthCheck {
 	h, defaults := c.HealthCheck, HealthCheck{Interval: defaultHealthInterval, Timeout: defaultHealthTimeout}
 	if c.ActivePassive != nil {
 		p := c.ActivePassive.withDefaults()
-		defaults = HealthCheck{p.HealthCheck, p.CheckInterval, p.CheckTimeout}
+		defaults = HealthCheck{Check: p.HealthCheck, Interval: p.CheckInterval, Timeout: p.CheckTimeout}
 	}
 	if h.Interval < 0 {
 		return HealthCheck{}
@@ -82,11 +87,36 @@ func (h HealthCheck) validate() error {
 		}
 		return &ConfigError{"HealthCheck." + field, fmt.Sprintf("is %v; it must be 0 for the default, or at least 1ms", d)}
 	}
-	return errors.Join(check("Interval", max(h.Interval, 0)), check("Timeout", h.Timeout))
+	var badPort error
+	if h.Port < 0 || h.Port > math.MaxUint16 {
+		badPort = &ConfigError{"HealthCheck.Port", fmt.Sprintf("is %d; it must be 0 for the endpoint's own port, or at most 65535", h.Port)}
+	}
+	return errors.Join(check("Interval", max(h.Interval, 0)), check("Timeout", h.Timeout), badPort)
+}
+
+// lacksCheck reports whether c has settings for a health check, but no check to run.
+func (c *Config) lacksCheck() bool {
+	h := c.HealthCheck
+	if h.Interval < 0 || c.healthCheck().Check != nil {
+		return false
+	}
+	if p := c.ActivePassive; p != nil && (p.CheckInterval > 0 || p.CheckTimeout > 0) {
+		return true
+	}
+	return h.Interval > 0 || h.Timeout > 0 || h.Port > 0
+}
+
+var errNoCheck = errors.New("an interval, a timeout or a port is set, but no check; set HealthCheck.Check, or health_check.path or health_check.grpc in the settings")
+
+func (g *Group) warnIfCheckIsMissing() {
+	if g.current().lacksCheck() {
+		g.logForTransport(slog.LevelWarn, "failover: "+g.service+" has no health checks", errNoCheck)
+	}
 }
 
 // updateChecker starts or stops the checks as the configuration says. The caller holds g.mu.
 func (g *Group) updateChecker() {
+	g.warnIfCheckIsMissing()
 	switch wanted := g.current().healthCheck().Check != nil; {
 	case !wanted:
 		g.checker.Swap(nil).Stop()
@@ -99,7 +129,7 @@ func (g *Group) updateChecker() {
 func (g *Group) checkerConfig() checker.Config {
 	c := checker.Config{
 		Service: g.service, Log: g.current().listeners().Log, Plan: g.checkPlan,
-		CannotRun: func(err error) { startup.LogError(g, "failover: "+g.service+" has no health checks", err) },
+		Misconfigured: g.logForTransport,
 		Apply: func() {
 			g.mu.Lock()
 			defer g.mu.Unlock()
@@ -128,7 +158,7 @@ func (g *Group) checkPlan() checker.Plan {
 	for _, t := range g.table.Load().targets {
 		if !t.unresolved() {
 			check := func(ctx context.Context) error { return g.runCheck(ctx, h, t.Endpoint) }
-			p.Targets = append(p.Targets, checker.Target{Name: t.Name, Address: t.URL + " " + t.Host, Check: check})
+			p.Targets = append(p.Targets, checker.Target{Name: t.Name, Address: t.checkAddress(namespace()), Local: t.isLocal(), Check: check})
 		}
 	}
 	return p
@@ -138,7 +168,7 @@ func (g *Group) checkPlan() checker.Plan {
 func (g *Group) runCheck(ctx context.Context, h HealthCheck, e Endpoint) error {
 	ctx, cancel := context.WithTimeout(ctx, h.Timeout)
 	defer cancel()
-	ctx = syncutil.LoadOrInit(&g.watchers).transports.Context(ctx, &attempts.Pin{Group: g, Endpoint: &e})
+	ctx = syncutil.LoadOrInit(&g.watchers).transports.Context(ctx, h.Port, &attempts.Pin{Group: g, Endpoint: &e})
 	return cmp.Or(h.Check(ctx, e), ctx.Err())
 }
 

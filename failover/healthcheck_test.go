@@ -187,7 +187,7 @@ func TestDiscoveredEndpointsAreChecked(t *testing.T) {
 }
 
 func TestHealthCheckIsValidated(t *testing.T) {
-	for _, h := range []failover.HealthCheck{{Interval: 5}, {Timeout: 5}, {Timeout: -1}} {
+	for _, h := range []failover.HealthCheck{{Interval: 5}, {Timeout: 5}, {Timeout: -1}, {Port: -1}, {Port: 65536}} {
 		if _, ok := errors.AsType[*failover.ConfigError](failover.Config{Endpoints: named("a"), HealthCheck: h}.Validate()); !ok {
 			t.Errorf("%+v is accepted", h)
 		}
@@ -202,6 +202,14 @@ func TestCheckWithoutItsTransportIsReported(t *testing.T) {
 		wantFailingChecks(t, g)
 		p.wantLogged(t, "has no health checks")
 	})
+}
+
+func TestSettingsWithoutACheckAreReported(t *testing.T) {
+	for _, h := range []failover.HealthCheck{{Interval: time.Second}, {Timeout: time.Second}, {Port: 8081}} {
+		p := new(checkedPair)
+		checkedGroup(t, failover.Config{Endpoints: named("a"), Logger: p, HealthCheck: h})
+		p.wantLogged(t, "has no health checks")
+	}
 }
 
 func TestActivePassiveUsesTheGroupsCheck(t *testing.T) {

@@ -1,8 +1,10 @@
 package failover
 
 import (
+	"cmp"
 	"hash/fnv"
 	"net"
+	"net/netip"
 	"net/url"
 	"os"
 	"strings"
@@ -67,4 +69,49 @@ func hostOf(target string) (host, port string) {
 		port = map[string]string{"http": "80", "https": "443"}[u.Scheme]
 	}
 	return u.Hostname(), port
+}
+
+// checkAddress identifies the endpoint's server among the members that share health checks. The
+// 16 bits of serverHash are too few for that, and earlier releases compare this text.
+func (e Endpoint) checkAddress(namespace string) string {
+	address := e.URL + " " + e.Host
+	host := dialedHost(e.URL)
+	isShortName := host != "" && !strings.ContainsAny(host, ".:")
+	if isShortName && namespace != "" {
+		return address + " " + namespace
+	}
+	return address
+}
+
+// isLocal reports whether the endpoint's address means a different server on each machine.
+func (e Endpoint) isLocal() bool {
+	host := dialedHost(cmp.Or(e.URL, e.Name))
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return ip.IsLoopback() || ip.IsUnspecified() || ip.IsLinkLocalUnicast()
+	}
+	switch host {
+	case "", "localhost", "localhost.localdomain", "host.docker.internal", "host.containers.internal":
+		return true
+	}
+	return strings.HasSuffix(host, ".localhost")
+}
+
+// dialedHost returns the host of a URL or a gRPC target in lower case, or "" for a socket file or a
+// bare port. It accepts more forms than hostOf, whose results all releases must agree on.
+func dialedHost(target string) string {
+	target = strings.ToLower(target)
+	scheme, rest, _ := strings.Cut(target, ":")
+	switch {
+	case scheme == "unix" || scheme == "unix-abstract":
+		return ""
+	case scheme == "dns" || scheme == "passthrough" || strings.HasPrefix(rest, "///"):
+		target = rest[strings.LastIndex(rest, "/")+1:]
+	case strings.HasPrefix(rest, "//"):
+		target = rest[len("//"):]
+	}
+	u, err := url.Parse("//" + target)
+	if err != nil {
+		return target // Only the program knows what it means.
+	}
+	return strings.TrimSuffix(u.Hostname(), ".")
 }

@@ -58,3 +58,25 @@ func TestServerOfNamespace(t *testing.T) {
 		}
 	}
 }
+
+func TestChecksAreSharedOnlyForTheSameServer(t *testing.T) {
+	for want, urls := range map[bool][]string{
+		true: {
+			"http://LocalHost.:9000/v1", "localhost", "localhost:9000/v1", "127.0.0.2:80", "[::1]:80", ":9000", "dns:///localhost", "dns:localhost:1",
+			"unix:///run/x.sock", "unix-abstract:x", "/run/x.sock", "postgres://u:p@localhost/db", "http://app.localhost", "http://[fe80::1]",
+		},
+		false: {"", "payments", "https://pay.example/localhost", "dns://127.0.0.1/pay.example:443", "xds:///pay", "192.0.2.1:80"},
+	} {
+		for _, u := range urls {
+			if got := (Endpoint{Name: "a", URL: u}).isLocal(); got != want {
+				t.Errorf("%q is local: %v", u, got)
+			}
+		}
+	}
+	for u, want := range map[string]bool{"http://pay": false, "dns:///pay:443": false, "http://pay.shop": true, "[2001:db8::1]:80": true, "": true} {
+		e := Endpoint{URL: u}
+		if got := e.checkAddress("staging") == e.checkAddress("production"); got != want {
+			t.Errorf("%q is shared between namespaces: %v", u, got)
+		}
+	}
+}

@@ -50,8 +50,12 @@ func (s *switcher) checked(t checker.Target, err error) {
 		health = switchover.Passing
 	case errors.Is(err, ErrStandby):
 		health = switchover.Standby
+	case errors.Is(err, healthcheck.ErrRejected) && s.config.OneWay:
+		health = switchover.Failing // A database that does not support the check may be unwritable.
 	case errors.Is(err, healthcheck.ErrCannotRun):
 		health = switchover.Untested
+	case errors.Is(err, healthcheck.ErrRejected):
+		health = switchover.Rejected
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,6 +16,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck"
 )
 
@@ -26,7 +27,8 @@ import (
 //
 // The check uses the connections of the group's newest open Conn, with its credentials and
 // interceptors, so it begins after NewClient. It always uses protocol buffers. A server without the
-// health service counts as unchecked, and not as failing.
+// health service counts as unchecked, and not as failing. Set Port in the result to check another
+// port; each check then makes a new connection.
 func HealthCheck(service string) failover.HealthCheck {
 	return failover.HealthCheck{Check: func(ctx context.Context, e failover.Endpoint) error {
 		return checker.Request{Endpoint: startup.Endpoint{Name: e.Name, URL: e.URL, Host: e.Host}, GRPC: true, Resource: service}.Send(ctx)
@@ -40,6 +42,7 @@ const (
 
 var (
 	errNotServing = errors.New("the status is not SERVING")
+	errNoPort     = errors.New("HealthCheck.Port is set, but the endpoint is a socket file")
 	errNotProto   = errors.New("an interceptor has replaced the message with one that is no protocol buffer")
 )
 
@@ -63,16 +66,75 @@ func (c *Conn) sendCheck(ctx context.Context, r checker.Request) error {
 		return err
 	}
 	defer l.release()
+	if r.Port != 0 {
+		return l.checkOtherPort(ctx, r)
+	}
+	return l.checkAddress(ctx, r.Resource, reused)
+}
+
+// checkAddress checks the endpoint of l. It uses l until a check fails on its established
+// connection, which may be dead or lead to a retired server. From then on new connections decide.
+func (l *link) checkAddress(ctx context.Context, service string, reused bool) error {
+	if !l.checkFailed.Load() {
+		err := l.askHealth(ctx, service)
+		if err == nil || errors.Is(err, healthcheck.ErrCannotRun) {
+			return err
+		}
+		if !reused {
+			return err
+		}
+		l.checkFailed.Store(true)
+		if status.Code(err) == codes.DeadlineExceeded {
+			return err
+		}
+	}
+	fresh, err := l.links.private(l.key, l.name)
+	if err != nil {
+		return err
+	}
+	defer fresh.release()
+	err = fresh.askHealth(ctx, service)
+	switch {
+	case clock.Now()-l.createdAt < minLinkAge: // A flapping check must not keep replacing the calls' link.
+	case err == nil:
+		l.links.renew(l)
+	case fresh.GetState() == connectivity.Connecting:
+		l.links.renew(l) // Only a link that outlasts the check can complete so slow a handshake.
+	}
+	return err
+}
+
+// checkOtherPort checks the host of l at the port of the request.
+func (l *link) checkOtherPort(ctx context.Context, r checker.Request) error {
+	key := l.key
+	hostAt := strings.LastIndex(key.target, "/") + 1
+	switch scheme, _, _ := strings.Cut(key.target, ":"); scheme {
+	case "unix", "unix-abstract":
+		return checker.Rejected(fmt.Errorf("%w: %w", healthcheck.ErrCannotRun, errNoPort))
+	case "dns", "passthrough": // The slashes are optional.
+		hostAt = max(hostAt, strings.Index(key.target, ":")+1)
+	}
+	key.target = key.target[:hostAt] + r.Address(key.target[hostAt:])
+	other, err := l.links.private(key, l.name)
+	if err != nil {
+		return err
+	}
+	defer other.release()
+	return other.askHealth(ctx, r.Resource)
+}
+
+// askHealth calls the health service, and returns nil if the status is SERVING.
+func (l *link) askHealth(ctx context.Context, service string) error {
 	// The wrappers are encoded like the messages of the health service. Importing these would make a
 	// program panic at start-up if it has its own copy of health.proto.
 	var reply wrapperspb.Int32Value
-	err = l.Invoke(ctx, healthMethod, wrapperspb.String(r.Resource), &reply,
+	err := l.Invoke(ctx, healthMethod, wrapperspb.String(service), &reply,
 		grpc.WaitForReady(false), grpc.ForceCodec(healthCodec{}), grpc.CallContentSubtype(""))
-	if reused && status.Code(err) == codes.DeadlineExceeded {
-		c.links.renew(l) // one dead connection must not fail the next check too
-	}
 	if lacksHealthService(status.Convert(err)) {
-		return fmt.Errorf("%w: the server has no standard health service: %w", healthcheck.ErrCannotRun, err)
+		return checker.Rejected(fmt.Errorf("%w: the server has no standard health service: %w", healthcheck.ErrCannotRun, err))
+	}
+	if code := status.Code(err); code == codes.Unauthenticated || code == codes.PermissionDenied || code == codes.NotFound {
+		return checker.Rejected(err)
 	}
 	if err == nil && reply.GetValue() != healthServing {
 		return errNotServing

@@ -43,6 +43,8 @@ type connPools struct {
 	reportsDials  atomic.Bool            // the base has been seen to report a dial, as net/http does
 	hasQuotas     atomic.Bool            // the base has been seen to contain a quotahttp.Transport
 
+	checks atomic.Pointer[http.Transport] // see forChecks
+
 	renewed syncutil.CopyOnWriteMap[string, *http.Transport] // the latest copy for each endpoint that has one
 	hosts   syncutil.CopyOnWriteMap[string, *connPools]      // by failover.Endpoint.Host; see forHost
 }
@@ -53,6 +55,8 @@ type connHealth struct {
 	lastResponse atomic.Int64 // of the latest request that got a response
 	lastTimeout  atomic.Int64 // of the latest request that timed out while no other got a response
 	closeNext    atomic.Bool  // the next request must ask for a new connection
+
+	check checkHistory
 }
 
 // reset marks the connections as healthy from now on.
@@ -230,8 +234,20 @@ func (c *connPools) unpooled() http.RoundTripper {
 	return c.singleUse()
 }
 
+// forChecks returns a copy for the health checks that avoid the connections of the calls. Unlike
+// singleUse, it keeps a connection whose handshake has outlasted one check for the next one.
+func (c *connPools) forChecks() *http.Transport {
+	if c.checks.Load() == nil {
+		c.checks.CompareAndSwap(nil, clone(c.httpTransport))
+	}
+	return c.checks.Load()
+}
+
 // closeCopies closes the idle connections of the copies, but not those of the base.
 func (c *connPools) closeCopies() {
+	if t := c.checks.Load(); t != nil {
+		t.CloseIdleConnections()
+	}
 	for _, t := range c.renewed.All() {
 		t.CloseIdleConnections()
 	}

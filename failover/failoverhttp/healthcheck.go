@@ -15,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/httpstack"
 	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck"
 )
@@ -25,7 +26,8 @@ import (
 //	failover.Config{Endpoints: endpoints, HealthCheck: failoverhttp.HealthCheck("/healthz")}
 //
 // The path may have a query. For the endpoint https://a.example/v1, "/healthz" means
-// https://a.example/healthz, and "healthz" means https://a.example/v1/healthz.
+// https://a.example/healthz, and "healthz" means https://a.example/v1/healthz. Set Port in the
+// result to check another port.
 //
 // The check uses the base of the group's newest Transport, with its TLS settings and credentials,
 // so it begins after NewTransport. An endpoint whose URL is empty or has no scheme is checked only
@@ -41,6 +43,20 @@ const (
 	maxCheckBody     = 64 << 10
 	checkBodyTimeout = 50 * time.Millisecond
 )
+
+// These keep a faulty health page from disturbing connections that calls are using.
+const (
+	inUseFor         = 5 * time.Second  // how long connections count as in use after a call
+	maxClosingTime   = 5 * time.Second  // how long failing checks may close such connections
+	minRenewInterval = 30 * time.Second // between two replacements of their pool
+)
+
+// checkHistory is what the checks of an endpoint have found out about the connections of its calls.
+type checkHistory struct {
+	failed      atomic.Bool  // a check has failed on one of them, and none has passed since
+	closeUntil  atomic.Int64 // see maxClosingTime
+	nextRenewal atomic.Int64 // see minRenewInterval
+}
 
 // requestOrigin is the scheme and the host of a request's URL.
 type requestOrigin struct{ scheme, host string }
@@ -62,32 +78,23 @@ func (t *Transport) sendCheck(ctx context.Context, r checker.Request) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	if req.Host == req.URL.Host {
+		req.Host = r.Address(req.Host)
+	}
+	req.URL.Host = r.Address(req.URL.Host)
 	httpstack.Tag(req, httpstack.HealthCheckTag)
-	resp, err := t.roundTripCheck(ctx, e, req)
+	err = t.newAddressCheck(e, req).run(ctx)
 	if errors.Is(err, errNoServerName) {
-		resp, err = t.roundTripCheck(ctx, e, req)
+		return t.newAddressCheck(e, req).run(ctx)
 	}
-	if err != nil {
-		return err
-	}
-	if resp.Body != nil {
-		defer time.AfterFunc(checkBodyTimeout, cancel).Stop()
-		_, _ = io.CopyN(io.Discard, resp.Body, maxCheckBody)
-		_ = resp.Body.Close()
-	}
-	if resp.StatusCode/100 != 2 {
-		return fmt.Errorf("GET %s returned status %d", req.URL.EscapedPath(), resp.StatusCode)
-	}
-	return nil
+	return err
 }
 
 // checkRequest returns the request that checks a path at an endpoint.
 func (t *Transport) checkRequest(e *failover.Endpoint, path string) (*http.Request, error) {
 	ref, err := checker.ParsePath(path)
 	if err != nil {
-		return nil, fmt.Errorf("failoverhttp: the path of the health check is invalid: %w", err)
+		return nil, checker.Rejected(fmt.Errorf("failoverhttp: the path of the health check is invalid: %w", err))
 	}
 	base, req := t.parsed(e), &http.Request{Method: http.MethodGet, URL: new(*ref), Header: http.Header{"User-Agent": {"murmuration-health-check"}}}
 	switch first := t.firstOrigin.Load(); {
@@ -110,23 +117,103 @@ func (t *Transport) checkRequest(e *failover.Endpoint, path string) (*http.Reque
 	return req, nil
 }
 
-// roundTripCheck sends a check on the connections of the endpoint's calls. It replaces them after a
-// timeout on a reused one, so that one dead connection does not fail the next check too.
-func (t *Transport) roundTripCheck(ctx context.Context, e *failover.Endpoint, req *http.Request) (*http.Response, error) {
+// addressCheck is one health check of an endpoint.
+type addressCheck struct {
+	transport *Transport
+	endpoint  *failover.Endpoint
+	req       *http.Request
+	pools     *connPools
+	health    *connHealth
+}
+
+func (t *Transport) newAddressCheck(e *failover.Endpoint, req *http.Request) *addressCheck {
 	bottom, _ := bottomOf(t.base)
-	pools, health := t.poolsOf(bottom).forHost(e.Host), &t.parsed(e).forRequest(req.URL).health
-	pool := pools.forEndpoint(e.Name)
-	if pools.httpTransport != nil && !pools.canCopy() {
-		pool = pools.singleUse() // a check must not wait behind the calls for MaxConnsPerHost
+	return &addressCheck{
+		transport: t, endpoint: e, req: req,
+		pools: t.poolsOf(bottom).forHost(e.Host), health: &t.parsed(e).forRequest(req.URL).health,
 	}
-	h := &handoff{from: t, pools: pools, via: pool, host: e.Host, routed: e.URL != ""}
+}
+
+// run checks the endpoint's address. It uses the connections of the calls until a check fails on
+// one, which may be dead or lead to a retired server. From then on new connections decide, and the
+// calls get new ones only when a check has passed there.
+func (c *addressCheck) run(ctx context.Context) error {
+	if c.pools.httpTransport != nil && !c.pools.canCopy() {
+		_, err := c.get(ctx, c.pools.singleUse(), false) // A check must not wait behind the calls for MaxConnsPerHost.
+		return err
+	}
+	history, callPool := &c.health.check, c.pools.forEndpoint(c.endpoint.Name)
+	if !history.failed.Load() {
+		reused, err := c.get(ctx, callPool, c.health.closeNext.Swap(false))
+		if err == nil || !reused {
+			return err
+		}
+		history.failed.Store(true)
+		history.closeUntil.Store(int64(clock.Now() + maxClosingTime))
+		if ctx.Err() != nil {
+			return err
+		}
+	}
+	if err := c.getOnNewConn(ctx); err != nil {
+		return err
+	}
+	history.failed.Store(false)
+	if !c.connsInUse() || clock.Now() >= time.Duration(history.nextRenewal.Load()) {
+		history.nextRenewal.Store(int64(clock.Now() + minRenewInterval))
+		c.pools.renew(c.endpoint.Name, callPool)
+	}
+	return nil
+}
+
+// getOnNewConn sends the check on a connection of its own. If the base cannot provide one, it closes
+// the one that it gets, so that a later check has a new one.
+func (c *addressCheck) getOnNewConn(ctx context.Context) error {
+	if !c.pools.needsClose(c.req.URL) {
+		_, err := c.get(ctx, c.pools.forChecks(), true)
+		return err
+	}
+	closeConn := !c.connsInUse() || clock.Now() < time.Duration(c.health.check.closeUntil.Load())
+	_, err := c.get(ctx, c.pools.forEndpoint(c.endpoint.Name), closeConn)
+	return err
+}
+
+func (c *addressCheck) connsInUse() bool {
+	return clock.Now()-time.Duration(c.health.lastResponse.Load()) < inUseFor
+}
+
+// get sends the request through a pool, and returns nil if it passes. It also reports whether the
+// connection had been used before.
+func (c *addressCheck) get(ctx context.Context, pool http.RoundTripper, closeConn bool) (bool, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	var reused atomic.Bool
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { reused.Store(c.Reused) }})
-	req.Close = health.closeNext.Swap(false)
-	resp, err := h.send(req.WithContext(ctx))
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) && reused.Load() {
-		pools.renew(e.Name, pool)
-		health.closeNext.Store(pools.needsClose(req.URL))
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(conn httptrace.GotConnInfo) { reused.Store(conn.Reused) }})
+	req := c.req.Clone(ctx)
+	req.Close = closeConn
+	h := &handoff{from: c.transport, pools: c.pools, via: pool, host: c.endpoint.Host, routed: c.endpoint.URL != ""}
+	resp, err := h.send(req)
+	if err != nil {
+		return reused.Load(), c.pools.explainHost(err, c.endpoint)
 	}
-	return resp, pools.explainHost(err, e)
+	if resp.Body != nil {
+		defer time.AfterFunc(checkBodyTimeout, cancel).Stop()
+		_, _ = io.CopyN(io.Discard, resp.Body, maxCheckBody)
+		_ = resp.Body.Close()
+	}
+	return reused.Load(), checkResult(c.req.URL, resp.StatusCode)
+}
+
+// checkResult interprets the status of the response to a check.
+func checkResult(u *url.URL, status int) error {
+	if status/100 == 2 {
+		return nil
+	}
+	err := fmt.Errorf("GET %s returned status %d", u.EscapedPath(), status)
+	switch status {
+	case http.StatusMovedPermanently, http.StatusFound, http.StatusPermanentRedirect,
+		http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound,
+		http.StatusMethodNotAllowed, http.StatusMisdirectedRequest, http.StatusNotImplemented:
+		return checker.Rejected(err)
+	}
+	return err
 }

@@ -11,13 +11,14 @@ import (
 
 // HealthCheck selects a ready-made failover.HealthCheck, and sets its times. Path stands for
 // failoverhttp.HealthCheck, and GRPC or GRPCService for failovergrpc.HealthCheck. Without these,
-// the times apply to the check of the base.
+// the times and the port apply to the check of the base.
 type HealthCheck struct {
 	Path        string   `json:"path,omitempty" yaml:"path,omitempty"`
 	GRPC        bool     `json:"grpc,omitempty" yaml:"grpc,omitempty"`
 	GRPCService string   `json:"grpc_service,omitempty" yaml:"grpc_service,omitempty"`
 	Interval    Duration `json:"interval,omitempty" yaml:"interval,omitempty" range:"10ms,24h,off"`
 	Timeout     Duration `json:"timeout,omitempty" yaml:"timeout,omitempty" range:"1ms,24h"`
+	Port        int      `json:"port,omitempty" yaml:"port,omitempty" range:"1,65535"`
 }
 
 func (h HealthCheck) usesGRPC() bool { return h.GRPC || h.GRPCService != "" }
@@ -25,6 +26,7 @@ func (h HealthCheck) usesGRPC() bool { return h.GRPC || h.GRPCService != "" }
 func (h HealthCheck) applyTo(c *failover.HealthCheck) {
 	set(&c.Interval, time.Duration(h.Interval))
 	set(&c.Timeout, time.Duration(h.Timeout))
+	set(&c.Port, h.Port)
 	resource := h.Path
 	if h.usesGRPC() {
 		resource = h.GRPCService

@@ -21,16 +21,21 @@ import (
 // is reported.
 const setupTime = 10 * time.Second
 
+// allFailingTime is how long all endpoints must fail their check before that is reported.
+const allFailingTime = 3 * time.Second
+
 // Config connects a Checker to its group. The functions run on the Checker's goroutine.
 type Config struct {
 	Service string
 	Link    checklink.Link // nil if the results are not shared; the Checker closes it
 	Log     monitor.Logger // may be nil
 
-	Plan      func() Plan         // called every healthcheck.Tick
-	Checked   func(Target, error) // receives each result of this process; may be nil
-	Apply     func()              // called after each Plan, and when Failing has changed
-	CannotRun func(error)         // called at most once
+	Plan    func() Plan         // called every healthcheck.Tick
+	Checked func(Target, error) // receives each result of this process; may be nil
+	Apply   func()              // called after each Plan, and when Failing has changed
+
+	// Misconfigured logs a problem of the check itself, even if Log is nil.
+	Misconfigured func(level slog.Level, text string, cause error)
 }
 
 // Plan says what to check at present.
@@ -44,6 +49,7 @@ type Plan struct {
 type Target struct {
 	Name    string
 	Address string // results are shared and kept only while this is the same too
+	Local   bool   // the server is on this machine, so results are not shared
 	Check   func(context.Context) error
 }
 
@@ -66,14 +72,16 @@ type Checker struct {
 	targets  []Target // in the order of input.Endpoints
 	nextPlan time.Duration
 	started  time.Duration
-	warned   bool
+
+	someUsableAt time.Duration // when an endpoint last did not fail its check
+	warned       struct{ noTransport, unsupported, allFailing bool }
 }
 
 // Start returns a Checker that runs until Stop.
 func Start(config Config) *Checker {
 	ctx, stop := context.WithCancel(context.Background())
 	now := clock.Now()
-	c := &Checker{config: config, stop: stop, returned: make(chan healthcheck.Result), started: now, nextPlan: now}
+	c := &Checker{config: config, stop: stop, returned: make(chan healthcheck.Result), started: now, nextPlan: now, someUsableAt: now}
 	c.failing.Store(new([]Failure))
 	go c.run(ctx)
 	return c
@@ -144,6 +152,7 @@ func (c *Checker) step(ctx context.Context) time.Duration {
 		c.config.Link.Send(out.Report)
 	}
 	c.logChanges(ctx, was, is)
+	c.warnIfAllFail(is)
 	return min(out.Next, c.nextPlan)
 }
 
@@ -152,7 +161,11 @@ func (c *Checker) plan() {
 	c.targets, c.nextPlan = p.Targets, clock.Now()+healthcheck.Tick
 	c.input = healthcheck.Input{Endpoints: c.input.Endpoints[:0], Interval: p.Interval, Timeout: p.Timeout}
 	for _, t := range p.Targets {
-		c.input.Endpoints = append(c.input.Endpoints, healthcheck.KeyOf(t.Name, t.Address))
+		key := healthcheck.KeyOf(t.Name, t.Address)
+		c.input.Endpoints = append(c.input.Endpoints, key)
+		if t.Local {
+			c.input.Local = append(c.input.Local, key)
+		}
 	}
 	if c.config.Link != nil && !p.Standalone {
 		c.input.Ranking = c.config.Link.Ranking()
@@ -190,10 +203,38 @@ func (c *Checker) passOn(r healthcheck.Result) {
 	if c.config.Checked != nil {
 		c.config.Checked(c.target(r.Endpoint), r.Err)
 	}
-	if !c.warned && clock.Now()-c.started >= setupTime && errors.Is(r.Err, ErrNoTransport) {
-		c.warned = true
-		c.config.CannotRun(r.Err)
+	if errors.Is(r.Err, healthcheck.ErrCannotRun) {
+		c.warnCannotRun(r)
 	}
+}
+
+// warnCannotRun reports each lasting reason for which a check cannot run, once.
+func (c *Checker) warnCannotRun(r healthcheck.Result) {
+	switch {
+	case errors.Is(r.Err, healthcheck.ErrRejected) && !c.warned.unsupported:
+		c.warned.unsupported = true
+		c.config.Misconfigured(slog.LevelWarn, "failover: "+c.config.Service+": "+c.target(r.Endpoint).Name+" does not support the health check", r.Err)
+	case clock.Now()-c.started < setupTime: // The program may yet create its transport.
+	case errors.Is(r.Err, ErrNoTransport) && !c.warned.noTransport:
+		c.warned.noTransport = true
+		c.config.Misconfigured(slog.LevelError, "failover: "+c.config.Service+" has no health checks", r.Err)
+	}
+}
+
+// warnIfAllFail reports a check that fails at every endpoint, once for each time that it does.
+func (c *Checker) warnIfAllFail(failing []Failure) {
+	now := clock.Now()
+	if len(failing) == 0 || len(failing) < len(c.targets) {
+		c.someUsableAt = now
+		c.warned.allFailing = false
+		return
+	}
+	if c.warned.allFailing || now-c.someUsableAt < allFailingTime {
+		return
+	}
+	c.warned.allFailing = true
+	text := "failover: " + c.config.Service + ": the health check fails at all endpoints; unless they are down, correct the check or its credentials"
+	c.config.Misconfigured(slog.LevelWarn, text, errors.New(failing[0].String()))
 }
 
 func (c *Checker) describe(failing []healthcheck.Result) (list []Failure) {

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
+	"strconv"
 	"sync/atomic"
 
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
@@ -24,6 +26,7 @@ type Request struct {
 	Endpoint startup.Endpoint
 	GRPC     bool
 	Resource string // the HTTP path, or the name of the gRPC service
+	Port     int    // replaces the port of the endpoint unless it is 0; Send sets it
 }
 
 // ParsePath parses the path of an HTTP check, which may have a query.
@@ -60,23 +63,47 @@ func (ts *Transports) Add(t Transport) {
 	}
 }
 
-type transportsKey struct{}
+// route says how a Request is sent.
+type route struct {
+	transports *[]Transport
+	port       int
+}
 
-// Context returns the context of a check. It carries the transports, and pin as
-// attempts.CallOptions.Pin.
-func (ts *Transports) Context(ctx context.Context, pin *attempts.Pin) context.Context {
-	ctx = context.WithValue(ctx, transportsKey{}, ts.list.Load())
+type routeKey struct{}
+
+// Context returns the context of a check. It carries the transports, the value of Request.Port, and
+// pin as attempts.CallOptions.Pin.
+func (ts *Transports) Context(ctx context.Context, port int, pin *attempts.Pin) context.Context {
+	ctx = context.WithValue(ctx, routeKey{}, route{ts.list.Load(), port})
 	return attempts.With(ctx, func(t *attempts.Terms) { t.Pin = pin })
 }
 
 // Send sends the request with the newest suitable transport in the context of a check.
 func (r Request) Send(ctx context.Context) error {
-	if list, _ := ctx.Value(transportsKey{}).(*[]Transport); list != nil {
-		for _, send := range *list {
-			if err := send(ctx, r); !errors.Is(err, ErrNoTransport) {
-				return err
-			}
+	via, _ := ctx.Value(routeKey{}).(route)
+	if via.transports == nil {
+		return ErrNoTransport
+	}
+	r.Port = via.port
+	for _, send := range *via.transports {
+		if err := send(ctx, r); !errors.Is(err, ErrNoTransport) {
+			return err
 		}
 	}
 	return ErrNoTransport
 }
+
+// Address returns the address to check for a host, which may have a port.
+func (r Request) Address(host string) string {
+	if r.Port == 0 {
+		return host
+	}
+	return net.JoinHostPort((&url.URL{Host: host}).Hostname(), strconv.Itoa(r.Port))
+}
+
+// Rejected marks err as healthcheck.ErrRejected, and keeps its text.
+func Rejected(err error) error { return rejectedError{err} }
+
+type rejectedError struct{ error }
+
+func (e rejectedError) Unwrap() []error { return []error{e.error, healthcheck.ErrRejected} }
