@@ -108,18 +108,21 @@ func (m *Machine) Step(now time.Duration, in Input) Output {
 	var rows []Row
 	for _, key := range in.Endpoints {
 		e := m.endpoints[key]
-		if m.elect(now, e); e.own.checking {
+		m.elect(now, e)
+		if e.own.checking {
 			m.schedule(now, e, in, &out)
 		}
 		if e.own.checking && !e.own.unable && !e.local {
 			rows = append(rows, Row{key, e.own.status})
 		}
-		if e.decide(); e.failing {
+		e.decide()
+		if e.failing {
 			out.Failing = append(out.Failing, Result{key, e.own.err})
 		}
 	}
 	m.report(now, rows, &out)
-	out.Results, m.results = m.results, nil
+	out.Results = m.results
+	m.results = nil
 	return out
 }
 
@@ -163,10 +166,14 @@ func (m *Machine) schedule(now time.Duration, e *endpoint, in Input, out *Output
 	}
 	switch {
 	case !e.running && now-e.began >= in.Interval:
-		e.running, e.overdue, e.began, e.deadline = true, false, now, now+in.Timeout
+		e.running = true
+		e.overdue = false
+		e.began = now
+		e.deadline = now + in.Timeout
 		out.Start = append(out.Start, e.key)
 	case e.running && now >= e.deadline:
-		e.overdue, e.deadline = true, now+max(in.Interval, in.Timeout)
+		e.overdue = true
+		e.deadline = now + max(in.Interval, in.Timeout)
 		m.record(e, ErrTimeout)
 	}
 	if e.running {
@@ -179,7 +186,8 @@ func (m *Machine) schedule(now time.Duration, e *endpoint, in Input, out *Output
 // Returned records the end of a check that Output.Start has asked for.
 func (m *Machine) Returned(r Result) {
 	e := m.endpoints[r.Endpoint]
-	if e.running = false; e.own.checking && !e.overdue {
+	e.running = false
+	if e.own.checking && !e.overdue {
 		m.record(e, r.Err)
 	}
 }
@@ -228,7 +236,9 @@ func (m *Machine) report(now time.Duration, rows []Row, out *Output) {
 		interval = changeInterval
 	}
 	if len(m.ranking.Peers) > 0 && len(rows) > 0 && now-m.reportedAt >= interval {
-		out.Report, m.reportedAt, m.repeats = rows, now, max(m.repeats-1, 0)
+		out.Report = rows
+		m.reportedAt = now
+		m.repeats = max(m.repeats-1, 0)
 	}
 }
 

@@ -120,20 +120,26 @@ func (m *Machine) recordCheck(now time.Duration, i int, h Health) {
 		if c.failures > 0 && c.failures < persistentChecks {
 			c.flakyUntil = now + flakyWindow
 		}
-		c.passing, c.since, c.failures, c.untested = passed, now, 0, 0
+		c.passing = passed
+		c.since = now
+		c.failures = 0
+		c.untested = 0
 	}
-	if c.last = now; !c.passing {
+	c.last = now
+	if !c.passing {
 		c.failures++
 	}
 	c.standby = h == Standby
 	c.rejected = h == Rejected
 	c.conclusive = c.standby || c.conclusive && !c.passing
-	c.served = !c.passing && i == m.active && m.evidence.succeeded && m.evidence.lastSuccess > c.since+lateSuccess
+	succeededMeanwhile := m.evidence.succeeded && m.evidence.lastSuccess > c.since+lateSuccess
+	c.served = !c.passing && i == m.active && succeededMeanwhile
 	m.checks[m.ids[i]] = c
 	m.judgeCheck(h)
 	switch r := &m.evidence.streak; {
 	case h == Standby && m.deposed(i):
-		m.choice.Deposed, m.poll = m.without(m.choice.Deposed, i), nil
+		m.choice.Deposed = m.without(m.choice.Deposed, i)
+		m.poll = nil
 		m.revise(now)
 	case i != m.active:
 	case !c.passing && !m.checkIsBroken():

@@ -36,7 +36,7 @@ func (m *Machine) decide(now time.Duration) {
 		if !m.evidence.streak.current(now) && !m.keepsFailingCheck() {
 			m.blocked = ""
 		}
-		if overridden || now < m.nextPoll || !m.unlisted(now) && !m.mayUndo(now) && !m.suspects(now) && !m.mayFailBack(now) {
+		if overridden || now < m.nextPoll || !m.wantsSwitch(now) {
 			return
 		}
 		m.poll = m.newPoll(now, pollTimeout)
@@ -46,8 +46,14 @@ func (m *Machine) decide(now time.Duration) {
 		m.sendToSome(now, Poll, p.awaited, len(p.awaited))
 		return
 	}
-	m.poll, m.nextPoll = nil, now+pollInterval
+	m.poll = nil
+	m.nextPoll = now + pollInterval
 	m.conclude(now, p)
+}
+
+// wantsSwitch reports whether this member's own evidence suggests a switch of any kind.
+func (m *Machine) wantsSwitch(now time.Duration) bool {
+	return m.unlisted(now) || m.mayUndo(now) || m.suspects(now) || m.mayFailBack(now)
 }
 
 // conclude makes at most one switch from a complete poll.
@@ -56,7 +62,8 @@ func (m *Machine) conclude(now time.Duration, p *poll) {
 	pinned := false
 	for i := range p.replies {
 		r := &p.replies[i]
-		if pinned = pinned || r.Pinned; r.Succeeded {
+		pinned = pinned || r.Pinned
+		if r.Succeeded {
 			m.commit(now)
 		}
 	}
@@ -67,7 +74,10 @@ func (m *Machine) conclude(now time.Duration, p *poll) {
 	case m.unlisted(now) && len(p.awaited) == 0 && m.hasMajority(p):
 		m.replaceUnlisted(now, p)
 	case m.choiceUnknown():
-	case m.mayUndo(now) && m.undo(now, p):
+	case m.mayUndo(now) && m.confirmsUndo(now, p):
+		c := decision(p, model.SwitchUndone)
+		c.Relapses = m.choice.Relapses
+		m.switchTo(now, m.find(m.choice.Origin), c)
 	case m.suspects(now):
 		m.failOver(now, p)
 	case m.mayFailBack(now):
@@ -81,7 +91,9 @@ func (m *Machine) obey(now time.Duration) bool {
 	if to < 0 && slices.Contains(m.view.Drained, m.Active()) {
 		to = m.firstEntry(m.available)
 	}
-	if to >= 0 && (to != m.active || !m.Ready()) && (m.choice.By != model.SourceOperator || now-m.since >= overrideSettles) {
+	alreadyThere := to == m.active && m.Ready()
+	settling := m.choice.By == model.SourceOperator && now-m.since < overrideSettles
+	if to >= 0 && !alreadyThere && !settling {
 		m.switchTo(now, to, Choice{Reason: model.SwitchOverride, By: model.SourceOperator})
 	}
 	if m.pinned() {
@@ -119,13 +131,15 @@ func (m *Machine) hasMajority(p *poll) bool { return 2*len(p.replies) > m.config
 // the active endpoint keeps failing.
 func (m *Machine) suspects(now time.Duration) bool {
 	r := &m.evidence.streak
-	return r.current(now) && !r.refuted && now-r.first >= m.config.Grace || m.keepsFailingCheck()
+	onlyFailures := r.current(now) && !r.refuted && now-r.first >= m.config.Grace
+	return onlyFailures || m.keepsFailingCheck()
 }
 
 // failOver leaves the active endpoint if the poll confirms that it is ineligible or down (rule 1).
 func (m *Machine) failOver(now time.Duration, p *poll) {
 	f := m.findings(now, p)
-	if m.doubted = now; !f.passes && f.failedChecks == 0 && !f.succeeds { // no checker has replied
+	m.doubted = now
+	if !f.passes && f.failedChecks == 0 && !f.succeeds { // no checker has replied
 		m.recheckUntil = now + recheckFor
 	}
 	if p.succeededAfter(m.evidence.carriedSince) {
@@ -140,7 +154,7 @@ func (m *Machine) failOver(now time.Duration, p *poll) {
 			return
 		}
 	}
-	demoted := f.ineligible && f.failsServed
+	demoted := f.demoted()
 	if f.ineligible && !demoted { // the checkers' own network paths may be broken
 		slices.Sort(f.served)
 		m.sendToSome(now, Recheck, f.served[:min(len(f.served), fanout)], fanout)
@@ -161,7 +175,9 @@ func (m *Machine) failOver(now time.Duration, p *poll) {
 		}
 		c := decision(p, model.SwitchFailure)
 		if !demoted && f.witnesses < 2 && !m.pathWorks() {
-			c.By, c.Unconfirmed, c.Backers = model.SourceLocal, true, 1
+			c.By = model.SourceLocal
+			c.Unconfirmed = true
+			c.Backers = 1
 		}
 		if now-m.since < relapseWindow {
 			c.Relapses = m.choice.Relapses
@@ -177,20 +193,22 @@ func (m *Machine) failOver(now time.Duration, p *poll) {
 // members contradict this one, it records that as the reason why there is no switch.
 func (m *Machine) down(now time.Duration, f *findings) bool {
 	own, alone := &m.evidence.streak, f.witnesses < 2
+	awaitsWitness := len(m.peers) > 0 && (f.worked || now-own.first < longGrace)
 	ownPath := alone && f.reachable && !m.pathWorks()
 	switch {
 	case !own.current(now) || now-own.first < m.config.Grace:
 	case ownPath && m.needsOwnCheck(f):
 		m.recheckUntil = now + recheckFor
 	case f.succeeds || ownPath:
-		if own.refuted = true; f.succeeds {
+		own.refuted = true
+		if f.succeeds {
 			m.nextPoll = now + refutedInterval
 		}
 		if own.weight >= m.evidence.significant(1) && (alone || f.worked) {
 			m.blocked = model.BlockedByOwnPath
 		}
 	case !m.enoughFailed(now, f):
-	case alone && len(m.peers) > 0 && (f.worked || now-own.first < longGrace):
+	case alone && awaitsWitness:
 		m.blocked = model.BlockedUnconfirmed
 	default:
 		return true
@@ -237,11 +255,16 @@ func (m *Machine) enoughFailed(now time.Duration, f *findings) bool {
 	return f.weight >= m.evidence.significant(f.witnesses) && lasted >= m.config.Grace/2
 }
 
+// inHoldDown reports whether the last switch was a failover, less than holdDown ago.
+func (m *Machine) inHoldDown(now time.Duration) bool {
+	return m.choice.Reason == model.SwitchFailure && now-m.since < holdDown
+}
+
 // standby returns the entry to fail over to, or -1: the first eligible one, or else the next one
 // that cannot be checked.
 func (m *Machine) standby(now time.Duration, p *poll, f *findings) int {
 	held := func(i int) bool {
-		return m.choice.Reason == model.SwitchFailure && now-m.since < holdDown && (i < m.active || i == m.previous())
+		return m.inHoldDown(now) && (i < m.active || i == m.previous())
 	}
 	// Unless the checks detect this outage, a passing check elsewhere proves nothing.
 	detected := f.failedChecks > 0 && !f.passes
@@ -275,16 +298,15 @@ func (m *Machine) mayUndo(now time.Duration) bool {
 	return c.passing && c.since >= m.since-pollTimeout
 }
 
-// undo returns to that endpoint if the poll agrees. With Config.OneWay something must have failed at
-// the new one: an idle fleet has no success at a standby that was promoted either.
-func (m *Machine) undo(now time.Duration, p *poll) bool {
-	to := m.find(m.choice.Origin)
-	if !m.eligible(p, to) || !m.hasMajority(p) || m.config.OneWay && m.findings(now, p).witnesses == 0 {
+// confirmsUndo reports whether the poll agrees with a return to that endpoint.
+func (m *Machine) confirmsUndo(now time.Duration, p *poll) bool {
+	if !m.eligible(p, m.find(m.choice.Origin)) || !m.hasMajority(p) {
 		return false
 	}
-	c := decision(p, model.SwitchUndone)
-	c.Relapses = m.choice.Relapses
-	m.switchTo(now, to, c)
+	if m.config.OneWay {
+		// Something must have failed: an idle fleet has no success at a promoted standby either.
+		return m.findings(now, p).witnesses > 0
+	}
 	return true
 }
 
@@ -314,16 +336,20 @@ func (m *Machine) replaceUnlisted(now time.Duration, p *poll) {
 // overrules, so two sides cannot veto each other for ever.
 func (m *Machine) contest(now time.Duration, p *poll, pinned bool) {
 	c, f := p.contested, m.findings(now, p)
-	works := (f.worked || f.reachable) && (!f.ineligible || !f.failsServed)
+	works := (f.worked || f.reachable) && !f.demoted()
 	staying, needed := uint64(len(p.replies)), c.Backers
 	if m.deposedBy(c, m.active) {
 		needed++
 	}
-	if staying < needed || !works && !pinned && !m.deposed(m.resolve(c)) {
+	hasReasonToStay := works || pinned || m.deposed(m.resolve(c))
+	if staying < needed || !hasReasonToStay {
 		m.accept(now, *c, p.since)
 		return
 	}
-	m.choice.Epoch, m.choice.Unconfirmed, m.choice.Backers, m.adopted = c.Epoch+1, false, max(staying, c.Backers+1), now
+	m.choice.Epoch = c.Epoch + 1
+	m.choice.Unconfirmed = false
+	m.choice.Backers = max(staying, c.Backers+1)
+	m.adopted = now
 	m.sendToAll(now, Announce)
 }
 
@@ -338,12 +364,19 @@ func (m *Machine) failbackDelay() time.Duration {
 // mayFailBack reports whether this member's own checks support a failback.
 func (m *Machine) mayFailBack(now time.Duration) bool {
 	delay := m.failbackDelay()
-	return m.config.FailbackAfter > 0 && now-m.moved >= delay && m.firstEntry(func(i int) bool {
+	if m.config.FailbackAfter <= 0 || now-m.moved < delay {
+		return false
+	}
+	for i := range m.active {
 		c := m.checks[m.ids[i]]
-		// Checks that have passed throughout the outage cannot tell whether it is over.
-		blind := m.choice.Reason == model.SwitchFailure && i == m.previous() && c.since < m.since && now-m.since < holdDown
-		return i < m.active && !blind && m.available(i) && c.passing && c.last-c.since >= delay
-	}) >= 0
+		if m.inHoldDown(now) && i == m.previous() && c.since < m.since {
+			continue // Checks that have passed throughout the outage cannot tell whether it is over.
+		}
+		if m.available(i) && c.passing && c.last-c.since >= delay {
+			return true
+		}
+	}
+	return false
 }
 
 // failBack returns to the first entry that most checkers prefer and find healthy. Without the first
@@ -370,7 +403,9 @@ func decision(p *poll, reason model.SwitchReason) Choice {
 
 // switchTo completes c as the Choice of an entry, adopts it, and announces it to all peers.
 func (m *Machine) switchTo(now time.Duration, to int, c Choice) {
-	c.Epoch, c.Active, c.Server = m.choice.Epoch+1, m.endpoints[to], m.ids[to].Server
+	c.Epoch = m.choice.Epoch + 1
+	c.Active = m.endpoints[to]
+	c.Server = m.ids[to].Server
 	c.Previous, c.PreviousServer = m.choice.Active, m.choice.Server
 	m.inherit(&c)
 	m.adopt(now, c, now)

@@ -55,7 +55,9 @@ func (m *Machine) Succeeded(now time.Duration) {
 	}
 	e.failureRate -= e.failureRate / rateSamples
 	e.onsetRate -= e.onsetRate / onsetSamples
-	e.succeeded, e.lastSuccess, e.streak = true, now, streak{}
+	e.succeeded = true
+	e.lastSuccess = now
+	e.streak = streak{}
 	e.carried = 0
 	if m.blocked != "" && !m.keepsFailingCheck() {
 		m.blocked = ""
@@ -94,7 +96,9 @@ func (e *evidence) add(now time.Duration, weight uint64) {
 		e.carried = e.failedCalls()
 		*r = streak{first: now}
 	}
-	r.weight, r.last, r.refuted = r.weight+weight, now, false
+	r.weight += weight
+	r.last = now
+	r.refuted = false
 }
 
 func (r *streak) current(now time.Duration) bool { return r.weight > 0 && now-r.last < streakExpiry }
@@ -131,7 +135,9 @@ func (m *Machine) report(now time.Duration) Report {
 		r.SuccessAge = max(now-e.lastSuccess, 0)
 	}
 	if e.streak.current(now) || e.chronic() {
-		r.Failures, r.Calls, r.FailureAge = e.streak.weight, e.streak.calls, max(now-e.streak.last, 0)
+		r.Failures = e.streak.weight
+		r.Calls = e.streak.calls
+		r.FailureAge = max(now-e.streak.last, 0)
 	}
 	r.Checks = m.reportChecks(now)
 	return r

@@ -70,8 +70,11 @@ func (c *Choice) listedIn(ids []ID) bool {
 // listsChoice reports whether the sender lists the server of its Choice. Release 614807e9 sends no
 // list, but reports evidence only if it has the entry.
 func (in *Message) listsChoice() bool {
+	if len(in.Entries) > 0 {
+		return in.Choice.listedIn(in.Entries)
+	}
 	r := &in.Report
-	return in.Choice.listedIn(in.Entries) || len(in.Entries) == 0 && (r.Succeeded || r.Failures > 0 || len(r.Checks) > 0)
+	return r.Succeeded || r.Failures > 0 || len(r.Checks) > 0
 }
 
 // previous returns the index of the entry that was active before the last switch, or -1.
@@ -83,8 +86,13 @@ func (m *Machine) previous() int {
 func (m *Machine) deposed(i int) bool { return m.deposedBy(&m.choice, i) }
 
 func (m *Machine) deposedBy(c *Choice, i int) bool {
-	return m.config.OneWay && i >= 0 && i != m.resolve(c) && i != m.find(c.Origin) &&
-		slices.ContainsFunc(c.Deposed, func(id ID) bool { return m.find(id) == i })
+	if !m.config.OneWay || i < 0 {
+		return false
+	}
+	if i == m.resolve(c) || i == m.find(c.Origin) {
+		return false // It is active, or the switch away from it is not final.
+	}
+	return slices.ContainsFunc(c.Deposed, func(id ID) bool { return m.find(id) == i })
 }
 
 // without returns a copy of the deposed entries in which none means the given entry. If that has
@@ -169,7 +177,8 @@ func (m *Machine) SetPeers(p *Peers, siblings bool) {
 }
 
 func (m *Machine) selectPeers() {
-	m.peers, m.lost = m.related(m.members.Live), m.related(m.members.Lost)
+	m.peers = m.related(m.members.Live)
+	m.lost = m.related(m.members.Lost)
 	m.checkers = quorum.Top(quorum.List(append(slices.Clip(m.peers), m.config.Self)), m.config.Service)
 }
 

@@ -110,13 +110,16 @@ func New(now time.Duration, c Config, entries []Entry) *Machine {
 // SetEntries replaces the entries, which must not be empty.
 func (m *Machine) SetEntries(entries []Entry) {
 	was := m.ids[m.active]
-	m.entries, m.endpoints, m.ids = entries, nil, nil
+	m.entries = entries
+	m.endpoints = nil
+	m.ids = nil
 	for _, e := range entries {
 		// An address that several entries share identifies none of them.
 		if slices.ContainsFunc(entries, func(other Entry) bool { return other != e && other.Address == e.Address }) {
 			e.Address = ""
 		}
-		m.endpoints, m.ids = append(m.endpoints, e.Name), append(m.ids, e.id())
+		m.endpoints = append(m.endpoints, e.Name)
+		m.ids = append(m.ids, e.id())
 	}
 	m.hosts = hostsOf(entries)
 	if len(entries) > MaxEntries && m.config.Self != "" {
@@ -132,14 +135,18 @@ func (m *Machine) SetEntries(entries []Entry) {
 // this member does not have, that is the first one which the fleet has not left, and which does not
 // fail its check.
 func (m *Machine) selectActive(was ID) {
-	if m.active = m.resolve(&m.choice); m.active < 0 {
+	m.active = m.resolve(&m.choice)
+	if m.active < 0 {
 		m.active = m.firstEntry(func(i int) bool { return i != m.previous() && !m.deposed(i) && m.checks[m.ids[i]].failures == 0 })
 	}
 	if m.active < 0 {
 		m.active = max(m.firstEntry(m.available), 0)
 	}
 	if m.ids[m.active] != was {
-		m.evidence, m.blocked, m.poll, m.recheckUntil = evidence{}, "", nil, 0
+		m.evidence = evidence{}
+		m.blocked = ""
+		m.poll = nil
+		m.recheckUntil = 0
 		m.comeback = comeback{}
 	}
 }
@@ -156,7 +163,9 @@ func (m *Machine) Status(now time.Duration) (s model.Active, since time.Duration
 		Endpoints: m.endpoints, Pinned: m.pinned(), Blocked: m.blocked,
 	}
 	if m.choiceUnknown() {
-		s.Previous, s.Reason, s.Source = c.Active, model.SwitchUnknownEndpoint, model.SourceLocal
+		s.Previous = c.Active
+		s.Reason = model.SwitchUnknownEndpoint
+		s.Source = model.SourceLocal
 	} else if i := m.previous(); i >= 0 {
 		s.Previous = m.endpoints[i]
 	}
@@ -181,7 +190,8 @@ func (m *Machine) TakeOutbox() []Send {
 // Step advances the Machine by one tick.
 func (m *Machine) Step(now time.Duration, v View) {
 	m.view = v
-	if m.dropStaleChecks(now); !m.joined {
+	m.dropStaleChecks(now)
+	if !m.joined {
 		m.start(now)
 	}
 	if !m.joined {
@@ -219,7 +229,8 @@ func (m *Machine) Deliver(now time.Duration, in *Message) {
 		return // The Choice of the first is unconfirmed, and that of the second may be incomplete.
 	}
 	m.learnAliases(in.Aliases)
-	if m.merge(now, in); in.Choice.Active == m.choice.Active && in.listsChoice() {
+	m.merge(now, in)
+	if in.Choice.Active == m.choice.Active && in.listsChoice() {
 		m.listedUntil = now + refutedInterval
 	}
 	switch {
@@ -227,7 +238,8 @@ func (m *Machine) Deliver(now time.Duration, in *Message) {
 		m.doubted, m.nextPoll = now, max(m.nextPoll, now+pollTimeout) // one poll at a time is enough for the fleet
 		m.send(now, Reply, in.From)
 	case in.Kind == Recheck:
-		m.doubted, m.recheckUntil = now, now+recheckFor
+		m.doubted = now
+		m.recheckUntil = now + recheckFor
 	case in.Kind == Reply && m.poll != nil:
 		m.poll.add(now, in, &m.choice)
 	case m.choice.compare(&in.Choice) > 0:
@@ -254,7 +266,8 @@ func (m *Machine) merge(now time.Duration, in *Message) {
 		// A minority that has arrived at the same entry does not erase what the fleet has deposed.
 		for _, id := range m.choice.Deposed {
 			if c.Epoch > m.choice.Epoch && id != c.id() && !slices.Contains(c.Deposed, id) {
-				c.Deposed, c.Revision = with(c.Deposed, id), c.Revision+1
+				c.Deposed = with(c.Deposed, id)
+				c.Revision++
 			}
 		}
 		m.accept(now, c, since)
@@ -274,7 +287,9 @@ func (m *Machine) complete(c *Choice) {
 		}
 		return 0
 	}
-	if c.Server, c.PreviousServer = server(c.Active), server(c.Previous); c.Unconfirmed {
+	c.Server = server(c.Active)
+	c.PreviousServer = server(c.Previous)
+	if c.Unconfirmed {
 		c.Backers = 1
 	}
 	m.inherit(c)
@@ -283,7 +298,9 @@ func (m *Machine) complete(c *Choice) {
 // inherit gives c, which follows the current Choice, the entries that the fleet has left.
 func (m *Machine) inherit(c *Choice) {
 	to := m.find(c.id())
-	c.Revision, c.Origin, c.Deposed = 1, m.choice.Origin, m.without(m.choice.Deposed, to)
+	c.Revision = 1
+	c.Origin = m.choice.Origin
+	c.Deposed = m.without(m.choice.Deposed, to)
 	if c.Origin == (ID{}) && (!m.joined || c.id() != m.choice.id()) {
 		c.Origin = ID{hash(c.Previous), c.PreviousServer}
 	}
@@ -301,7 +318,10 @@ func (m *Machine) commit(now time.Duration) {
 }
 
 // revise spreads a change of the Choice that is not a switch.
-func (m *Machine) revise(now time.Duration) { m.choice.Revision, m.adopted = m.choice.Revision+1, now }
+func (m *Machine) revise(now time.Duration) {
+	m.choice.Revision++
+	m.adopted = now
+}
 
 // accept adopts the Choice of another member, and thereby confirms it.
 func (m *Machine) accept(now time.Duration, c Choice, since time.Duration) {
@@ -312,7 +332,8 @@ func (m *Machine) accept(now time.Duration, c Choice, since time.Duration) {
 // adopt makes c the Choice. It was made at the given time.
 func (m *Machine) adopt(now time.Duration, c Choice, since time.Duration) {
 	if c.Active != m.choice.Active || c.Epoch != m.choice.Epoch {
-		m.since, m.poll = since, nil
+		m.since = since
+		m.poll = nil
 	}
 	for i, id := range m.ids {
 		// Checks that an entry has passed before it rejoined are those of a stale primary.
@@ -322,8 +343,11 @@ func (m *Machine) adopt(now time.Duration, c Choice, since time.Duration) {
 		}
 	}
 	was, sameEntry := m.ids[m.active], c.id() == m.choice.id()
-	m.choice, m.adopted, m.since = c, now, min(m.since, since)
-	if m.selectActive(was); !sameEntry {
+	m.choice = c
+	m.adopted = now
+	m.since = min(m.since, since)
+	m.selectActive(was)
+	if !sameEntry {
 		m.moved = now
 	} else if m.evidence.succeeded {
 		m.commit(now)
@@ -338,7 +362,8 @@ func (m *Machine) send(now time.Duration, kind Kind, to string) {
 	if kind == Reply {
 		out.Report = m.report(now)
 	} else {
-		out.Hosts, out.Aliases = m.hosts, m.choiceAliases()
+		out.Hosts = m.hosts
+		out.Aliases = m.choiceAliases()
 	}
 	m.outbox = append(m.outbox, Send{to, out})
 }

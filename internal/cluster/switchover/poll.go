@@ -54,7 +54,8 @@ func (m *Machine) newPoll(now, timeout time.Duration) *poll {
 
 func (p *poll) add(now time.Duration, in *Message, own *Choice) {
 	if i := slices.Index(p.awaited, in.From); i >= 0 {
-		if p.awaited = slices.Delete(p.awaited, i, i+1); in.Choice.Epoch == own.Epoch && in.Choice.Active == own.Active {
+		p.awaited = slices.Delete(p.awaited, i, i+1)
+		if in.Choice.Epoch == own.Epoch && in.Choice.Active == own.Active {
 			p.replies = append(p.replies, reply{in.Report, in.From, now})
 		}
 	}
@@ -110,7 +111,9 @@ type findings struct {
 func (m *Machine) findings(now time.Duration, p *poll) (f findings) {
 	for _, r := range p.replies {
 		if r.Failures > 0 {
-			f.weight, f.calls, f.witnesses = f.weight+r.Failures, f.calls+r.Calls, f.witnesses+1
+			f.weight += r.Failures
+			f.calls += r.Calls
+			f.witnesses++
 			f.lastFailure = max(f.lastFailure, r.at-r.FailureAge)
 		}
 		success := r.at - r.SuccessAge
@@ -121,24 +124,34 @@ func (m *Machine) findings(now time.Duration, p *poll) (f findings) {
 		if served && r.from != m.config.Self {
 			f.served = append(f.served, r.from)
 		}
-		f.worked = f.worked || r.Succeeded && r.Failures == 0 && r.SuccessAge < idleAfter
+		if r.Succeeded && r.Failures == 0 && r.SuccessAge < idleAfter {
+			f.worked = true
+		}
 		// A member that has failed since its success refutes an outage only for the grace period.
-		fresh := r.Succeeded && r.SuccessAge < m.config.Grace || served && r.Failures == 0
-		f.succeeds = f.succeeds || fresh && success > m.evidence.streak.first+lateSuccess
+		withinGrace := r.Succeeded && r.SuccessAge < m.config.Grace
+		fresh := withinGrace || served && r.Failures == 0
+		if fresh && success > m.evidence.streak.first+lateSuccess {
+			f.succeeds = true
+		}
 		f.addCheck(m.checkOf(&r.Report, m.active), &r.Report)
 	}
 	f.ineligible = f.ineligible && !f.passes
 	return f
 }
 
+// demoted reports whether the endpoint keeps failing its check although it can be reached.
+func (f *findings) demoted() bool { return f.ineligible && f.failsServed }
+
 func (f *findings) addCheck(c *Check, r *Report) {
 	switch {
 	case c == nil:
 	case c.Passing:
-		f.passes, f.reachable = true, f.reachable || r.Failures == 0
+		f.passes = true
+		f.reachable = f.reachable || r.Failures == 0
 		f.passingFor = max(f.passingFor, c.PassingFor)
 	default:
 		f.failedChecks += max(c.Failures, 1)
-		f.ineligible, f.failsServed = f.ineligible || c.Persistent, f.failsServed || c.Served
+		f.ineligible = f.ineligible || c.Persistent
+		f.failsServed = f.failsServed || c.Served
 	}
 }

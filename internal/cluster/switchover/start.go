@@ -66,7 +66,8 @@ func (m *Machine) start(now time.Duration) {
 	if !m.first {
 		m.firstAt = now
 	}
-	if m.first = m.mayBeFirst(now); !m.first {
+	m.first = m.mayBeFirst(now)
+	if !m.first {
 		return
 	}
 	to, known := m.initialEntry(now)
@@ -77,7 +78,8 @@ func (m *Machine) start(now time.Duration) {
 		m.warn(StartedInMinority, m.endpoints[to])
 	}
 	m.joined = true
-	if m.adopt(now, Choice{Active: m.endpoints[0], Server: m.ids[0].Server, Revision: 1, Backers: 1}, m.started); to > 0 {
+	m.adopt(now, Choice{Active: m.endpoints[0], Server: m.ids[0].Server, Revision: 1, Backers: 1}, m.started)
+	if to > 0 {
 		m.warnOfCheck(0)
 		m.switchTo(now, to, Choice{Reason: model.SwitchFailure, By: model.SourceLocal, Backers: 1})
 	}
