@@ -139,7 +139,8 @@ func (g *Group) checkerConfig() checker.Config {
 	if s := g.switcher; s != nil { // its polls carry the results
 		c.Log, c.Checked = s.log, s.checked
 	} else if cluster, ok := coord.As[checklink.Cluster](g.current().Cluster); ok {
-		if c.Link = cluster.CoordHealthChecks(g.service); c.Link != nil {
+		c.Link = cluster.CoordHealthChecks(g.service)
+		if c.Link != nil {
 			c.Log = c.Link.Logger()
 		}
 	}

@@ -42,7 +42,8 @@ func serverOf(target, namespace string) uint16 {
 	host, port := hostOf(target)
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
 	ip := net.ParseIP(host)
-	if host == "" || host == "localhost" || ip != nil && (ip.IsLoopback() || ip.IsUnspecified()) {
+	thisMachine := host == "localhost" || ip.IsLoopback() || ip.IsUnspecified()
+	if host == "" || thisMachine {
 		return 0
 	}
 	if namespace != "" && ip == nil && !strings.Contains(host, ".") {

@@ -61,7 +61,8 @@ func newSwitcher(g *Group) (*switcher, error) {
 	}
 	if cluster, ok := coord.As[peerlink.Cluster](c.Cluster); ok {
 		var err error
-		if s.link, err = cluster.CoordSwitchover(g.service); err != nil {
+		s.link, err = cluster.CoordSwitchover(g.service)
+		if err != nil {
 			return nil, &ConfigError{Field: "ActivePassive", Problem: "is set, but " + err.Error()}
 		}
 	}
@@ -84,7 +85,8 @@ func (s *switcher) configure(entries []entry) {
 		c := switchover.Config{Service: s.group.service, Grace: s.config.Grace, FailbackAfter: s.config.FailbackAfter, FleetSize: s.config.FleetSize, OneWay: s.config.OneWay}
 		c.CheckStandbysOnly = s.config.CheckStandbysOnly
 		if s.link != nil {
-			c.Self, c.Program = s.link.Self(), s.link.Program()
+			c.Self = s.link.Self()
+			c.Program = s.link.Program()
 		}
 		s.machine = switchover.New(clock.Now(), c, list)
 	}
@@ -104,7 +106,8 @@ func serverAddress(raw string) string {
 // useChoice selects the entry for the group's next refresh, and holds calls if the machine cannot
 // vouch for it. The caller holds Group.mu and s.mu.
 func (s *switcher) useChoice() {
-	if s.inUse = s.machine.Active(); !s.machine.Ready() {
+	s.inUse = s.machine.Active()
+	if !s.machine.Ready() {
 		s.hold.CompareAndSwap(nil, &hold{began: clock.Now(), over: make(chan struct{})})
 	}
 }
@@ -134,7 +137,8 @@ func (s *switcher) start() {
 }
 
 func (s *switcher) close() {
-	if s.stop(); s.link != nil {
+	s.stop()
+	if s.link != nil {
 		s.link.Close()
 	}
 }
@@ -146,8 +150,10 @@ func (s *switcher) run(joined chan<- struct{}) {
 	}
 	ticker := time.NewTicker(switchover.Tick)
 	defer ticker.Stop()
-	for s.step(); ; {
-		if s.applyOutput() && joined != nil {
+	s.step()
+	for {
+		consulted := s.applyOutput()
+		if consulted && joined != nil {
 			close(joined)
 			joined = nil
 		}
@@ -167,7 +173,9 @@ func (s *switcher) run(joined chan<- struct{}) {
 
 // step advances the machine by one tick.
 func (s *switcher) step() {
-	now, view, hanging := clock.Now(), s.view(), s.group.hangingCalls()
+	now := clock.Now()
+	view := s.view()
+	hanging := s.group.hangingCalls()
 	for _, route := range s.group.children.all() {
 		hanging += route.hangingCalls()
 	}
@@ -189,9 +197,13 @@ func (s *switcher) step() {
 // unresponsive. These attempts would fail only at the deadlines of their calls, when it is too late
 // to fail over.
 func (g *Group) hangingCalls() (n int) {
+	if g.current().Retry.AttemptTimeout > 0 {
+		return 0
+	}
 	for _, t := range g.table.Load().targets {
 		w := t.LimiterState()
-		if g.current().Retry.AttemptTimeout > 0 || w.InFlight == 0 || !w.NoRetry && !t.Advice().Advised().Outage.Down() {
+		unresponsive := w.NoRetry || t.Advice().Advised().Outage.Down()
+		if w.InFlight == 0 || !unresponsive {
 			return 0
 		}
 		n += w.InFlight
@@ -224,7 +236,9 @@ func (s *switcher) view() switchover.View {
 		case prefer == nil || cmp.Or(o.Issued.Compare(prefer.Issued), cmp.Compare(o.ID, prefer.ID)) > 0:
 			prefer, v.Prefer = o, name
 		}
-		v.Frozen = v.Frozen || name == is.Endpoint && orders.Admission != nil && orders.Admission.Kind == model.Freeze
+		if name == is.Endpoint && orders.Admission != nil && orders.Admission.Kind == model.Freeze {
+			v.Frozen = true
+		}
 	}
 	return v
 }
@@ -246,11 +260,13 @@ func (s *switcher) applyOutput() bool {
 		s.useActiveEntry()
 	}
 	if is.Endpoint != cmp.Or(was.Endpoint, is.Endpoint) {
-		if old := s.tenure.Swap(newTenure()); is.Reason == SwitchFailure {
+		old := s.tenure.Swap(newTenure())
+		if is.Reason == SwitchFailure {
 			old.end()
 		}
 	}
-	is.Service, is.Since = s.group.service, s.epoch.Add(since).Round(0)
+	is.Service = s.group.service
+	is.Since = s.epoch.Add(since).Round(0)
 	if joined && !sameState(&is, &was) {
 		s.publish(&is, &was)
 	}
@@ -273,7 +289,8 @@ func (s *switcher) useActiveEntry() {
 	s.useChoice()
 	ready := s.machine.Ready()
 	s.mu.Unlock()
-	if g.refresh(clock.Now()); ready && s.holds() {
+	g.refresh(clock.Now())
+	if ready && s.holds() {
 		close(s.hold.Swap(nil).over)
 	}
 	g.mu.Unlock()
@@ -335,6 +352,7 @@ func (s *switcher) status() Active {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a := s.current
-	a.Endpoints, a.Deposed = slices.Clone(a.Endpoints), slices.Clone(a.Deposed)
+	a.Endpoints = slices.Clone(a.Endpoints)
+	a.Deposed = slices.Clone(a.Deposed)
 	return a
 }

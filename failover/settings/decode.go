@@ -305,8 +305,9 @@ func (d *decoder) quantity(key string, tree any, to reflect.Value, limits string
 	v, err := parse(text)
 	low, _ := parse(lowest)
 	high, _ := parse(highest)
+	meansOff := text == "off" || text == "false" || text == "-1" // YAML 1.1 reads off as false
 	switch {
-	case mayBeOff && (text == "off" || text == "false" || text == "-1"): // YAML 1.1 reads off as false
+	case mayBeOff && meansOff:
 		v = Off
 	case err != nil && isDuration:
 		var ok bool
@@ -384,7 +385,9 @@ func join(path, key string) string {
 // scalarText returns a string, number, duration or Boolean as trimmed lower-case text, and "" for
 // anything else.
 func scalarText(tree any) string {
-	if v := reflect.ValueOf(tree); v.Kind() == reflect.String || v.Kind() == reflect.Bool || v.CanInt() || v.CanUint() || v.CanFloat() {
+	v := reflect.ValueOf(tree)
+	isNumber := v.CanInt() || v.CanUint() || v.CanFloat()
+	if isNumber || v.Kind() == reflect.String || v.Kind() == reflect.Bool {
 		return strings.ToLower(strings.TrimSpace(fmt.Sprint(tree)))
 	}
 	return ""

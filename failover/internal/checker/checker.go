@@ -158,7 +158,8 @@ func (c *Checker) step(ctx context.Context) time.Duration {
 
 func (c *Checker) plan() {
 	p := c.config.Plan()
-	c.targets, c.nextPlan = p.Targets, clock.Now()+healthcheck.Tick
+	c.targets = p.Targets
+	c.nextPlan = clock.Now() + healthcheck.Tick
 	c.input = healthcheck.Input{Endpoints: c.input.Endpoints[:0], Interval: p.Interval, Timeout: p.Timeout}
 	for _, t := range p.Targets {
 		key := healthcheck.KeyOf(t.Name, t.Address)
