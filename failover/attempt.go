@@ -88,7 +88,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	}
 
 	// Run it.
-	if !terms.MayRepeat() && !terms.LongLived() {
+	if !terms.MayRepeat() && showsStall(terms, opts.timeout) {
 		t.group.stall.sent(at.Start)
 	}
 	if t.group.hasAttemptHooks || t.placeholder {

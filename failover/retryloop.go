@@ -120,7 +120,8 @@ func (l *retryLoop) options(timeout time.Duration) attemptOptions {
 	opts := attemptOptions{timeout: timeout}
 	if l.Released != 0 {
 		opts.released, opts.probe = l.Place, l.Released == waitqueue.Probe
-	} else if l.Limits.Queue && l.Limits.Wait > 0 {
+		opts.ahead = l.Place.Ahead()
+	} else if l.Limits.Queue {
 		opts.ahead = l.group.queue.Load().Ahead()
 	}
 	return opts

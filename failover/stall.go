@@ -38,6 +38,16 @@ func (d *stallDetector) sent(now time.Duration) {
 	}
 }
 
+// showsStall reports whether an attempt is expected to end as soon as others, so that its delay is
+// evidence of a stall. usual is the group's AttemptTimeout.
+func showsStall(terms *attempts.Terms, usual time.Duration) bool {
+	if terms.LongLived() {
+		return false
+	}
+	own := terms.AttemptTimeout(usual)
+	return usual == 0 || own > 0 && own <= usual
+}
+
 // endsStall reports whether a failed attempt shows that the service is not stalled. A timeout does
 // not. Neither does one of several endpoints that cannot be reached: if that was the leader, the
 // others hold their requests until they have elected a new one.

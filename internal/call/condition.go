@@ -16,6 +16,7 @@ const respondingWithin = 500 * time.Millisecond
 // zero Condition is that of an entry point that knows nothing about its endpoints.
 type Condition struct {
 	Latency      time.Duration // its median latency; 0 if unknown
+	Baseline     time.Duration // its latency without load; 0 if unknown
 	Pushback     time.Duration // how much longer the fleet pauses its retries
 	ExpectedHang time.Duration // how long an attempt without any timeout would block
 	StalledUntil time.Duration // a new call that cannot be repeated is no probe before this
@@ -40,6 +41,7 @@ func ConditionOf(f *evidence.Facts, timeout time.Duration) Condition {
 	a := f.Advice
 	return Condition{
 		Latency:      f.Latency,
+		Baseline:     f.Limiter.Baseline,
 		Pushback:     a.Pushback(f.Now),
 		Silent:       !f.SucceededWithin(cmp.Or(timeout, coord.DefaultAttemptTimeout) / 2),
 		Unresponsive: f.Limiter.Unresponsive,

@@ -17,6 +17,7 @@ type Count struct {
 	uncounted    int32 // those of them that another attempt has taken over
 	takesOver    bool  // the next attempt takes over one that did not reach its endpoint
 	earned       bool  // the first attempt has been reported to the budget
+	afterStall   bool  // other responses were missing or late too, so its success does not show a lost request
 	afterTimeout bool  // the current attempt is the retry of a timeout
 }
 
@@ -48,7 +49,7 @@ func (c *Count) Earns() bool {
 // Succeeded records a successful attempt, which may earn tokens. b may be nil.
 func (c *Count) Succeeded(b *budget.Budget) {
 	if c.Sent++; b != nil {
-		b.Success(c.afterTimeout)
+		b.Success(c.afterTimeout && !c.afterStall)
 	}
 }
 

@@ -104,6 +104,7 @@ type Limits struct {
 	// before the usual retries in an outage, and its probes do not count as Attempts.
 	Full bool
 
+	SlotWait  time.Duration // for a slot at a busy endpoint: as long as its attempts could have taken
 	TokenWait time.Duration // for a token that the fleet has denied
 	Await     time.Duration // for an unreachable server, also in a long outage
 	Untimed   time.Duration // for a slow server, if the call has no timeout at all
@@ -144,6 +145,9 @@ func Resolve(s *Settings, t *attempts.Terms, b *budget.Budget) Limits {
 	if basis <= BySchedule && s.Backoff.Base == 0 && s.MaxCalls == 0 && maxWait >= waitqueue.DefaultMaxOutage {
 		l.TokenWait = min(tokenWait, cmp.Or(s.Backoff.Max, tokenWait))
 	}
+	if l.Queue && basis != ByMaxWait {
+		l.SlotWait = l.longestAttempts()
+	}
 	if basis <= ByMaxWait {
 		l.Wait, l.Full = maxWait, true
 	} else if basis == BySchedule && l.Attempts > 1 && s.Backoff.Base >= 0 {
@@ -151,6 +155,14 @@ func Resolve(s *Settings, t *attempts.Terms, b *budget.Budget) Limits {
 		l.HangWait = min(time.Duration(min(l.Attempts, maxScheduleRetries))*timeout, DefaultMaxWait-l.Wait)
 	}
 	return l
+}
+
+// longestAttempts returns how long all attempts of the call could take, with their delays.
+func (l *Limits) longestAttempts() time.Duration {
+	if l.Timeout <= 0 {
+		return DefaultMaxWait
+	}
+	return l.Wait + time.Duration(min(l.Attempts, maxScheduleRetries))*min(l.Timeout, Forever/maxScheduleRetries)
 }
 
 // schedule returns the sum of the call's longest backoff delays, or 0 if that is below minSchedule.

@@ -64,6 +64,10 @@ func queueRequest(l *Limits, s *State, v *View) (r waitqueue.Request, ok bool) {
 		r.Until, r.Exempt, r.Unbounded = since+l.Await, true, l.Unbounded
 	case s.untimed > 0 && v.Left == Forever:
 		r.Until, r.Exempt, r.NewestFirst = since+s.untimed, true, true
+	case l.Full && s.Reason == waitqueue.Limited:
+		r.Until = since + slotWait(l, v)
+	case l.Queue && s.awaitsSlot():
+		r.Until = s.began + slotWait(l, v)
 	case l.Full:
 		r.Until = since + l.Wait
 	case l.Queue && s.scheduleEnd(l) > now:
@@ -73,6 +77,9 @@ func queueRequest(l *Limits, s *State, v *View) (r waitqueue.Request, ok bool) {
 	}
 	if v.Left != Forever {
 		last := now + v.Left - latencyMargin*s.At.Latency - deadlineMargin
+		if s.awaitsSlot() { // The median includes the time in the server's queue, which this call spends here.
+			last = now + v.Left - s.At.Baseline - deadlineMargin
+		}
 		if last <= now && !s.rejected() { // the last attempt has failed fast, so there is time for a riskier one
 			last += s.At.Latency
 		}
@@ -97,6 +104,15 @@ func queueRequest(l *Limits, s *State, v *View) (r waitqueue.Request, ok bool) {
 	r.ProbeAt = max(now+v.upperHalf(probeDelay(l, s, r.Until-now)), s.At.StalledUntil)
 	r.MayHurry = l.Backoff.Base <= 0 && l.Sends == unlimited && !s.awaited && !s.gated && s.At.StalledUntil <= now
 	return r, true
+}
+
+// slotWait returns how long a call may wait for a busy endpoint. Only a deadline shows that its caller
+// wants to wait longer than by default.
+func slotWait(l *Limits, v *View) time.Duration {
+	if v.Left == Forever {
+		return max(l.Wait, min(l.SlotWait, DefaultMaxWait))
+	}
+	return max(l.Wait, l.SlotWait)
 }
 
 // resendLimit returns how often a call from the queue may reach a server outside an outage.

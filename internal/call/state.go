@@ -81,6 +81,7 @@ func (s *State) Record(now time.Duration, l *Limits, r *attempts.Result, c Condi
 		s.Reason = waitqueue.Unavailable
 	}
 	s.paced = false
+	s.afterStall = s.Reason != 0
 	s.late = s.Reason == waitqueue.Limited
 }
 
@@ -193,6 +194,10 @@ func (s *State) counted() int {
 }
 
 func (s *State) rejected() bool { return s.Rejection.Err != nil }
+
+// awaitsSlot reports whether only the concurrency limit of a responsive endpoint has kept the call
+// from being sent.
+func (s *State) awaitsSlot() bool { return s.Sent == 0 && s.late && s.Reason == waitqueue.Limited }
 
 // Latest returns the result that the next Step follows from.
 func (s *State) Latest() *attempts.Result {

@@ -78,7 +78,7 @@ func (c *libraryClient) request(a *Attempt) upstream.Request {
 	r.Urgent = r.Queued && t.place.Urgent(c.now())
 	again := t.Try() > 1 && !r.Diverted
 	r.Retry, r.Resent = again && !r.Queued, again && r.Queued
-	if c.queue != nil && !r.Queued && c.limits(a).Queue && t.limits.Wait > 0 {
+	if c.queue != nil && !r.Queued && c.limits(a).Queue {
 		r.Ahead = c.queue.Ahead()
 	}
 	return r

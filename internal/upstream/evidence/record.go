@@ -22,6 +22,7 @@ import (
 type Record struct {
 	// Responses; see responses.go.
 	streak      model.Streak
+	runs        runs
 	latency     quantile.Median // of successful attempts
 	tail        quantile.P95    // of the same
 	lastSuccess atomic.Int64    // to within successResolution
@@ -80,7 +81,10 @@ func (r *Record) Troubled() bool { return r.trouble.Load() != nil || r.failsChec
 func (r *Record) Add(now time.Duration, o model.Outcome, requested time.Duration) {
 	r.streak.Add(o)
 	if o == model.Success {
+		r.endRun(now)
 		r.succeeded(now)
+	} else if o == model.Failure {
+		r.runs.current.Add(1)
 	}
 	if o == model.Paused || r.trouble.Load() != nil {
 		r.updatePause(now, o, requested)

@@ -201,6 +201,9 @@ func (q *Core) Join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 		q.arrivals++
 		c.arrival, c.since = q.arrivals, now
 	}
+	if r.Reason == Limited {
+		l.patience = max(min(r.Until, r.Deadline)-c.since, 0)
+	}
 	if l == &q.main {
 		q.limited = r.Reason == Limited && !r.Paced
 		q.paced = r.Paced || r.Swap && q.paced
@@ -300,10 +303,11 @@ func (q *Core) Tick(now time.Duration) (next time.Duration) {
 
 // detectOverload advances the measurements of a lane, and reports whether it is in a lasting overload.
 func (q *Core) detectOverload(now time.Duration, l *lane) bool {
-	if l.standing(now, 2*q.MaxOutage) {
+	limit := max(q.MaxOutage, l.patience)
+	if l.standing(now, 2*limit) {
 		return true
 	}
-	if !l.endPeriod(now, q.MaxOutage) {
+	if !l.endPeriod(now, limit) {
 		return false
 	}
 	// After an outage the replicas compete for the server, and some queues grow until others have

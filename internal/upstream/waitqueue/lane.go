@@ -27,6 +27,10 @@ type lane struct {
 	lastServed    time.Duration // when a call from it last succeeded
 	lastMissed    time.Duration // when a call last expired in it
 
+	// patience is how long the latest call at a busy endpoint was prepared to wait, or 0 if it had no
+	// deadline to show that. An overload that is shorter than this is a brief one to its callers.
+	patience time.Duration
+
 	periodStart           time.Duration
 	served, missed        int // calls in the current period; missed ones have expired
 	length                int // of the lane when it began

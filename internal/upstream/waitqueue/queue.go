@@ -174,8 +174,8 @@ func (q *Queue) Wait(ctx context.Context, end <-chan struct{}, c *Call, r Reques
 // then the call counts as Ahead, or else new calls could take its slot again and again. The call's own
 // goroutine must call Settle once its attempt has begun, or when it ends. Wait also settles.
 func (q *Queue) Settle(c *Call) {
-	if c.reserved {
-		c.reserved = false
+	c.behind = nil
+	if c.reserved.Swap(false) {
 		q.reserved.Add(-1)
 	}
 }
@@ -239,9 +239,12 @@ func (q *Queue) lock() (now time.Duration) {
 // unlock carries out what the core has decided, and unlocks the queue.
 func (q *Queue) unlock(now time.Duration) {
 	k := &q.core
+	var previous *Call
 	for _, c := range k.TakeWoken() {
 		if c.outcome.Proceeds() && c.request.Reason == Limited && !c.request.NewestFirst {
-			c.reserved = true
+			c.reserved.Store(true)
+			c.behind = previous
+			previous = c
 			q.reserved.Add(1)
 		}
 		close(c.wake)

@@ -1,0 +1,64 @@
+package evidence
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// This file distinguishes an endpoint that fails some requests, such as those of one route or tenant,
+// from one that fails them all. Only a success can do that, so the question is how long to wait for one.
+
+const (
+	// servingPeriod is the longest time for which a success vouches for an endpoint.
+	servingPeriod = 5 * time.Second
+
+	// A run of failures is tolerated up to minToleratedRun, plus runFactor times the longest recent
+	// run that a success has ended. A time limit alone was rejected, because a busy process would
+	// send a dead server thousands of requests.
+	minToleratedRun = 12
+	runFactor       = 6
+
+	runMemory = 16 // successes over which the longest run is forgotten
+
+	// responseGaps is how long a full server may take for its next success, in multiples of the usual
+	// time between two.
+	responseGaps = 4
+)
+
+// runs counts failures in a row. Concurrent updates may lose a count, which does no harm.
+type runs struct {
+	current atomic.Int32
+	longest atomic.Int32 // of the recent ones that a success has ended within servingPeriod
+}
+
+// endRun records a success.
+func (r *Record) endRun(now time.Duration) {
+	run, longest := r.runs.current.Load(), r.runs.longest.Load()
+	if run == 0 && longest == 0 {
+		return
+	}
+	r.runs.current.Store(0)
+	if !r.SucceededWithin(servingPeriod, now) {
+		run = 0 // That was an outage.
+	}
+	r.runs.longest.Store(max(run, longest-longest/runMemory-1))
+}
+
+// SucceededLately reports whether a success is recent enough to vouch for the endpoint.
+func (r *Record) SucceededLately(now time.Duration) bool {
+	return r.SucceededWithin(servingPeriod, now)
+}
+
+// ServesOthers reports whether the current run of failures is to be expected of an endpoint that
+// still serves other requests.
+func (r *Record) ServesOthers(now time.Duration) bool {
+	return r.SucceededLately(now) && r.runs.current.Load() <= minToleratedRun+runFactor*r.runs.longest.Load()
+}
+
+// MayBeFull reports whether a server that rejects requests is still working on others: its next
+// success is not overdue, and one is in flight or has come between the rejections. It may reject
+// hundreds in a row while all its slots are taken.
+func (r *Record) MayBeFull(now time.Duration, inFlight int) bool {
+	due := min(responseGaps*(r.Latency()+r.Gap()), servingPeriod)
+	return r.SucceededWithin(due, now) && (inFlight > 0 || r.runs.longest.Load() > 0)
+}
