@@ -17,7 +17,7 @@ type Count struct {
 	uncounted    int32 // those of them that another attempt has taken over
 	takesOver    bool  // the next attempt takes over one that did not reach its endpoint
 	earned       bool  // the first attempt has been reported to the budget
-	afterStall   bool  // other responses were missing or late too, so its success does not show a lost request
+	afterStall   bool  // other responses were missing too, so its success does not show a lost request
 	afterTimeout bool  // the current attempt is the retry of a timeout
 }
 
@@ -54,8 +54,11 @@ func (c *Count) Succeeded(b *budget.Budget) {
 }
 
 // RepeatsTimeout reports whether the current attempt, which has ended with r, was the retry of a
-// timeout and has timed out too.
-func (c *Count) RepeatsTimeout(r *attempts.Result) bool {
+// timeout and has timed out too, although its endpoint responds to other requests.
+func (c *Count) RepeatsTimeout(r *attempts.Result, at *Condition) bool {
+	if at.Silent || at.Unresponsive {
+		return false
+	}
 	return c.afterTimeout && (r.TimedOut || r.Late)
 }
 

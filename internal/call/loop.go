@@ -79,7 +79,7 @@ func (l *Loop) Start(p *Policy, t *attempts.Terms) {
 
 // Failed records an attempt that has failed or was rejected at an endpoint in the condition c.
 func (l *Loop) Failed(r *attempts.Result, c Condition) {
-	if b := l.Policy.Budget; b != nil && l.RepeatsTimeout(r) {
+	if b := l.Policy.Budget; b != nil && l.RepeatsTimeout(r, &c) {
 		b.RepeatedTimeout(clock.Now())
 	}
 	l.Record(clock.Now(), &l.Limits, r, c)

@@ -81,7 +81,7 @@ func (s *State) Record(now time.Duration, l *Limits, r *attempts.Result, c Condi
 		s.Reason = waitqueue.Unavailable
 	}
 	s.paced = false
-	s.afterStall = s.Reason != 0
+	s.afterStall = c.Unresponsive
 	s.late = s.Reason == waitqueue.Limited
 }
 

@@ -227,10 +227,11 @@ func (c *libraryClient) admit(a *Attempt) progress {
 func (c *libraryClient) recordFailure(a *Attempt, o Outcome) {
 	t, l, now := &a.state, c.limits(a), c.now()
 	r := classify(a, o, l)
-	if t.RepeatsTimeout(&r) {
+	is := c.condition(a.Endpoint)
+	if t.RepeatsTimeout(&r, &is) {
 		c.account.RepeatedTimeout(now)
 	}
-	t.Record(now, l, &r, c.condition(a.Endpoint))
+	t.Record(now, l, &r, is)
 	if t.Reason != 0 && c.options.Wait {
 		t.Diagnosed(c.waitQueue().Failed(now, t.placeInQueue(), t.Failure(l, c.anyHealthy())))
 	}

@@ -48,8 +48,9 @@ const maxReportedTimeout = 5 * time.Minute
 func (e *Endpoint) read(now time.Duration) model.Sample {
 	a := e.advice.Load().Advised()
 	s := model.Sample{Endpoint: e.name, AdmitRatio: a.AdmitRatio, Tag: a.Tag, Timeout: time.Duration(e.timeout.Load()), Overridden: a.Overridden(), Implicit: e.implicit.Load()}
-	// Aggregators use the same estimate of the caller timeout as the limiter.
-	if p := e.limiter.CallerTimeout(); p > 0 && e.untimed.Load() {
+	// Aggregators use the same estimate of the caller timeout as the limiter. If calls differ, the
+	// latency of the slow ones must not be compared with the timeout of the fast ones.
+	if p := e.limiter.CallerTimeout(); p > s.Timeout || p > 0 && e.untimed.Load() {
 		s.Timeout = min(p, maxReportedTimeout)
 	}
 	s.ShedsByClass = a.ByClass != model.ClassRatios{}

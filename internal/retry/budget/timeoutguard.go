@@ -53,6 +53,9 @@ func (g *timeoutGuard) recordSuccess(retry bool) {
 // suppress reports whether to skip the retry of a timed-out attempt because recent retries also
 // timed out. random is uniform in [0, 1).
 func (g *timeoutGuard) suppress(now time.Duration, random float64) bool {
+	if g.noSuccessSince.Load() && g.repeatedTimeouts.Load() == 1 {
+		return false // The only evidence may be the start of an outage.
+	}
 	repeated := g.repeatedTimeouts.Load()
 	if repeated <= 0 || now-time.Duration(g.lastTimeout.Load()) > suppressFor {
 		return false
