@@ -34,6 +34,7 @@ func hangingServer(t *testing.T, http2 bool, posts *atomic.Int32) *http.Transpor
 		_, _ = io.Copy(io.Discard, r.Body)
 		if r.URL.RawQuery == "hang" {
 			<-r.Context().Done()
+			panic(http.ErrAbortHandler) // Returning would send a response, which races with the timeout.
 		}
 	})}
 	go func() { _ = srv.Serve(listener) }()
