@@ -143,7 +143,7 @@ type OpenError struct {
 	// closed. Source is then SourceCluster.
 	Outage bool
 
-	// HealthCheck reports that the endpoint fails its health check while another one is healthy.
+	// HealthCheck reports that the endpoint fails its health check, while another one can take the call.
 	HealthCheck bool
 
 	// Paused reports that the endpoint has asked for a pause, while another one can take the call.
@@ -251,8 +251,8 @@ func (e *OpenError) decision() string {
 	if e.Override != nil {
 		s += " (" + model.DescribeOverride(e.Override, e.Age) + ")"
 	}
-	if e.Evidence.Steward != "" {
-		s += " (" + model.Decided(model.Reason(e.Evidence, e.Began, e.For), &e.Evidence, e.Age) + ")"
+	if e.Evidence.Steward != "" && !e.Outage { // The last error explains an outage better than counts do.
+		s += " (" + model.Reason(e.Evidence, e.Began, e.For) + ")"
 	}
 	return s + e.causeHint
 }

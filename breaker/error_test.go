@@ -85,7 +85,7 @@ func TestOpenErrorMessages(t *testing.T) {
 			"breaker: call to pay/eu refused: local circuit breaker is open: the last probe failed (2 s ago)"},
 		{breaker.OpenError{Service: "pay"}, "breaker: call to pay refused: local circuit breaker is open: too many attempts failed"},
 		{breaker.OpenError{Service: "pay", Endpoint: "eu", Source: breaker.SourceCluster, Phi: .25, Age: time.Second, Evidence: evidence},
-			"breaker: call to pay/eu refused by the cluster: only 25% of first attempts are admitted (30 of 40 attempts failed within 5 s, reported by 4 members; aggregator m7 decided 1 s ago)"},
+			"breaker: call to pay/eu refused by the cluster: only 25% of first attempts are admitted (30 of 40 attempts failed within 5 s)"},
 		{breaker.OpenError{Service: "pay", Endpoint: "eu", Phi: .25, Window: 12, Evidence: breaker.Evidence{Reporters: 1, Failures: 30, Outcomes: 40, Window: 5 * time.Second}},
 			"breaker: call to pay/eu refused: local concurrency limit of 12 reached (30 of 40 attempts failed within 5 s)"},
 		{breaker.OpenError{Service: "pay", Endpoint: "eu", Phi: 1, Window: 1, Retry: true, Evidence: breaker.Evidence{Reporters: 1, Failures: 3, Silent: 3, Outcomes: 4, Window: 5 * time.Second}},

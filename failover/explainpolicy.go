@@ -17,6 +17,8 @@ func (c *snapshot) explainPolicy() string {
 	count, timeout := fmt.Sprintf("%d by default", l.Attempts), "no AttemptTimeout"
 	if c.Retry.MaxAttempts != 0 {
 		count = fmt.Sprintf("at most %d (MaxAttempts)", l.Attempts)
+	} else if l.Full {
+		count += ", plus probes while a call waits"
 	}
 	if l.Timeout > 0 {
 		timeout = "a timeout of " + clock.Format(l.Timeout) + " each"

@@ -45,5 +45,5 @@ func TestRejectionTextHasNoSecrets(t *testing.T) {
 	err := &breaker.OpenError{Service: "svc", Endpoint: "https://user:secret@eu.example/v1", Source: breaker.SourceCluster, Outage: true, Evidence: evidence, Age: time.Second}
 	hooks.CallEnd(hooks.CallStart(t.Context(), "svc"), retry.CallInfo{Service: "svc", Err: err})
 	wantLines(t, []string{l.rec.Ended()[0].Status().Description},
-		"breaker: call to svc/eu.example refused by the cluster: the shared circuit breaker is open (30 of 40 attempts failed, reported by 5 members; an aggregator decided 1 s ago)")
+		"breaker: call to svc/eu.example refused by the cluster: the shared circuit breaker is open")
 }

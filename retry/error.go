@@ -3,6 +3,7 @@ package retry
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
@@ -53,10 +54,13 @@ type Error struct {
 // the error includes the chain.
 func (e *Error) Because() []string { return causechain.Services(attempts.CauseOf(e.Err)) }
 
+// Error returns the error of the last attempt, followed by what the call has tried and why it stopped.
 func (e *Error) Error() string {
 	times := fmt.Sprintf("%d attempts", e.Attempts)
 	if e.Attempts == 1 {
 		times = "1 attempt"
+	} else if e.Waited.Reason != 0 {
+		times += " including any probes"
 	}
 	switch {
 	case e.Endpoint == "":
@@ -65,17 +69,32 @@ func (e *Error) Error() string {
 	default:
 		times += ", the last one at " + e.Endpoint
 	}
-	text := fmt.Sprintf("failed after %s: %v", times, e.Err)
-	if e.Stop != nil {
-		text += fmt.Sprintf(" (%v)", e.Stop)
-	}
+	text := fmt.Sprintf("%v (failed after %s)", e.Err, times)
 	if e.Earlier != nil {
 		text += fmt.Sprintf("; before that: %v", e.Earlier)
+	}
+	if e.Stop != nil {
+		text += "; " + describeStop(e.Stop)
 	}
 	if e.Waited.Reason != 0 {
 		text += "; " + e.Waited.String()
 	}
 	return text
+}
+
+// describeStop returns the text of Error.Stop. A rejection in it loses its quotation of the
+// endpoint's last error, because the call has an error of its own.
+func describeStop(stop error) string {
+	var rejection interface {
+		error
+		ByVerdict() bool
+	}
+	if !errors.As(stop, &rejection) {
+		return stop.Error()
+	}
+	full := rejection.Error()
+	decision, _, _ := strings.Cut(full, "; last error (")
+	return strings.Replace(stop.Error(), full, decision, 1)
 }
 
 // Unwrap returns Err, and Stop and Earlier if they are set.

@@ -30,18 +30,18 @@ func TestErrorShowsTheLastErrorAndTheStop(t *testing.T) {
 	case !errors.As(err, &status) || status.code != 503:
 		t.Errorf("%v has lost the last error", err)
 	}
-	for _, part := range []string{"1 attempt:", "status 503", "budget exhausted"} {
+	for _, part := range []string{"1 attempt)", "status 503", "budget exhausted"} {
 		if !strings.Contains(err.Error(), part) {
 			t.Errorf("%q does not say %q", err, part)
 		}
 	}
-	if got, want := (&retry.Error{Attempts: 3, Err: errDown, Endpoint: "eu"}).Error(), "failed after 3 attempts, the last one at eu: down"; got != want {
+	if got, want := (&retry.Error{Attempts: 3, Err: errDown, Endpoint: "eu"}).Error(), "down (failed after 3 attempts, the last one at eu)"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got, want := (&retry.Error{Attempts: 1, Err: errDown, Endpoint: "eu"}).Error(), "failed after 1 attempt at eu: down"; got != want {
+	if got, want := (&retry.Error{Attempts: 1, Err: errDown, Endpoint: "eu"}).Error(), "down (failed after 1 attempt at eu)"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got, want := (&retry.Error{Attempts: 3, Err: errDown}).Error(), "failed after 3 attempts: down"; got != want {
+	if got, want := (&retry.Error{Attempts: 3, Err: errDown}).Error(), "down (failed after 3 attempts)"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

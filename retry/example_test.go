@@ -27,7 +27,7 @@ func ExampleDo_permanent() {
 		return retry.Permanent(errors.New("no such account"))
 	})
 	fmt.Println(err)
-	// Output: failed after 1 attempt: no such account
+	// Output: no such account (failed after 1 attempt)
 }
 
 // A server's Retry-After sets the minimum delay. If it exceeds MaxRetryAfter, the call ends at
@@ -57,8 +57,8 @@ func ExamplePolicy() {
 		fmt.Println(retry.Do(context.Background(), policy, func(ctx context.Context) error { return failure }))
 	}
 	// Output:
-	// failed after 4 attempts: busy
-	// failed after 1 attempt: invalid request
+	// busy (failed after 4 attempts)
+	// invalid request (failed after 1 attempt)
 }
 
 func ExampleHooks() {

@@ -72,5 +72,5 @@ func ExampleSet() {
 	// Output:
 	// attempts before: 0
 	// attempts before: 1
-	// failed after 2 attempts: 503 Service Unavailable
+	// 503 Service Unavailable (failed after 2 attempts)
 }
