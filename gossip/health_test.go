@@ -95,6 +95,11 @@ func TestModeIsLoggedOnce(t *testing.T) {
 		t.Errorf("too early: %s", &out)
 	}
 	s.alone.tried = true
+	at(0, "refused 12 times")
+	if lines() != 1 || !strings.Contains(out.String(), "level=INFO") {
+		t.Errorf("want no warning during startup: %s", &out)
+	}
+	out.Reset()
 	for i := range 100 {
 		at(time.Duration(i)*time.Second, "refused 12 times")
 	}

@@ -18,6 +18,8 @@ type modeTracker struct {
 	logged       bool          // a reason has been logged
 	loggedAt     time.Duration // when a reason was last logged
 	loggedReason string        // the reason last logged
+	startupEnds  time.Duration // 0 until the first round of joining has ended
+	owesWarning  bool          // the last line had level Info only because the member was starting
 }
 
 // update records the mode that the current inputs call for, and reports whether the effective mode
@@ -44,10 +46,26 @@ const modeSettleTime = 2 * time.Second
 // modeLogInterval is the shortest time between two log lines with new reasons for the same mode.
 const modeLogInterval = time.Minute
 
+// startupPeriod is how long a new member may find no peer before that is worth a warning. The first
+// replica of a fleet always starts alone.
+const startupPeriod = 30 * time.Second
+
+// starting reports whether the member is alone, most likely because its peers have not started yet.
+func (m *modeTracker) starting(now time.Duration, s *standaloneCauses) bool {
+	if m.mode != ModeAlone || s.hadPeer || s.misconfigured() {
+		return false
+	}
+	return len(s.seeds) > 0 && now < m.startupEnds
+}
+
 // logChange logs each change of mode. While the member is standalone, it also logs new reasons.
 func (m *modeTracker) logChange(log *slog.Logger, now time.Duration, changed bool, from Mode, s *modeInputs) {
+	if m.startupEnds == 0 && s.alone.tried {
+		m.startupEnds = now + startupPeriod
+	}
+	starting := m.starting(now, &s.alone)
 	switch {
-	case changed:
+	case changed, m.owesWarning && !starting:
 	case m.mode != ModeAlone || !s.alone.tried:
 		return
 	case m.logged && (stripDigits(m.reason) == stripDigits(m.loggedReason) || now-m.loggedAt < modeLogInterval):
@@ -55,9 +73,10 @@ func (m *modeTracker) logChange(log *slog.Logger, now time.Duration, changed boo
 	}
 	level := slog.LevelWarn
 	expectsNoPeers := m.mode == ModeAlone && !s.alone.hadPeer && len(s.alone.seeds) == 0
-	if m.mode == ModeCoordinated || s.left || expectsNoPeers {
+	if m.mode == ModeCoordinated || s.left || expectsNoPeers || starting {
 		level = slog.LevelInfo
 	}
+	m.owesWarning = starting
 	m.logged = true
 	m.loggedAt = now
 	m.loggedReason = m.reason

@@ -54,6 +54,18 @@ type standaloneCauses struct {
 	decrypt, labels uint64
 }
 
+// misconfigured reports whether another member was reached, but has other keys or another cluster name.
+func (s *standaloneCauses) misconfigured() bool {
+	if s.decrypt > 0 || s.labels > 0 {
+		return true
+	}
+	if s.last.err == nil {
+		return false
+	}
+	trouble := memberlistlog.Classify(trimMultiError(s.last.err))
+	return trouble == memberlistlog.Key || trouble == memberlistlog.Label || trouble == memberlistlog.HungUp
+}
+
 func (s *standaloneCauses) reason() string {
 	var why []string
 	at := strings.Join(s.seeds, ", ")
