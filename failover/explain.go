@@ -152,11 +152,16 @@ func (x Explanation) String() string {
 	for _, f := range x.FailingChecks {
 		fmt.Fprintf(&b, "\n%v", f)
 	}
+	causes := map[string]Cause{}
+	for _, e := range x.Status.Endpoints {
+		causes[e.Name] = e.Cause
+	}
 	for i := range x.Endpoints {
 		e := &x.Endpoints[i]
 		fmt.Fprintf(&b, "\n%s: %s", e.name(), restriction{
 			source: e.Source, state: e.State.String(), shared: e.Shared, admitRatio: e.Phi, classes: e.Classes, retries: e.Retries,
 			age: e.Age, evidence: &e.Evidence, began: e.Began, ago: e.For, override: cmp.Or(e.Override, e.RetriesOff),
+			cause: causes[e.name()], drained: e.Drained,
 		})
 		if e.Window > 0 {
 			fmt.Fprintf(&b, "; %d requests are in flight, with a concurrency limit of %d", e.UnderWay, e.Window)
@@ -220,6 +225,21 @@ type restriction struct {
 	began      breaker.Evidence // the evidence when the restriction began; zero if it is the current one
 	ago        time.Duration    // since the restriction began
 	override   *breaker.Override
+	cause      Cause
+	drained    bool
+}
+
+// describeRouting describes an endpoint whose breakers admit all calls. Routing may still avoid it.
+func (r restriction) describeRouting() string {
+	switch {
+	case r.drained:
+		return "it gets no calls"
+	case r.cause == "":
+		return "all calls are admitted"
+	case r.cause == CauseHealthCheck, r.cause == CauseThrottling:
+		return "it is " + r.cause.String() + ", and gets only the calls that no other endpoint can take"
+	}
+	return "it is " + r.cause.String() + ", although its breaker is closed"
 }
 
 func (r restriction) String() string {
@@ -231,7 +251,7 @@ func (r restriction) String() string {
 	case r.shared, r.source == breaker.SourceCluster && r.state == breaker.Open.String():
 		text = "its shared circuit breaker is open"
 	case r.admitRatio == 1 && r.retries == breaker.RetryAll && r.override == nil:
-		return "all calls are admitted"
+		return r.describeRouting()
 	case r.admitRatio == 1:
 		text = "all first attempts are admitted"
 	}

@@ -91,13 +91,13 @@ func TestFirstPodIsBack(t *testing.T) {
 		run := w.pods(t, 10*ms)
 		run(20*time.Second, ms, ms, ms)
 		run(20*time.Second, forever, forever, forever)
-		w.says(t, 2, `svc has been unresponsive on all 3 pods`) // calls are delayed, and then they fail
+		w.says(t, 2, `svc has been unresponsive on all 3 endpoints`) // calls are delayed, and then they fail
 		run(10*time.Second, ms, forever, forever)
-		w.says(t, 1, `svc has recovered\. .*\. No response yet from 2 of 3 pods"`)
+		w.says(t, 1, `svc has recovered\. .*\. No response yet from 2 of 3 endpoints"`)
 		run(20*time.Second, ms, ms, forever)
 		w.says(t, 0, `failover: svc `)
 		run(10*time.Second, ms, ms, ms)
-		w.says(t, 1, `INFO msg="failover: svc: all pods have recovered" service=svc pods=3`)
+		w.says(t, 1, `INFO msg="failover: svc: all endpoints have recovered" service=svc pods=3`)
 	})
 }
 

@@ -58,7 +58,9 @@ func describeEndpoint(now time.Duration, service string, ep *upstream.Endpoint) 
 		would := opinion(a.Shadow.AdmitRatio, a.Shadow.RetryMode())
 		e.Shadow = &would
 	}
-	if a.AdmitRatio == model.AdmitAll && e.Breaker == model.StateClosed && ep.HasCapacity(now, a, upstream.Request{}) {
+	admitsAll := a.AdmitRatio == model.AdmitAll && e.Breaker == model.StateClosed
+	excluded := e.Cause == model.CauseHealthCheck || e.Cause == model.CauseThrottling
+	if admitsAll && !excluded && ep.HasCapacity(now, a, upstream.Request{}) {
 		e.Spill = 1
 	}
 	if a.InForce() {
@@ -69,11 +71,15 @@ func describeEndpoint(now time.Duration, service string, ep *upstream.Endpoint) 
 	return e
 }
 
-// reason translates a status to the released values of Endpoint.Reason.
+// reason translates a status to the values of Endpoint.Reason.
 func reason(s *model.EndpointStatus, a *model.Advice) string {
 	switch {
 	case a.Overridden():
 		return "an operator decides"
+	case s.Cause == model.CauseHealthCheck:
+		return "fails its health check"
+	case s.Cause == model.CauseThrottling:
+		return "refused for load"
 	case !s.Restricted() || s.Cause == "":
 		return "well"
 	case s.Cause == model.CauseFailing:

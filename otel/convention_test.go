@@ -87,7 +87,7 @@ var values = map[string]check{
 	"murmuration.retry_mode":         oneOf("all", "ratio", "none"),
 	"murmuration.fault":              oneOf("fails", "hangs", "slow"),
 	"murmuration.impact":             oneOf("idle", "succeeding", "delayed", "failing"),
-	"murmuration.cause":              oneOf("unresponsive", "failing", "overloaded", "slow", "traffic_spike", "override"),
+	"murmuration.cause":              oneOf("unresponsive", "failing", "overloaded", "slow", "traffic_spike", "throttling", "health_check", "override"),
 	"murmuration.service":            name,
 	"murmuration.shadow":             func(v attribute.Value) bool { return v.Type() == attribute.BOOL },
 	"murmuration.because":            name,

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http/httptest"
@@ -24,6 +25,7 @@ import (
 type shop struct {
 	consoleURL string
 	hanging    atomic.Value // the name of the endpoint that does not respond
+	unready    atomic.Value // the name of the endpoint that fails its health check
 }
 
 func startShop(t *testing.T) *shop {
@@ -44,6 +46,7 @@ func startShop(t *testing.T) *shop {
 		} {
 			g, err := failover.New(service, failover.Config{
 				Cluster: m, Endpoints: endpoints, Retry: retry.Policy{AttemptTimeout: time.Second},
+				HealthCheck: failover.HealthCheck{Check: s.check},
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -75,6 +78,13 @@ func (s *shop) respond(ctx context.Context, e failover.Endpoint) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+func (s *shop) check(_ context.Context, e failover.Endpoint) error {
+	if s.unready.Load() == e.Name {
+		return errors.New("503 Service Unavailable")
+	}
+	return nil
 }
 
 // cell returns an expression that is true if the first line of the list of services has a text in
@@ -125,4 +135,23 @@ func TestImpactInABrowser(t *testing.T) {
 	if words := eval[[]string](page, private); len(words) > 0 {
 		t.Errorf("the page has words that are not standard terms: %q", words)
 	}
+}
+
+// TestHealthCheckInABrowser checks that the console shows a failover in which no attempt fails.
+func TestHealthCheckInABrowser(t *testing.T) {
+	b := browse(t)
+	s := startShop(t)
+	page := b.open(s.consoleURL)
+	quiet := says("#headline", "Calls succeed, and nothing is restricted")
+	page.until("a quiet day", quiet)
+
+	s.unready.Store("eu")
+	const summary = "eu is failing its health check; calls go to us and succeed"
+	page.until("the failover", says("#headline", "Callers are not affected, but look at payments")+" && "+says("#notices", summary)+
+		" && "+says("#notices", "eu: failing its health check.")+" && "+cell("Active endpoint", "us"))
+	page.until("the ongoing incident", says("#incidents", "ongoing")+" && "+says("#incidents", summary))
+	page.shoot("health-check")
+
+	s.unready.Store("")
+	page.until("the recovery", quiet)
 }

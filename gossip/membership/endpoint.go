@@ -40,7 +40,8 @@ type Endpoint struct {
 	//   - "nobody is answered": the endpoint is unresponsive
 	//   - "all attempts fail": the endpoint responds only with errors
 	//   - "many calls at once": a traffic spike in this process
-	//   - "refused for load": the endpoint is overloaded
+	//   - "refused for load": the endpoint is overloaded, or throttles all requests
+	//   - "fails its health check": another endpoint passes it
 	//   - "an operator decides": an override applies
 	Reason string `json:"reason"`
 

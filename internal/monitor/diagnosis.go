@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -20,6 +21,7 @@ type diagnosis struct {
 	downstream bool        // a downstream dependency causes the failures
 	chain      []string    // its cause chain; nil if unknown
 	extent     extent
+	since      time.Time // when it began to hold
 }
 
 // extent is how many of a service's pods are unhealthy. It is 0 if that is unknown or irrelevant.
@@ -49,6 +51,17 @@ func (t *diagnosis) matches(other *diagnosis) bool {
 func (t *diagnosis) extends(logged *diagnosis) bool {
 	n := len(logged.chain)
 	return len(t.chain) > n && slices.Equal(t.chain[:n], logged.chain)
+}
+
+// startOf returns since when a diagnosis has held that was made in the tick that began at tickStart.
+func (p *problem) startOf(is *diagnosis, tickStart time.Time) time.Time {
+	switch {
+	case p.ticks <= podRecentTicks: // The first diagnoses differ only because evidence is still arriving.
+		return p.began
+	case is.matches(&p.latest), p.latest.downstream && is.extends(&p.latest):
+		return p.latest.since
+	}
+	return tickStart
 }
 
 // diagnose determines what is wrong with the service, and at how many of its pods.
@@ -122,7 +135,7 @@ func (s *Service) sentence(w *Watcher, c *counts) string {
 	t := &s.diagnosis
 	var where, pod string
 	state := "degraded"
-	since := " since " + s.began.Format(timeOfDay)
+	since := " since " + t.since.Format(timeOfDay)
 	if t.cause != "" {
 		state = t.cause.String()
 	}
@@ -131,15 +144,15 @@ func (s *Service) sentence(w *Watcher, c *counts) string {
 		return s.Name() + " has been " + state + since + ": " + s.status(clock.Now()).Summary + ". " + lostCalls(&c.calls)
 	case t.downstream || s.pods < 2:
 	case s.bad >= s.pods:
-		where = " on both pods"
+		where = " on both " + s.endpointsNoun()
 		if s.pods > 2 {
-			where = fmt.Sprintf(" on all %d pods", s.pods)
+			where = fmt.Sprintf(" on all %d %s", s.pods, s.endpointsNoun())
 		}
 		if s.all > s.pods {
 			where += " tried"
 		}
 	case s.bad > 0:
-		where = fmt.Sprintf(" on %d of %d pods", s.bad, s.pods)
+		where = fmt.Sprintf(" on %d of %d %s", s.bad, s.pods, s.endpointsNoun())
 		if s.bad == 1 {
 			pod = w.podName(s.worst.Name())
 		}

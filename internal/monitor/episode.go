@@ -72,7 +72,7 @@ type census struct {
 	bad            int               // pods that are ejected, or where most attempts fail
 	down           int               // pods in use that have had no success since their last failure
 	affectedPods   int               // pods where a significant share fails, such as all calls of one route
-	ejected        bool              // some of the bad pods are ejected
+	ejected        bool              // some of the bad pods are ejected or bypassed
 	worst          *Endpoint         // one of the bad pods
 	responseChains map[string]uint64 // recent failed responses, by cause chain
 	gossipChains   map[string]uint64 // affected pods, by the cause chain that they publish
@@ -81,6 +81,7 @@ type census struct {
 // episode is a period in which a service is unhealthy.
 type episode struct {
 	diagnosis     diagnosis // as last logged
+	latest        diagnosis // as of the last tick
 	loggedFailing bool      // a line has had the impact "failing"
 	healthyTicks  int       // consecutive healthy ticks up to now
 	changedTicks  int       // ticks for which the diagnosis has differed from the logged one
@@ -144,7 +145,7 @@ func (s *Service) advance(w *Watcher) {
 	s.unlogged.add(s.tick.calls, w.before)
 	if s.awaitingPods && s.down == 0 && s.all > 0 {
 		s.awaitingPods = false
-		w.log(slog.LevelInfo, s.Name()+": all pods have recovered", slog.String("service", s.Name()), slog.Int("pods", s.all))
+		w.log(slog.LevelInfo, s.Name()+": all "+s.endpointsNoun()+" have recovered", slog.String("service", s.Name()), slog.Int("pods", s.all))
 	}
 	ticksToRecover := recoveryTicks
 	if w.at.Sub(s.ended) < flapPeriod {
@@ -176,6 +177,8 @@ func (s *Service) advance(w *Watcher) {
 	}
 	s.widespread = s.widespread || fails && 2*s.affectedPods > s.pods
 	is := s.diagnose()
+	is.since = s.startOf(&is, w.before)
+	s.latest = is
 	if is.matches(&s.diagnosis) {
 		s.changedTicks = 0
 	} else if s.healthyTicks == 0 || is.extent == somePods {
@@ -264,7 +267,7 @@ func (s *Service) endEpisode(w *Watcher) {
 	text := s.Name() + what + s.began.Format(timeOfDay) + " to " + s.last.Format(timeOfDay) + " " + lostCalls(&s.cost.calls)
 	s.awaitingPods = s.healthyTicks > 0 && !s.diagnosis.downstream && s.down > 0
 	if s.awaitingPods {
-		text += fmt.Sprintf(". No response yet from %d of %d pods", s.down, s.all)
+		text += fmt.Sprintf(". No response yet from %d of %d %s", s.down, s.all, s.endpointsNoun())
 	}
 	w.log(slog.LevelInfo, text, s.attrs(&s.cost, slog.Duration("after", s.last.Sub(s.began).Round(time.Second)))...)
 	s.unlogged.logged(s.cost.calls.Failed, w.at)

@@ -18,7 +18,7 @@ func (w *Watcher) Track(e *Endpoint, sample *model.Sample) {
 	e.Totals = sample.Totals
 	e.countTimeouts(now, &was)
 	seen := incident.Observation{
-		Advice: e.Advice(), Breaker: e.Breaker(), Ejection: e.Ejection(now),
+		Advice: e.Advice(), Breaker: e.Breaker(), Ejection: e.Ejection(now), Status: e.Status(now),
 		Counters: incident.Counters{Totals: sample.Totals, Tally: e.Tally(), Denied: sample.Flow.Denied},
 	}
 	if e.WatchOnly() {
@@ -30,6 +30,8 @@ func (w *Watcher) Track(e *Endpoint, sample *model.Sample) {
 	if !reportable(&seen.Ejection) { // a local ejection counts only once it may be logged
 		seen.Ejection = model.Avoidance{}
 	}
+	seen.Bypassed = e.bypassed(now, &seen.Status)
+	e.outcomes.bypassed = seen.Bypassed && !seen.Status.Spare
 	before, calls := e.Service.countCalls(w.tick, now)
 	if (e.history == nil || e.history.incidents == nil) && seen.Quiet() {
 		return
@@ -38,7 +40,6 @@ func (w *Watcher) Track(e *Endpoint, sample *model.Sample) {
 	b, _ := e.Service.Budget()
 	seen.Borrowed = b.Borrowed
 	seen.ServiceCalls = calls
-	seen.Status = e.Status(now)
 	if seen.Status.Cause != "" {
 		seen.Serving = e.Service.status(now).Serving
 	}
@@ -50,6 +51,25 @@ func (w *Watcher) Track(e *Endpoint, sample *model.Sample) {
 		p.causesAtStart, _ = e.CausesSince(nil)
 	}
 	w.emit(e, p.incidents.Tick(w.at, &seen))
+}
+
+// bypassed reports whether calls stay away from the endpoint, which they can do although its breakers
+// are closed. It then has no failures or rejections that would draw attention to it.
+func (e *Endpoint) bypassed(now time.Duration, st *model.EndpointStatus) bool {
+	if st.Cause == "" || !e.InUse() {
+		return false
+	}
+	switch st.Cause {
+	case model.CauseHealthCheck, model.CauseThrottling:
+		return true
+	case model.CauseFailing, model.CauseUnresponsive:
+		if st.Ejected {
+			return false // An ejection is reported as such.
+		}
+		return !st.Spare && e.Service.status(now).FailedOver
+	default:
+		return false
+	}
 }
 
 // End closes the endpoint's incident, if it has one. The endpoint is then unmonitored until the
@@ -82,7 +102,8 @@ func (w *Watcher) complete(e *Endpoint, r *incident.Record) {
 	if r.Evidence == (model.Evidence{}) {
 		r.Evidence = localEvidence(e, r.Began)
 	}
-	if r.Evidence == (model.Evidence{}) && r.Avoided > 0 {
+	onlyBypassed := r.FoundBy == model.SourceLocal && r.BreakerOpen == 0 && r.Cause != ""
+	if r.Evidence == (model.Evidence{}) && (r.Avoided > 0 || onlyBypassed) {
 		r.Evidence.State = model.StateClosed // otherwise older releases would say that the local breaker had opened
 	}
 	_, r.Because = e.CausesSince(e.history.causesAtStart)

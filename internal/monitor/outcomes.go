@@ -18,6 +18,7 @@ type outcomes struct {
 	calledTicks uint8    // remaining ticks for which the endpoint counts as recently called
 	known, left bool     // the counters have been read; the endpoint is no longer in use
 	down        bool     // attempts have failed, and none has succeeded since
+	bypassed    bool     // it is a preferred endpoint, but calls stay away from it
 }
 
 // reading is a snapshot of an endpoint's cumulative counters, which may wrap around.
@@ -123,11 +124,12 @@ func (w *Watcher) observe(now time.Duration, e *Endpoint) {
 	}
 	recovered := a.Fault != model.FaultSlow && n.successes >= recoveredAfter
 	ejected := a.Share > 0.5 && reportable(&a) && !recovered
-	if ejected || since.unsuccessful() > since.ok {
+	avoided := ejected || n.bypassed
+	if avoided || since.unsuccessful() > since.ok {
 		x := s.ensureProblem()
 		x.bad++
 		x.worst = e
-		x.ejected = x.ejected || ejected
+		x.ejected = x.ejected || avoided
 	}
 	if since.significant(since.unsuccessful()) {
 		s.ensureProblem().affectedPods++
@@ -137,7 +139,7 @@ func (w *Watcher) observe(now time.Duration, e *Endpoint) {
 			}
 		}
 	}
-	if ejected || n.calledTicks > 0 {
+	if avoided || n.calledTicks > 0 {
 		s.pods++
 	}
 }

@@ -3,9 +3,11 @@ package monitor
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/monitor/labels"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // podSettleTime is how long the set of pods must be stable before a change is logged, because a
@@ -19,6 +21,18 @@ type podChanges struct {
 	first, last             time.Time // when the first pod appeared, and when the set last changed
 }
 
+func (s *Service) isPod(e *upstream.Endpoint) bool {
+	return labels.Entry(s.Name(), e.Name()) != e.Name()
+}
+
+// endpointsNoun returns what the log calls the endpoints of the service.
+func (s *Service) endpointsNoun() string {
+	if slices.ContainsFunc(s.Endpoints(), s.isPod) {
+		return "pods"
+	}
+	return "endpoints"
+}
+
 // observeUse records whether an endpoint has come into use or gone out of use.
 func (s *Service) observeUse(at time.Time, e *Endpoint) {
 	n := &e.outcomes
@@ -27,7 +41,7 @@ func (s *Service) observeUse(at time.Time, e *Endpoint) {
 		return
 	}
 	n.left = !used
-	if pod := labels.Entry(s.Name(), e.Name()) != e.Name(); !pod || !used && !n.known {
+	if !s.isPod(e.Endpoint) || !used && !n.known {
 		return
 	}
 	if s.changes == nil {

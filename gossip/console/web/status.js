@@ -137,7 +137,7 @@ function acrossEndpoints({ endpoints }, stateOf, describe, normal) {
 
 function deciders({ affected, active }) {
   const sources = affected.flatMap((e) => [
-    ...(say.breakerState(e) !== "closed" || e.retries !== "all" ? [e.decided_by] : []),
+    ...(say.breakerState(e) !== "closed" || e.retries !== "all" || say.excluded(e) ? [e.decided_by] : []),
     ...(e.override ?? e.routing ? ["operator"] : []),
   ])
   if (switched(active)) sources.push(active.source)

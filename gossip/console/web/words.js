@@ -222,12 +222,17 @@ export function because(b) {
   return `${b.named} of ${many(b.answered, "failed response")} say that ${b.services ? `its call to ${b.services} failed` : "none of its own calls failed"}`
 }
 
+const causes = { traffic_spike: "traffic spike", health_check: "failing its health check", throttling: "throttling all requests", override: "" }
+
+// excluded reports whether calls avoid an endpoint whatever the state of its breaker.
+export const excluded = (e) => e.cause === "health_check" || e.cause === "throttling"
+
 // condition says what is wrong with an endpoint and what is restricted, or returns "" if nothing is.
 export function condition(e) {
   const override = e.override ?? e.routing
   const state = breakerState(e)
   return [
-    override ? `${override.kind} override` : { traffic_spike: "traffic spike", override: "" }[e.cause] ?? e.cause,
+    override ? `${override.kind} override` : causes[e.cause] ?? e.cause,
     state === "closed" ? "" : state === "open" || state === "half-open" ? `breaker ${state}` : breaker(e),
     e.retries === "all" ? "" : `retries ${retries(e)}`,
     e.own_path_broken ? "unreachable from this member only" : "",
@@ -241,6 +246,7 @@ export function explanation(e, at, extra) {
   const otherDecider = e.retries !== "all" && e.retries_decided_by !== e.decided_by
   return [
     restriction(e, at, extra),
+    excluded(e) ? "It gets only the calls that no other endpoint can take." : "",
     otherDecider ? `Retries were restricted by ${decider(e.retries_decided_by)}.` : "",
     e.avoided ? ejection(e.avoided, extra) : "",
     e.own_path_broken ? "Other members reach it." : "",
@@ -339,7 +345,7 @@ export function incidentDecider(r) {
 export function worst(r) {
   if (r.lowest_phi === 1 && r.avoided > 0) return ejected(r)
   if (r.lowest_phi < 1 || r.retries !== "all") return opinion({ phi: r.lowest_phi, retries: r.retries })
-  return r.breaker_open > 0 ? "local breaker open" : "–"
+  return r.breaker_open > 0 ? "local breaker open" : r.cause ? "bypassed" : "–"
 }
 
 // summary says what was wrong in an incident, and what callers experienced.

@@ -28,6 +28,7 @@ type Observation struct {
 	Advice           *model.Advice // the cluster's and operators' advice, whether or not it is followed
 	Shadow           bool          // the process is in shadow mode and does not follow Advice
 	ThrottlesLocally bool          // the process throttles calls by its own decision
+	Bypassed         bool          // calls stay away from the endpoint because of Status.Cause
 	Breaker          string        // the state of the local breaker
 	Ejection         model.Avoidance
 	Counters
@@ -55,7 +56,7 @@ func (s *Observation) restrictedBy(called bool) (who model.Source, restricted bo
 		return s.Ejection.Source, true
 	}
 	breakerRestricts := s.Breaker == "open" || s.Breaker == "half-open" && called
-	return model.SourceLocal, s.ThrottlesLocally || breakerRestricts
+	return model.SourceLocal, s.ThrottlesLocally || s.Bypassed || breakerRestricts
 }
 
 // Tracker produces the incident records of one endpoint. It observes the endpoint once per

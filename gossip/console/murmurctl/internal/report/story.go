@@ -56,6 +56,9 @@ func (x *Incident) detectionParagraph() string {
 	if r := x.first(func(r *gossip.Incident) bool { return r.Override != "" }); r != nil {
 		return "An override was in force: " + textutil.Printable(r.Override) + "."
 	}
+	if r := x.first(func(r *gossip.Incident) bool { return r.Cause == model.CauseHealthCheck }); r != nil {
+		return "A health check reported it."
+	}
 	if r := x.first(func(r *gossip.Incident) bool { return r.Alone && (r.Dimmed > 0 || r.Retries != coord.RetryAll) }); r != nil {
 		return "The replica detected it by itself" + evidenceClause(&r.Evidence) + "."
 	}
