@@ -77,7 +77,6 @@ func tracedGroup(telemetry *otel.Telemetry, url string) (*failover.Group, error)
 	config := failover.Config{
 		Endpoints: []failover.Endpoint{{URL: url}},
 		Retry:     retry.Policy{AttemptTimeout: time.Second},
-		Queue:     failover.QueueConfig{MaxWait: 10 * time.Second},
 	}
 	telemetry.Instrument(&config)
 	return failover.New("payments", config)
