@@ -233,7 +233,7 @@ type restriction struct {
 func (r restriction) describeRouting() string {
 	switch {
 	case r.drained:
-		return "it gets no calls"
+		return "its calls move to other endpoints"
 	case r.cause == "":
 		return "all calls are admitted"
 	case r.cause == CauseHealthCheck, r.cause == CauseThrottling:
