@@ -87,7 +87,7 @@ func (g *Group) Report(endpoint string, err error) {
 	now := clock.Now()
 	r := attempts.Classify(context.Background(), err, false, nil)
 	t.publish(&outcome{Outcome: t.Broke(r, now), ended: now, broke: true}, &r, nil)
-	if breaker.DefaultClassify(err) == breaker.OutcomeFailure || r.Mark.Downstream || r.Mark.Expired {
+	if breaker.DefaultClassify(err) == breaker.OutcomeFailure || r.Mark.NoFault {
 		g.shared.CallBroke()
 		g.notifyFailed(context.Background(), err)
 	}

@@ -77,7 +77,10 @@ func (c *call) classify(loop context.Context, a *attempt, at stage, err error) e
 	var out error = e
 	var m attempts.Mark
 	switch {
-	case !isFailure(code) || a.failedLocally(code):
+	case a.failedLocally(e.status):
+		out = breaker.Neutral(e)
+		m = attempts.Mark{NoFault: true} // Without the mark it would stand for a proper response.
+	case !isFailure(code):
 		out = breaker.Neutral(e)
 	case a.internal && retrygrpc.FaultBelow(a.trailer):
 		m = attempts.Mark{NoFault: true, Downstream: true}
@@ -111,7 +114,7 @@ func (c *call) classify(loop context.Context, a *attempt, at stage, err error) e
 	}
 	m.Cause = a.causeChain(code)
 	m.Unavailable = code == codes.Unavailable
-	m.Throttled = code == codes.ResourceExhausted && !a.failedLocally(code)
+	m.Throttled = code == codes.ResourceExhausted && !a.failedLocally(e.status)
 	m.Postponed = m.Downstream && slices.Contains(a.trailer[attempts.RetryTrailer], attempts.RetryLater) && dialtimeout.MayWait(c.ctx, c.group)
 	out = m.On(out)
 	wait, hasPushback := pushback(a, e.status)
@@ -221,13 +224,18 @@ func (a *attempt) refusedUnprocessed(s *status.Status) bool {
 }
 
 // failedLocally reports whether the status comes from the gRPC client and not from the endpoint:
-// the request could not be sent, or the response is larger than the client accepts.
-func (a *attempt) failedLocally(code codes.Code) bool {
-	switch {
+// the request could not be sent, the client was closed, or the response is larger than it accepts.
+func (a *attempt) failedLocally(s *status.Status) bool {
+	switch code := s.Code(); {
 	case code == codes.Unavailable || code == codes.DeadlineExceeded:
 		return false
+	case code == codes.Canceled && a.saw(seenHandler):
+		return !a.saw(seenStatus)
+	case code == codes.ResourceExhausted && a.saw(seenHeaders):
+		// The server's OK may arrive before gRPC rejects the response. Only the message then shows that.
+		return !a.saw(seenStatus) || strings.Contains(s.Message(), "larger than max")
 	case a.saw(seenHeaders):
-		return code == codes.ResourceExhausted // an overloaded server sends no headers first
+		return false
 	}
 	return a.unsent() && !a.saw(seenStatus)
 }

@@ -20,7 +20,7 @@ func (c *call) reportToQuotas(a *attempt, err error) {
 	}
 	md := metadata.Join(a.header, a.trailer)
 	s := status.Convert(err)
-	refused := s.Code() == codes.ResourceExhausted && !a.failedLocally(s.Code())
+	refused := s.Code() == codes.ResourceExhausted && !a.failedLocally(s)
 	if wait, hasPushback := pushback(a, s); refused && hasPushback && wait > 0 {
 		md.Set("retry-after", strconv.FormatFloat(wait.Seconds(), 'f', 3, 64))
 	}

@@ -205,7 +205,7 @@ func (s *stream) RecvMsg(m any) error {
 			s.endCall(o, nil)
 			return err
 		case !o.ended(err):
-			s.reportToInbound(o, status.Code(err))
+			s.reportToInbound(o, status.Convert(err))
 			err = s.streamError(o, err)
 			s.endCall(o, err)
 			return err

@@ -287,16 +287,16 @@ func (o *streamAttempt) ended(err error) (first bool) {
 	return o.state.Load() == stateEndedEarly
 }
 
-// endAfterResponse ends the call when a stream ends after its first response. If the endpoint
-// caused a failure, that is reported to the group.
+// endAfterResponse ends the call when a stream ends after its first response. A failure is
+// reported to the group, unless the caller has left.
 func (s *stream) endAfterResponse(o *streamAttempt, err error) error {
 	if err == nil {
 		s.endCall(o, nil)
 		return nil
 	}
 	e := s.streamError(o, err)
-	if code := e.status.Code(); !ending(s.ctx) && isFailure(code) && !o.failedLocally(code) {
-		m := attempts.Mark{Cause: o.causeChain(code), LostConnAt: o.opened}
+	if code := e.status.Code(); !ending(s.ctx) && isFailure(code) {
+		m := attempts.Mark{Cause: o.causeChain(code), LostConnAt: o.opened, NoFault: !o.brokenByEndpoint(e.status)}
 		if o.internal && retrygrpc.FaultBelow(o.trailer) {
 			m.NoFault, m.Downstream = true, true
 		}
@@ -306,12 +306,18 @@ func (s *stream) endAfterResponse(o *streamAttempt, err error) error {
 	return e
 }
 
+// brokenByEndpoint reports whether the status with which a stream has ended after its first response
+// counts against the endpoint.
+func (o *streamAttempt) brokenByEndpoint(s *status.Status) bool {
+	return isFailure(s.Code()) && s.Code() != codes.ResourceExhausted && !o.failedLocally(s)
+}
+
 // reportToInbound records in the inbound request, if there is one, that this stream has ended with
-// code after a response. A server that fails because of that is no more at fault than one that got
-// no response.
-func (s *stream) reportToInbound(o *streamAttempt, code codes.Code) {
+// an error after a response. A server that fails because of that is no more at fault than one that
+// got no response.
+func (s *stream) reportToInbound(o *streamAttempt, end *status.Status) {
 	switch {
-	case !isFailure(code) || o.failedLocally(code) || attempts.Of(s.ctx).Request() == nil:
+	case !o.brokenByEndpoint(end) || attempts.Of(s.ctx).Request() == nil:
 		return
 	case nearDeadline(s.ctx): // the context itself may have ended with the stream
 		attempts.Of(s.ctx).Request().ReadInterrupted(s.ctx, s.group.Service())
@@ -319,7 +325,7 @@ func (s *stream) reportToInbound(o *streamAttempt, code codes.Code) {
 	}
 	<-o.end
 	_, _ = s.awaitNext(o) // another goroutine counts the response as a success, and must do so first
-	attempts.Of(s.ctx).Request().ResponseBroke(s.group.Service(), o.causeChain(code))
+	attempts.Of(s.ctx).Request().ResponseBroke(s.group.Service(), o.causeChain(end.Code()))
 }
 
 // ending reports whether a context has ended or is close to its deadline.

@@ -224,7 +224,7 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 		// A breaker or a quota in the base has rejected it.
 		return &attempts.UnsentError{Err: err}
 	case a.body.causedFailure(), unwritable(sent, err):
-		return retry.Permanent(breaker.Neutral(err))
+		return localError(err)
 	case a.trace.neverAsked(a.pools.untraced()):
 		m.NoFault = true
 	case errors.Is(err, context.Canceled):
@@ -266,6 +266,12 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 	a.resend = a.trace.read().resendable
 	a.watchCancel()
 	return err
+}
+
+// localError marks a final error that comes from this process. The call has failed, and nothing has
+// been learned about the endpoint. breaker.Neutral alone would stand for a proper response.
+func localError(err error) error {
+	return retry.Permanent(attempts.Mark{NoFault: true}.On(breaker.Neutral(err)))
 }
 
 // recordUnresponsiveConn records a timeout on a reused connection, and replaces the endpoint's

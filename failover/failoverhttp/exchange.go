@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
 	"github.com/murmuration-go/murmuration/failover/internal/features"
@@ -18,7 +17,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
-	"github.com/murmuration-go/murmuration/retry"
 )
 
 // exchange is one request of the caller, from RoundTrip to its response. An attempt and its hedge,
@@ -198,7 +196,7 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 	resp, claimed, err := a.transmit(out, &r.handoff, e)
 	switch {
 	case err != nil && claimed && loop.Err() == nil:
-		return nil, false, retry.Permanent(breaker.Neutral(err))
+		return nil, false, localError(err)
 	case err != nil:
 		if resp != nil && resp.Body != nil { // a RoundTripper must not return both
 			_ = resp.Body.Close()
@@ -214,7 +212,7 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 		return nil, a.resend, err
 	case resp == nil:
 		err := fmt.Errorf("failoverhttp: the base RoundTripper %T returned neither a response nor an error, which is a bug in it", a.via)
-		return nil, false, retry.Permanent(breaker.Neutral(err))
+		return nil, false, localError(err)
 	}
 	if a.trace != nil {
 		a.pools.recordResponse(a.trace, a.health)
