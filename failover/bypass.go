@@ -56,6 +56,22 @@ func (t *target) othersCarry(now time.Duration) bool {
 	return t.anyOther(func(other *target) bool { return other.Assess(now).Carries && other.hasSpareCapacity() })
 }
 
+// mostFailCheck reports whether over half of the endpoints in use fail their health check, so that the
+// others get more than twice their share of the calls.
+func (g *Group) mostFailCheck() bool {
+	failing, passing := 0, 0
+	for _, t := range g.table.Load().targets {
+		switch {
+		case t.disabled:
+		case t.Evidence.FailsCheck():
+			failing++
+		default:
+			passing++
+		}
+	}
+	return failing > passing
+}
+
 // excluded reports whether the endpoint gets no calls now, not even probes.
 func (t *target) excluded(now time.Duration) bool {
 	return t.mayBeFailing() && t.excludedFor(t.Assess(now).Use, now)

@@ -40,6 +40,9 @@ func (t *target) publish(o *outcome, r *attempts.Result, released *waitqueue.Cal
 			Kind: o.kind, EndsCall: !o.goesOn, Broke: o.broke,
 			Opened: o.Failed() && t.State() != model.StateClosed, OwnRule: g.current().ownBreakerRule(),
 		})
+		if suggestsOverload(o.Outcome, r) && g.mostFailCheck() {
+			t.Evidence.SuspectOverload(o.ended)
+		}
 	}
 	if g.switcher != nil {
 		g.switcher.observe(t, o)
@@ -63,6 +66,14 @@ func (t *target) publish(o *outcome, r *attempts.Result, released *waitqueue.Cal
 	if t.pod != nil {
 		t.pod.recordAttempt(r)
 	}
+}
+
+// suggestsOverload reports whether an attempt has timed out or was shed.
+func suggestsOverload(o model.Outcome, r *attempts.Result) bool {
+	if o == model.Failure {
+		return r.Mark.Unavailable
+	}
+	return o == model.Slow || o == model.Paused
 }
 
 // releasesCalls reports whether an outcome shows that waiting calls can be sent.

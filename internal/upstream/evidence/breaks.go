@@ -22,7 +22,7 @@ const (
 	simultaneous = 250 * time.Millisecond
 
 	// Responses no longer break once one has lasted twice as long as the last broken one, and at least
-	// minProof. assumedProof applies if it is unknown how long the broken one had lasted.
+	// minProof. assumedProof is the minimum if it is unknown how long the broken one had lasted.
 	minProof     = time.Second
 	assumedProof = 10 * time.Second
 )
@@ -75,17 +75,15 @@ func (r *Record) Settle(now time.Duration, o model.Outcome) model.Outcome {
 // it. began is when its attempt began, or 0 if that is unknown, and stalled says that it has timed
 // out. retested reports that a response has begun since the previous break, and has not counted.
 func (r *Record) Broke(now, began time.Duration, stalled bool) (o model.Outcome, retested bool) {
-	proof := assumedProof
-	if began != 0 {
-		if now-began >= provenAfter && !stalled {
-			return model.Neutral, false
-		}
-		proof = max(2*(now-began), minProof)
+	if began != 0 && now-began >= provenAfter && !stalled {
+		return model.Neutral, false
 	}
 	t := r.lockTrouble()
 	defer r.unlockTrouble(t, now)
 	b := &t.breaks
-	if r.SucceededWithin(proof, now) || within(proof, b.lastBegun, now) { // otherwise no success belongs to it
+	newest := max(time.Duration(r.lastSuccess.Load()), b.lastBegun)
+	proof := b.proofAfter(now, began, newest)
+	if within(proof, newest, now) { // otherwise no success belongs to it
 		b.owed++
 	}
 	duplicate := began != 0 && b.isDuplicate(now, began)
@@ -103,10 +101,31 @@ func (r *Record) Broke(now, began time.Duration, stalled bool) (o model.Outcome,
 	return model.Failure, retested
 }
 
+// proofAfter returns how long a response must last after one has broken whose attempt began at the
+// given time, or 0 if that is unknown. newest is when the endpoint's latest response began.
+func (b *breaks) proofAfter(now, began, newest time.Duration) time.Duration {
+	if began != 0 {
+		return max(2*(now-began), minProof)
+	}
+	proof := assumedProof
+	if within(provenAfter, newest, now) { // The broken response cannot be younger than the latest.
+		proof = max(proof, 2*(now-newest))
+	}
+	if within(b.proof, b.last, now) { // An earlier break of this run may have given a better bound.
+		proof = max(proof, b.proof)
+	}
+	return proof
+}
+
 // isDuplicate reports whether a break belongs to an event that has already counted.
 func (b *breaks) isDuplicate(now, began time.Duration) bool {
 	if began <= b.first {
 		return true // One reload of a proxy cuts all open responses, however late their readers notice.
+	}
+	if b.unproven != 0 {
+		// Responses begin between the breaks. If time alone told events apart, a busy endpoint could
+		// fail only a few times a second, and its successes would hide that.
+		return false
 	}
 	return began <= b.counted && now-b.counted < simultaneous
 }

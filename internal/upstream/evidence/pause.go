@@ -32,6 +32,7 @@ type pause struct {
 	first, last time.Duration
 	requested   time.Duration // when the longest requested pause ends
 	shared      time.Duration // the value of requested that the fleet has been told
+	probed      time.Duration // when the call was sent that tests the end of the pause; 0 if none was
 }
 
 func (p *pause) idle() bool { return p.attempts == 0 }
@@ -48,6 +49,8 @@ func (p *pause) state(now time.Duration) PauseState {
 		return NoPause
 	case now < p.end():
 		return InPause
+	case within(pauseConfirmPeriod, p.probed, now):
+		return InPause // Otherwise a whole batch would follow the probe, and be lost with it.
 	case now < p.end()+pauseMemory:
 		return PauseOver
 	}
@@ -69,6 +72,7 @@ func (r *Record) updatePause(now time.Duration, o model.Outcome, requested time.
 	}
 	p.attempts = min(p.attempts+1, minPausedAttempts)
 	p.last = now
+	p.probed = 0
 	p.requested = max(p.requested, now+min(requested, model.MaxPushback))
 }
 

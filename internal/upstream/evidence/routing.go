@@ -14,7 +14,7 @@ import (
 func (r *Record) AddForRouting(began, now time.Duration, o model.Outcome, f probing.Failure) {
 	t := r.lockTrouble()
 	defer r.unlockTrouble(t, now)
-	t.strain.add(now, o)
+	t.strain.add(now, o, r.Latency())
 	switch {
 	case o == model.Success:
 		t.probes.Succeeded(began, f.Kind)
@@ -22,6 +22,14 @@ func (r *Record) AddForRouting(began, now time.Duration, o model.Outcome, f prob
 		f.TimedOut = o == model.Slow
 		t.probes.Failed(now, f)
 	}
+}
+
+// SuspectOverload gives more weight to the loss that AddForRouting has just recorded, because the
+// calls of other endpoints are its likely cause.
+func (r *Record) SuspectOverload(now time.Duration) {
+	t := r.lockTrouble()
+	defer r.unlockTrouble(t, now)
+	t.strain.raise(now, overloadScore, r.Latency())
 }
 
 // AdmitsProbe reports whether a call may go to the endpoint although another one is healthy, and
@@ -42,6 +50,9 @@ func (r *Record) Sent(now time.Duration) {
 	t := r.lockTrouble()
 	defer r.unlockTrouble(t, now)
 	t.probes.Sent(now)
+	if t.pause.state(now) == PauseOver {
+		t.pause.probed = now
+	}
 }
 
 // ExpediteProbe makes a probe due, because something other than a call suggests a recovery.
@@ -50,6 +61,9 @@ func (r *Record) ExpediteProbe(now time.Duration) {
 	defer r.unlockTrouble(t, now)
 	t.probes.Expedite()
 }
+
+// FailsCheck reports whether the endpoint fails its health check.
+func (r *Record) FailsCheck() bool { return r.failsCheck.Load() }
 
 // Bypassed records that a call has gone to another endpoint without asking this one's breaker.
 func (r *Record) Bypassed(now time.Duration) { r.bypassedAt.Store(int64(now)) }

@@ -12,9 +12,16 @@ const (
 	lostScore     = 9
 	strainedScore = 5 * lostScore
 
+	// overloadScore is added for a loss that suggests an overload. Two in short succession are enough.
+	overloadScore = 3 * lostScore
+
 	// It stays so for minStrain, and twice as long each time that it fails again soon.
 	minStrain = 3 * time.Second
 	maxStrain = time.Minute
+
+	// A slow server needs longer to work off its queue, and to build the next one. Its strain lasts at
+	// least this many times its latency.
+	strainLatencies = 20
 )
 
 // strain tracks whether an endpoint can carry the calls of those that fail their health check. It ends
@@ -29,26 +36,24 @@ func (s *strain) idle(now time.Duration) bool { return s.score == 0 && !s.recent
 
 func (s *strain) recent(now time.Duration) bool { return now < s.until+2*s.length }
 
-func (s *strain) add(now time.Duration, o model.Outcome) {
+func (s *strain) add(now time.Duration, o model.Outcome, latency time.Duration) {
 	switch {
 	case o.Proper():
 		s.score = max(s.score-1, 0)
 	case o.Failed(), o == model.Paused:
-		s.score = min(s.score+lostScore, strainedScore)
-		if s.score == strainedScore {
-			s.begin(now)
-		}
+		s.raise(now, lostScore, latency)
 	}
 }
 
-func (s *strain) begin(now time.Duration) {
+func (s *strain) raise(now time.Duration, points int, latency time.Duration) {
+	s.score = min(s.score+points, strainedScore)
 	switch {
-	case now < s.until:
+	case s.score < strainedScore, now < s.until:
 		return
 	case s.recent(now):
 		s.length = min(2*s.length, maxStrain)
 	default:
-		s.length = minStrain
+		s.length = min(max(minStrain, strainLatencies*latency), maxStrain)
 	}
 	s.until = now + s.length
 }
