@@ -31,7 +31,8 @@ import (
 //
 // The check uses the base of the group's newest Transport, with its TLS settings and credentials,
 // so it begins after NewTransport. An endpoint whose URL is empty or has no scheme is checked only
-// after the first request, which supplies what is missing. PreserveHost also applies from then on.
+// after the first request, which supplies what is missing. PreserveHost also applies from then on,
+// unless that request has a Host other than that of its URL, as in a reverse proxy.
 func HealthCheck(path string) failover.HealthCheck {
 	return failover.HealthCheck{Check: func(ctx context.Context, e failover.Endpoint) error {
 		return checker.Request{Endpoint: startup.Endpoint{Name: e.Name, URL: e.URL, Host: e.Host}, Resource: path}.Send(ctx)
@@ -59,13 +60,20 @@ type checkHistory struct {
 }
 
 // requestOrigin is the scheme and the host of a request's URL.
-type requestOrigin struct{ scheme, host string }
+type requestOrigin struct {
+	scheme, host string
+	isAlias      bool // the request had another Host, so the servers need not know this one
+}
 
 // noteOrigin remembers the origin of the first request.
-func (t *Transport) noteOrigin(u *url.URL) {
-	if t.firstOrigin.Load() == nil && u != nil {
-		t.firstOrigin.Store(&requestOrigin{strings.Clone(u.Scheme), strings.Clone(u.Host)})
+func (t *Transport) noteOrigin(r *http.Request) {
+	if t.firstOrigin.Load() != nil || r.URL == nil {
+		return
 	}
+	t.firstOrigin.Store(&requestOrigin{
+		scheme: strings.Clone(r.URL.Scheme), host: strings.Clone(r.URL.Host),
+		isAlias: r.Host != "" && r.Host != r.URL.Host,
+	})
 }
 
 // sendCheck implements checker.Transport.
@@ -101,6 +109,9 @@ func (t *Transport) checkRequest(e *failover.Endpoint, path string) (*http.Reque
 	case first != nil:
 		req.URL.Scheme, req.URL.Host = first.scheme, first.host
 		req.URL, req.Host, err = t.target(req, e, base, new(url.URL))
+		if first.isAlias {
+			req.Host = base.header // The request's Host would let a proxy's first visitor break the check.
+		}
 	case e.URL == "" || base.secure != nil: // a guess might send credentials without TLS
 		err = healthcheck.ErrCannotRun
 	case base.problem != "":

@@ -209,3 +209,25 @@ func TestRejectedCheckDoesNotBlockAFailover(t *testing.T) {
 		})
 	}
 }
+
+func TestCheckPreservesOnlyAHostThatCallsSend(t *testing.T) {
+	for callHost, want := range map[string]string{"": "service", "service": "service", "visitor.example": host} {
+		virtualtime.Test(t, func(t *testing.T) {
+			s := newServer(t)
+			g := checkedAt(t, "https://"+host, failoverhttp.HealthCheck("/up"))
+			transport := failoverhttp.NewTransport(g, s.serveHTTP(t))
+			transport.PreserveHost = true
+			req := must(http.NewRequestWithContext(t.Context(), http.MethodGet, "https://service/call", nil))
+			req.Host = callHost
+			resp, err := transport.RoundTrip(req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = resp.Body.Close()
+			wantProblem(t, g, "")
+			if got := s.lastRequest.Load(); got != want+"/up" {
+				t.Errorf("after a call with Host %q, the server got %v", callHost, got)
+			}
+		})
+	}
+}
