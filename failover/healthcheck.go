@@ -116,7 +116,6 @@ func (g *Group) warnIfCheckIsMissing() {
 
 // updateChecker starts or stops the checks as the configuration says. The caller holds g.mu.
 func (g *Group) updateChecker() {
-	g.warnIfCheckIsMissing()
 	switch wanted := g.current().healthCheck().Check != nil; {
 	case !wanted:
 		g.checker.Swap(nil).Stop()

@@ -66,8 +66,12 @@ func (g *Group) Reconfigure(c Config) error {
 	}
 	g.mu.Lock()
 	newEndpoints := hashEndpoints(c.Endpoints) != g.endpointsHash
+	alreadyWarned := g.current().lacksCheck()
 	err := g.reconfigure(c, newEndpoints)
 	g.mu.Unlock()
+	if !alreadyWarned {
+		g.warnIfCheckIsMissing()
+	}
 	if err == nil && newEndpoints {
 		g.notifyWatchers()
 	}
