@@ -29,14 +29,13 @@ func TestDivertedErrorSaysWhy(t *testing.T) {
 	for name, test := range map[string]struct {
 		home     model.Advice
 		source   breaker.Source
-		who      string // source of the refusal; empty if only the call itself had failed
 		age      time.Duration
 		phi      float64
 		evidence model.Evidence
 	}{
-		"fails at home":           {allWell, breaker.SourceLocal, "", 0, 1, ownTry},
-		"retries are off at home": {cluster(retriesOff), breaker.SourceCluster, "aggregator m", time.Second, 1, why},
-		"dimmed at home":          {cluster(dimmedOut), breaker.SourceCluster, "aggregator m", time.Second, 0, why},
+		"fails at home":           {allWell, breaker.SourceLocal, 0, 1, ownTry},
+		"retries are off at home": {cluster(retriesOff), breaker.SourceCluster, time.Second, 1, why},
+		"dimmed at home":          {cluster(dimmedOut), breaker.SourceCluster, time.Second, 0, why},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
@@ -66,8 +65,8 @@ func TestDivertedErrorSaysWhy(t *testing.T) {
 				if !errors.As(err, &e) || !errors.Is(e.Err, errDown) || errors.Is(err, breaker.ErrOpen) || attempts.NotSent(err) {
 					t.Errorf("the call was sent, and its last attempt failed: %v", err)
 				}
-				why := "svc/a is unhealthy (30 of 40 attempts failed, reported by 5 members; " + test.who + " decided "
-				if test.who == "" {
+				why := "svc/a is unhealthy"
+				if test.source == breaker.SourceLocal {
 					why = "it had failed at svc/a"
 				}
 				if text := err.Error(); !strings.Contains(text, "the call went to b because "+why) {

@@ -42,15 +42,6 @@ func (a *Advice) OnsetEvidence(now time.Duration) (e Evidence, ago time.Duration
 	return Evidence{}, 0
 }
 
-// Decided extends a reason with the reporters of the evidence, the source of the decision, and its
-// age.
-func Decided(reason string, e *Evidence, age time.Duration) string {
-	if e.Steward == "" {
-		return fmt.Sprintf("%s; this process decided %s ago", reason, clock.Format(age))
-	}
-	return fmt.Sprintf("%s, reported by %d members; aggregator %s decided %s ago", reason, e.Reporters, e.Steward, clock.Format(age))
-}
-
 // Reason describes why an endpoint is restricted. It prefers the evidence of the onset, if there is
 // any, to the current evidence.
 func Reason(is, began Evidence, ago time.Duration) string {
