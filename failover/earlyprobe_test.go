@@ -108,7 +108,8 @@ func TestNoEarlyProbeWithOpenTimeout(t *testing.T) {
 	})
 }
 
-// A call that arrives while the probe is in flight is refused, and does not wait for its result.
+// A call that arrives while the probe is in flight is refused, and does not wait for its result. A
+// probe that takes over a second makes room for another one.
 func TestOneEarlyProbeAtATime(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		g := group(t, quick("a", "b"))
@@ -129,9 +130,11 @@ func TestOneEarlyProbeAtATime(t *testing.T) {
 		time.Sleep(500 * time.Millisecond)
 		wants(t, g, false, nil)
 		time.Sleep(time.Second)
-		wants(t, g, true, []string{"b"})
+		if err := g.Do(t.Context(), func(context.Context, failover.Endpoint) error { return nil }); err != nil {
+			t.Errorf("a hanging probe still blocks other calls: %v", err)
+		}
 		close(hang)
-		if err := <-done; err != nil || opened(t, g, "a") || opened(t, g, "b") {
+		if err := <-done; err != nil || opened(t, g, "a") {
 			t.Errorf("the probe ended with %v", err)
 		}
 	})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck/checklink"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
@@ -198,5 +199,9 @@ func (g *Group) applyChecksTo(route *Group) {
 	passesSomewhere := slices.ContainsFunc(targets, func(t *target) bool { return !checker.Fails(failing, t.Name) })
 	for _, t := range targets {
 		t.setCheckFailing(passesSomewhere && checker.Fails(failing, t.Name))
+	}
+	mostFail := route.mostFailCheck()
+	for _, t := range targets {
+		t.Evidence.SetCarriesMost(clock.Now(), mostFail && !t.Evidence.FailsCheck())
 	}
 }

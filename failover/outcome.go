@@ -40,7 +40,9 @@ func (t *target) publish(o *outcome, r *attempts.Result, released *waitqueue.Cal
 			Kind: o.kind, EndsCall: !o.goesOn, Broke: o.broke,
 			Opened: o.Failed() && t.State() != model.StateClosed, OwnRule: g.current().ownBreakerRule(),
 		})
-		if suggestsOverload(o.Outcome, r) && g.mostFailCheck() {
+		if o.Outcome == model.Success {
+			t.Evidence.SuspectQueue(o.ended, o.took)
+		} else if suggestsOverload(o.Outcome, r) {
 			t.Evidence.SuspectOverload(o.ended)
 		}
 	}

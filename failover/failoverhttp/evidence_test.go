@@ -301,15 +301,11 @@ func TestAWrongCheckDoesNotOverloadTheLastPod(t *testing.T) {
 		capacity float64 // of one pod, as a share of all calls
 		status   int
 		timeout  time.Duration
-		timesOut bool // its queue can grow far beyond the timeout
 	}{
-		{0.5, 0, 0, true}, {0.5, 0, time.Second, true}, {0.93, 0, time.Second, true}, {0.5, 429, time.Second, true},
-		{0.5, 503, 0, false}, {0.93, 503, time.Second, false}, {0.93, 429, 0, false},
+		{0.5, 0, 0}, {0.5, 0, time.Second}, {0.93, 0, time.Second}, {0.5, 429, time.Second},
+		{0.5, 503, 0}, {0.93, 503, time.Second}, {0.93, 429, 0},
 	} {
 		atEachRate(t, fmt.Sprint(c), func(t *testing.T, rate, seconds int) {
-			if rate == 1 && c.timesOut {
-				t.Skip("known gap: a slow pod that queues a few calls is relieved only after they time out")
-			}
 			scale := max(8/rate, 1) // Servers for so few calls are slow.
 			lost := func(check failover.HealthCheck) float64 {
 				pod := func() mockServer { return limitedTo(c.capacity*float64(rate), c.status) }

@@ -36,6 +36,9 @@ func (a *attempt) timedOutInWrapper(sent *http.Request) bool {
 // withdraw keeps the wrappers from passing on a request that has timed out in them, and reports
 // whether it is unsent.
 func (a *attempt) withdraw(sent *http.Request) bool {
+	if !a.trace.read().late {
+		return false // A wrapper that has kept the request may still send it by other means.
+	}
 	// A wrapper that has sent the request by other means has read its body.
 	if a.body != nil {
 		return a.trace.withdraw() && a.body.unread()
@@ -44,7 +47,7 @@ func (a *attempt) withdraw(sent *http.Request) bool {
 		return a.trace.withdraw() && unreadBytes(sent.Body) == sent.ContentLength
 	}
 	// Without a body, the only evidence is that the wrappers have tried their only means too late.
-	if !a.trace.read().late || a.pools.skipsTrace.Load() {
+	if a.pools.skipsTrace.Load() {
 		return false
 	}
 	return a.trace.withdraw()

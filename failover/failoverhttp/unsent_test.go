@@ -45,7 +45,7 @@ func hangingServer(t *testing.T, http2 bool, posts *atomic.Int32) *http.Transpor
 }
 
 // TestPostThatTimesOutInAWrapper lets a wrapper delay the first attempt of a POST beyond its timeout.
-// Whether or not the call is retried, the server must get the request exactly once.
+// Whether or not the call is retried, the server must get the request at most once.
 func TestPostThatTimesOutInAWrapper(t *testing.T) {
 	// own is a transport that the wrapper has in addition to next.
 	type wrapper func(r *http.Request, next, own http.RoundTripper) (*http.Response, error)
@@ -98,6 +98,7 @@ func TestPostThatTimesOutInAWrapper(t *testing.T) {
 		opaque, http2, noBody, streamed bool
 		cold                            bool // no call precedes the POST
 		bypasses                        bool // the wrapper sends all other requests with own
+		unsent                          bool // the call fails although nothing was sent, because that cannot be known
 		retried                         bool
 	}{
 		"passes late":                  {first: passesLate, cold: true, retried: true},
@@ -105,9 +106,9 @@ func TestPostThatTimesOutInAWrapper(t *testing.T) {
 		"passes late, no body":         {first: passesLate, noBody: true, retried: true},
 		"passes late, streamed":        {first: passesLate, streamed: true, retried: true},
 		"passes late, opaque":          {first: passesLate, opaque: true, retried: true},
-		"gives up":                     {first: givesUp, retried: true},
-		"asks for a token":             {first: asksForToken, retried: true},
-		"sends later":                  {first: sendsLater, retried: true},
+		"gives up":                     {first: givesUp, unsent: true},
+		"asks for a token":             {first: asksForToken, unsent: true},
+		"sends later":                  {first: sendsLater, unsent: true},
 		"sends later, opaque":          {first: sendsLater, opaque: true},
 		"sends later itself":           {first: sendsLaterItself, bypasses: true},
 		"sends later itself, cold":     {first: sendsLaterItself, cold: true},
@@ -161,7 +162,7 @@ func TestPostThatTimesOutInAWrapper(t *testing.T) {
 					t.Errorf("the call ended with %v after %d attempts", err, attempts.Load())
 				}
 				time.Sleep(time.Minute) // The wrapper may still send the first attempt.
-				if n := received.Load(); n != 1 {
+				if n := received.Load(); n > 1 || n == 0 && !c.unsent {
 					t.Errorf("the server got the request %d times", n)
 				}
 			})

@@ -21,9 +21,7 @@ import (
 // once.
 //
 // If an attempt times out before the wrapper has called next, for example while it waits for an
-// access token, even a POST may be retried; see "Timeouts" at Transport. A wrapper that sends some
-// requests by other means than next must therefore read their Body before it returns, and not a copy
-// from GetBody.
+// access token, next rejects the request, and even a POST may be retried; see "Timeouts" at Transport.
 func Wrap(base http.RoundTripper, around func(next http.RoundTripper) http.RoundTripper) http.RoundTripper {
 	base = httpstack.OrDefault(base)
 	return &wrapped{around(base), base, around}

@@ -197,7 +197,11 @@ func (s *State) rejected() bool { return s.Rejection.Err != nil }
 
 // awaitsSlot reports whether only the concurrency limit of a responsive endpoint has kept the call
 // from being sent.
-func (s *State) awaitsSlot() bool { return s.Sent == 0 && s.late && s.Reason == waitqueue.Limited }
+func (s *State) awaitsSlot() bool {
+	atLimit := s.Reason == waitqueue.Limited && s.late
+	hasResponded := s.At.Baseline > 0
+	return s.Sent == 0 && atLimit && hasResponded
+}
 
 // Latest returns the result that the next Step follows from.
 func (s *State) Latest() *attempts.Result {

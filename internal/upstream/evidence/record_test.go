@@ -65,6 +65,7 @@ func addOutcomes(r *Record, from int, letters string, requested time.Duration) {
 		r.Add(now, outcomes[letter], requested)
 		r.AddForRouting(now, now, outcomes[letter], probing.Failure{})
 		if letter == 'O' {
+			r.SetCarriesMost(now, true)
 			r.SuspectOverload(now)
 		}
 	}

@@ -24,12 +24,37 @@ func (r *Record) AddForRouting(began, now time.Duration, o model.Outcome, f prob
 	}
 }
 
-// SuspectOverload gives more weight to the loss that AddForRouting has just recorded, because the
-// calls of other endpoints are its likely cause.
+// SetCarriesMost records whether the endpoint passes a health check that most others fail.
+func (r *Record) SetCarriesMost(now time.Duration, carries bool) {
+	t := r.lockTrouble()
+	defer r.unlockTrouble(t, now)
+	if t.strain.carriesMost != carries {
+		t.strain.carriesMost = carries
+		t.strain.queue = queueDetector{}
+	}
+}
+
+// SuspectOverload gives more weight to the loss that AddForRouting has just recorded, if the calls of
+// other endpoints are its likely cause.
 func (r *Record) SuspectOverload(now time.Duration) {
 	t := r.lockTrouble()
 	defer r.unlockTrouble(t, now)
-	t.strain.raise(now, overloadScore, r.Latency())
+	if t.strain.carriesMost {
+		t.strain.raise(now, overloadScore, r.Latency())
+	}
+}
+
+// SuspectQueue checks the latency of a success for a queue that the calls of other endpoints cause.
+func (r *Record) SuspectQueue(now, took time.Duration) {
+	t := r.lockTrouble()
+	defer r.unlockTrouble(t, now)
+	if !t.strain.carriesMost {
+		return
+	}
+	queued := t.strain.queue.add(now, took)
+	if queued {
+		t.strain.raise(now, strainedScore, took)
+	}
 }
 
 // AdmitsProbe reports whether a call may go to the endpoint although another one is healthy, and

@@ -22,6 +22,15 @@ const (
 	// A slow server needs longer to work off its queue, and to build the next one. Its strain lasts at
 	// least this many times its latency.
 	strainLatencies = 20
+
+	// An endpoint that carries most others has a queue if queuedResponses in a row, over at least
+	// queuedPeriod, take queuedFactor times its usual latency plus latencyNoise. The usual latency is
+	// the mean of its first usualSamples responses in that role.
+	queuedResponses = 4
+	queuedPeriod    = time.Second
+	queuedFactor    = 2
+	latencyNoise    = 20 * time.Millisecond
+	usualSamples    = 4
 )
 
 // strain tracks whether an endpoint can carry the calls of those that fail their health check. It ends
@@ -30,9 +39,44 @@ const (
 type strain struct {
 	score         int
 	until, length time.Duration
+
+	// carriesMost says that over half of the endpoints fail their check, and this one passes. It then
+	// gets over twice its share of the calls, which is the likely cause of any sign of overload.
+	carriesMost bool
+	queue       queueDetector
 }
 
-func (s *strain) idle(now time.Duration) bool { return s.score == 0 && !s.recent(now) }
+// queueDetector notices a queue long before the concurrency limit does, which allows it half of the
+// callers' timeout.
+type queueDetector struct {
+	samples   int
+	usual     time.Duration
+	slow      int // responses in a row
+	slowSince time.Duration
+}
+
+// add records the latency of a response, and reports whether there is a queue.
+func (d *queueDetector) add(now, took time.Duration) bool {
+	if d.samples < usualSamples {
+		d.samples++
+		d.usual += (took - d.usual) / time.Duration(d.samples)
+		return false
+	}
+	if took <= queuedFactor*d.usual+latencyNoise {
+		d.slow = 0
+		return false
+	}
+	if d.slow == 0 {
+		d.slowSince = now
+	}
+	d.slow++
+	overlapping := now-d.slowSince < time.Duration(d.slow-1)*took/2 // Requests that ran one by one have not queued.
+	return d.slow >= queuedResponses && now-d.slowSince >= queuedPeriod && overlapping
+}
+
+func (s *strain) idle(now time.Duration) bool {
+	return s.score == 0 && !s.recent(now) && !s.carriesMost
+}
 
 func (s *strain) recent(now time.Duration) bool { return now < s.until+2*s.length }
 

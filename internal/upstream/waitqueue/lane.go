@@ -20,6 +20,7 @@ const (
 // among them.
 type lane struct {
 	calls       []*Call // a heap in release order
+	failed      int     // those of them that wait because their own attempt has failed
 	lastRelease time.Duration
 	window
 
@@ -42,10 +43,18 @@ type lane struct {
 	lastRequest     time.Duration
 }
 
-func (l *lane) add(c *Call) { heap.Push((*callHeap)(&l.calls), c) }
+func (l *lane) add(c *Call) {
+	heap.Push((*callHeap)(&l.calls), c)
+	if c.request.hasFailed() {
+		l.failed++
+	}
+}
 
 func (l *lane) remove(c *Call) {
 	heap.Remove((*callHeap)(&l.calls), c.index-1)
+	if c.request.hasFailed() {
+		l.failed--
+	}
 	if len(l.calls) == 0 {
 		l.calls, l.rate = nil, 0 // a large backlog must not keep its memory
 	}

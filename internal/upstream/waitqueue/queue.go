@@ -62,7 +62,7 @@ func (q *Queue) Ahead() int {
 }
 
 // Busy reports whether a new call must consult Holds, Urgent and Ahead before it is sent.
-func (q *Queue) Busy() bool { return q.holding.Load() || q.Ahead() > 0 }
+func (q *Queue) Busy() bool { return q.holding.Load() || q.Len() > 0 || q.Ahead() > 0 }
 
 // Watching reports whether the queue needs to be told of successes. That is so while calls wait, and
 // for some seconds after a failure.
@@ -82,7 +82,7 @@ func (q *Queue) Holds() (failedCalls int, age time.Duration, holds bool) {
 // Urgent reports whether a backlog is draining and its oldest calls are about to expire. A new call
 // should then wait with Request.Swap, so that calls are served in the order of their deadlines.
 func (q *Queue) Urgent() bool {
-	if q.Ahead() == 0 {
+	if q.Len() == 0 {
 		return false
 	}
 	now := q.lock()

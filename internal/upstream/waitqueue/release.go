@@ -127,17 +127,21 @@ func (q *Core) next(now time.Duration, l *lane) *Call {
 }
 
 // Ahead returns how many calls in the main lane have precedence over a new call. If the next one is
-// served newest first, none has.
+// served newest first, none has. Neither has a call that has failed itself, or the calls of
+// one broken route would take every slot.
 func (q *Core) Ahead() int {
 	if len(q.main.calls) == 0 || q.main.calls[0].request.NewestFirst {
 		return 0
 	}
-	return len(q.main.calls)
+	return len(q.main.calls) - q.main.failed
 }
 
 // Urgent reports whether the next call of the main lane is about to expire while a backlog drains.
 func (q *Core) Urgent(now time.Duration) bool {
 	if q.down || len(q.main.calls) == 0 {
+		return false
+	}
+	if now < q.partialUntil { // The waiting calls may be those that always fail.
 		return false
 	}
 	if q.limited && q.main.rate == 0 { // each success releases calls, as far as the limit allows

@@ -112,6 +112,9 @@ type Request struct {
 // the failures of other requests have kept from being sent: the server may well serve this one.
 func (r *Request) addsLoad() bool { return r.Resent || r.Late || r.Reason != Unavailable }
 
+// hasFailed reports whether the call has been sent, and waits for something other than a slot.
+func (r *Request) hasFailed() bool { return r.Resent && r.Reason == Unavailable }
+
 // Call is the state of one call, which lasts over all of its waits. The zero Call is ready to use.
 // A Call belongs to one Queue, whose lock guards it.
 type Call struct {
