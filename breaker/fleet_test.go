@@ -15,7 +15,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // These tests run plain breakers, without a failover.Group, on real members in virtual time.
@@ -36,9 +35,7 @@ type breakerFleet struct {
 
 // inBreakerFleet runs a test with n busy members and an idle one, after 10 s of successful calls.
 func inBreakerFleet(t *testing.T, n int, test func(testing.TB, *breakerFleet)) {
-	if testenv.RaceDetector {
-		t.Skip("the counts hold only in virtual time, which the race detector does not cope with")
-	}
+	nettest.SkipUnderRace(t)
 	nettest.InVirtualTime(t, func(t testing.TB) {
 		f := &breakerFleet{changes: map[*breaker.Breaker][][2]breaker.State{}}
 		for _, m := range live.Join(t, n+1, gossip.Config{Cluster: "fleet"}) {

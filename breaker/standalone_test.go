@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -24,9 +24,7 @@ func hang(ctx context.Context) error {
 }
 
 func withManyTimers(t *testing.T, f func(*testing.T)) {
-	if testenv.RaceDetector {
-		t.Skip("many timers in one bubble can crash the race detector")
-	}
+	nettest.SkipUnderRace(t)
 	virtualtime.Test(t, f)
 }
 

@@ -59,8 +59,8 @@ type pairReplica struct {
 }
 
 func inPairFleet(t *testing.T, n int, f *pairFleet, test func(*testing.T, *pairFleet)) {
-	if testenv.RaceDetector && !f.alone {
-		t.Skip("the race detector does not cope with so many timers in virtual time")
+	if !f.alone {
+		nettest.SkipUnderRace(t)
 	}
 	virtualtime.Test(t, func(t *testing.T) {
 		f.t, f.net, f.checkers, f.requests = t, nettest.NewVirtual(1), map[*pairReplica]bool{}, map[string]int{}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -71,9 +71,7 @@ func (s seldomDay) share(t *testing.T, together bool) float64 {
 }
 
 func (s seldomDay) notBehind(t *testing.T) {
-	if testenv.RaceDetector {
-		t.Skip("many timers in one bubble trouble the race detector")
-	}
+	nettest.SkipUnderRace(t)
 	t.Parallel()
 	alone, cluster := s.share(t, false), s.share(t, true)
 	if cluster < alone-.03 {

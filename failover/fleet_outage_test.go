@@ -49,9 +49,7 @@ var fleetOperator = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 
 // inVirtualFleet runs a test with n members that know each other.
 func inVirtualFleet(t *testing.T, n int, test func(testing.TB, []*gossip.Cluster)) {
-	if testenv.RaceDetector {
-		t.Skip("the counts hold only in virtual time, which the race detector does not cope with")
-	}
+	nettest.SkipUnderRace(t)
 	nettest.InVirtualTime(t, func(t testing.TB) {
 		members := live.Join(t, n, gossip.Config{Cluster: "fleet", Operators: []ed25519.PublicKey{fleetOperator.Public().(ed25519.PublicKey)}})
 		for _, m := range members {

@@ -23,9 +23,7 @@ import (
 // do no worse than the same replicas standalone.
 func TestMostPodsHang(t *testing.T) {
 	testenv.ThoroughOnly(t)
-	if testenv.RaceDetector {
-		t.Skip("many timers in one bubble trouble the race detector")
-	}
+	nettest.SkipUnderRace(t)
 	for _, gap := range []time.Duration{20 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond} {
 		t.Run(fmt.Sprintf("a call every %v", gap), func(t *testing.T) {
 			testenv.Sample(t, gap < 500*time.Millisecond)

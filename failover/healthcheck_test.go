@@ -231,9 +231,7 @@ func TestActivePassiveUsesTheGroupsCheck(t *testing.T) {
 }
 
 func TestFleetSharesHealthChecks(t *testing.T) {
-	if testenv.RaceDetector {
-		t.Skip("the race detector does not cope with so many timers in virtual time")
-	}
+	nettest.SkipUnderRace(t)
 	for _, n := range []int{7, 100} {
 		t.Run(fmt.Sprint(n, " replicas"), func(t *testing.T) {
 			testenv.Sample(t, n < 100)

@@ -26,9 +26,7 @@ import (
 // detect the failure quickly, but enough for the cluster.
 func TestOneOfManyPodsIsUnresponsive(t *testing.T) {
 	testenv.SlowOnly(t, "forty members take some seconds of two cores")
-	if testenv.RaceDetector {
-		t.Skip("many timers in one bubble trouble the race detector")
-	}
+	nettest.SkipUnderRace(t)
 	virtualtime.Test(t, func(t *testing.T) {
 		const members, found, leave, replaced = 40, 160, 5, 10
 		names := pods(found + replaced)

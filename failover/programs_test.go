@@ -63,9 +63,7 @@ var (
 // TestProgramsInOneCluster has two programs call the same service with different outcomes. Apart
 // from random variation, neither does worse than in a cluster of its own.
 func TestProgramsInOneCluster(t *testing.T) {
-	if testenv.RaceDetector {
-		t.Skip("many timers in one bubble trouble the race detector")
-	}
+	nettest.SkipUnderRace(t)
 	pairs := [][2]fate{
 		{isWell, hangs}, {isWell, isHasty}, {isWell, fails}, {takesLong, isHasty}, {takesLong, hung},
 		{errs, hangs}, {errs, fails}, {loses, hung}, {loses, errs}, {hung, isHasty},

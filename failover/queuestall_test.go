@@ -13,7 +13,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/priority"
@@ -50,9 +50,7 @@ func steadily(all *sync.WaitGroup, lasts time.Duration, call func()) {
 
 func inBubble(t *testing.T, f func(*testing.T)) {
 	t.Helper()
-	if testenv.RaceDetector {
-		t.Skip("many timers in one bubble trouble the race detector")
-	}
+	nettest.SkipUnderRace(t)
 	virtualtime.Test(t, f)
 }
 

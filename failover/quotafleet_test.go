@@ -126,9 +126,7 @@ func (c *customer) cut() {
 
 // TestReplicasShareQuota counts the rejections of an API provider that allows 100 calls a second.
 func TestReplicasShareQuota(t *testing.T) {
-	if testenv.RaceDetector {
-		t.Skip("many timers in one bubble trouble the race detector")
-	}
+	nettest.SkipUnderRace(t)
 	many := 10
 	if testenv.Slow() {
 		many = 50

@@ -141,9 +141,7 @@ func TestUntrustedClients(t *testing.T) {
 // the untrusted client sent no headers.
 func TestUntrustedClientsInACluster(t *testing.T) {
 	testenv.ThoroughOnly(t)
-	if testenv.RaceDetector {
-		t.Skip("many timers in one bubble trouble the race detector")
-	}
+	nettest.SkipUnderRace(t)
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		serve public

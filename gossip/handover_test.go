@@ -16,7 +16,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -24,9 +24,7 @@ import (
 // TestNewcomerFollowsAtOnce checks that a process that starts during an incident has the cluster's
 // advice for every restricted endpoint before its first call.
 func TestNewcomerFollowsAtOnce(t *testing.T) {
-	if testenv.RaceDetector {
-		t.Skip("see size")
-	}
+	nettest.SkipUnderRace(t)
 	virtualtime.Test(t, func(t *testing.T) {
 		f := launch(t, 6, 4)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(6))

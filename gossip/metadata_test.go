@@ -11,7 +11,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -46,9 +45,7 @@ func TestLastMetadataWins(t *testing.T) {
 // TestCloseAfterMetadataChange checks that Close does not wait for metadata that can no longer be
 // sent.
 func TestCloseAfterMetadataChange(t *testing.T) {
-	if testenv.RaceDetector {
-		t.Skip("many timers in one bubble trouble the race detector")
-	}
+	nettest.SkipUnderRace(t)
 	virtualtime.Test(t, func(t *testing.T) {
 		f := &fleet{net: nettest.NewVirtual(1)}
 		defer f.close(t)

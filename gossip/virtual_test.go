@@ -7,6 +7,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -17,9 +18,7 @@ import (
 
 // size returns how many members the tests in virtual time have.
 func size(t *testing.T) int {
-	if testenv.RaceDetector {
-		t.Skip("many timers in one bubble trouble the race detector; members on real sockets are tested under it")
-	}
+	nettest.SkipUnderRace(t)
 	if testenv.Slow() {
 		return 50
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -111,9 +110,7 @@ type tracedFleet struct {
 
 // inTracedFleet runs a test with real members in virtual time, after 5 s of successful calls.
 func inTracedFleet(t *testing.T, p retry.Policy, test func(*tracedFleet)) {
-	if testenv.RaceDetector {
-		t.Skip("the test needs virtual time, which the race detector does not cope with")
-	}
+	nettest.SkipUnderRace(t)
 	const n = 4
 	nettest.InVirtualTime(t, func(t testing.TB) {
 		f := &tracedFleet{lab: newLab(t)}

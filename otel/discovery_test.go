@@ -13,7 +13,6 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/otel"
 )
@@ -77,9 +76,7 @@ func TestDiscoveryOutageStandalone(t *testing.T) {
 }
 
 func TestDiscoveryOutageInCluster(t *testing.T) {
-	if testenv.RaceDetector {
-		t.Skip("the virtual network does not work with the race detector")
-	}
+	nettest.SkipUnderRace(t)
 	nettest.InVirtualTime(t, func(t testing.TB) {
 		l, clusterLog, groupLog := newLab(t), new(lockedLog), new(lockedLog)
 		member := live.Join(t, 1, gossip.Config{Cluster: "test", Hooks: l.Gossip(), Logger: slog.New(slog.NewTextHandler(clusterLog, nil))})[0]

@@ -12,7 +12,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -31,9 +30,7 @@ type budgetFleet struct {
 
 // inBudgetFleet runs a test with five busy members and an idle one, after 10 s of successful calls.
 func inBudgetFleet(t *testing.T, test func(testing.TB, *budgetFleet)) {
-	if testenv.RaceDetector {
-		t.Skip("the counts hold only in virtual time, which the race detector does not cope with")
-	}
+	nettest.SkipUnderRace(t)
 	const busy = 5
 	nettest.InVirtualTime(t, func(t testing.TB) {
 		var policies []retry.Policy

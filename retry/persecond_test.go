@@ -13,7 +13,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -36,9 +35,7 @@ func keepTryingPolicies(t testing.TB, replicas int, perSecond float64) (policies
 // TestKeepTryingObeysPerSecond makes calls during a fault. They must all succeed after it, although
 // no new call earns tokens then.
 func TestKeepTryingObeysPerSecond(t *testing.T) {
-	if testenv.RaceDetector {
-		t.Skip("the counts hold only in virtual time, which the race detector does not cope with")
-	}
+	nettest.SkipUnderRace(t)
 	const (
 		perSecond = 4
 		calls     = 400

@@ -16,7 +16,6 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -117,9 +116,7 @@ func TestReal(t *testing.T) {
 // The members and their messages are real, including memberlist. The network consists of channels
 // that lose 1 % of the packets.
 func TestVirtual(t *testing.T) {
-	if testenv.RaceDetector {
-		t.Skip("many timers in one bubble trouble the race detector")
-	}
+	nettest.SkipUnderRace(t)
 	args, ok := os.LookupEnv("VIRTUAL")
 	if !ok {
 		args = "-n 16 -runs 2 -joins 1 -splits 1"

@@ -18,9 +18,7 @@ var allChaos = []string{"kill-member", "kill-steward", "join"}
 
 func inVirtualTime(t *testing.T, test func(testing.TB)) {
 	t.Helper()
-	if testenv.RaceDetector {
-		t.Skip("the race detector copes badly with many timers in virtual time")
-	}
+	nettest.SkipUnderRace(t)
 	nettest.InVirtualTime(t, test)
 }
 

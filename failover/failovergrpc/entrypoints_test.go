@@ -15,7 +15,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -42,9 +42,7 @@ func delayingServer(t *testing.T, up time.Time, delay func()) grpc.DialOption {
 // checkEachEntryPoint makes 20 unrepeatable calls a second for 30 s through each entry point, in
 // virtual time, and checks how many fail. newDelay returns the delay of a new server.
 func checkEachEntryPoint(t *testing.T, maxFailed int64, newDelay func() func()) {
-	if testenv.RaceDetector {
-		t.Skip("the counts hold only in virtual time, which the race detector does not cope with")
-	}
+	nettest.SkipUnderRace(t)
 	const target = "passthrough:///a"
 	type client interface {
 		grpc.ClientConnInterface
@@ -128,9 +126,7 @@ func TestEachEntryPointLimitsConcurrency(t *testing.T) {
 // A call that waits alone may have only one probe left when the server returns, so that probe must
 // use the connection that it dials.
 func TestProbeUsesItsRedial(t *testing.T) {
-	if testenv.RaceDetector {
-		t.Skip("the race detector does not cope with virtual time")
-	}
+	nettest.SkipUnderRace(t)
 	for range 20 {
 		virtualtime.Test(t, func(t *testing.T) {
 			g, err := failover.New("svc", failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})

@@ -398,9 +398,7 @@ func (s *evening) unname(pods ...*replica) {
 // gateway's log must have only a few lines, which name the broken service.
 func TestGatewayLogNamesTheBrokenService(t *testing.T) {
 	testenv.ParallelCPUBound(t)
-	if testenv.RaceDetector {
-		t.Skip("many timers in one bubble trouble the race detector")
-	}
+	nettest.SkipUnderRace(t)
 	breaks := func(service string, pods int, fault func(context.Context, *replica, string) error) func(*evening) {
 		return func(s *evening) {
 			mend := s.breaks(s.pods[service][:pods], fault)

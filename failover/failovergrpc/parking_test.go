@@ -20,7 +20,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // refusedFleet has replicas whose server, which is in memory, refuses connections until up is set.
@@ -40,9 +39,7 @@ func (emptyServer) EmptyCall(_ context.Context, in *testpb.Empty) (*testpb.Empty
 
 // inRefusedFleet runs a test in virtual time. Calls take the route, unless it is empty.
 func inRefusedFleet(t *testing.T, n int, route string, test func(testing.TB, *refusedFleet)) {
-	if testenv.RaceDetector {
-		t.Skip("the counts hold only in virtual time, which the race detector does not cope with")
-	}
+	nettest.SkipUnderRace(t)
 	nettest.InVirtualTime(t, func(t testing.TB) {
 		f, listener, server := new(refusedFleet), bufconn.Listen(1<<16), grpc.NewServer()
 		testpb.RegisterTestServiceServer(server, emptyServer{})

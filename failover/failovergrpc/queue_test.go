@@ -17,7 +17,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -37,9 +37,7 @@ func (s *stalling) EmptyCall(ctx context.Context, _ *testpb.Empty) (*testpb.Empt
 // TestQueuedCallsAreCancelled checks that calls that wait for capacity end like calls that wait for
 // a response. UNAVAILABLE would invite a retry.
 func TestQueuedCallsAreCancelled(t *testing.T) {
-	if testenv.RaceDetector {
-		t.Skip("many timers in one bubble trouble the race detector")
-	}
+	nettest.SkipUnderRace(t)
 	for _, closes := range []bool{false, true} {
 		virtualtime.Test(t, func(t *testing.T) {
 			l, s := bufconn.Listen(1<<20), grpc.NewServer()

@@ -17,16 +17,14 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 func inBusyBubble(t *testing.T, name string, f func(*testing.T)) {
 	t.Run(name, func(t *testing.T) {
-		if testenv.RaceDetector {
-			t.Skip("many timers in one bubble can crash the race detector")
-		}
+		nettest.SkipUnderRace(t)
 		virtualtime.Test(t, f)
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
@@ -24,9 +25,7 @@ import (
 // stays closed.
 func TestBurstAtStreamLimit(t *testing.T) {
 	testenv.ParallelCPUBound(t)
-	if testenv.RaceDetector {
-		t.Skip("many timers in one bubble trouble the race detector")
-	}
+	nettest.SkipUnderRace(t)
 	for name, dial := range map[string]time.Duration{"near": 0, "far": 20 * time.Millisecond} {
 		t.Run(name, func(t *testing.T) { virtualtime.Test(t, func(t *testing.T) { burstAtNarrowServer(t, dial) }) })
 	}

@@ -23,12 +23,25 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
+// manyTimersCrash reports whether a bubble with many timers can crash the test binary. The race
+// detector of Go 1.26 can crash when two timers of a bubble fire at once (golang/go#78156). Once
+// that is fixed, setting this to false runs the affected tests under the race detector.
+const manyTimersCrash = testenv.RaceDetector
+
+// SkipUnderRace skips a test that has many timers in virtual time if the race detector is on.
+func SkipUnderRace(t testing.TB) {
+	t.Helper()
+	if manyTimersCrash {
+		t.Skip("many timers in virtual time can crash the race detector")
+	}
+}
+
 // InBubble runs a test in virtual time. Members that join with the test's context gossip over a
 // virtual network. With SLOW=1 the test runs on sockets and in real time instead. It also does with
 // the race detector, which copes badly with many timers in one bubble.
 func InBubble(t *testing.T, test func(t testing.TB)) {
 	t.Helper()
-	if testenv.Slow() || testenv.RaceDetector {
+	if testenv.Slow() || manyTimersCrash {
 		test(t)
 		return
 	}
