@@ -12,9 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
-	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
 
 // These tests run plain breakers, without a failover.Group, on real members in virtual time.
@@ -35,11 +33,9 @@ type breakerFleet struct {
 
 // inBreakerFleet runs a test with n busy members and an idle one, after 10 s of successful calls.
 func inBreakerFleet(t *testing.T, n int, test func(testing.TB, *breakerFleet)) {
-	nettest.SkipUnderRace(t)
-	nettest.InVirtualTime(t, func(t testing.TB) {
+	live.InFleet(t, n+1, gossip.Config{Cluster: "fleet"}, func(t testing.TB, members []*gossip.Cluster) {
 		f := &breakerFleet{changes: map[*breaker.Breaker][][2]breaker.State{}}
-		for _, m := range live.Join(t, n+1, gossip.Config{Cluster: "fleet"}) {
-			clustertest.Poll(t, "complete lists", func() bool { return len(m.Members()) == n+1 })
+		for _, m := range members {
 			f.add(m)
 			f.seed = m.Addr()
 		}

@@ -18,9 +18,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/random"
-	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
-	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -47,16 +45,10 @@ var serverFaults = map[string]func(context.Context) error{
 // fleetOperator is the key that signs overrides for the members of inVirtualFleet.
 var fleetOperator = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 
-// inVirtualFleet runs a test with n members that know each other.
+// inVirtualFleet runs a test with n members that accept the overrides of fleetOperator.
 func inVirtualFleet(t *testing.T, n int, test func(testing.TB, []*gossip.Cluster)) {
-	nettest.SkipUnderRace(t)
-	nettest.InVirtualTime(t, func(t testing.TB) {
-		members := live.Join(t, n, gossip.Config{Cluster: "fleet", Operators: []ed25519.PublicKey{fleetOperator.Public().(ed25519.PublicKey)}})
-		for _, m := range members {
-			clustertest.Poll(t, "complete lists", func() bool { return len(m.Members()) == n })
-		}
-		test(t, members)
-	})
+	operators := []ed25519.PublicKey{fleetOperator.Public().(ed25519.PublicKey)}
+	live.InFleet(t, n, gossip.Config{Cluster: "fleet", Operators: operators}, test)
 }
 
 // fleetLoad makes Poisson calls through the groups of a fleet, and counts what reaches the server.

@@ -13,9 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/gossiptest"
-	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
-	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -110,12 +108,10 @@ type tracedFleet struct {
 
 // inTracedFleet runs a test with real members in virtual time, after 5 s of successful calls.
 func inTracedFleet(t *testing.T, p retry.Policy, test func(*tracedFleet)) {
-	nettest.SkipUnderRace(t)
 	const n = 4
-	nettest.InVirtualTime(t, func(t testing.TB) {
+	live.InFleet(t, n, gossip.Config{Cluster: "fleet"}, func(t testing.TB, members []*gossip.Cluster) {
 		f := &tracedFleet{lab: newLab(t)}
-		for _, m := range live.Join(t, n, gossip.Config{Cluster: "fleet"}) {
-			clustertest.Poll(t, "complete lists", func() bool { return len(m.Members()) == n })
+		for _, m := range members {
 			p.Hooks, p.Budget = f.Retry(), retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: m})
 			f.policies = append(f.policies, p)
 		}

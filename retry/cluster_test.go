@@ -9,9 +9,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
-	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -30,12 +28,10 @@ type budgetFleet struct {
 
 // inBudgetFleet runs a test with five busy members and an idle one, after 10 s of successful calls.
 func inBudgetFleet(t *testing.T, test func(testing.TB, *budgetFleet)) {
-	nettest.SkipUnderRace(t)
 	const busy = 5
-	nettest.InVirtualTime(t, func(t testing.TB) {
+	live.InFleet(t, busy+1, gossip.Config{Cluster: "fleet"}, func(t testing.TB, members []*gossip.Cluster) {
 		var policies []retry.Policy
-		for _, m := range live.Join(t, busy+1, gossip.Config{Cluster: "fleet"}) {
-			clustertest.Poll(t, "complete lists", func() bool { return len(m.Members()) == busy+1 })
+		for _, m := range members {
 			policies = append(policies, retry.Policy{Budget: retry.NewBudget(retry.BudgetConfig{Service: "payments", Cluster: m})})
 		}
 		f := &budgetFleet{busy: policies[:busy], idle: policies[busy]}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -23,8 +22,7 @@ func keepTryingPolicies(t testing.TB, replicas int, perSecond float64) (policies
 	if replicas == 1 {
 		return []retry.Policy{{KeepTrying: true, Budget: retry.NewBudget(config)}}
 	}
-	for _, m := range live.Join(t, replicas, gossip.Config{Cluster: "fleet"}) {
-		clustertest.Poll(t, "complete lists", func() bool { return len(m.Members()) == replicas })
+	for _, m := range live.Form(t, replicas, gossip.Config{Cluster: "fleet"}) {
 		config.Cluster = m
 		policies = append(policies, retry.Policy{KeepTrying: true, Budget: retry.NewBudget(config)})
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
-	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
 
 // refusedFleet has replicas whose server, which is in memory, refuses connections until up is set.
@@ -39,8 +38,7 @@ func (emptyServer) EmptyCall(_ context.Context, in *testpb.Empty) (*testpb.Empty
 
 // inRefusedFleet runs a test in virtual time. Calls take the route, unless it is empty.
 func inRefusedFleet(t *testing.T, n int, route string, test func(testing.TB, *refusedFleet)) {
-	nettest.SkipUnderRace(t)
-	nettest.InVirtualTime(t, func(t testing.TB) {
+	live.InFleet(t, n, gossip.Config{Cluster: "fleet"}, func(t testing.TB, members []*gossip.Cluster) {
 		f, listener, server := new(refusedFleet), bufconn.Listen(1<<16), grpc.NewServer()
 		testpb.RegisterTestServiceServer(server, emptyServer{})
 		go func() { _ = server.Serve(listener) }()
@@ -51,8 +49,7 @@ func inRefusedFleet(t *testing.T, n int, route string, test func(testing.TB, *re
 			}
 			return listener.DialContext(ctx)
 		})
-		for _, m := range live.Join(t, n, gossip.Config{Cluster: "fleet"}) {
-			clustertest.Poll(t, "complete lists", func() bool { return len(m.Members()) == n })
+		for _, m := range members {
 			g, err := failover.New("svc", failover.Config{Cluster: m, Endpoints: []failover.Endpoint{{Name: "a", URL: "passthrough:///a"}}})
 			if err != nil {
 				t.Fatal(err)

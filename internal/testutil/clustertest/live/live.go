@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
 
 const maxSeeds = 8
@@ -33,4 +35,22 @@ func Join(t testing.TB, n int, c gossip.Config) (members []*gossip.Cluster) {
 		}
 	}
 	return members
+}
+
+// Form is like Join, but also waits until the members all know each other.
+func Form(t testing.TB, n int, c gossip.Config) []*gossip.Cluster {
+	t.Helper()
+	members := Join(t, n, c)
+	for _, m := range members {
+		clustertest.Poll(t, "complete lists", func() bool { return len(m.Members()) == n })
+	}
+	return members
+}
+
+// InFleet runs a test in virtual time, with n members that know each other. The test is skipped
+// under the race detector.
+func InFleet(t *testing.T, n int, c gossip.Config, test func(testing.TB, []*gossip.Cluster)) {
+	t.Helper()
+	nettest.SkipUnderRace(t)
+	nettest.InVirtualTime(t, func(t testing.TB) { test(t, Form(t, n, c)) })
 }
