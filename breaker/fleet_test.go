@@ -12,6 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 )
 
@@ -78,14 +79,11 @@ func (f *breakerFleet) serve(context.Context) error {
 // run makes 50 calls a second in total for d. It returns how many have reached the server, and how
 // many were rejected.
 func (f *breakerFleet) run(d time.Duration) (sent, rejected int64) {
-	const gap = 20 * time.Millisecond
 	f.requests.Store(0)
-	for i := range int(d / gap) {
-		next := time.Now().Add(gap)
+	for i := range arrival.Every(20*time.Millisecond, d) {
 		if errors.Is(f.busy[i%len(f.busy)].Do(context.Background(), f.serve), breaker.ErrOpen) {
 			rejected++
 		}
-		time.Sleep(time.Until(next))
 	}
 	return f.requests.Load(), rejected
 }

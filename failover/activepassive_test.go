@@ -18,6 +18,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
@@ -133,10 +134,16 @@ func (f *pairFleet) start() *pairReplica {
 		}
 	}
 	f.work.Go(func() {
-		for f.rate == 0 && answerIn(ctx, 50*time.Millisecond, nil) == nil {
-			call()
+		if f.rate < 0 {
+			return // The test makes the calls itself.
 		}
-		for f.rate > 0 && answerIn(ctx, time.Duration(random.ExpFloat64()/f.rate*float64(time.Second)), nil) == nil {
+		if f.rate == 0 {
+			for answerIn(ctx, 50*time.Millisecond, nil) == nil {
+				call()
+			}
+			return
+		}
+		for range arrival.Poisson(ctx, random.ExpFloat64, f.rate, arrival.Forever) {
 			f.work.Go(call)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
@@ -59,10 +60,9 @@ func TestEarlyCancellation(t *testing.T) {
 					const begins, ends = 20 * time.Second, 40 * time.Second
 					var all sync.WaitGroup
 					var lastFailed atomic.Int64
-					start, r := time.Now(), rand.New(rand.NewPCG(1, 2))
-					for time.Since(start) < 2*time.Minute {
-						time.Sleep(time.Duration(r.ExpFloat64() * float64(time.Second) / 10 / float64(pods)))
-						at, takes := time.Since(start), 30*time.Millisecond
+					r := rand.New(rand.NewPCG(1, 2))
+					for at := range arrival.Poisson(t.Context(), r.ExpFloat64, 10*float64(pods), 2*time.Minute) {
+						takes := 30 * time.Millisecond
 						if begins < at && at < ends {
 							takes = time.Second
 						}
@@ -115,14 +115,13 @@ func TestUntrustedClientCancels(t *testing.T) {
 						}
 					})
 					failed, r := 0, rand.New(rand.NewPCG(1, 2))
-					for range 1000 {
-						time.Sleep(time.Duration(r.ExpFloat64() * float64(time.Second) / 2))
+					for range arrival.Poisson(t.Context(), r.ExpFloat64, 2, 500*time.Second) {
 						if call(t.Context(), 5*time.Millisecond) != nil {
 							failed++
 						}
 					}
 					if failed > 0 {
-						t.Errorf("%d of 1000 calls of others fail", failed)
+						t.Errorf("%d of about 1000 calls of others fail", failed)
 					}
 				})
 			})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
@@ -45,9 +46,8 @@ func (s seldomDay) share(t *testing.T, together bool) float64 {
 		}
 		var all sync.WaitGroup
 		start, r := time.Now(), rand.New(rand.NewPCG(1, 2))
-		for time.Since(start) < s.to {
-			time.Sleep(time.Duration(r.ExpFloat64() * float64(time.Second) / 5.4))
-			at, luck, g := time.Since(start), r.Float64(), replicas[r.IntN(3)]
+		for at := range arrival.Poisson(t.Context(), r.ExpFloat64, 5.4, s.to) {
+			luck, g := r.Float64(), replicas[r.IntN(3)]
 			all.Go(func() {
 				ctx := t.Context()
 				if s.deadline > 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -72,8 +73,7 @@ func lostCalls(clients []replicaClient, fault func(context.Context) error, seed 
 	}
 	var lost atomic.Int64
 	var calls sync.WaitGroup
-	for time.Since(onset) < 3*shortOutage {
-		time.Sleep(time.Duration(random.ExpFloat64() / shortOutageRate * float64(time.Second)))
+	for range arrival.Poisson(context.Background(), random.ExpFloat64, shortOutageRate, time.Until(onset)+3*shortOutage) {
 		client := clients[random.IntN(len(clients))]
 		calls.Go(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)

@@ -18,6 +18,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/random"
+	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
@@ -84,11 +85,7 @@ func (l *fleetLoad) run(d time.Duration) {
 	for _, n := range []*atomic.Int64{&l.requests, &l.retries, &l.calls, &l.failed} {
 		n.Store(0)
 	}
-	for end := time.Now().Add(d); ; {
-		gap := time.Duration(l.random.ExpFloat64() / fleetRate * float64(time.Second))
-		if time.Sleep(min(gap, time.Until(end))); !time.Now().Before(end) {
-			return
-		}
+	for range arrival.Poisson(context.Background(), l.random.ExpFloat64, fleetRate, d) {
 		g := l.groups[l.random.IntN(len(l.groups))]
 		l.pending.Go(func() { l.call(g) })
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -153,11 +154,7 @@ func openShop(t *testing.T, members int, rate float64, pods []string) *shop {
 
 // drive makes a member's calls at random times, whether or not earlier ones have ended.
 func (s *shop) drive(ctx context.Context, c *caller, rate float64) {
-	for {
-		time.Sleep(time.Duration(random.ExpFloat64() / rate * float64(time.Second)))
-		if ctx.Err() != nil {
-			return
-		}
+	for range arrival.Poisson(ctx, random.ExpFloat64, rate, arrival.Forever) {
 		c.work.Go(func() {
 			err := c.Do(context.WithoutCancel(ctx), s.serve)
 			s.mu.Lock()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -82,9 +83,8 @@ func (s day) wants(t *testing.T, least float64) {
 		var mu sync.Mutex
 		var ok, calls float64
 		start, r := time.Now(), rand.New(rand.NewPCG(1, 2))
-		for time.Since(start) < s.to {
-			time.Sleep(time.Duration(r.ExpFloat64() * float64(time.Second) / s.rate))
-			at, luck := time.Since(start), r.Float64()
+		for at := range arrival.Poisson(t.Context(), r.ExpFloat64, s.rate, s.to) {
+			luck := r.Float64()
 			all.Go(func() {
 				ctx := t.Context()
 				if s.deadline != nil {

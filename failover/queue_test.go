@@ -20,6 +20,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
@@ -79,8 +80,8 @@ func TestQueueLeavesCapacityForDeadlines(t *testing.T) {
 		g, places := group(t, failover.Config{}), make(chan struct{}, 10)
 		var all sync.WaitGroup
 		var calls, ok atomic.Int64
-		for start := time.Now(); time.Since(start) < 90*time.Second; time.Sleep(time.Duration(random.ExpFloat64() * float64(5*time.Millisecond))) {
-			counts := time.Since(start) > 40*time.Second
+		for at := range arrival.Poisson(t.Context(), random.ExpFloat64, 200, 90*time.Second) {
+			counts := at > 40*time.Second
 			all.Go(func() {
 				ctx, hasty := t.Context(), random.N(2) == 0
 				if hasty {

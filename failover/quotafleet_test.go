@@ -16,6 +16,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -81,8 +82,7 @@ func (c *customer) start() {
 	random := rand.New(rand.NewPCG(1, uint64(c.started)))
 	var calls sync.WaitGroup
 	calls.Go(func() {
-		for ctx.Err() == nil {
-			time.Sleep(time.Duration(random.ExpFloat64() / c.wanted * float64(time.Second)))
+		for range arrival.Poisson(ctx, random.ExpFloat64, c.wanted, arrival.Forever) {
 			calls.Go(func() {
 				if resp, err := client.Get("http://vendor/"); err == nil {
 					resp.Body.Close()

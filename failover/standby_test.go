@@ -13,6 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
@@ -49,8 +50,7 @@ var standaloneReplica = []*gossip.Cluster{nil}
 func (f *standbyFleet) run(d time.Duration, fault string) *standbyCounts {
 	var all sync.WaitGroup
 	n := new(standbyCounts)
-	for range int(d.Seconds() * f.rate) {
-		time.Sleep(time.Duration(f.random.ExpFloat64() / f.rate * float64(time.Second)))
+	for range arrival.Poisson(context.Background(), f.random.ExpFloat64, f.rate, d) {
 		g, write := f.groups[f.random.IntN(len(f.groups))], f.random.Float64() < f.writes
 		ctx, latency := context.Background(), time.Duration(150+f.random.IntN(300))*time.Millisecond
 		if write {

@@ -13,6 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/gossiptest"
+	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
@@ -128,16 +129,14 @@ func inTracedFleet(t *testing.T, p retry.Policy, test func(*tracedFleet)) {
 // run starts 50 calls per second across the fleet for d, and waits for them. Each attempt ends with
 // the result for the number of its call.
 func (f *tracedFleet) run(d time.Duration, answer func(call int) error) {
-	const gap = 20 * time.Millisecond
 	var calls sync.WaitGroup
-	for i := range int(d / gap) {
+	for i := range arrival.Every(20*time.Millisecond, d) {
 		calls.Go(func() {
 			_ = retry.Do(context.Background(), f.policies[i%len(f.policies)], func(context.Context) error {
 				time.Sleep(10 * time.Millisecond)
 				return answer(i)
 			})
 		})
-		time.Sleep(gap)
 	}
 	calls.Wait()
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -44,11 +45,10 @@ func inBudgetFleet(t *testing.T, test func(testing.TB, *budgetFleet)) {
 // run starts 50 calls per second in total for d, whose attempts return the result of answer. It
 // first resets the counts.
 func (f *budgetFleet) run(d time.Duration, answer func() error) {
-	const gap = 20 * time.Millisecond
 	for _, n := range []*atomic.Int64{&f.calls, &f.first, &f.retries} {
 		n.Store(0)
 	}
-	for i := range int(d / gap) {
+	for i := range arrival.Every(20*time.Millisecond, d) {
 		f.calls.Add(1)
 		f.pending.Go(func() {
 			count := &f.first
@@ -59,7 +59,6 @@ func (f *budgetFleet) run(d time.Duration, answer func() error) {
 				return answer()
 			})
 		})
-		time.Sleep(gap)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
@@ -83,8 +84,8 @@ func run(t *testing.T, f fault, limits timeouts, c client, seed uint64) []*call 
 	var all sync.WaitGroup
 	defer all.Wait()
 	customer, r := &http.Client{Transport: s, Timeout: f.callerTimeout}, rand.New(rand.NewPCG(seed, 0))
-	for s.began = time.Now(); time.Since(s.began) < lasts; time.Sleep(time.Duration(r.ExpFloat64() / f.rate * float64(time.Second))) {
-		c, route := &call{at: time.Since(s.began)}, "invoice"
+	startCall := func(at time.Duration) {
+		c, route := &call{at: at}, "invoice"
 		if x := r.Float64(); x < .25 {
 			route = "charge"
 		} else if x < .35 {
@@ -92,6 +93,11 @@ func run(t *testing.T, f fault, limits timeouts, c client, seed uint64) []*call 
 		}
 		calls = append(calls, c)
 		all.Go(func() { c.ok = ask(t.Context(), customer, "gateway", route) == http.StatusOK })
+	}
+	s.began = time.Now()
+	startCall(0)
+	for at := range arrival.Poisson(t.Context(), r.ExpFloat64, f.rate, lasts) {
+		startCall(at)
 	}
 	return calls
 }

@@ -30,6 +30,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -304,7 +305,7 @@ func (s *evening) run(lasts time.Duration) {
 	var all sync.WaitGroup
 	gateway := s.pods["gateway"][0]
 	random := mathrand.New(mathrand.NewPCG(1, uint64(lasts)))
-	for began := time.Now(); time.Since(began) < lasts; time.Sleep(time.Duration(random.ExpFloat64() / 30 * float64(time.Second))) {
+	for range arrival.Poisson(s.ctx, random.ExpFloat64, 30, lasts) {
 		route := "invoice"
 		switch x := random.Float64(); {
 		case x < .25:

@@ -11,6 +11,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/base/random"
+	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 )
 
 // told counts the results of the calls of some members.
@@ -73,14 +74,7 @@ func meet(t testing.TB, clusters []*gossip.Cluster) {
 func calls(ctx context.Context, client *http.Client, rate float64, o *told) {
 	var under sync.WaitGroup
 	defer under.Wait()
-	for {
-		timer := time.NewTimer(time.Duration(random.ExpFloat64() / rate * float64(time.Second)))
-		select {
-		case <-ctx.Done():
-			timer.Stop()
-			return
-		case <-timer.C:
-		}
+	for range arrival.Poisson(ctx, random.ExpFloat64, rate, arrival.Forever) {
 		under.Go(func() {
 			o.add(get(ctx, client))
 		})

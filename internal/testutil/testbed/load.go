@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/random"
+	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 )
 
 // Gap draws the time between two events of a Poisson process with the given rate per second.
@@ -67,9 +68,12 @@ func Drive(ctx context.Context, start time.Time, times []time.Duration, call fun
 func DriveAtRate(ctx context.Context, rate float64, call func()) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
-	for ctx.Err() == nil {
+	if ctx.Err() != nil {
+		return
+	}
+	calls.Go(call)
+	for range arrival.Poisson(ctx, random.ExpFloat64, rate, arrival.Forever) {
 		calls.Go(call)
-		_ = Sleep(ctx, Gap(rate))
 	}
 }
 
