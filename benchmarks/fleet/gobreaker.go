@@ -2,13 +2,13 @@ package main
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
 	"github.com/sony/gobreaker/v2"
 
+	"github.com/murmuration-go/murmuration/benchmarks/internal/peerclient"
 	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
 )
 
@@ -16,6 +16,13 @@ const (
 	maxAttempts = 3                     // of each call, including the first attempt
 	baseDelay   = 10 * time.Millisecond // mean backoff delay before the first retry
 )
+
+var retrySchedule = peerclient.Retries{
+	Attempts:  maxAttempts,
+	BaseDelay: baseDelay,
+	MaxDelay:  backoff.DefaultMaxInterval,
+	Jitter:    backoff.DefaultRandomizationFactor,
+}
 
 // breakerSettings has the default trip rule, which opens after six consecutive failures.
 var breakerSettings = gobreaker.Settings{Name: "payments", Timeout: 10 * time.Second}
@@ -59,23 +66,18 @@ func addBreaker(f *fleet, s *trial.Server, b breaker) error {
 		return err
 	}
 	f.replicas = append(f.replicas, func(ctx context.Context) error {
-		attempt := func() (any, error) {
+		return peerclient.Backoff(ctx, retrySchedule, 2, func() error {
 			_, err := b.Execute(func() (any, error) {
 				// The timeout starts here, so waiting for the store's lock does not use it up.
 				ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 				defer cancel()
 				return nil, send(ctx)
 			})
-			rejected := errors.Is(err, gobreaker.ErrOpenState) || errors.Is(err, gobreaker.ErrTooManyRequests)
-			if err != nil && (rejected || !f.protocol.retryable(err)) {
+			if err != nil && (peerclient.Rejected(err) || !f.protocol.retryable(err)) {
 				err = backoff.Permanent(err)
 			}
-			return nil, err
-		}
-		delays := backoff.NewExponentialBackOff()
-		delays.InitialInterval, delays.Multiplier = baseDelay, 2
-		_, err := backoff.Retry(ctx, attempt, backoff.WithBackOff(delays), backoff.WithMaxTries(maxAttempts))
-		return err
+			return err
+		})
 	})
 	return nil
 }

@@ -2,17 +2,16 @@ package main
 
 import (
 	"context"
-	"math"
 	"net/http"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
 	"github.com/failsafe-go/failsafe-go"
-	"github.com/failsafe-go/failsafe-go/retrypolicy"
 	"github.com/hashicorp/go-retryablehttp"
 	"google.golang.org/grpc"
 	grpcbackoff "google.golang.org/grpc/backoff"
 
+	"github.com/murmuration-go/murmuration/benchmarks/internal/peerclient"
 	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
@@ -56,6 +55,11 @@ var clients = []client{
 // maxBackoff caps the other libraries' delays, so that a call does not sleep through the recovery.
 const maxBackoff = 2 * time.Second
 
+// untilDeadline returns a schedule of retries that only the deadline ends.
+func untilDeadline(baseDelay time.Duration, jitter float64) peerclient.Retries {
+	return peerclient.Retries{Attempts: peerclient.Unlimited, BaseDelay: baseDelay, MaxDelay: maxBackoff, Jitter: jitter}
+}
+
 var grpcRetries = []grpc.DialOption{
 	grpc.WithDefaultServiceConfig(`{"methodConfig": [{"name": [{}], "waitForReady": true,
 		"retryPolicy": {"maxAttempts": 100, "initialBackoff": "0.5s", "maxBackoff": "2s",
@@ -75,17 +79,15 @@ func openPlain(s *trial.Server) (trial.Caller, func(), error) {
 
 func openRetryableHTTP(s *trial.Server) (trial.Caller, func(), error) {
 	return s.Connect(testbed.ClientConfig{Middleware: func(base http.RoundTripper) http.RoundTripper {
-		c := retryablehttp.NewClient()
-		c.HTTPClient, c.Logger = &http.Client{Transport: base}, nil
-		c.RetryMax, c.RetryWaitMax = math.MaxInt, maxBackoff
+		const baseDelay = time.Second // the library's default
+		c := peerclient.RetryableHTTP(&http.Client{Transport: base}, untilDeadline(baseDelay, 0))
 		return &retryablehttp.RoundTripper{Client: c}
 	}})
 }
 
 func openFailsafe(s *trial.Server) (trial.Caller, func(), error) {
 	attempt, closeClient, err := openPlain(s)
-	policy := retrypolicy.NewBuilder[any]().WithMaxRetries(-1).
-		WithBackoff(500*time.Millisecond, maxBackoff).WithJitterFactor(0.25).Build()
+	policy := peerclient.Failsafe(untilDeadline(500*time.Millisecond, 0.25)).Build()
 	return func(ctx context.Context) error {
 		return failsafe.With(policy).WithContext(ctx).Run(func() error { return attempt(ctx) })
 	}, closeClient, err
@@ -93,12 +95,9 @@ func openFailsafe(s *trial.Server) (trial.Caller, func(), error) {
 
 func openBackoff(s *trial.Server) (trial.Caller, func(), error) {
 	attempt, closeClient, err := openPlain(s)
+	schedule := untilDeadline(backoff.DefaultInitialInterval, backoff.DefaultRandomizationFactor)
 	return func(ctx context.Context) error {
-		b := backoff.NewExponentialBackOff()
-		b.MaxInterval = maxBackoff
-		operation := func() (any, error) { return nil, attempt(ctx) }
-		_, err := backoff.Retry(ctx, operation, backoff.WithBackOff(b))
-		return err
+		return peerclient.Backoff(ctx, schedule, backoff.DefaultMultiplier, func() error { return attempt(ctx) })
 	}, closeClient, err
 }
 

@@ -2,16 +2,14 @@ package main
 
 import (
 	"context"
-	"math"
-	"math/rand/v2"
 	"net/http"
 	"time"
 
 	"github.com/failsafe-go/failsafe-go"
 	"github.com/failsafe-go/failsafe-go/bulkhead"
-	"github.com/failsafe-go/failsafe-go/retrypolicy"
 	"github.com/hashicorp/go-retryablehttp"
 
+	"github.com/murmuration-go/murmuration/benchmarks/internal/peerclient"
 	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
@@ -57,19 +55,13 @@ var loadClients = []struct {
 
 func retryableGetter(t target) (getter, error) {
 	t.base.MaxConnsPerHost = t.limit
-	c := retryablehttp.NewClient()
-	c.HTTPClient, c.Logger = &http.Client{Transport: t.base}, nil
-	c.RetryMax, c.RetryWaitMin, c.RetryWaitMax = math.MaxInt, minBackoff, maxBackoff
-	c.Backoff = func(least, most time.Duration, attempt int, resp *http.Response) time.Duration {
-		delay := retryablehttp.DefaultBackoff(least, most, attempt, resp)
-		return time.Duration(float64(delay) * (1 + jitter*(2*rand.Float64()-1)))
-	}
+	c := peerclient.RetryableHTTP(&http.Client{Transport: t.base}, untilDeadline(minBackoff, jitter))
 	return t.via(&retryablehttp.RoundTripper{Client: c}), nil
 }
 
 func failsafeGetter(t target) (getter, error) {
 	policies := []failsafe.Policy[any]{
-		retrypolicy.NewBuilder[any]().WithMaxRetries(-1).WithBackoff(minBackoff, maxBackoff).WithJitterFactor(jitter).Build(),
+		peerclient.Failsafe(untilDeadline(minBackoff, jitter)).Build(),
 	}
 	if t.limit > 0 {
 		policies = append(policies, bulkhead.NewBuilder[any](uint(t.limit)).WithMaxWaitTime(trial.Deadline).Build())

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-retryablehttp"
 	"github.com/sony/gobreaker/v2"
 
+	"github.com/murmuration-go/murmuration/benchmarks/internal/peerclient"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
@@ -55,10 +56,9 @@ func (s *shop) clientOf(t *testing.T, service string, timeout time.Duration, mem
 	case plain:
 		return &http.Client{Transport: s, Timeout: timeout}
 	case pair:
-		retries := retryablehttp.NewClient()
-		retries.HTTPClient = &http.Client{Transport: s, Timeout: timeout}
-		retries.RetryMax, retries.RetryWaitMin, retries.RetryWaitMax = 2, 50*time.Millisecond, time.Second
-		retries.ErrorHandler, retries.Logger = retryablehttp.PassthroughErrorHandler, nil
+		schedule := peerclient.Retries{Attempts: 3, BaseDelay: 50 * time.Millisecond, MaxDelay: time.Second}
+		retries := peerclient.RetryableHTTP(&http.Client{Transport: s, Timeout: timeout}, schedule)
+		retries.ErrorHandler = retryablehttp.PassthroughErrorHandler
 		return &http.Client{Transport: guarded{&retryablehttp.RoundTripper{Client: retries}, gobreaker.NewCircuitBreaker[*http.Response](gobreaker.Settings{
 			Interval: 10 * time.Second, Timeout: 10 * time.Second,
 			ReadyToTrip: func(c gobreaker.Counts) bool { return c.Requests >= 20 && c.TotalFailures*2 >= c.Requests },

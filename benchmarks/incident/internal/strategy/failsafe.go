@@ -7,7 +7,8 @@ import (
 	"github.com/failsafe-go/failsafe-go"
 	"github.com/failsafe-go/failsafe-go/budget"
 	"github.com/failsafe-go/failsafe-go/circuitbreaker"
-	"github.com/failsafe-go/failsafe-go/retrypolicy"
+
+	"github.com/murmuration-go/murmuration/benchmarks/internal/peerclient"
 )
 
 // failsafeClient uses failsafe-go: retries with a budget, around a breaker for each endpoint. It
@@ -22,9 +23,7 @@ type failsafeClient struct {
 func newFailsafe(_ context.Context, e Env) (Client, error) {
 	one, err := newSingleAttempt(e)
 	c := &failsafeClient{singleAttempt: one}
-	c.retries = failsafe.With(retrypolicy.NewBuilder[any]().
-		WithMaxAttempts(e.attempts()).
-		WithBackoff(baseDelay, maxDelay).WithJitterFactor(.5).
+	c.retries = failsafe.With(peerclient.Failsafe(e.schedule(0.5)).
 		WithBudget(budget.New()).
 		AbortOnErrors(circuitbreaker.ErrOpen).
 		ReturnLastFailure().

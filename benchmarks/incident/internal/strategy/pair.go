@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/sony/gobreaker/v2"
+
+	"github.com/murmuration-go/murmuration/benchmarks/internal/peerclient"
 )
 
 // pair is a common setup: one gobreaker around the retries of go-retryablehttp.
@@ -16,10 +18,7 @@ func newPair(ctx context.Context, e Env) (Client, error) {
 	c, err := newRetryable(ctx, e)
 	return &pair{c, gobreaker.NewCircuitBreaker[struct{}](gobreaker.Settings{
 		Interval: breakerWindow, BucketPeriod: breakerWindow / 10, Timeout: pairOpenFor,
-		ReadyToTrip: func(n gobreaker.Counts) bool {
-			done := n.TotalSuccesses + n.TotalFailures
-			return done >= 20 && 2*n.TotalFailures >= done
-		},
+		ReadyToTrip: func(n gobreaker.Counts) bool { return peerclient.HalfFailed(n, 20) },
 	})}, err
 }
 

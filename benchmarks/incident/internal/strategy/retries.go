@@ -2,13 +2,13 @@ package strategy
 
 import (
 	"context"
-	"errors"
 	"net/http"
 
 	"github.com/cenkalti/backoff/v5"
 	"github.com/hashicorp/go-retryablehttp"
 	"github.com/sony/gobreaker/v2"
 
+	"github.com/murmuration-go/murmuration/benchmarks/internal/peerclient"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
@@ -33,16 +33,18 @@ func (c *singleAttempt) Call(ctx context.Context) error { return c.once(ctx, c.e
 func (c *singleAttempt) AdmitRatio() float64            { return 1 }
 func (c *singleAttempt) Close()                         { c.close() }
 
+// schedule returns the retry settings of the other libraries, with the given jitter.
+func (e *Env) schedule(jitter float64) peerclient.Retries {
+	return peerclient.Retries{Attempts: e.attempts(), BaseDelay: baseDelay, MaxDelay: maxDelay, Jitter: jitter}
+}
+
 // withBackoff retries attempt with cenkalti/backoff; n counts from 0.
 func (e *Env) withBackoff(ctx context.Context, attempt func(n int) error) error {
-	b := backoff.NewExponentialBackOff() // ±50 % jitter
-	b.InitialInterval, b.Multiplier, b.MaxInterval = baseDelay, 2, maxDelay
 	n := 0
-	_, err := backoff.Retry(ctx, func() (struct{}, error) {
+	return peerclient.Backoff(ctx, e.schedule(0.5), 2, func() error {
 		n++
-		return struct{}{}, attempt(n - 1)
-	}, backoff.WithBackOff(b), backoff.WithMaxTries(uint(e.attempts())))
-	return err
+		return attempt(n - 1)
+	})
 }
 
 // backoffClient retries with backoff and jitter, without a budget.
@@ -65,10 +67,8 @@ type retryableClient struct {
 }
 
 func newRetryable(_ context.Context, e Env) (Client, error) {
-	c := &retryableClient{client: retryablehttp.NewClient(), idle: testbed.NewTransport(maxIdleConns), url: e.Endpoints[e.Preferred].URL}
-	c.client.HTTPClient = &http.Client{Transport: recordingTransport{c.idle}, Timeout: e.timeout()}
-	c.client.Logger = nil
-	c.client.RetryMax, c.client.RetryWaitMin, c.client.RetryWaitMax = e.attempts()-1, baseDelay, maxDelay
+	c := &retryableClient{idle: testbed.NewTransport(maxIdleConns), url: e.Endpoints[e.Preferred].URL}
+	c.client = peerclient.RetryableHTTP(&http.Client{Transport: recordingTransport{c.idle}, Timeout: e.timeout()}, e.schedule(0))
 	next := e.order()
 	c.client.RequestLogHook = func(_ retryablehttp.Logger, r *http.Request, n int) {
 		r.URL.Host = e.Endpoints[next(n)].Addr
@@ -107,8 +107,7 @@ func newBreakers(n int) (l []*gobreaker.CircuitBreaker[struct{}]) {
 		l = append(l, gobreaker.NewCircuitBreaker[struct{}](gobreaker.Settings{
 			Interval: breakerWindow, BucketPeriod: breakerWindow / 10, Timeout: openFor, MaxRequests: 3,
 			ReadyToTrip: func(n gobreaker.Counts) bool {
-				done := n.TotalSuccesses + n.TotalFailures
-				return n.ConsecutiveFailures >= 6 || done >= minCalls && 2*n.TotalFailures >= done
+				return n.ConsecutiveFailures >= 6 || peerclient.HalfFailed(n, minCalls)
 			},
 		}))
 	}
@@ -118,7 +117,7 @@ func newBreakers(n int) (l []*gobreaker.CircuitBreaker[struct{}]) {
 func (c *gobreakerClient) Call(ctx context.Context) error {
 	return c.env.withBackoff(ctx, func(n int) error {
 		err := tryNearest(c.next, c.breakers, n, func(at int) error { return c.once(ctx, at) })
-		if refused(err) {
+		if peerclient.Rejected(err) {
 			return backoff.Permanent(err)
 		}
 		return err
@@ -132,15 +131,11 @@ func tryNearest(next func(i int) int, l []*gobreaker.CircuitBreaker[struct{}], n
 	for i := range l {
 		at := next(n + i)
 		_, err = l[at].Execute(func() (struct{}, error) { return struct{}{}, attempt(at) })
-		if !refused(err) {
+		if !peerclient.Rejected(err) {
 			return err
 		}
 	}
 	return err
-}
-
-func refused(err error) bool {
-	return errors.Is(err, gobreaker.ErrOpenState) || errors.Is(err, gobreaker.ErrTooManyRequests)
 }
 
 func (c *gobreakerClient) AdmitRatio() float64 { return admitRatio(c.breakers[c.env.Preferred]) }
