@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/benchmarks/internal/command"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // built is one version of the replica program and of murmurctl.
@@ -64,7 +65,7 @@ func together(t *testing.T, each int, builds []built) {
 		case busy == "" || !errors.As(err, &slow):
 			t.Fatal(err)
 		case again:
-			t.Skipf("this machine is too busy to tell, twice: %s\n%v", busy, err)
+			testenv.SkipBusy(t, "two runs timed out: %s\n%v", busy, err)
 		}
 		t.Logf("once more, for this machine was busy: %s\n%v", busy, err)
 	}

@@ -27,6 +27,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/benchmarks/internal/command"
 	"github.com/murmuration-go/murmuration/benchmarks/internal/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 func main() {
@@ -113,8 +114,13 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	}
 	failed := 0
 	for _, r := range results {
-		if r.outcome() == "FAIL" {
+		switch r.outcome() {
+		case "FAIL":
 			failed++
+		case "busy":
+			if err := testenv.RecordBusy(r.name); err != nil {
+				return err
+			}
 		}
 	}
 	if ctx.Err() != nil {

@@ -18,7 +18,7 @@ const (
 
 // Timed runs a test whose result depends on how long things take. Meanwhile it measures whether the
 // machine keeps up. If it does and the test fails, that is a failure. If the machine was too slow,
-// a failed test is run again, and skipped after the third failure.
+// a failed test is run again, and skipped with SkipBusy after the third failure.
 //
 // The test gets a TB of its own, whose cleanups run after each run.
 func Timed(t *testing.T, test func(t testing.TB)) {
@@ -42,7 +42,7 @@ func timed(t testing.TB, test func(t testing.TB), watch func() func() time.Durat
 		case behind <= maxSchedulingDelay:
 			t.Fatalf("the test failed, and the machine was at most %v late:\n%s", behind, a.output())
 		case n == maxRuns:
-			t.Skipf("this machine is too busy: it was %v late, and at most %v are allowed; the last of %d runs failed:\n%s", behind, maxSchedulingDelay, n, a.output())
+			SkipBusy(t, "it was %v late, and at most %v are allowed; the last of %d runs failed:\n%s", behind, maxSchedulingDelay, n, a.output())
 		}
 		t.Logf("the test failed and is run again, since the machine was %v late:\n%s", behind, a.output())
 	}

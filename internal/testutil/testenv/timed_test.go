@@ -1,6 +1,8 @@
 package testenv
 
 import (
+	"os"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
@@ -43,6 +45,8 @@ func TestTimed(t *testing.T) {
 		{"the machine never keeps up", []time.Duration{900 * ms, 900 * ms, 900 * ms}, 9, "skipped", 3},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
+			busyLog := filepath.Join(t.TempDir(), "busy")
+			t.Setenv(busyLogVariable, busyLog)
 			j, runs, cleaned := &judge{TB: t}, 0, 0
 			done := make(chan struct{})
 			go func() {
@@ -57,6 +61,11 @@ func TestTimed(t *testing.T) {
 				})
 			}()
 			<-done
+			logged, _ := os.ReadFile(busyLog) // Only a skip creates the file.
+			recorded := strings.HasSuffix(string(logged), "testenv "+t.Name()+"\n")
+			if recorded != (tc.want == "skipped") {
+				t.Errorf("the log of skipped tests has %q", logged)
+			}
 			if j.outcome != tc.want || runs != tc.runs || cleaned != runs {
 				t.Errorf("%q after %d runs and %d cleanups; want %q after %d", j.outcome, runs, cleaned, tc.want, tc.runs)
 			}
