@@ -19,6 +19,9 @@ const (
 	minStrain = 3 * time.Second
 	maxStrain = time.Minute
 
+	// Each test of an endpoint that carries most others overloads it, so those are rarer.
+	maxOverloadStrain = 5 * time.Minute
+
 	// A slow server needs longer to work off its queue, and to build the next one. Its strain lasts at
 	// least this many times its latency.
 	strainLatencies = 20
@@ -26,11 +29,11 @@ const (
 	// An endpoint that carries most others has a queue if queuedResponses in a row, over at least
 	// queuedPeriod, take queuedFactor times its usual latency plus latencyNoise. The usual latency is
 	// the mean of its first usualSamples responses in that role.
-	queuedResponses = 4
+	queuedResponses = 3
 	queuedPeriod    = time.Second
 	queuedFactor    = 2
 	latencyNoise    = 20 * time.Millisecond
-	usualSamples    = 4
+	usualSamples    = 3
 )
 
 // strain tracks whether an endpoint can carry the calls of those that fail their health check. It ends
@@ -94,6 +97,8 @@ func (s *strain) raise(now time.Duration, points int, latency time.Duration) {
 	switch {
 	case s.score < strainedScore, now < s.until:
 		return
+	case s.recent(now) && s.carriesMost:
+		s.length = min(4*s.length, maxOverloadStrain)
 	case s.recent(now):
 		s.length = min(2*s.length, maxStrain)
 	default:
