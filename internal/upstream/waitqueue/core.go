@@ -111,12 +111,25 @@ func (q *Core) longFrom() (time.Duration, bool) {
 // longOutage reports whether nothing has succeeded for so long that calls fail fast.
 func (q *Core) longOutage(now time.Duration) bool {
 	from, outage := q.longFrom()
-	return outage && now >= from && now-q.lastTrouble <= q.MaxOutage && !q.reachable(now)
+	if !outage || now < from {
+		return false
+	}
+	if now-q.lastTrouble > q.MaxOutage {
+		return false // The evidence is old, and the service may have recovered since.
+	}
+	return !q.reachable(now)
 }
 
 // Holds reports whether new calls should wait without being sent first.
 func (q *Core) Holds(now time.Duration) bool {
-	return q.confirmed() && !q.saturated(now) && !q.reachable(now) && q.InShortOutage(now) && now >= q.partialUntil
+	if !q.confirmed() || !q.InShortOutage(now) {
+		return false
+	}
+	if now < q.partialUntil {
+		return false // Only some requests fail.
+	}
+	working := q.saturated(now) || q.reachable(now)
+	return !working
 }
 
 // InShortOutage reports whether the service is down, and has been for less than Config.MaxOutage.
@@ -126,44 +139,56 @@ func (q *Core) InShortOutage(now time.Duration) bool {
 
 // Idle reports whether the queue has no use for reports of successes.
 func (q *Core) Idle(now time.Duration) bool {
-	return q.Len() == 0 && !q.down && q.failingSince == 0 && now-q.lastTrouble > DefaultMaxOutage
+	failing := q.down || q.failingSince != 0
+	return !failing && q.Len() == 0 && now-q.lastTrouble > DefaultMaxOutage
 }
 
 // Failed records a failed attempt of a call.
 func (q *Core) Failed(now time.Duration, c *Call, f Failure) Diagnosis {
-	again := c.failures > 0 && c.successes == q.successes
-	wasDown := q.down && now-q.lastTrouble <= q.MaxOutage && (f.TimedOut || now-q.lastSuccess >= DefaultProbeInterval)
-	c.failures, c.successes = c.failures+1, q.successes
+	again := c.failures > 0 && c.successes == q.successes // nothing has succeeded since its last failure
+	recentlyDown := q.down && now-q.lastTrouble <= q.MaxOutage
+	successesStopped := now-q.lastSuccess >= DefaultProbeInterval
+	wasDown := recentlyDown && (f.TimedOut || successesStopped)
+	c.failures++
+	c.successes = q.successes
 	probed := q.probe == c
 	if c.inWindow && q.load() > steadyFactor { // a full server rejects what the window has added
 		c.lane.size /= 2
 	}
 	q.endAttempt(c)
-	q.pending, q.ramp, q.retestUntil, q.unreached = nil, 0, 0, f.Unreached
+	q.pending = nil
+	q.ramp = 0
+	q.retestUntil = 0
+	q.unreached = f.Unreached
 	if q.failingSince == 0 || now-q.lastTrouble > q.MaxOutage {
 		q.failingSince = now
 	}
 	if f.Reason == Unavailable {
 		q.markDown(now, q.MaxOutage)
-		if f.Everywhere && c.countedAt != q.successes+1 {
-			q.failedCalls, c.countedAt = q.failedCalls+1, q.successes+1
+		if f.Everywhere && c.countedAt != q.successes+1 { // a call counts once between two successes
+			q.failedCalls++
+			c.countedAt = q.successes + 1
 		}
 		if q.confirmed() && probed { // otherwise the pause may concern only some requests
 			q.pausedTo = now + f.Pause
 		}
 	}
-	if !f.TimedOut && !f.Unreached && q.streak > 0 && q.streak < partialStreak && now-q.upSince < probeLease {
-		q.partialUntil, q.carried = now+partialMemory, 0
+	responded := !f.TimedOut && !f.Unreached
+	justRecovered := q.streak > 0 && q.streak < partialStreak && now-q.upSince < probeLease
+	if responded && justRecovered {
+		q.partialUntil = now + partialMemory
+		q.carried = 0
 	}
 	q.recordFailure(now, f.Median, f.TimedOut)
 	return Diagnosis{
 		Outage:    again || q.confirmed() || wasDown,
-		Blameless: q.confirmed() || again && now-q.lastSuccess >= DefaultProbeInterval,
+		Blameless: q.confirmed() || again && successesStopped,
 		Saturated: q.saturated(now),
 	}
 }
 
-// Join adds a call to the queue. It returns 0 if the call waits, and otherwise Declined or Full.
+// Join adds a call to the queue. It returns 0 if the call waits, and otherwise Declined, Expired or
+// Full. rejected says that this process has rejected the call's attempt, so that nothing was sent.
 func (q *Core) Join(now time.Duration, c *Call, r Request, rejected bool) Outcome {
 	q.endAttempt(c)
 	if rejected {
@@ -180,8 +205,10 @@ func (q *Core) Join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 		q.retestUntil = now + probeLease
 	}
 	l := q.laneFor(r.Reason)
-	switch overloaded := l.declines(now); {
-	case !r.Exempt && (overloaded && r.addsLoad() || q.longOutage(now)):
+	overloaded := l.declines(now)
+	failsFast := overloaded && r.addsLoad() || q.longOutage(now)
+	switch {
+	case failsFast && !r.Exempt:
 		return Declined
 	case r.Until <= max(now, r.NotBefore):
 		return Expired
@@ -192,14 +219,18 @@ func (q *Core) Join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 		l.restartGrowth(now)
 	}
 	if q.Len() == 0 && c.arrival == 0 { // no tick has run meanwhile
-		q.main.standingSince, q.backoff.standingSince = now, now
+		q.main.standingSince = now
+		q.backoff.standingSince = now
 	}
 	// A new call may have been rejected only because waiting calls have precedence. While nothing
 	// succeeds, the probes alone take the free slots.
-	swap := r.Swap || c.arrival == 0 && !r.Resent && r.Reason == Limited && q.Ahead() > 0 && now-q.lastSuccess < probeLease
+	isNew := c.arrival == 0 && !r.Resent
+	gaveWay := isNew && r.Reason == Limited && q.Ahead() > 0
+	swap := r.Swap || gaveWay && now-q.lastSuccess < probeLease
 	if c.arrival == 0 {
 		q.arrivals++
-		c.arrival, c.since = q.arrivals, now
+		c.arrival = q.arrivals
+		c.since = now
 	}
 	if r.Reason == Limited {
 		l.patience = max(min(r.Until, r.Deadline)-c.since, 0)
@@ -209,7 +240,9 @@ func (q *Core) Join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 		q.paced = r.Paced || r.Swap && q.paced
 	}
 	r.ProbeAt = q.backoffEnd(now, &r)
-	c.request, c.lane, c.waiting = r, l, true
+	c.request = r
+	c.lane = l
+	c.waiting = true
 	if r.NotBefore <= now {
 		l.add(c)
 		if swap {
@@ -234,15 +267,22 @@ func (q *Core) Resume(c *Call) {
 func (q *Core) unpause(c *Call) {
 	n := len(q.paused) - 1
 	last := q.paused[n]
-	q.paused[c.pausedIndex-1], last.pausedIndex = last, c.pausedIndex
-	q.paused, c.pausedIndex = slices.Delete(q.paused, n, n+1), 0
+	q.paused[c.pausedIndex-1] = last
+	last.pausedIndex = c.pausedIndex
+	q.paused = slices.Delete(q.paused, n, n+1)
+	c.pausedIndex = 0
 }
 
 // Expire ends the wait of a call at its Request.Until.
 func (q *Core) Expire(now time.Duration, c *Call) {
-	switch lastChance := c.request.LastChance && (!c.request.Late || q.Len() <= fewCalls); {
-	case !c.waiting:
-	case lastChance && !q.down && q.load() <= loadedFactor && c.failures == 0 && !c.request.Resent:
+	if !c.waiting {
+		return
+	}
+	lastChance := c.request.LastChance && (!c.request.Late || q.Len() <= fewCalls)
+	hasCapacity := !q.down && q.load() <= loadedFactor
+	neverSent := c.failures == 0 && !c.request.Resent
+	switch {
+	case lastChance && hasCapacity && neverSent:
 		c.lane.miss(now)
 		q.wake(c, Released)
 	case lastChance && q.mayProbeEarly(now):
@@ -292,7 +332,9 @@ func (q *Core) Tick(now time.Duration) (next time.Duration) {
 			l.restartGrowth(now)
 		}
 		if q.detectOverload(now, l) {
-			l.overloaded, l.overloadedSince, l.standingSince = true, now, now
+			l.overloaded = true
+			l.overloadedSince = now
+			l.standingSince = now
 			l.restartGrowth(now)
 			q.evict(l, false)
 		}
@@ -323,10 +365,15 @@ func (q *Core) TickFor(now time.Duration, r *Request) time.Duration {
 	return max(r.ProbeAt, r.NotBefore, q.probeTime(now))
 }
 
-// evict ends the wait of the calls in a lane that are not exempt.
+// evict ends the wait of the calls in a lane that are not exempt: all of them in an outage, and
+// otherwise those that add load.
 func (q *Core) evict(l *lane, outage bool) {
 	for _, c := range q.all() {
-		if c.lane == l && c.index > 0 && !c.request.Exempt && (outage || c.request.addsLoad()) {
+		inLane := c.lane == l && c.index > 0 // a paused call has not entered its lane yet
+		if !inLane || c.request.Exempt {
+			continue
+		}
+		if outage || c.request.addsLoad() {
 			q.wake(c, Evicted)
 		}
 	}
@@ -344,7 +391,9 @@ func (q *Core) wake(c *Call, o Outcome) {
 	} else {
 		q.unpause(c)
 	}
-	c.waiting, c.outcome, c.inWindow = false, o, o.Proceeds()
+	c.waiting = false
+	c.outcome = o
+	c.inWindow = o.Proceeds()
 	if c.inWindow {
 		c.lane.inFlight++
 	}

@@ -56,14 +56,25 @@ func (l *lane) remove(c *Call) {
 		l.failed--
 	}
 	if len(l.calls) == 0 {
-		l.calls, l.rate = nil, 0 // a large backlog must not keep its memory
+		l.calls = nil // a large backlog must not keep its memory
+		l.rate = 0
 	}
 }
 
 // restartGrowth forgets how the lane has grown, because an outage explains that.
 func (l *lane) restartGrowth(now time.Duration) {
-	l.periodStart, l.length, l.served, l.missed = now, len(l.calls), 0, 0
-	l.growing, l.runArrived, l.runServed = 0, 0, 0
+	l.beginPeriod(now)
+	l.growing = 0
+	l.runArrived = 0
+	l.runServed = 0
+}
+
+// beginPeriod starts the counts of a new growthPeriod.
+func (l *lane) beginPeriod(now time.Duration) {
+	l.periodStart = now
+	l.length = len(l.calls)
+	l.served = 0
+	l.missed = 0
 }
 
 // endPeriod reports whether the lane is in a lasting overload: it has been growing for the time
@@ -77,10 +88,12 @@ func (l *lane) endPeriod(now, limit time.Duration) bool {
 	}
 	// Counting arrivals as they come would include the calls in flight, which at a slow server look
 	// like growth.
-	arrived, served := len(l.calls)-l.length+l.served+l.missed, l.served
-	l.periodStart, l.length, l.served, l.missed = now, len(l.calls), 0, 0
+	arrived := len(l.calls) - l.length + l.served + l.missed
+	served := l.served
+	l.beginPeriod(now)
 	if l.growing > 0 { // the first period has the burst or the start of the pool
-		l.runArrived, l.runServed = l.runArrived+arrived, l.runServed+served
+		l.runArrived += arrived
+		l.runServed += served
 	}
 	if len(l.calls) == 0 || l.growing > 0 && float64(l.runArrived) <= growthFactor*float64(l.runServed) {
 		l.restartGrowth(now)
@@ -92,7 +105,10 @@ func (l *lane) endPeriod(now, limit time.Duration) bool {
 }
 
 // miss records that a call has expired or was cancelled in the lane.
-func (l *lane) miss(now time.Duration) { l.missed, l.lastMissed = l.missed+1, now }
+func (l *lane) miss(now time.Duration) {
+	l.missed++
+	l.lastMissed = now
+}
 
 // standing reports whether calls still expire in a lane that has not been empty for the time limit. That
 // shows an overload in which short stalls keep restarting the measurement of growth.
@@ -146,6 +162,8 @@ func (h *callHeap) Push(x any) {
 func (h *callHeap) Pop() any {
 	last := len(*h) - 1
 	c := (*h)[last]
-	(*h)[last], *h, c.index = nil, (*h)[:last], 0
+	(*h)[last] = nil
+	*h = (*h)[:last]
+	c.index = 0
 	return c
 }

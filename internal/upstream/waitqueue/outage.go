@@ -77,8 +77,13 @@ type health struct {
 // than forgetAfter starts a new outage, because the service may have been up in between.
 func (h *health) markDown(now, forgetAfter time.Duration) {
 	if !h.down || now-h.lastTrouble > forgetAfter {
-		h.down, h.downSince, h.failedCalls, h.gated = true, now, 0, false
-		h.holdAfter, h.carried = unlikelyRow(h.rateBefore), max(h.downtime-uptimeWeight*min(now-h.upSince, h.downtime), 0)
+		h.down = true
+		h.downSince = now
+		h.failedCalls = 0
+		h.gated = false
+		h.holdAfter = unlikelyRow(h.rateBefore)
+		madeUp := uptimeWeight * min(now-h.upSince, h.downtime)
+		h.carried = max(h.downtime-madeUp, 0)
 	}
 	h.lastTrouble = now
 }
@@ -96,28 +101,35 @@ func (h *health) recordFailure(now, median time.Duration, timedOut bool) {
 	h.recordBaseline(median, h.down)
 	h.failureRate += (1 - h.failureRate) / failureRateSamples
 	if now-h.lastFailed > rejectionMemory {
-		h.firstFailed, h.streak = now, 0
+		h.firstFailed = now
+		h.streak = 0
 	}
 	if h.streak > 0 && !timedOut {
 		h.lastRejection = now
 	}
-	h.lastTrouble, h.lastFailed, h.streak, h.timedOut = now, now, 0, timedOut
+	h.lastTrouble = now
+	h.lastFailed = now
+	h.streak = 0
+	h.timedOut = timedOut
 }
 
 func (h *health) recordSuccess(now time.Duration, s Success, draining bool) {
 	latency := s.Latency
-	if h.fastest == math.MaxInt64 {
+	if h.fastest == math.MaxInt64 { // the first success after an outage
 		h.tail = s.Tail
 	}
 	h.fastest = min(h.fastest, latency)
-	if h.recordBaseline(s.Median, draining); draining {
+	h.recordBaseline(s.Median, draining)
+	if draining {
 		// With many cache hits the median is far below the mean, which would look like a queue.
 		h.baseline = max(h.median, h.fastest, h.tail/3)
 	}
 	if now-latency >= h.upSince { // otherwise the latency includes a part of the outage
 		h.expected += (latency - h.expected) / 2
 	}
-	h.down, h.failedCalls, h.lastSuccess = false, 0, now
+	h.down = false
+	h.failedCalls = 0
+	h.lastSuccess = now
 	h.successes++
 	if now-latency > h.firstFailed { // requests that were in flight when an outage began prove nothing
 		h.streak++
@@ -141,7 +153,8 @@ func (h *health) recordSuccess(now time.Duration, s Success, draining bool) {
 // backlog: the median then drifts towards the latency of a full server.
 func (h *health) recordBaseline(median time.Duration, backlog bool) {
 	if h.median == 0 || h.failureRate < healthyFailureRate && !backlog {
-		h.median, h.baseline = median, median
+		h.median = median
+		h.baseline = median
 	}
 }
 
@@ -170,6 +183,9 @@ func (h *health) load() float64 {
 // saturated reports whether the server rejects requests because it is full. A retry then only takes
 // the place of another request, and its rejection costs the server time.
 func (h *health) saturated(now time.Duration) bool {
-	return now-h.lastRejection <= rejectionMemory && h.streak < recoveredStreak && h.failedCalls < maxOutageCalls &&
-		h.slowShare > saturatedSlowShare
+	if h.failedCalls >= maxOutageCalls {
+		return false // A server that is only full would have served some of them.
+	}
+	rejecting := now-h.lastRejection <= rejectionMemory && h.streak < recoveredStreak
+	return rejecting && h.slowShare > saturatedSlowShare
 }

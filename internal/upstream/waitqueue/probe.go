@@ -62,11 +62,14 @@ func (q *Core) sendProbe(now time.Duration) (next time.Duration) {
 // before its wait ends. Otherwise a call that waits alone could fail although the server has been
 // back for seconds.
 func (q *Core) backoffEnd(now time.Duration, r *Request) time.Duration {
+	if !r.MayHurry || r.Exempt {
+		return r.ProbeAt
+	}
 	end, outage := q.longFrom()
 	if !r.LastChance { // otherwise Expire gives it an attempt at that time
 		end = min(end, r.Until)
 	}
-	if last := end - q.ProbeInterval; outage && r.MayHurry && !r.Exempt && now < last {
+	if last := end - q.ProbeInterval; outage && now < last {
 		return min(r.ProbeAt, last)
 	}
 	return r.ProbeAt
@@ -80,7 +83,7 @@ func (q *Core) probeTime(now time.Duration) time.Duration {
 	case q.paced: // the probes only ask for this member's share of the fleet's rate
 	case q.saturated(now):
 		return max(q.nextProbe, max(q.lastFailed, q.lastSuccess)+saturatedQuiet)
-	case q.load() > loadedFactor && !q.down && (!q.limited || q.main.rate > 0):
+	case q.load() > loadedFactor && !q.down && !q.limitIsWindow():
 		return max(q.nextProbe, q.lastProbe+min(loadedProbeSpacing*q.expected, probeLease))
 	}
 	return q.nextProbe
@@ -89,9 +92,15 @@ func (q *Core) probeTime(now time.Duration) time.Duration {
 // reachable reports whether a probe has been in flight for long, in an outage in which attempts had been
 // failing fast. The server is then probably back, and the call takes long by its nature.
 func (q *Core) reachable(now time.Duration) bool {
+	if !q.down || q.pending == nil {
+		return false
+	}
+	if q.pending.request.Late {
+		return false // The server was already slow, so a long attempt shows no change.
+	}
 	age := now - q.pendingSince
 	failedFast := q.lastFailed != 0 && !q.timedOut
-	return q.down && failedFast && q.pending != nil && !q.pending.request.Late && age >= probeLease && age < maxPendingProbe
+	return failedFast && age >= probeLease && age < maxPendingProbe
 }
 
 // mayProbeEarly reports whether a call that is about to expire may be a probe before the next one is due.
@@ -150,10 +159,7 @@ func (q *Core) yieldToUrgent(now time.Duration, due *Call) *Call {
 	}
 	best := due
 	for _, c := range q.main.calls {
-		r := &c.request
-		inTime := (r.Deadline == 0 || r.Deadline-now > q.expected) && !c.hurried(now)
-		urgent := c.hurries < maxHurriedProbes && !r.Unrepeatable && c.shortOfTime(now)
-		if (r.MayHurry || q.unreached && r.ProbeAt <= now) && inTime && (urgent || q.unreached && (!r.Unrepeatable || due.request.Unrepeatable)) && before(c, best) {
+		if q.mayTakeTurn(now, c, due) && before(c, best) {
 			best = c
 		}
 	}
@@ -164,8 +170,34 @@ func (q *Core) yieldToUrgent(now time.Duration, due *Call) *Call {
 	return best
 }
 
+// mayTakeTurn reports whether c may be the probe in the place of due; see yieldToUrgent.
+func (q *Core) mayTakeTurn(now time.Duration, c, due *Call) bool {
+	r := &c.request
+	ready := r.MayHurry || q.unreached && r.ProbeAt <= now
+	if !ready {
+		return false
+	}
+	if r.Deadline != 0 && r.Deadline-now <= q.expected {
+		return false // The response would come too late.
+	}
+	if c.hurried(now) {
+		return false
+	}
+	if r.Unrepeatable { // A failure may end it, so it replaces only a call with the same risk.
+		return q.unreached && due.request.Unrepeatable
+	}
+	if q.unreached {
+		return true
+	}
+	return c.hurries < maxHurriedProbes && c.shortOfTime(now)
+}
+
+// startProbe releases c as the probe.
 func (q *Core) startProbe(now time.Duration, c *Call) {
-	q.probe, q.lastProbe, q.nextProbe, c.lane.lastRelease = c, now, now+q.ProbeInterval, now
+	q.probe = c
+	q.lastProbe = now
+	q.nextProbe = now + q.ProbeInterval
+	c.lane.lastRelease = now
 	if q.pending == nil {
 		q.pending, q.pendingSince = c, now
 	}

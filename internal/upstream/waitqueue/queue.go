@@ -135,13 +135,15 @@ func (q *Queue) Wait(ctx context.Context, end <-chan struct{}, c *Call, r Reques
 		return outcome
 	}
 	defer func() { // also if onJoin panics
-		if q.leave(c); !outcome.Proceeds() {
+		q.leave(c)
+		if !outcome.Proceeds() {
 			q.Settle(c)
 		}
 	}()
 	onJoin()
 
-	paused, until := r.NotBefore > now, r.Until
+	paused := r.NotBefore > now
+	until := r.Until
 	if paused {
 		until = r.NotBefore
 	}
@@ -216,7 +218,8 @@ func (q *Queue) Recovered() {
 	}
 	now := q.lock()
 	defer q.unlock(now)
-	if q.core.Recovered(now); q.core.Len() > 0 {
+	q.core.Recovered(now)
+	if q.core.Len() > 0 {
 		q.schedule(now, now)
 	}
 }
@@ -249,7 +252,9 @@ func (q *Queue) unlock(now time.Duration) {
 		}
 		close(c.wake)
 	}
-	q.total.Add(int32(k.Len()) - q.length.Swap(int32(k.Len())))
+	length := int32(k.Len())
+	previousLength := q.length.Swap(length)
+	q.total.Add(length - previousLength)
 	q.ahead.Store(int32(k.Ahead()))
 	q.holding.Store(k.Holds(now))
 	q.watching.Store(!k.Idle(now))

@@ -29,15 +29,20 @@ func (q *Core) Succeeded(now time.Duration, c *Call, s Success) (recovered bool)
 		q.sampleBaseline(s.Latency)
 	}
 	q.recordSuccess(now, s, q.main.rate > 0)
-	q.probe, q.pending, q.pausedTo, q.failingSince = nil, nil, 0, 0
-	if c != nil && s.Latency >= probeLease && q.load() <= loadedFactor && !q.limited {
+	q.probe = nil
+	q.pending = nil
+	q.pausedTo = 0
+	q.failingSince = 0
+	slowByNature := s.Latency >= probeLease && q.load() <= loadedFactor
+	if c != nil && slowByNature && !q.limited {
 		q.ramp = max(q.ramp, 2)
 	}
 
 	l := &q.main
 	if c != nil {
 		q.endAttempt(c)
-		c.lane.served, c.lane.lastServed = c.lane.served+1, now
+		c.lane.served++
+		c.lane.lastServed = now
 		if len(c.lane.calls) > 0 || len(l.calls) == 0 {
 			l = c.lane
 		}
@@ -48,7 +53,7 @@ func (q *Core) Succeeded(now time.Duration, c *Call, s Success) (recovered bool)
 		if q.streak > 0 && q.streak%saturatedStreak == 0 {
 			q.release(now, l, 1)
 		}
-	case l == &q.main && q.limited && l.rate == 0: // without an outage, the concurrency limit is the window
+	case l == &q.main && q.limitIsWindow():
 		q.release(now, l, releasesPerSuccess)
 	default:
 		q.release(now, l, min(l.free(), releasesPerSuccess))
@@ -56,19 +61,27 @@ func (q *Core) Succeeded(now time.Duration, c *Call, s Success) (recovered bool)
 	return recovered
 }
 
+// limitIsWindow reports whether the concurrency limit alone paces the main lane: its calls wait for
+// a slot, and are not the backlog of an outage.
+func (q *Core) limitIsWindow() bool { return q.limited && q.main.rate == 0 }
+
 // endOutage prepares the release of the backlog, if the service has been down for some time.
 func (q *Core) endOutage(now time.Duration) {
 	if !q.down || now-q.downSince < DefaultProbeInterval {
 		return
 	}
-	q.upSince, q.expected, q.fastest = now, 0, math.MaxInt64
+	q.upSince = now
+	q.expected = 0
+	q.fastest = math.MaxInt64
 	q.downtime = max(min(now-q.downSince+q.carried, q.outageLimit()-minOutageWait), 0)
 	for _, l := range []*lane{&q.main, &q.backoff} {
 		if len(l.calls) == 0 {
 			continue
 		}
 		oldest := slices.MinFunc(l.calls, func(a, b *Call) int { return cmp.Compare(a.since, b.since) })
-		l.size, l.rate = 0, max(l.rate, float64(len(l.calls))/max(now-oldest.since, q.baseline, DefaultProbeInterval).Seconds())
+		arrivalPeriod := max(now-oldest.since, q.baseline, DefaultProbeInterval)
+		l.size = 0
+		l.rate = max(l.rate, float64(len(l.calls))/arrivalPeriod.Seconds())
 	}
 }
 
@@ -79,8 +92,13 @@ func (q *Core) Recovered(now time.Duration) {
 		return
 	}
 	q.endOutage(now)
-	q.down, q.failedCalls, q.failingSince, q.pausedTo = false, 0, 0, 0
-	q.probe, q.pending, q.nextProbe = nil, nil, min(q.nextProbe, q.lastProbe+MinProbeInterval)
+	q.down = false
+	q.failedCalls = 0
+	q.failingSince = 0
+	q.pausedTo = 0
+	q.probe = nil
+	q.pending = nil
+	q.nextProbe = min(q.nextProbe, q.lastProbe+MinProbeInterval)
 	for _, c := range q.main.calls {
 		c.request.ProbeAt = now
 	}
@@ -96,7 +114,8 @@ func (q *Core) rampUp(now time.Duration) {
 	case now < q.nextRamp:
 	case q.ramp > 0 || q.reachable(now):
 		n := max(q.ramp, 1)
-		q.ramp, q.nextRamp = min(2*n, q.MaxCalls), now+DefaultProbeInterval
+		q.ramp = min(2*n, q.MaxCalls)
+		q.nextRamp = now + DefaultProbeInterval
 		l := &q.main
 		l.size = max(l.size, min(float64(l.inFlight+n), 2*l.usual(max(q.baseline, q.expected, probeLease))))
 		q.release(now, l, min(l.free(), len(l.calls)))
@@ -144,7 +163,7 @@ func (q *Core) Urgent(now time.Duration) bool {
 	if now < q.partialUntil { // The waiting calls may be those that always fail.
 		return false
 	}
-	if q.limited && q.main.rate == 0 { // each success releases calls, as far as the limit allows
+	if q.limitIsWindow() { // each success releases calls, as far as the limit allows
 		return false
 	}
 	next := q.main.calls[0]
