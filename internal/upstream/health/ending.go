@@ -43,7 +43,8 @@ type Ending struct {
 // inspectCaller fills in the fields that describe the caller. t must be the Terms of ctx.
 func (e *Ending) inspectCaller(ctx context.Context, t *attempts.Terms) {
 	gone := ctx.Err()
-	e.Ended, e.CallerGone = gone != nil, gone != nil
+	e.Ended = gone != nil
+	e.CallerGone = gone != nil
 	e.Cancelled = e.Ended && !errors.Is(gone, context.DeadlineExceeded)
 	until, limited := ctx.Deadline()
 	if limited && !e.CallerGone {
@@ -51,10 +52,18 @@ func (e *Ending) inspectCaller(ctx context.Context, t *attempts.Terms) {
 		// Deadlines are propagated in whole milliseconds.
 		e.CallerGone = left <= attempts.Margin(left+e.Took)+time.Millisecond
 	}
-	if e.CallerGone {
-		e.HungUp = e.Cancelled || limited && t.IsClientDeadline(until)
-		streams := t.Stopwatch != nil && t.Stopwatch.Open.Load()
-		e.GaveUp = !t.LongPoll && (!e.HungUp || !streams && (!e.Cancelled || context.Cause(ctx) == context.Canceled))
+	if !e.CallerGone {
+		return
+	}
+	e.HungUp = e.Cancelled || limited && t.IsClientDeadline(until)
+	streams := t.Stopwatch != nil && t.Stopwatch.Open.Load()
+	switch {
+	case t.LongPoll, streams && e.HungUp:
+		e.GaveUp = false
+	case e.Cancelled:
+		e.GaveUp = context.Cause(ctx) == context.Canceled
+	default:
+		e.GaveUp = true
 	}
 }
 

@@ -37,7 +37,8 @@ const failureResolution = time.Millisecond
 
 // Failed records the error of an attempt, which must not be nil.
 func (r *Record) Failed(result *attempts.Result) {
-	now, hopeless := clock.Now(), result.Mark.Hopeless || attempts.IsHopeless(result.Err)
+	now := clock.Now()
+	hopeless := result.Mark.Hopeless || attempts.IsHopeless(result.Err)
 	if f := r.lastFailure.Load(); f == nil || f.hopeless != hopeless || (now-f.at).Abs() >= failureResolution {
 		r.lastFailure.Store(&failure{redact.Error(result.Err), now, hopeless})
 	}

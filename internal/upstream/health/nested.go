@@ -7,7 +7,6 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
-	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // This file lets a call that is made within an attempt at the same endpoint share that attempt's
@@ -32,7 +31,8 @@ type nesting struct {
 
 // admitNested reports whether the attempt is made within another one at the same endpoint.
 func (at *Attempt) admitNested(now time.Duration) bool {
-	r, n := at.record, &at.record.nesting
+	r := at.record
+	n := &at.record.nesting
 	if at.advice.Overridden() {
 		return false
 	}
@@ -42,10 +42,14 @@ func (at *Attempt) admitNested(now time.Duration) bool {
 	if now-time.Duration(n.learnedAt.Load()) > nestedSlotsExpire {
 		n.slots.Store(0)
 	}
-	if n.slots.Load() == 0 || n.outer.Load() == 0 || at.n > First || at.terms.Sheddable() {
+	if n.slots.Load() == 0 || n.outer.Load() == 0 {
+		return false // No inner call is expected.
+	}
+	if at.n > First || at.terms.Sheddable() { // The few slots are kept for calls that need them more.
 		return false
 	}
-	if at.borrows = n.inFlight.Add(1) <= n.slots.Load(); !at.borrows {
+	at.borrows = n.inFlight.Add(1) <= n.slots.Load()
+	if !at.borrows {
 		n.inFlight.Add(-1)
 	}
 	return at.borrows
@@ -61,11 +65,14 @@ func (r *Record) MayNest(t *attempts.Terms, now time.Duration) bool {
 // beginNesting begins an attempt that was admitted under a restriction. It gets a permit only if an inner
 // call is likely to be rejected, because that allocates.
 func (at *Attempt) beginNesting() {
-	r, a := at.record, at.advice
+	r := at.record
+	a := at.advice
 	r.nesting.outer.Add(1)
 	w := r.Shared.LimiterState(at.Start)
 	full := w.Unresponsive || w.Limit > 0 && float64(w.InFlight+1) > w.Limit
-	if full || at.Probe || !a.Advisory && a.AdmitRatio < model.AdmitAll || a.Outage.Down() || r.nesting.slots.Load() != 0 {
+	clusterRejects := throttles(a) || a.Outage.Down()
+	mayReject := full || at.Probe || clusterRejects
+	if mayReject || r.nesting.slots.Load() != 0 {
 		at.permit = attempts.NewPermit(at.terms, r, r.Service, at.Start)
 	}
 }
@@ -86,5 +93,7 @@ func (at *Attempt) endNesting(err error) {
 		n.learnedAt.Store(int64(clock.Now()))
 		n.slots.Store(min(max(2*n.slots.Load(), 1), maxNestedSlots))
 	}
-	at.borrows, at.restricted, at.permit = false, false, nil
+	at.borrows = false
+	at.restricted = false
+	at.permit = nil
 }

@@ -122,7 +122,8 @@ func (r *Record) CoordService(string) coord.Service { return r.Service }
 
 // Open connects the record to its breaker and to the shared state, which may be nil.
 func (r *Record) Open(shared *upstream.Endpoint, b Breaker) {
-	r.Shared, r.Breaker = shared, b
+	r.Shared = shared
+	r.Breaker = b
 	r.User = shared.Join(b)
 	r.User.SetEvidence(&r.Evidence)
 }

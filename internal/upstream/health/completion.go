@@ -1,0 +1,168 @@
+package health
+
+import (
+	"context"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/procpause"
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// This file classifies and counts the outcome of an attempt, and releases what it holds.
+
+// release frees what the attempt holds while it is in flight.
+func (at *Attempt) release() {
+	at.Own.End()
+	at.Calls.End()
+	at.Own = nil
+	at.Calls = nil
+}
+
+// End counts how the attempt has ended. ctx is the context of its caller.
+func (at *Attempt) End(ctx context.Context, result *attempts.Result) {
+	err := result.Err
+	took := at.terms.Stopwatch.Took(at.Start, clock.Now())
+	at.Took = took
+	at.Ended = at.Start + took
+	r := at.record
+	if at.restricted || at.borrows {
+		at.endNesting(err)
+	}
+	if err != nil || took >= attempts.MinDownstreamWait || r.Classifies || r.Evidence.Unreached() || at.terms.Request() != nil {
+		at.judge(ctx, result)
+		took = at.Took
+	}
+	if at.Own != nil || at.Calls != nil {
+		if err == nil {
+			// Time that the endpoint spent waiting for its dependencies is not its own latency.
+			at.Took = max(took-at.Own.DownstreamTime(), 0)
+		}
+		at.release()
+	}
+	if r.Evidence.Troubled() && (err == nil || at.Outcome.Failed()) {
+		at.Outcome = r.Evidence.Settle(at.Ended, at.Outcome)
+	}
+	if at.Outcome != model.Success {
+		at.count(result)
+		return
+	}
+	// This is count, inlined for a success. Calling it would add 4% to a healthy call.
+	at.counted = true
+	r.Evidence.Add(at.Ended, model.Success, 0)
+	at.counts.End(model.Success, at.Took)
+	if shared := at.record.Shared; !shared.ReleaseFast(at.slot, at.Took) {
+		shared.Release(at.Ended, at.slot, model.Success, at.Took, at.limit.Known())
+	}
+	if at.pass != nil {
+		at.pass.Succeeded(Spread(at.Start))
+	}
+	if !r.Evidence.LatencyKnown() || Spread(at.Start)&15 == 0 { // one success in 16 is a sample
+		at.recordLatency(ctx, took)
+	}
+}
+
+// judge classifies an attempt that is not a plain, fast success, and reports the result to the
+// inbound request.
+func (at *Attempt) judge(ctx context.Context, result *attempts.Result) {
+	err := result.Err
+	r := at.record
+	request := at.terms.Request()
+	now := at.Ended
+	paused := false
+	at.Own.End() // before Classify, which may take long
+	if at.Took >= attempts.MinDownstreamWait {
+		lost := procpause.PausedWithin(at.Took)
+		at.Took -= lost
+		if at.Took >= attempts.MinDownstreamWait {
+			request.Waited(at.Start, now)
+		}
+		paused = lost > at.Took
+	}
+	if err == nil && !r.Classifies && !r.Evidence.Unreached() {
+		if request != nil {
+			request.Succeeded(r.Owner())
+		}
+		return
+	}
+	took := at.Took
+	e := Ending{Result: *result, Took: took, Paused: paused, Limit: at.limit, SlowFrom: at.advice.SlowFrom, Request: request}
+	if err != nil {
+		e.inspectCaller(ctx, at.terms)
+	}
+	at.Verdict = r.Judge(e)
+	o := at.Outcome
+	untimed := at.Own == nil && at.limit.Unset && !at.limit.Cancelled
+	if untimed && o.Failed() {
+		r.Evidence.AddUntimedFailure(now, took, e.Ended, o == model.Slow)
+	}
+	// A gateway timeout close to the caller's deadline comes from that deadline, not from a proxy's
+	// own.
+	callerTimeout := at.limit.CallerTimeout
+	beforeDeadline := callerTimeout == 0 || took < callerTimeout-callerTimeout/4
+	if o == model.Failure && result.AtProxy && beforeDeadline {
+		r.Shared.RecordProxyTimeout(now, took)
+	}
+}
+
+// Abandon counts a failure unless End has counted the attempt. It is deferred, to cover a panic or
+// runtime.Goexit in the attempt's function or in Classify.
+func (at *Attempt) Abandon() {
+	if !at.counted {
+		at.abandon()
+	}
+}
+
+func (at *Attempt) abandon() {
+	at.release()
+	at.endNesting(nil)
+	now := clock.Now()
+	at.record.Evidence.Reached(now, true)
+	at.Outcome = model.Failure
+	at.Took = now - at.Start
+	at.Ended = now
+	at.count(new(attempts.Result))
+}
+
+// count reports any outcome other than success to the shared counters, the limiter and the state
+// machine.
+func (at *Attempt) count(result *attempts.Result) {
+	r := at.record
+	o := at.Outcome
+	took := at.Took
+	at.counted = true
+	r.Evidence.Add(at.Ended, o, result.Pause)
+	if o.Failed() && result.Mark.Stalled {
+		r.stalled.Store(true)
+	}
+	at.counts.End(o, took)
+	if !r.Shared.ReleaseFast(at.slot, took) {
+		r.Shared.Release(at.Ended, at.slot, o, took, at.limit.Known())
+	}
+	if at.pass != nil {
+		at.pass.End(o, *result, at.Ended)
+	}
+}
+
+// recordLatency records the latency of a successful attempt.
+func (at *Attempt) recordLatency(ctx context.Context, took time.Duration) {
+	r := at.record
+	t := at.terms
+	if t.LongPoll { // its duration is waiting time, not latency
+		return
+	}
+	r.Evidence.AddLatency(took)
+	// Calls that override the timeout say nothing about the configured one.
+	if own := time.Duration(r.Timeout.Load()); own > 0 && own == t.AttemptTimeout(own) {
+		wait := time.Duration(0)
+		// The caller's deadline is that of the whole call, not that of the enclosing attempt.
+		if limit, call := t.EnclosingAttempt(); limit == own {
+			ctx = call
+		}
+		if until, ok := ctx.Deadline(); ok {
+			wait = time.Until(until) + took
+		}
+		r.Shared.Timing().Add(own, took, wait)
+	}
+}
