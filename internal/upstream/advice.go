@@ -80,9 +80,11 @@ func (e *Endpoint) apply(old, given *model.Advice) {
 		given.Outage = model.Outage{}
 	}
 	if was := old.Advised(); given.AdmitRatio == was.AdmitRatio {
-		given.Tag, given.Counts = was.Tag, was.Counts
+		given.Tag = was.Tag
+		given.Counts = was.Counts
 	} else {
-		given.Tag, given.Counts = was.Tag+1, new(counters)
+		given.Tag = was.Tag + 1
+		given.Counts = new(counters)
 		e.collect(e.countsOf(was), &e.tagged, true)
 		e.tagged = model.TagCounts{}
 	}
@@ -92,14 +94,12 @@ func (e *Endpoint) apply(old, given *model.Advice) {
 	if e.service.InShadow() != 0 {
 		a = shadowAdvice(given)
 	}
-	if a.Generation = old.Generation; old.ReplacesBreaker() && !a.ReplacesBreaker() || a.Outage.EndsOutage(old.Outage) {
+	a.Generation = old.Generation
+	if old.ReplacesBreaker() && !a.ReplacesBreaker() || a.Outage.EndsOutage(old.Outage) {
 		a.Generation++
 	}
 	if a.Outage.Down() && !old.Outage.Down() {
 		e.tally().gate.reset(old, a)
-	}
-	burn := func(a *model.Advice) bool {
-		return a.Outage.Down() || !a.Advisory && (a.AdmitRatio < model.AdmitAll || a.RetryMode() == coord.RetryNone)
 	}
 	if was := cmp.Or(e.logged, old); !skipLog(was, a) {
 		// The decision is logged before the advice is stored, so that a refused caller finds it.
@@ -112,7 +112,15 @@ func (e *Endpoint) apply(old, given *model.Advice) {
 		e.service.log.Add(d)
 	}
 	e.advice.Store(a)
-	if burn(a) && !burn(old) {
+	if burnsBudget(a) && !burnsBudget(old) {
 		e.service.burns.Add(1)
 	}
+}
+
+// burnsBudget reports whether a is so restrictive that its onset empties the retry budget.
+func burnsBudget(a *model.Advice) bool {
+	if a.Outage.Down() {
+		return true
+	}
+	return !a.Advisory && (a.AdmitRatio < model.AdmitAll || a.RetryMode() == coord.RetryNone)
 }

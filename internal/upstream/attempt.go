@@ -16,7 +16,8 @@ func (e *Endpoint) CountDemand(spread uint32) {
 		return
 	}
 	c := e.countsOf(e.advice.Load()).shard(spread)
-	if c.calls.Add(1 << wantedShift); c.retired.Load() {
+	c.calls.Add(1 << wantedShift)
+	if c.retired.Load() {
 		e.collectRetired(c)
 	}
 }
@@ -66,15 +67,20 @@ func (e *Endpoint) SendClassed(a *model.Advice, c criticality.Class, timeout tim
 	if e.timeout.Load() != int64(timeout) {
 		e.timeout.Store(int64(timeout))
 	}
-	at, chain := Attempt{endpoint: e, counts: e.countsOf(a).shard(spread), timeout: timeout}, uint64(1)
-	if at.as.retry = n > 1; n == 1 {
-		chain += 1 << wantedShift
+	at := Attempt{endpoint: e, counts: e.countsOf(a).shard(spread), timeout: timeout}
+	increment := uint64(1) // one attempt sent; see wantedShift
+	at.as.retry = n > 1
+	if n == 1 {
+		increment += 1 << wantedShift
 		e.CountClass(c, spread)
 	}
 	if a.Shadow == nil || !e.wouldRefuse(a.Shadow, c, n > 1, spread) {
-		at.counts.calls.Add(chain) // if the counters were just retired, End collects this
-	} else if at.as.spared = int8(criticality.Of(c)) + 1; n == 1 {
-		e.CountDemand(spread)
+		at.counts.calls.Add(increment) // if the counters were just retired, End collects this
+	} else {
+		at.as.spared = int8(criticality.Of(c)) + 1
+		if n == 1 {
+			e.CountDemand(spread)
+		}
 	}
 	return at
 }
@@ -130,12 +136,14 @@ func (at Attempt) End(o model.Outcome, took time.Duration) {
 	if at.as.longLived {
 		e.longLived.Add(-1)
 	}
-	c, a := at.counts, e.advice.Load()
+	c := at.counts
+	a := e.advice.Load()
 	probed := a.Outage.Down() && o.Counts() && !a.Overridden()
 	switch {
 	case o == model.Success:
 		c.ok.Add(okWord(took))
-		if a = a.Advised(); took > a.SlowFrom && a.SlowFrom > 0 {
+		a = a.Advised()
+		if took > a.SlowFrom && a.SlowFrom > 0 {
 			c.slowOK.Add(1)
 		}
 	case !o.Counts():
@@ -149,7 +157,8 @@ func (at Attempt) End(o model.Outcome, took time.Duration) {
 		e.collectRetired(c)
 	}
 	if at.as.retry && o.Counts() {
-		if e.tally().retries.Add(1); o == model.Success {
+		e.tally().retries.Add(1)
+		if o == model.Success {
 			e.tally().retriesOK.Add(1)
 		}
 	}

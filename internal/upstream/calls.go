@@ -129,10 +129,12 @@ func (c *callCounter) countBroken(second int32, d *model.CallCounts) {
 	}
 	if n := c.broken.Swap(0); n > 0 {
 		d.Failed += uint64(n)
-		c.excess, c.excessAt = c.excess+n, second
+		c.excess += n
+		c.excessAt = second
 	}
 	n := min(uint64(c.excess), d.Succeeded)
-	d.Succeeded, c.excess = d.Succeeded-n, c.excess-uint32(n)
+	d.Succeeded -= n
+	c.excess -= uint32(n)
 }
 
 // bucket returns the bucket of the given second. When it starts a new one, it drops those that have
@@ -161,14 +163,16 @@ func (c *callCounter) notBeforeNewest(second int32) int32 {
 // window's length in seconds. The caller holds mu.
 func (c *callCounter) window(second int32) (buckets []callBucket, length int32) {
 	second = c.notBeforeNewest(second)
-	first, calls := len(c.seconds), uint32(0)
+	first := len(c.seconds)
+	calls := uint32(0)
 	for length = windowSeconds; first > 0; first-- {
 		b := &c.seconds[first-1]
 		age := second - b.second
 		if age >= length || age < 0 {
 			break
 		}
-		if calls += b.succeeded + b.failed; calls >= minWindowCalls {
+		calls += b.succeeded + b.failed
+		if calls >= minWindowCalls {
 			length = min(length, max(age+1, minWindowSeconds))
 		}
 	}
@@ -210,7 +214,9 @@ type recentOutcomes struct {
 // countOutcomes adds the attempts that have ended since the last reading to e.recent and to the
 // service's call counts. The caller holds mu, and has collected the counters.
 func (e *Endpoint) countOutcomes(now time.Duration) {
-	r, t, n := &e.recent, cmp.Or(e.tallied.Load(), &noTally), &e.sums.attempts
+	r := &e.recent
+	t := cmp.Or(e.tallied.Load(), &noTally)
+	n := &e.sums.attempts
 	grown := func(was *uint32, is uint64) uint64 {
 		d := uint32(is) - *was
 		*was = uint32(is)
@@ -222,16 +228,21 @@ func (e *Endpoint) countOutcomes(now time.Duration) {
 	rejected := grown(&r.rejected, t.refused.Load()+t.byBreaker.Load())
 	retries := grown(&r.retries, t.retries.Load())
 	if timedOut+failed > 0 {
-		r.failedAt, r.timeouts = secondOf(now), timedOut >= failed
+		r.failedAt = secondOf(now)
+		r.timeouts = timedOut >= failed
 		r.streak = uint8(min(uint64(r.streak)+timedOut+failed, failureStreak))
 	}
 	if ok > 0 {
-		r.okAt, r.everOK, r.streak = secondOf(now), true, 0
+		r.okAt = secondOf(now)
+		r.everOK = true
+		r.streak = 0
 	}
-	d, c := model.CallCounts{Succeeded: ok}, &e.service.calls
+	d := model.CallCounts{Succeeded: ok}
+	c := &e.service.calls
 	failed += grown(&r.excused, e.DownstreamFailures()) // failures of a downstream dependency are not part of a streak
 	if !c.exact.Load() && !e.implicit.Load() {
-		d.Failed, d.Rejected = timedOut+failed-min(retries, timedOut+failed)+rejected, rejected
+		d.Failed = timedOut + failed - min(retries, timedOut+failed) + rejected
+		d.Rejected = rejected
 		c.retried.CompareAndSwap(false, retries > 0)
 	}
 	if d != (model.CallCounts{}) || timedOut+failed > 0 || c.pending() {

@@ -131,7 +131,8 @@ func (e *Endpoint) CausesSince(was map[string]uint64) (now map[string]uint64, si
 	if len(n.all) == 0 {
 		return nil, nil
 	}
-	now, sums := make(map[string]uint64, len(n.all)), map[string]uint64{}
+	now = make(map[string]uint64, len(n.all))
+	sums := map[string]uint64{}
 	for chain, counts := range n.all {
 		now[chain] = counts
 		if counts > was[chain] {
@@ -147,7 +148,8 @@ func topCauses(counts map[string]uint64) (all []model.Blame) {
 	for len(counts) > 0 && len(all) < model.MaxBlames {
 		most := ""
 		for chain, n := range counts {
-			if most == "" || n > counts[most] || n == counts[most] && chain < most {
+			ranksHigher := n > counts[most] || n == counts[most] && chain < most
+			if most == "" || ranksHigher {
 				most = chain
 			}
 		}

@@ -76,7 +76,10 @@ func (e *Endpoint) AdmitClass(a *model.Advice, c criticality.Class, t criticalit
 		return true
 	}
 	phi := a.AdmitRatioOf(c)
-	if t == 0 || phi <= model.ProbeRatio || phi == model.AdmitAll || a.Evidence.Stalled() {
+	if t == 0 || phi == model.AdmitAll {
+		return e.Admit(phi, r) // there is no choice between users to make
+	}
+	if phi <= model.ProbeRatio || a.Evidence.Stalled() {
 		return e.Admit(phi, r) // probes must be evenly spaced, regardless of the user
 	}
 	all := e.classes()

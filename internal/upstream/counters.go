@@ -79,11 +79,17 @@ func (e *Endpoint) collect(c *counters, tag *model.TagCounts, retire bool) {
 	}
 	// Outcomes are read before sends. An attempt that is sent or ends in between then counts as
 	// unresolved, and never as an outcome without a send.
-	ok, slow, fast, neutral := c.ok.Swap(0), c.failSlow.Swap(0), c.failFast.Swap(0), c.neutral.Swap(0)
+	ok := c.ok.Swap(0)
+	slow := c.failSlow.Swap(0)
+	fast := c.failFast.Swap(0)
+	neutral := c.neutral.Swap(0)
 	calls := c.calls.Swap(0)
 	sent := calls & (1<<wantedShift - 1)
 	for _, n := range [...]*model.TagCounts{&e.sums.attempts, tag} {
-		n.Sent, n.OK, n.FailSlow, n.FailFast = n.Sent+sent-neutral, n.OK+ok>>okShift, n.FailSlow+slow, n.FailFast+fast
+		n.Sent += sent - neutral
+		n.OK += ok >> okShift
+		n.FailSlow += slow
+		n.FailFast += fast
 		n.OKLatency = (n.OKLatency + time.Duration(ok&(1<<okShift-1))*time.Microsecond) % (model.LatencyWrap * time.Microsecond)
 	}
 	e.sums.wanted += calls >> wantedShift
@@ -93,7 +99,10 @@ func (e *Endpoint) collect(c *counters, tag *model.TagCounts, retire bool) {
 		for i := range *all {
 			e.collect(&(*all)[i], tag, retire)
 		}
-	} else if sent >= shardThreshold && shards > 1 && c == e.countsOf(e.advice.Load()) && !retire {
+		return
+	}
+	contended := sent >= shardThreshold && shards > 1
+	if contended && !retire && c == e.countsOf(e.advice.Load()) {
 		c.shards.Store(new(make([]counters, shards)))
 	}
 }

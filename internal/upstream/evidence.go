@@ -52,7 +52,8 @@ func (e *Endpoint) LocalEvidence() model.Evidence {
 	}
 	v.Failures = v.Silent + uint64(is.failFast-was.failFast)
 	ok := uint64(is.ok - was.ok)
-	if v.Outcomes = v.Failures + ok; ok > 0 {
+	v.Outcomes = v.Failures + ok
+	if ok > 0 {
 		v.Latency = model.LatencySince(is.latency, was.latency) / time.Duration(ok)
 	}
 	if v.Window > 0 {

@@ -52,7 +52,8 @@ func (s *Service) implicitEndpoint() *Endpoint {
 	}
 	x.once.Do(func() {
 		if len(s.Endpoints()) == 0 {
-			if x.endpoint, x.release = s.Hold(s.name); x.endpoint != nil {
+			x.endpoint, x.release = s.Hold(s.name)
+			if x.endpoint != nil {
 				x.endpoint.implicit.Store(true)
 			}
 		}
@@ -73,13 +74,19 @@ func (s *Service) implicitEndpoint() *Endpoint {
 func (s *Service) Explain(endpoint string) (d coord.Decision) {
 	now := clock.Now()
 	for _, e := range s.Endpoints() {
+		if endpoint != "" && e.name != endpoint {
+			continue
+		}
 		a := e.Advice()
-		if endpoint != "" && e.name != endpoint || a.AllowsRetries() && a.Pushback(now) == 0 {
+		if a.AllowsRetries() && a.Pushback(now) == 0 { // there is no restriction to explain
 			continue
 		}
 		d = coord.Decision{Endpoint: e.name, Operator: a.Source == model.SourceOperator || a.RetriesOff != nil, Reporters: a.FailingMembers}
 		if why := &a.Evidence; a.InForce() {
-			d.Age, d.Reporters, d.Failures, d.Outcomes = max(now-a.AsOf, 0), why.Reporters, why.Failures, why.Outcomes
+			d.Age = max(now-a.AsOf, 0)
+			d.Reporters = why.Reporters
+			d.Failures = why.Failures
+			d.Outcomes = why.Outcomes
 		}
 		break
 	}

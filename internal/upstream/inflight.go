@@ -101,7 +101,11 @@ func (u *InFlight) Read() int {
 	}
 	// While an endpoint gets its share, about n calls might go there in the time that one takes.
 	// So ordinary calls end long before they are forgotten, however many there are.
-	if r := u.reads.Add(1); r > 500+16*n && u.reads.CompareAndSwap(r, 0) {
+	reads := u.reads.Add(1)
+	if reads <= 500+16*n {
+		return int(n)
+	}
+	if u.reads.CompareAndSwap(reads, 0) { // only one of several concurrent readers rotates
 		u.rotate()
 	}
 	return int(n)

@@ -40,7 +40,8 @@ func (t *InUse[V]) Take(name string, create func() V) (u *Use[V], evicted []*Use
 	at, found := t.find(name)
 	if !found {
 		if len(t.all) >= t.limit {
-			if evicted = t.evictOldest(); evicted == nil {
+			evicted = t.evictOldest()
+			if evicted == nil {
 				return nil, nil
 			}
 			at, _ = t.find(name)
@@ -52,7 +53,10 @@ func (t *InUse[V]) Take(name string, create func() V) (u *Use[V], evicted []*Use
 }
 
 // Done releases one user's reference to the entry.
-func (u *Use[V]) Done(now time.Duration) { u.users, u.since = u.users-1, now }
+func (u *Use[V]) Done(now time.Duration) {
+	u.users--
+	u.since = now
+}
 
 // DoneOnce returns a function that calls Done with the owner's lock held. Further calls of it do nothing.
 func (u *Use[V]) DoneOnce(owner *sync.Mutex) func() {

@@ -65,10 +65,12 @@ func (e *Endpoint) Acquire(now time.Duration, a *model.Advice, as Request) (limi
 // usualConcurrency returns how many other requests this process usually has in flight beside one. It
 // is infinite before the first response, since any limit would then be a guess.
 func (s *Service) usualConcurrency() float64 {
-	others, known := 0.0, false
+	others := 0.0
+	known := false
 	for _, e := range s.Endpoints() {
 		if n := e.limiter.UsualConcurrency(); n > 0 {
-			others, known = others+n-1, true
+			others = others + n - 1
+			known = true
 		}
 	}
 	if !known {
@@ -85,7 +87,8 @@ func (e *Endpoint) trafficShifted() bool {
 		return false
 	}
 	var here, everywhere limiter.Demand
-	if here.Add(e.limiter); !here.IsSpike() {
+	here.Add(e.limiter)
+	if !here.IsSpike() {
 		return false
 	}
 	for _, other := range all {

@@ -69,7 +69,8 @@ func (l *Log) Decisions() []model.Decision {
 func inForce(endpoint string, is *model.Advice) model.Decision {
 	d := model.Decision{At: time.Now(), Endpoint: endpoint, Source: is.Source, State: "closed", Phi: is.AdmitRatio.Float(), Retries: is.RetryMode()}
 	if is.Outage.Down() {
-		d.Phi, d.Retries = is.OutageAdmitRatio().Float(), coord.RetryNone
+		d.Phi = is.OutageAdmitRatio().Float()
+		d.Retries = coord.RetryNone
 		d.SharedBreaker = true
 	}
 	switch {
@@ -87,10 +88,13 @@ func ejectionDecision(endpoint string, was, is *model.Advice) (model.Decision, b
 	if (is.Eject > 0) == (was.Eject > 0) {
 		return model.Decision{}, false
 	}
-	d, now := inForce(endpoint, is), clock.Now()
+	d := inForce(endpoint, is)
+	now := clock.Now()
 	a := is.Ejected(now)
 	if a.Share > 0 {
-		d.Source, d.Evidence, d.Age = a.Source, a.Evidence, a.Age
+		d.Source = a.Source
+		d.Evidence = a.Evidence
+		d.Age = a.Age
 	} else {
 		a = was.Ejected(now)
 		a.Share = 0
@@ -104,26 +108,35 @@ func ejectionDecision(endpoint string, was, is *model.Advice) (model.Decision, b
 // could flip the retry mode with every other probe for hours. Restrictions that remain when the
 // ejection ends are logged then.
 func skipLog(was, is *model.Advice) bool {
-	return is.Eject > 0 && is.Mode != coord.RetryAll && was.AdmitRatio == model.AdmitAll && is.AdmitRatio == model.AdmitAll &&
-		is.Override == was.Override && is.RetriesOff == was.RetriesOff && is.Routing == was.Routing
+	restrictsEjected := is.Eject > 0 && is.Mode != coord.RetryAll
+	unthrottled := was.AdmitRatio == model.AdmitAll && is.AdmitRatio == model.AdmitAll
+	return restrictsEjected && unthrottled && sameOverrides(was, is)
+}
+
+// sameOverrides reports whether a change of advice leaves all that operators have set as it was.
+func sameOverrides(was, is *model.Advice) bool {
+	return is.Override == was.Override && is.RetriesOff == was.RetriesOff && is.Routing == was.Routing
 }
 
 // decision returns the Decision that a change of advice amounts to, or false if it changes
 // nothing for callers.
 func decision(endpoint string, was, is *model.Advice) (model.Decision, bool) {
 	// An informational admit ratio follows the concurrency limit, which changes constantly.
-	same := is.AdmitRatio == was.AdmitRatio || is.Advisory && was.Advisory && max(is.AdmitRatio, was.AdmitRatio) < model.AdmitAll
+	followsLimit := is.Advisory && was.Advisory && max(is.AdmitRatio, was.AdmitRatio) < model.AdmitAll
+	sameAdmission := is.AdmitRatio == was.AdmitRatio || followsLimit
 	if is.Outage.Down() || was.Outage.Down() {
-		same = is.Outage.State == was.Outage.State && is.OutageAdmitRatio() == was.OutageAdmitRatio()
+		sameAdmission = is.Outage.State == was.Outage.State && is.OutageAdmitRatio() == was.OutageAdmitRatio()
 	}
-	if same && is.Mode == was.Mode && is.Source == was.Source && is.Override == was.Override && is.RetriesOff == was.RetriesOff && is.Routing == was.Routing {
+	sameRestrictions := sameAdmission && is.Mode == was.Mode
+	if sameRestrictions && is.Source == was.Source && sameOverrides(was, is) {
 		return model.Decision{}, false
 	}
 	d := inForce(endpoint, is)
-	d.Override, d.Routing = is.Override, is.Routing
-	d.Override = cmp.Or(d.Override, is.RetriesOff)
+	d.Override = cmp.Or(is.Override, is.RetriesOff)
+	d.Routing = is.Routing
 	if is.InForce() {
-		d.Evidence, d.Age = is.Evidence, max(clock.Now()-is.AsOf, 0)
+		d.Evidence = is.Evidence
+		d.Age = max(clock.Now()-is.AsOf, 0)
 	}
 	return d, true
 }

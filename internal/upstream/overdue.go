@@ -41,7 +41,8 @@ func (l *overdueCounter) record(now time.Duration, s *model.Sample, untimed bool
 	// since can be negative at first, when the snapshot has no real time yet.
 	if since := now - l.sent[0].at; since >= l.allowed/overdueSteps || since < 0 {
 		copy(l.sent[1:], l.sent[:])
-		l.sent[0].n, l.sent[0].at = s.Flow.Sent, now
+		l.sent[0].n = s.Flow.Sent
+		l.sent[0].at = now
 	}
 }
 

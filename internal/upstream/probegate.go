@@ -83,18 +83,25 @@ func (e *Endpoint) InOutage(now time.Duration, a *model.Advice) bool {
 	if a.Outage.State == model.Failing || !a.Advisory {
 		return true
 	}
+	w := e.limiter.State(now)
+	gate := &e.tally().gate
+	if !w.Unresponsive && !gate.follows.Load() {
+		return false
+	}
 	// A pool that the library does not manage may be full of connections to a server that has gone. Each
 	// request uses up one of them, which would take minutes at the pace of the fleet's probes.
-	w := e.limiter.State(now)
-	return (w.Unresponsive || e.tally().gate.follows.Load()) && (!w.ToleratesMisses || e.tally().gate.renews.Load())
+	return !w.ToleratesMisses || gate.renews.Load()
 }
 
+// admits reports whether an attempt may be a probe. urgent says that all endpoints of the service are
+// down; see urgentProbePeriod.
 func (g *probeGate) admits(now time.Duration, a *model.Advice, urgent, resent bool, random uint32) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	wanted := min(max(now-g.asked, 0), probeTick)
 	if g.asked == 0 { // the random start keeps the members out of step
-		g.credit, wanted = float64(random)/(1<<32), probeTick
+		g.credit = float64(random) / (1 << 32)
+		wanted = probeTick
 	}
 	g.follows.Store(true) // a later burst of calls must not exempt the member; see InOutage
 	g.asked = now
@@ -155,7 +162,8 @@ func (g *probeGate) reset(old, a *model.Advice) {
 	g.follows.Store(false)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.asked, g.opened = 0, 0
+	g.asked = 0
+	g.opened = 0
 	if old.Coordinated() { // otherwise the outage may have begun long ago
 		g.opened = a.AsOf
 	}
@@ -168,7 +176,8 @@ func (s *Service) Outage() (since time.Duration, down bool) {
 		if !a.Outage.Down() {
 			return 0, false
 		}
-		if down = true; a.Onset != nil && (i == 0 || a.Onset.At > since) {
+		down = true
+		if a.Onset != nil && (i == 0 || a.Onset.At > since) {
 			since = a.Onset.At
 		}
 	}

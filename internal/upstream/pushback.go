@@ -15,9 +15,9 @@ func pack(seen, d time.Duration) int64 {
 	return int64(seen/time.Millisecond)<<pushedShift | int64((d+time.Millisecond-1)/time.Millisecond)
 }
 
-func unpack(chain int64) (seen, until time.Duration) {
-	seen = time.Duration(chain>>pushedShift) * time.Millisecond
-	return seen, seen + time.Duration(chain&(1<<pushedShift-1))*time.Millisecond
+func unpack(word int64) (seen, until time.Duration) {
+	seen = time.Duration(word>>pushedShift) * time.Millisecond
+	return seen, seen + time.Duration(word&(1<<pushedShift-1))*time.Millisecond
 }
 
 // PushedBack records that an attempt came back with a request to send no retries for d, of
@@ -32,7 +32,11 @@ func (e *Endpoint) PushedBack(now, d time.Duration) {
 	for {
 		old := e.pushed.Load()
 		seen, until := unpack(old)
-		if old != 0 && now-seen <= model.PushbackTTL && until > now+d || e.pushed.CompareAndSwap(old, next) {
+		fresh := old != 0 && now-seen <= model.PushbackTTL
+		if fresh && until > now+d {
+			return
+		}
+		if e.pushed.CompareAndSwap(old, next) {
 			return
 		}
 	}
@@ -40,9 +44,9 @@ func (e *Endpoint) PushedBack(now, d time.Duration) {
 
 // pushback returns the pushback to share with other members, if there is one.
 func (e *Endpoint) pushback(now time.Duration) model.Pushback {
-	chain := e.pushed.Load()
-	seen, until := unpack(chain)
-	if chain == 0 || now-seen > model.PushbackTTL || until <= now {
+	word := e.pushed.Load()
+	seen, until := unpack(word)
+	if word == 0 || now-seen > model.PushbackTTL || until <= now {
 		return model.Pushback{}
 	}
 	return model.Pushback{Left: until - now, Ago: max(now-seen, 0)}
@@ -58,8 +62,12 @@ func (s *Service) Pushback(now time.Duration) (left time.Duration, failing int) 
 		if a.AdmitRatio < model.AdmitAll || a.RetryMode() == coord.RetryNone {
 			continue
 		}
-		if l := a.Pushback(now); !found || l < left || l == left && a.FailingMembers < failing {
-			found, left, failing = true, l, a.FailingMembers
+		l := a.Pushback(now)
+		better := l < left || l == left && a.FailingMembers < failing
+		if !found || better {
+			found = true
+			left = l
+			failing = a.FailingMembers
 		}
 	}
 	return left, failing

@@ -16,7 +16,8 @@ func (r *recentFailures) add(second int32, failed uint64) {
 	period := second / failurePeriodSeconds
 	b := &r[uint32(period)%failurePeriods]
 	if b.period != period {
-		b.period, b.failed = period, 0
+		b.period = period
+		b.failed = 0
 	}
 	b.failed += uint32(failed)
 }

@@ -57,14 +57,18 @@ func (e *Endpoint) read(now time.Duration) model.Sample {
 	if c := e.byClass.Load(); c != nil {
 		s.Mix = c.mix.last
 	}
-	t, all := cmp.Or(e.tallied.Load(), &noTally), &e.sums.attempts
+	t := cmp.Or(e.tallied.Load(), &noTally)
+	all := &e.sums.attempts
 	s.Totals.RetriesOK = t.retriesOK.Load() // read first, so that it never exceeds Retries
 	s.Totals.Retries = t.retries.Load()
 	s.Totals.ProbeDemand = t.gate.probeDemand()
 	e.collectPresent()
 	e.countOutcomes(now)
 	s.Totals.Demand = e.sums.wanted + t.refused.Load() + t.byBreaker.Load()
-	s.Totals.OK, s.Totals.OKLatency, s.Totals.FailSlow, s.Totals.FailFast = all.OK, all.OKLatency, all.FailSlow, all.FailFast
+	s.Totals.OK = all.OK
+	s.Totals.OKLatency = all.OKLatency
+	s.Totals.FailSlow = all.FailSlow
+	s.Totals.FailFast = all.FailFast
 	s.Tagged = e.tagged
 	s.Flow = model.Flow{Sent: all.Sent + e.sums.neutral, Need: t.need.Load(), SlowOK: e.sums.slowOK, Denied: t.denied.Load()}
 	s.Flow.InFlight = all.Sent - min(all.Resolved()+uint64(e.LongLived()), all.Sent)

@@ -54,7 +54,8 @@ var Standalone = model.Advice{AdmitRatio: model.AdmitAll, Advisory: true, Recent
 // shadowAdvice returns the advice in force in shadow mode, given the cluster's advice.
 func shadowAdvice(given *model.Advice) *model.Advice {
 	a := Standalone
-	a.Shadow, a.Counts = given, given.Counts
+	a.Shadow = given
+	a.Counts = given.Counts
 	return &a
 }
 
@@ -83,7 +84,9 @@ func (e *Endpoint) SendWouldReject(a *model.Advice, c criticality.Class, timeout
 		return Attempt{timeout: timeout}
 	}
 	at := Attempt{endpoint: e, counts: e.countsOf(a).shard(spread), timeout: timeout}
-	if at.as.retry, at.as.spared = n > 1, int8(criticality.Of(c))+1; n == 1 {
+	at.as.retry = n > 1
+	at.as.spared = int8(criticality.Of(c)) + 1
+	if n == 1 {
 		e.CountClass(c, spread)
 		e.CountDemand(spread)
 	}

@@ -62,7 +62,8 @@ func (e *Endpoint) Refused(c criticality.Class, spread uint32) {
 		return
 	}
 	e.tally().refused.Add(1)
-	if e.CountClass(c, spread); c != criticality.Critical {
+	e.CountClass(c, spread)
+	if c != criticality.Critical {
 		e.byClass.Load().refused[criticality.Of(c)].Add(1)
 	}
 	if given := e.advice.Load().Shadow; given != nil {

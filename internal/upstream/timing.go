@@ -48,7 +48,8 @@ func (t *Timing) Mismatch() (m TimeoutMismatch) {
 		m = TimeoutMismatch{Timeout: timeout, Latency: takes}
 	}
 	if wait := t.wait.Value(); t.wait.Warm() && wait <= timeout {
-		m.Timeout, m.CallerTimeout = timeout, wait
+		m.Timeout = timeout
+		m.CallerTimeout = wait
 	}
 	return m
 }

@@ -49,7 +49,8 @@ func (e *Endpoint) Join(own LocalBreaker) *User {
 	defer e.mu.Unlock()
 	all := append(slices.Clone(e.joined()), u)
 	if e.unused {
-		all, e.unused = all[len(all)-1:], false
+		all = all[len(all)-1:]
+		e.unused = false
 	}
 	e.users.Store(&all)
 	return u
@@ -99,7 +100,10 @@ func (u *User) Locate(p model.Place) { u.place.Store(&p) }
 // callers of its own. Another zone is assumed to have some, because they need not be in this cluster.
 func (e *Endpoint) yields(a *model.Advice) bool {
 	p := lastReported(e, func(u *User) *model.Place { return u.place.Load() })
-	return p != nil && p.Spillover && (!p.Standby || a.OwnCallers)
+	if p == nil || !p.Spillover {
+		return false
+	}
+	return !p.Standby || a.OwnCallers
 }
 
 // Tolerate records whether the program has configured its breaker to stay closed through more failures

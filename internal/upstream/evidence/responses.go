@@ -104,10 +104,18 @@ func (r *Record) Overdue(now, took, thr time.Duration, w TimeLimit) bool {
 	if tail := r.tail.Value(); tail > 0 { // nearly all responses arrive sooner
 		some = min(some, tail)
 	}
-	if last := time.Duration(r.lastSuccess.Load()); w.Cancelled && last != 0 && last > now-took && last <= now {
+	last := time.Duration(r.lastSuccess.Load())
+	succeededMeanwhile := last != 0 && last > now-took && last <= now
+	if w.Cancelled && succeededMeanwhile {
 		return false
 	}
-	return took > long || took > some && r.missed.Add(1) > maxMissed
+	if took > long {
+		return true
+	}
+	if took <= some {
+		return false
+	}
+	return r.missed.Add(1) > maxMissed
 }
 
 // DuplicateCancel reports whether an attempt was cancelled so soon after the last counted

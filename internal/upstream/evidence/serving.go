@@ -33,7 +33,8 @@ type runs struct {
 
 // endRun records a success.
 func (r *Record) endRun(now time.Duration) {
-	run, longest := r.runs.current.Load(), r.runs.longest.Load()
+	run := r.runs.current.Load()
+	longest := r.runs.longest.Load()
 	if run == 0 && longest == 0 {
 		return
 	}

@@ -93,7 +93,8 @@ func carries(f *Facts) bool {
 // cause returns what is wrong with an endpoint. The first rule that applies decides. The numbers are
 // those of docs/how-it-works.md.
 func cause(f *Facts, r *model.Restriction) model.Cause {
-	a, limit := f.Advice, &f.Limiter
+	a := f.Advice
+	limit := &f.Limiter
 	stalled := a.ReplacesBreaker() && a.AdmitRatio < model.AdmitAll && a.Evidence.Stalled()
 	switch {
 	case r.DecidedBy == model.SourceOperator && r.State != model.StateClosed: // 1. An operator restricts it.

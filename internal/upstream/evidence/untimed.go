@@ -31,7 +31,9 @@ func (r *Record) AddUntimedFailure(now, took time.Duration, left, timedOut bool)
 	if r.SucceededWithin(now-h.at, now) {
 		h.short = 0
 	}
-	if h.short, h.at = h.short+1, now; left && took >= minHang {
+	h.short++
+	h.at = now
+	if left && took >= minHang {
 		h.short = 0
 	}
 	if timedOut && !left && !r.Unreached() {
