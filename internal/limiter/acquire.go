@@ -73,7 +73,8 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 	if req.TimeoutUnset {
 		req.Timeout = max(req.Timeout, l.estimator.assumedTimeout(l.baseline))
 	}
-	req.Timeout, l.timeout = l.estimator.effective(now, req.Timeout), l.estimator.effective(now, l.timeout)
+	req.Timeout = l.estimator.effective(now, req.Timeout)
+	l.timeout = l.estimator.effective(now, l.timeout)
 	// An untrusted client raises the timeout only gradually. Otherwise a few requests with long
 	// timeouts could raise the target so far that no limit is ever set.
 	if req.TimeoutFromClient && l.timeout > 0 {
@@ -83,8 +84,11 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 	l.fleetSize = int32(cmp.Or(req.FleetSize, defaultFleetSize))
 	// The old state may be hours out of date.
 	if l.lastOnTarget == never || now-l.lastRequest > idleReset {
-		l.missStreak, l.lastOnTarget, l.rate = 0, now, requestRate{}
-		l.limit, l.spillover = math.Inf(1), nil
+		l.missStreak = 0
+		l.lastOnTarget = now
+		l.rate = requestRate{}
+		l.limit = math.Inf(1)
+		l.spillover = nil
 	}
 	l.rate.busyFleet = req.UsualRate*float64(req.FleetSize) >= negligibleFleetRPS
 	if req.Overloaded { // a quiet process would need many seconds to see that itself
@@ -96,10 +100,15 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 	} else if l.spillover == nil {
 		l.spillover = newSpilloverLimit(l.fleetSize, req.UsualConcurrency)
 	}
-	l.lastRequest, l.pauseEnd, l.onlyEndpoint = now, req.PauseEnd, req.OnlyEndpoint
-	if !req.Retry && !req.Queued && !l.rate.admit(now, now-l.lastSlow, &req, uint32(l.untrackedCounts.Load()>>32)) && !req.Lenient {
-		l.lastSpikeRefusal = now
-		return 0, Spike
+	l.lastRequest = now
+	l.pauseEnd = req.PauseEnd
+	l.onlyEndpoint = req.OnlyEndpoint
+	if !req.Retry && !req.Queued { // only new demand counts towards the rate
+		withinRate := l.rate.admit(now, now-l.lastSlow, &req, uint32(l.untrackedCounts.Load()>>32))
+		if !withinRate && !req.Lenient {
+			l.lastSpikeRefusal = now
+			return 0, Spike
+		}
 	}
 	l.checkOverdue(now, req.PeersSucceed)
 	if req.Probe {

@@ -74,10 +74,11 @@ func (l *Limiter) track(now time.Duration, n int) Permit {
 	// Reclaim the space before head.
 	if live := len(l.queue) - l.head; len(l.queue) == cap(l.queue) && live <= l.head {
 		if most := max(live, retainedRequests); cap(l.queue) > 8*most {
-			l.queue, l.head = append(make([]trackedRequest, 0, 2*most), l.queue[l.head:]...), 0
+			l.queue = append(make([]trackedRequest, 0, 2*most), l.queue[l.head:]...)
 		} else {
-			l.queue, l.head = l.queue[:copy(l.queue, l.queue[l.head:])], 0
+			l.queue = l.queue[:copy(l.queue, l.queue[l.head:])]
 		}
+		l.head = 0
 	}
 	l.queue = append(l.queue, trackedRequest{sentAt: now})
 	return newPermit(l.headSequence+uint64(len(l.queue)-l.head)-1, n)
@@ -132,8 +133,11 @@ func (l *Limiter) dropAbandoned(now time.Duration) {
 // drop removes n requests from the front of the queue.
 func (l *Limiter) drop(n int) {
 	l.headSequence += uint64(n)
-	if l.head += n; l.head == len(l.queue) {
-		if l.queue, l.head = l.queue[:0], 0; cap(l.queue) > retainedRequests {
+	l.head += n
+	if l.head == len(l.queue) {
+		l.queue = l.queue[:0]
+		l.head = 0
+		if cap(l.queue) > retainedRequests {
 			l.queue = nil
 		}
 	}

@@ -142,7 +142,11 @@ func New() *Limiter {
 func (l *Limiter) Forget() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.limit, l.lastOnTarget, l.lastSlow, l.unresponsive, l.estimator = math.Inf(1), never, never, false, timeoutEstimator{}
+	l.limit = math.Inf(1)
+	l.lastOnTarget = never
+	l.lastSlow = never
+	l.unresponsive = false
+	l.estimator = timeoutEstimator{}
 }
 
 // limitExpired reports whether the limit is suspended, because no response has been slow for

@@ -38,7 +38,8 @@ func (r *requestRate) admit(now, sinceSlow time.Duration, req *Request, untracke
 		r.endInterval(now, elapsed.Seconds())
 	}
 	r.count++
-	if r.expected = r.usual; now-r.since < rateWarmup {
+	r.expected = r.usual
+	if now-r.since < rateWarmup {
 		r.expected = req.UsualRate
 	}
 	if sinceSlow > spikeThrottlePeriod || req.Moved || !isSpike(r.recent, r.expected) {
@@ -58,7 +59,8 @@ type Demand struct{ recent, expected float64 }
 func (d *Demand) Add(l *Limiter) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	d.recent, d.expected = d.recent+l.rate.recent, d.expected+l.rate.expected
+	d.recent += l.rate.recent
+	d.expected += l.rate.expected
 }
 
 // IsSpike reports whether the summed rate is several times the usual one.
@@ -74,15 +76,19 @@ func (r *requestRate) negligible() bool {
 // than one second if there were no requests for a while.
 func (r *requestRate) endInterval(now time.Duration, elapsed float64) {
 	if r.since == 0 {
-		r.since, r.intervalStart, r.count = now, now, 0
+		r.since = now
+		r.intervalStart = now
+		r.count = 0
 		return
 	}
-	rate, age := r.count/elapsed, (now - r.since).Seconds()
+	rate := r.count / elapsed
+	age := (now - r.since).Seconds()
 	r.recent += (rate - r.recent) * min(1, elapsed/2)
 	if age < rateWarmup.Seconds() {
 		r.usual += (rate - r.usual) * min(1, elapsed/age)
 	} else {
 		r.usual += (min(rate, 2*r.usual+1) - r.usual) * min(1, max(elapsed/rateAveragingPeriod.Seconds(), elapsed/age))
 	}
-	r.intervalStart, r.count = now, 0
+	r.intervalStart = now
+	r.count = 0
 }

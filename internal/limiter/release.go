@@ -42,11 +42,13 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	defer l.updateFastPath(now)
-	l.pauseEnd, r.Timeout = r.PauseEnd, cmp.Or(r.Timeout, l.timeout)
+	l.pauseEnd = r.PauseEnd
+	r.Timeout = cmp.Or(r.Timeout, l.timeout)
 	if r.OK {
 		l.timeoutStreak = 0
 	} else if r.TimedOut {
-		if l.timeoutStreak = min(l.timeoutStreak+1, unresponsiveAfter); l.timeoutStreak == unresponsiveAfter {
+		l.timeoutStreak = min(l.timeoutStreak+1, unresponsiveAfter)
+		if l.timeoutStreak == unresponsiveAfter {
 			l.lastTimeoutStreak = now
 		}
 	}
@@ -61,14 +63,16 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 		if healthy && (l.baseline == 0 || !l.estimator.latencyRisen(l.target())) { // the onset of an overload is not usual
 			l.recordConcurrency(max(p.inFlight(), l.tracked+l.untracked()))
 		}
-		if !l.estimator.recordResponse(now, r.Latency, l.baseline, healthy) && p.sequence() > l.headSequence {
+		passedQueue := l.estimator.recordResponse(now, r.Latency, l.baseline, healthy)
+		if !passedQueue && p.sequence() > l.headSequence {
 			l.untrack(p) // it has bypassed the queue, and says nothing about the requests before it
 			return
 		}
 	} else if l.estimator.recordFailure(now, &r, l.targetFor(max(r.Timeout, l.timeout))) {
 		l.missStreak = max(l.missStreak, unresponsiveAfter)
 	}
-	r.Timeout, l.timeout = l.estimator.effective(now, r.Timeout), l.estimator.effective(now, l.timeout)
+	r.Timeout = l.estimator.effective(now, r.Timeout)
+	l.timeout = l.estimator.effective(now, l.timeout)
 	busy := l.tracked + l.untracked()
 	overtaken := !untracked && p.sequence() < l.headSequence
 	if r.OK && !untracked && !l.estimator.mayHaveBypassed() {
@@ -96,10 +100,10 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 	case !r.OK: // a fast failure says nothing about a queue
 		// However, it shows that the endpoint responds again, so retries may resume.
 		if l.unresponsive && now-l.lastSlowFailure > queuedProbeBackoffAfter {
-			l.lastOnTarget, l.missStreak, l.unresponsive = now, 0, false
+			l.markResponsive(now)
 		}
 	case r.Latency <= target:
-		l.lastOnTarget, l.missStreak, l.unresponsive = now, 0, false
+		l.markResponsive(now)
 		if !untracked && !overtaken && l.queueTooLong(p.inFlight(), busy, r.Latency, target) {
 			l.lastSlow = now
 			l.ensureLimit()
@@ -107,14 +111,23 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 		l.dropOvertaken(p)
 		l.adjustLimit(p.inFlight(), r.Latency, target)
 	case l.rate.negligible():
-		l.missStreak, l.limit = 0, math.Inf(1)
+		l.missStreak = 0
+		l.limit = math.Inf(1)
 	case !overtaken: // an overtaken request has not waited in a queue
-		if l.missStreak = 0; l.estimator.latencyRisen(target) {
+		l.missStreak = 0
+		if l.estimator.latencyRisen(target) {
 			l.lastSlow = now
 			l.ensureLimit()
 		}
 		l.adjustLimit(p.inFlight(), r.Latency, target)
 	}
+}
+
+// markResponsive records that the endpoint responds in time. The caller must hold l.mu.
+func (l *Limiter) markResponsive(now time.Duration) {
+	l.lastOnTarget = now
+	l.missStreak = 0
+	l.unresponsive = false
 }
 
 // Cancel releases a permit without recording a result, for example because the caller has gone.
@@ -134,9 +147,13 @@ func (l *Limiter) Cancel(p Permit) {
 // long. n requests were in flight when its request was sent, and busy are now. With a long caller
 // timeout, the first slow response would arrive only when the queue takes minutes to drain.
 func (l *Limiter) queueTooLong(n, busy int, latency, target time.Duration) bool {
-	waited, allowed := float64(latency-l.baseline), float64(target-l.baseline)
-	return l.estimator.latencyRisen(target) && waited > queueingFraction*allowed &&
-		float64(busy)*waited > float64(n)*allowed && !l.rate.negligible()
+	if !l.estimator.latencyRisen(target) || l.rate.negligible() {
+		return false
+	}
+	waited := float64(latency - l.baseline)
+	allowed := float64(target - l.baseline)
+	showsQueue := waited > queueingFraction*allowed
+	return showsQueue && float64(busy)*waited > float64(n)*allowed
 }
 
 // updateBaseline estimates the endpoint's latency without load. n requests were in flight when this
@@ -148,11 +165,13 @@ func (l *Limiter) updateBaseline(n, busy int, latency time.Duration) {
 	if l.baseline == 0 && l.timeout == coldStartTimeout {
 		l.timeout = l.estimator.assumedTimeout(latency)
 	}
-	alone, previous := busy == 1 && n == 1, l.soloLatency
+	alone := busy == 1 && n == 1
+	previous := l.soloLatency
 	if alone {
 		l.soloLatency = latency
 	}
-	early, ahead := 4*n <= busy, int(l.baselineInFlight)
+	early := 4*n <= busy
+	ahead := int(l.baselineInFlight)
 	if !early {
 		l.baselineInFlight = 0
 	}
@@ -160,7 +179,8 @@ func (l *Limiter) updateBaseline(n, busy int, latency time.Duration) {
 	case latency < l.baseline, l.baseline == 0:
 		l.baseline = latency
 	case early && ahead == 0:
-		l.baseline, l.baselineInFlight = latency, int32(n)
+		l.baseline = latency
+		l.baselineInFlight = int32(n)
 	case early: // discount the delay that each request ahead adds in a queue
 		l.baseline = max(l.baseline, latency*time.Duration(min(ahead, n))/time.Duration(n))
 	case alone && previous > 0 && latency > previous/10*9: // two requests that ran alone were this slow

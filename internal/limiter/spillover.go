@@ -89,7 +89,8 @@ func (l *Limiter) allowedDelay() time.Duration {
 
 // admitsSpillover checks a request against the spillover limit.
 func (l *Limiter) admitsSpillover(now time.Duration, req *Request) bool {
-	limit, inFlight := l.spillover.limit, l.tracked+l.untracked()
+	limit := l.spillover.limit
+	inFlight := l.tracked + l.untracked()
 	if req.Retry {
 		limit *= retryFraction
 	} else if req.Share > 0 { // lower classes back off sooner, and return later
@@ -107,10 +108,14 @@ func (l *Limiter) recordSpillover(now time.Duration, n int, latency time.Duratio
 	s := l.spillover
 	if overtaken { // the cap keeps a rare outlier from hiding a queue
 		s.addVariation(min(max(latency-s.inOrder, 0), 2*l.allowedDelay()), 1)
-	} else if s.inOrder = latency; n > 1 {
-		s.addVariation(0, inOrderWeight)
+	} else {
+		s.inOrder = latency
+		if n > 1 {
+			s.addVariation(0, inOrderWeight)
+		}
 	}
-	delay, allowed := latency-l.baseline, l.allowedDelay()
+	delay := latency - l.baseline
+	allowed := l.allowedDelay()
 	switch {
 	case delay <= allowed:
 		s.slowStreak = 0
@@ -120,7 +125,8 @@ func (l *Limiter) recordSpillover(now time.Duration, n int, latency time.Duratio
 		}
 		s.limit = max(stepLimit(s.limit, n, delay, allowed, step), spilloverMinLimit)
 	case !overtaken:
-		if s.slowStreak += int32(min(delay/allowed, maxSlowWeight)); s.slowStreak >= spilloverSlowStreak {
+		s.slowStreak += int32(min(delay/allowed, maxSlowWeight))
+		if s.slowStreak >= spilloverSlowStreak {
 			l.backOffSpillover(now, latency)
 		}
 	}
@@ -138,6 +144,7 @@ func (l *Limiter) backOffSpillover(now, latency time.Duration) {
 	l.lastSlow = now
 	s.limit = min(s.limit, float64(max(l.tracked, 1)))
 	if now-s.lastCut >= latency/2 {
-		s.lastCut, s.limit = now, max(s.limit/2, spilloverMinLimit)
+		s.lastCut = now
+		s.limit = max(s.limit/2, spilloverMinLimit)
 	}
 }

@@ -92,9 +92,12 @@ func (l *Limiter) RecordProxyTimeout(now, latency time.Duration) {
 		return
 	}
 	if now-t.inferredAt > limitExpiry {
-		t.inferred, t.proxyTimeouts = 0, 0
+		t.inferred = 0
+		t.proxyTimeouts = 0
 	}
-	t.inferred, t.inferredAt, t.proxyTimeouts = max(t.inferred, latency), now, min(t.proxyTimeouts+1, 2)
+	t.inferred = max(t.inferred, latency)
+	t.inferredAt = now
+	t.proxyTimeouts = min(t.proxyTimeouts+1, 2)
 }
 
 // responsesStopped reports whether the gap since the last response is too long to be chance.
@@ -109,22 +112,27 @@ func (t *timeoutEstimator) recordResponse(now, latency, baseline time.Duration, 
 		t.peak, t.peakAt = latency, now
 	}
 	if bypassFactor*latency < t.median.Value() {
-		if t.fastStreak = min(t.fastStreak+1, bypassStreak); t.fastStreak < bypassStreak {
+		t.fastStreak = min(t.fastStreak+1, bypassStreak)
+		if t.fastStreak < bypassStreak {
 			return !t.responsesStopped(now)
 		}
 	} else {
 		t.fastStreak = 0
 	}
-	if t.mean += (latency - t.mean) / meanLatencySamples; healthy {
+	t.mean += (latency - t.mean) / meanLatencySamples
+	if healthy {
 		t.median.Add(latency)
 	}
 	if latency > t.inferred || latency <= 2*baseline && t.proxyTimeouts == 0 {
-		t.inferred, t.proxyTimeouts = 0, 0
+		t.inferred = 0
+		t.proxyTimeouts = 0
 	}
 	if t.lastResponse != 0 && t.abandonedStreak < unresponsiveAfter {
 		t.gap += (min(now-t.lastResponse, idleReset) - t.gap) / gapSamples
 	}
-	t.lastResponse, t.abandonedStreak, t.longestWait = now, 0, 0
+	t.lastResponse = now
+	t.abandonedStreak = 0
+	t.longestWait = 0
 	return true
 }
 
@@ -149,13 +157,24 @@ func (t *timeoutEstimator) latencyRisen(target time.Duration) bool {
 // Any client can send a slow request and then abandon it. The streak therefore counts only if all
 // other responses have stopped too, and only until one arrives at the usual latency.
 func (t *timeoutEstimator) recordFailure(now time.Duration, r *Result, target time.Duration) bool {
-	if median := t.median.Value(); r.Latency < max(median, minInformativeWait) || !r.TimedOut && (median == 0 || r.Latency < slowFailureFactor*median) {
+	median := t.median.Value()
+	if r.Latency < max(median, minInformativeWait) {
+		return false // No response was due yet.
+	}
+	slowFailure := median != 0 && r.Latency >= slowFailureFactor*median
+	if !r.TimedOut && !slowFailure {
 		return false
 	}
-	t.fastStreak, t.abandonedStreak, t.longestWait = 0, min(t.abandonedStreak+1, unresponsiveAfter), max(t.longestWait, r.Latency)
+	t.fastStreak = 0
+	t.abandonedStreak = min(t.abandonedStreak+1, unresponsiveAfter)
+	t.longestWait = max(t.longestWait, r.Latency)
 	if t.abandonedStreak < unresponsiveAfter || !t.responsesStopped(now) || t.longestWait > target {
 		return false
 	}
-	t.inferred, t.inferredAt, t.proxyTimeouts = t.longestWait, now, 2*min(t.proxyTimeouts, 1)
+	t.inferred = t.longestWait
+	t.inferredAt = now
+	if t.proxyTimeouts == 1 {
+		t.proxyTimeouts = 2 // The streak confirms a single proxy timeout; see effective.
+	}
 	return true
 }

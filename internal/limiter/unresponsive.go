@@ -71,12 +71,14 @@ func (l *Limiter) checkUnresponsive(now time.Duration, peersSucceed bool) {
 	if l.missStreak < streak || now-max(l.lastOnTarget, l.pauseEnd) <= grace {
 		return
 	}
-	if l.unresponsive = true; l.missStreak < l.harmlessMisses() {
+	l.unresponsive = true
+	if l.missStreak < l.harmlessMisses() {
 		return
 	}
 	l.ensureLimit()
 	if now-l.lastCut >= half {
-		l.lastSlow, l.lastCut = now, now
+		l.lastSlow = now
+		l.lastCut = now
 		l.setLimit(l.limit / 2)
 	}
 }
@@ -85,7 +87,8 @@ func (l *Limiter) checkUnresponsive(now time.Duration, peersSucceed bool) {
 // unless the endpoint is the only one and nearly idle. The extra requests may be what uses up stale
 // connections.
 func (l *Limiter) harmlessMisses() int {
-	baseline, fleet := l.baseline.Seconds(), float64(l.fleetSize)
+	baseline := l.baseline.Seconds()
+	fleet := float64(l.fleetSize)
 	if !l.onlyEndpoint || baseline == 0 || l.rate.recent*fleet*baseline > maxIdleUtilization {
 		return 0
 	}
@@ -98,6 +101,6 @@ func (l *Limiter) harmlessMisses() int {
 func (l *Limiter) RecordDownstreamFailure(now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.lastOnTarget, l.missStreak, l.unresponsive = now, 0, false
+	l.markResponsive(now)
 	l.adjustLimit(1, l.baseline, l.target())
 }
