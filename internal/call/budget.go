@@ -105,15 +105,31 @@ func (s *State) Pay(now time.Duration, b *budget.Budget, want budget.Retry, rand
 		return false
 	}
 	token, ok := b.Take(now, want, random)
-	if s.Denied = ErrBudgetExhausted; ok {
-		s.Token, s.Denied = token, nil
+	if !ok {
+		s.Denied = ErrBudgetExhausted
+		return b.Pooled()
 	}
-	return ok || b.Pooled()
+	s.Token, s.Denied = token, nil
+	return true
 }
 
 func (l *Loop) payLocally(v *View) bool {
 	b := l.Policy.Budget
-	return b == nil || l.Sent == 0 || l.Pay(clock.Now(), b.Budget, l.Wanted(v, l.Terms.InRetry()), random.Float64())
+	if b == nil {
+		return true
+	}
+	if l.Sent == 0 {
+		return true // This is still the first attempt.
+	}
+	return l.Pay(clock.Now(), b.Budget, l.Wanted(v, l.Terms.InRetry()), random.Float64())
+}
+
+// payAtOnce takes the token for a retry that has already waited, and reports whether there was one.
+func (l *Loop) payAtOnce(ctx context.Context, v *View, held time.Duration) bool {
+	if !l.payLocally(v) {
+		return false
+	}
+	return l.payFromFleet(ctx, v, held)
 }
 
 // payFromFleet asks the fleet for a token if the local bucket had none, and reports whether the retry
@@ -130,10 +146,14 @@ func (l *Loop) payFromFleet(ctx context.Context, v *View, held time.Duration) bo
 			token, ok = b.TakeReserve(clock.Now(), want)
 		}
 		if !ok {
-			l.Deferable = l.Deferable || l.Limits.TokenWait > 0 && !timedOut && b.MayDefer(clock.Now())
+			mayAskAgain := l.Limits.TokenWait > 0 && !timedOut
+			if mayAskAgain && !l.Deferable {
+				l.Deferable = b.MayDefer(clock.Now())
+			}
 			return false
 		}
-		l.Token, l.Denied, held = token, nil, held+clock.Now()-began
+		l.Token, l.Denied = token, nil
+		held += clock.Now() - began
 	}
 	if l.Token.Source() == budget.Borrowed {
 		l.notify(ctx, coord.DecisionTokenGranted, v.Endpoint, held)
@@ -167,7 +187,8 @@ func (l *Loop) reportWithheld(ctx context.Context, why error, v *View, held time
 	switch b := l.Policy.Budget; {
 	case b == nil || why == nil:
 	case why == ErrBudgetExhausted:
-		if b.Shared.Denied(v.Endpoint); b.Pooled() {
+		b.Shared.Denied(v.Endpoint)
+		if b.Pooled() {
 			b.Deny(l.Wanted(v, l.Terms.InRetry()))
 			l.notify(ctx, coord.DecisionTokenDenied, v.Endpoint, held)
 		}
@@ -191,6 +212,8 @@ func (l *Loop) notify(ctx context.Context, kind coord.DecisionKind, endpoint str
 	} else if d = b.Coordinator.Explain(endpoint); d.Endpoint == "" && kind == coord.DecisionRetriesOff {
 		return // the decision was local
 	}
-	d.Kind, d.Service, d.Wait = kind, l.Policy.Service, wait
+	d.Kind = kind
+	d.Service = l.Policy.Service
+	d.Wait = wait
 	h(ctx, d)
 }

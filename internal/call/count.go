@@ -48,7 +48,8 @@ func (c *Count) Earns() bool {
 
 // Succeeded records a successful attempt, which may earn tokens. b may be nil.
 func (c *Count) Succeeded(b *budget.Budget) {
-	if c.Sent++; b != nil {
+	c.Sent++
+	if b != nil {
 		b.Success(c.afterTimeout && !c.afterStall)
 	}
 }

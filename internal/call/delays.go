@@ -55,7 +55,9 @@ func retryDelay(l *Limits, s *State, v *View) (time.Duration, error) {
 		d.Latency = 2 * d.Reserve
 	}
 	// The shared breaker may have closed by the end of a delay that the program or the server has set.
-	if v.Mode == coord.RetryNone && !(v.Down && (d.RetryAfter > 0 || l.Backoff.Base > 0 && !l.Queue)) {
+	explicitDelay := d.RetryAfter > 0 || l.Backoff.Base > 0 && !l.Queue
+	mayOutlastOutage := v.Down && explicitDelay
+	if v.Mode == coord.RetryNone && !mayOutlastOutage {
 		return 0, cmp.Or(v.Off, ErrRetriesOff)
 	}
 	u := v.Random[0]
@@ -82,12 +84,13 @@ func fitsCloseGrace(l *Limits, s *State, delay time.Duration) bool {
 
 // scheduleEnd returns when the call's own attempts and delays would have ended.
 func (s *State) scheduleEnd(l *Limits) time.Duration {
+	hangs := s.Reason == waitqueue.Unavailable && (s.At.Unresponsive || s.Rejection.Partial)
 	switch {
 	case s.paced && s.Released != 0: // the service is back, and the call keeps its place until its turn
 		return s.queuedUntil
 	case s.Last.TimedOut: // that attempt has had its time
 		return s.began + l.Wait + max(l.HangWait-l.Timeout, 0)
-	case l.Timeout > 0 && s.Reason == waitqueue.Unavailable && (s.At.Unresponsive || s.Rejection.Partial):
+	case l.Timeout > 0 && hangs:
 		return s.began + l.Wait + l.HangWait
 	}
 	return s.began + l.Wait
@@ -165,8 +168,15 @@ func freeBackoff(l *Limits, base, longest time.Duration) backoff.Backoff {
 
 // finalPause returns what is left of a Retry-After, for a call whose retry is withheld.
 func finalPause(l *Limits, s *State, v *View, withheld error) time.Duration {
+	if withheld == nil || !l.Pauses {
+		return 0
+	}
+	if v.Moves {
+		return 0 // The next call can go to another endpoint.
+	}
 	pause, _ := s.pause(l)
-	if pause -= v.Now - s.failedAt; withheld == nil || !l.Pauses || v.Moves || pause >= v.remaining() || errors.Is(withheld, context.DeadlineExceeded) {
+	pause -= v.Now - s.failedAt
+	if pause >= v.remaining() || errors.Is(withheld, context.DeadlineExceeded) {
 		return 0
 	}
 	return max(pause+v.upTo(min(pause/4, (min(v.remaining(), Forever)-pause)/2)), 0)

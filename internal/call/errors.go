@@ -49,11 +49,18 @@ func (l *Loop) Unsent(rejection error) error {
 // they cannot help, and not for a reason that concerns only this call. before is how many attempts
 // the earlier hops had made.
 func (s *State) RetriesUseless(stop error, before int) bool {
-	// After a timeout, another replica of this service would wait just as long.
-	timedOut := s.Last.TimedOut && !s.Last.AtProxy || s.Last.Late
-	if s.At.TimedOutWhileSlow(&s.Last) || s.Since != 0 && s.Last.TimedOut ||
-		timedOut && (int(s.Sent)+before > 1 || s.At.Unresponsive && stop != nil) && (stop == nil || errors.Is(stop, context.DeadlineExceeded)) {
+	if s.At.TimedOutWhileSlow(&s.Last) {
 		return true
+	}
+	if s.Since != 0 && s.Last.TimedOut {
+		return true // Not even a wait in the queue has helped.
+	}
+	timedOut := s.Last.TimedOut && !s.Last.AtProxy || s.Last.Late
+	keepsFailing := int(s.Sent)+before > 1 || s.At.Unresponsive && stop != nil
+	if timedOut && keepsFailing {
+		if stop == nil || errors.Is(stop, context.DeadlineExceeded) {
+			return true // Another replica of this service would wait just as long.
+		}
 	}
 	switch stop {
 	case nil:
@@ -81,5 +88,8 @@ func contextError(ctx context.Context) error {
 
 // LacksMaxWait reports whether the queue would have held a failed call, had the program set MaxWait.
 func (l *Loop) LacksMaxWait() bool {
-	return l.Limits.Queue && !l.Limits.Full && l.Reason != 0 && l.Latest().Repeat && !l.usedAllSends(&l.Limits)
+	if !l.Limits.Queue || l.Limits.Full {
+		return false // Its wait was not limited by its schedule.
+	}
+	return l.Reason != 0 && l.Latest().Repeat && !l.usedAllSends(&l.Limits)
 }

@@ -63,7 +63,8 @@ func Hedged[T any](ctx context.Context, h Hedge, c *Count, run func(context.Cont
 	if hedge {
 		winner, other = other, winner
 	}
-	if winner.ok = false; other.ok {
+	winner.ok = false
+	if other.ok {
 		returned = winner.v
 	}
 	return winner.v, hedge, r

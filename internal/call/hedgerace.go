@@ -36,13 +36,21 @@ type race struct {
 	decided   int                     // number of the attempt that decided the call, or 0
 
 	// Only the hedge writes the fields below. Read them after it has ended.
-	sent           bool
-	result         attempts.Result
-	cancelledFirst bool // the hedge has cancelled the first attempt
-	later          bool // the hedge ended after the first attempt
-	panicked       error
-	exited         bool // the hedge has ended its goroutine
+	sent     bool
+	result   attempts.Result
+	finish   hedgeFinish
+	panicked error
+	exited   bool // the hedge has ended its goroutine
 }
+
+// hedgeFinish is how a hedge has ended in relation to the first attempt.
+type hedgeFinish uint8
+
+const (
+	leftFirstRunning hedgeFinish = iota // it ended earlier without deciding the call, or never began
+	cancelledFirst                      // it ended earlier, and decided the call
+	outlastedFirst                      // it ended later
+)
 
 // runner runs an attempt.
 type runner = func(context.Context, *Count) attempts.Result
@@ -61,7 +69,8 @@ func (h *Hedge) race(ctx context.Context, c *Count, run runner) (hedge bool, res
 		runtime.Goexit()
 	}
 	// A cancelled attempt would have taken even longer.
-	if tail != nil && (res.Err == nil || r.cancelledFirst && r.result.Err == nil) {
+	overtaken := r.finish == cancelledFirst && r.result.Err == nil
+	if tail != nil && (res.Err == nil || overtaken) {
 		tail.Add(r.took)
 	}
 	if r.sent && res.Ran() {
@@ -132,7 +141,10 @@ func (r *race) hedge(ctx context.Context, cancelFirst context.CancelCauseFunc, t
 // pay takes a token for the hedge. It returns false if the hedge must not be sent or cannot
 // be paid for.
 func (r *race) pay(ctx context.Context, to Route) (budget.Token, bool) {
-	if to.Mode != coord.RetryAll || to.Pushback > 0 || ctx.Err() != nil || !HasTime(ctx, to.Latency) {
+	if to.Mode != coord.RetryAll || to.Pushback > 0 {
+		return budget.Token{}, false // The endpoint must get no extra load.
+	}
+	if ctx.Err() != nil || !HasTime(ctx, to.Latency) {
 		return budget.Token{}, false
 	}
 	b := r.budget
@@ -157,10 +169,14 @@ func (r *race) hedgeEnded(res attempts.Result, cancelFirst context.CancelCauseFu
 	decides := r.sent && !res.Repeat
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.later = r.firstDone
+	if r.firstDone {
+		r.finish = outlastedFirst
+	}
 	if decides && r.decided == 0 {
 		r.decided = 2
-		r.cancelledFirst = !r.firstDone
+		if !r.firstDone {
+			r.finish = cancelledFirst
+		}
 		cancelFirst(ErrSuperseded)
 	}
 }
@@ -191,7 +207,7 @@ func (r *race) hedgeWins(res *attempts.Result) bool {
 	case r.decided != 0:
 		return r.decided == 2
 	}
-	return r.later
+	return r.finish == outlastedFirst
 }
 
 // panicError carries a panic of the hedge and its stack to the caller's goroutine.

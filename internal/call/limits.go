@@ -133,8 +133,11 @@ func Resolve(s *Settings, t *attempts.Terms, b *budget.Budget) Limits {
 	if t.FailFast {
 		return l
 	}
-	l.KeepTrying, l.Await, l.Wait = s.KeepTrying, min(s.Await, Forever), l.schedule()
-	if l.Pauses = !t.Sheddable() && s.Await >= 0; !l.Pauses || s.MaxWait < 0 {
+	l.KeepTrying = s.KeepTrying
+	l.Await = min(s.Await, Forever)
+	l.Wait = l.schedule()
+	l.Pauses = !t.Sheddable() && s.Await >= 0
+	if !l.Pauses || s.MaxWait < 0 {
 		return l
 	}
 	maxWait := min(cmp.Or(s.MaxWait, DefaultMaxWait), Forever)
@@ -142,7 +145,8 @@ func Resolve(s *Settings, t *attempts.Terms, b *budget.Budget) Limits {
 	if l.Timeout <= 0 {
 		l.Untimed = maxWait
 	}
-	if basis <= BySchedule && s.Backoff.Base == 0 && s.MaxCalls == 0 && maxWait >= waitqueue.DefaultMaxOutage {
+	ownWaitLimits := s.Backoff.Base != 0 || s.MaxCalls != 0 || maxWait < waitqueue.DefaultMaxOutage
+	if basis <= BySchedule && !ownWaitLimits {
 		l.TokenWait = min(tokenWait, cmp.Or(s.Backoff.Max, tokenWait))
 	}
 	if l.Queue && basis != ByMaxWait {

@@ -74,7 +74,9 @@ type Loop struct {
 
 // Start resolves the limits of the call. t must be the Terms of its context.
 func (l *Loop) Start(p *Policy, t *attempts.Terms) {
-	l.Policy, l.Terms, l.Limits = p, t, Resolve(&p.Settings, t, p.Budget.Core())
+	l.Policy = p
+	l.Terms = t
+	l.Limits = Resolve(&p.Settings, t, p.Budget.Core())
 }
 
 // Failed records an attempt that has failed or was rejected at an endpoint in the condition c.
@@ -107,11 +109,10 @@ func (l *Loop) Next(ctx context.Context, look func() View, onJoin func()) Action
 			l.fail(ctx, &step, &v, held)
 			return Fail
 		case Retry:
-			due = l.payLocally(&v) && l.backOff(ctx, &step, &v) && l.payFromFleet(ctx, &v, 0)
+			due = l.awaitRetry(ctx, &step, &v)
 		case Queue:
 			l.reportWithheld(ctx, step.Stop, &v, held)
-			v.Mode = coord.RetryAll // the queue has paced the attempt
-			due = l.wait(ctx, &step, onJoin) && (!l.Limits.Pays || l.Last.Unreached || l.payLocally(&v) && l.payFromFleet(ctx, &v, 0))
+			due = l.awaitRelease(ctx, &step, &v, onJoin)
 		case Hold:
 			held += step.Delay
 			due = l.wait(ctx, &step, nil) && l.resume(ctx, look, v.Down, held)
@@ -130,7 +131,9 @@ func (l *Loop) Next(ctx context.Context, look func() View, onJoin func()) Action
 // view completes the View of the driver.
 func (l *Loop) view(ctx context.Context, look func() View) View {
 	v := look()
-	v.Now, v.Left, v.Random = clock.Now(), Forever, [2]float64{random.Float64(), random.Float64()}
+	v.Now = clock.Now()
+	v.Left = Forever
+	v.Random = [2]float64{random.Float64(), random.Float64()}
 	if deadline, ok := ctx.Deadline(); ok {
 		v.Left, v.ClientDeadline = min(time.Until(deadline), Forever-1), l.Terms.IsClientDeadline(deadline)
 	}
@@ -142,12 +145,33 @@ func (l *Loop) view(ctx context.Context, look func() View) View {
 	return v
 }
 
-// backOff waits for the delay of a retry.
-func (l *Loop) backOff(ctx context.Context, step *Step, v *View) bool {
+// awaitRetry pays for a retry and waits for its delay. It reports whether the retry is due.
+func (l *Loop) awaitRetry(ctx context.Context, step *Step, v *View) bool {
+	if !l.payLocally(v) {
+		return false
+	}
 	if v.Pushback > l.Last.Pause {
 		l.notify(ctx, coord.DecisionSharedPause, v.Endpoint, step.Delay)
 	}
-	return l.wait(ctx, step, nil)
+	if !l.wait(ctx, step, nil) {
+		return false
+	}
+	return l.payFromFleet(ctx, v, 0)
+}
+
+// awaitRelease waits in the queue, and reports whether the next attempt is due.
+func (l *Loop) awaitRelease(ctx context.Context, step *Step, v *View, onJoin func()) bool {
+	if !l.wait(ctx, step, onJoin) {
+		return false
+	}
+	if !l.Limits.Pays {
+		return true
+	}
+	if l.Last.Unreached {
+		return true // The last attempt put no load on the server.
+	}
+	v.Mode = coord.RetryAll // The queue has paced the attempt.
+	return l.payAtOnce(ctx, v, 0)
 }
 
 // resume reports whether the cluster now allows the attempt of a call that has been held for so long.
@@ -159,7 +183,13 @@ func (l *Loop) resume(ctx context.Context, look func() View, wasDown bool, held 
 	if wasDown {
 		l.notify(ctx, coord.DecisionOutageWait, "", held)
 	}
-	return l.Sent == 0 || v.Mode != coord.RetryNone && l.payLocally(&v) && l.payFromFleet(ctx, &v, held)
+	if l.Sent == 0 {
+		return true // This is still the first attempt.
+	}
+	if v.Mode == coord.RetryNone {
+		return false
+	}
+	return l.payAtOnce(ctx, &v, held)
 }
 
 // keepTrying waits for the delay of a Step, and then until the cluster and the limit per second

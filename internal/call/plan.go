@@ -104,8 +104,10 @@ func planWait(l *Limits, s *State, v *View) Step {
 	// 6. In a known outage or overload, a call with the full wait joins the queue. A retry after the
 	// usual backoff would fail too.
 	request, mayQueue := queueRequest(l, s, v)
-	mayQueue = mayQueue && (!s.configured || l.Full || request.Exempt) // without MaxWait, a configured breaker rejects at once
-	if mayQueue && (s.awaited || l.Full && retryWouldFail(l, s, v)) {
+	if s.configured && !l.Full && !request.Exempt {
+		mayQueue = false // Without MaxWait, a configured breaker rejects at once.
+	}
+	if mayQueue && queuesFirst(l, s, v) {
 		return Step{Rule: 6, Do: Queue, Request: request}
 	}
 
@@ -113,11 +115,11 @@ func planWait(l *Limits, s *State, v *View) Step {
 	// five, in a default group), the endpoint accepts retries, the deadline leaves time, and the
 	// budget has a token. A call that the queue has given up on gets no retry.
 	attemptsLeft := s.counted()+s.unsent < l.Attempts && s.rounds == 0
-	futile := s.GaveUp || s.Queued != 0 && s.Saturated || s.Queued == waitqueue.Declined && s.Blameless
 	var withheld error
-	if v.Next == Again && attemptsLeft && !futile && !s.Last.Rejected {
+	if v.Next == Again && attemptsLeft && !retryIsFutile(s) {
 		var delay time.Duration
-		if delay, withheld = retryDelay(l, s, v); withheld == nil {
+		delay, withheld = retryDelay(l, s, v)
+		if withheld == nil {
 			return Step{Rule: 7, Do: Retry, Delay: delay, OutlastsClose: fitsCloseGrace(l, s, delay)}
 		}
 	}
@@ -152,12 +154,41 @@ func planWait(l *Limits, s *State, v *View) Step {
 	return Step{Rule: 10, Do: Fail, Stop: withheld, Delay: finalPause(l, s, v, withheld)}
 }
 
-// retryWouldFail reports whether the service is known to be down, busy or pausing.
-func retryWouldFail(l *Limits, s *State, v *View) bool {
+// queuesFirst reports whether the call joins the queue instead of making its usual retries. With the
+// full wait it does so if the service is known to be down, busy or pausing.
+func queuesFirst(l *Limits, s *State, v *View) bool {
+	if s.awaited {
+		return true
+	}
+	if !l.Full {
+		return false
+	}
+	if s.Reason == waitqueue.Dependency || s.Saturated {
+		return true
+	}
+	nowhereToGo := !v.AnyHealthy || s.reached >= v.Endpoints
+	if s.Outage && nowhereToGo {
+		return true
+	}
+	if v.Endpoints != 1 {
+		return false // Another endpoint may serve the retry.
+	}
 	pause, _ := s.pause(l)
-	return s.Reason == waitqueue.Dependency || s.Saturated ||
-		s.Outage && (!v.AnyHealthy || s.reached >= v.Endpoints) ||
-		v.Endpoints == 1 && (pause > 0 || s.At.Unresponsive || s.Reason == waitqueue.Limited)
+	return pause > 0 || s.At.Unresponsive || s.Reason == waitqueue.Limited
+}
+
+// retryIsFutile reports whether the call gets no retry, even if it has attempts left.
+func retryIsFutile(s *State) bool {
+	if s.Last.Rejected {
+		return true // A call within the attempt was rejected.
+	}
+	if s.GaveUp {
+		return true // It has had its wait.
+	}
+	if s.Queued != 0 && s.Saturated {
+		return true // A retry would bypass the queue of a saturated server.
+	}
+	return s.Queued == waitqueue.Declined && s.Blameless // The queue does not wait for this outage.
 }
 
 // temporary reports whether a much later attempt may succeed.

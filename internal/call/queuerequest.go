@@ -49,8 +49,14 @@ const (
 
 // queueRequest returns the call's request to the wait queue, or false if it may not wait there.
 func queueRequest(l *Limits, s *State, v *View) (r waitqueue.Request, ok bool) {
-	if s.Reason == 0 || s.Queued != 0 || s.reached > 0 && (s.reached-s.excused >= resendLimit(s) || s.At.RetriesOff) {
+	if s.Reason == 0 {
 		return r, false
+	}
+	if s.Queued != 0 {
+		return r, false // It has already asked for this attempt.
+	}
+	if s.reached > 0 && (s.reached-s.excused >= resendLimit(s) || s.At.RetriesOff) {
+		return r, false // It may not be sent again.
 	}
 	now, since := v.Now, cmp.Or(s.Since, v.Now)
 	r = waitqueue.Request{Reason: s.Reason, Class: l.Class, Unrepeatable: l.Unrepeatable, Late: s.late, Resent: s.Sent > 0, Gated: s.gated || v.Down, Swap: s.Swap}
@@ -58,12 +64,18 @@ func queueRequest(l *Limits, s *State, v *View) (r waitqueue.Request, ok bool) {
 	r.Probing = s.rejected() && s.At.Busy
 	switch {
 	case l.WaitForReady && s.Rejection.Kind == attempts.Open && s.Sent == 0:
-		r.Until, r.Exempt, r.Unbounded = now+Forever, true, true
+		r.Until = now + Forever
+		r.Exempt = true
+		r.Unbounded = true
 		return r, true
 	case s.awaited:
-		r.Until, r.Exempt, r.Unbounded = since+l.Await, true, l.Unbounded
+		r.Until = since + l.Await
+		r.Exempt = true
+		r.Unbounded = l.Unbounded
 	case s.untimed > 0 && v.Left == Forever:
-		r.Until, r.Exempt, r.NewestFirst = since+s.untimed, true, true
+		r.Until = since + s.untimed
+		r.Exempt = true
+		r.NewestFirst = true
 	case l.Full && s.Reason == waitqueue.Limited:
 		r.Until = since + slotWait(l, v)
 	case l.Queue && s.awaitsSlot():
@@ -76,20 +88,10 @@ func queueRequest(l *Limits, s *State, v *View) (r waitqueue.Request, ok bool) {
 		return r, false
 	}
 	if v.Left != Forever {
-		last := now + v.Left - latencyMargin*s.At.Latency - deadlineMargin
-		if s.awaitsSlot() { // The median includes the time in the server's queue, which this call spends here.
-			last = now + v.Left - s.At.Baseline - deadlineMargin
-		}
-		if last <= now && !s.rejected() { // the last attempt has failed fast, so there is time for a riskier one
-			last += s.At.Latency
-		}
-		if !s.awaited && v.ClientDeadline {
-			// The client that set the deadline has a target latency of half its timeout. Respond
-			// before that, or its concurrency limit would take this process for the slow one. The
-			// call therefore waits for at most two fifths of its time.
-			last = min(last, since+(now+v.Left-since)/5*2)
-		}
-		r.Until, r.LastChance, r.Deadline = min(r.Until, last), last <= r.Until, now+v.Left
+		last := lastRelease(s, v, since)
+		r.LastChance = last <= r.Until
+		r.Until = min(r.Until, last)
+		r.Deadline = now + v.Left
 	}
 	if !s.rejected() {
 		pause, ok := s.pause(l)
@@ -102,8 +104,30 @@ func queueRequest(l *Limits, s *State, v *View) (r waitqueue.Request, ok bool) {
 		}
 	}
 	r.ProbeAt = max(now+v.upperHalf(probeDelay(l, s, r.Until-now)), s.At.StalledUntil)
-	r.MayHurry = l.Backoff.Base <= 0 && l.Sends == unlimited && !s.awaited && !s.gated && s.At.StalledUntil <= now
+	ownPace := l.Backoff.Base > 0 || l.Sends != unlimited || s.awaited
+	heldBack := s.gated || s.At.StalledUntil > now
+	r.MayHurry = !ownPace && !heldBack
 	return r, true
+}
+
+// lastRelease returns when a call with a deadline must leave the queue, so that an attempt can still
+// succeed. since is when its wait began.
+func lastRelease(s *State, v *View, since time.Duration) time.Duration {
+	deadline := v.Now + v.Left
+	last := deadline - latencyMargin*s.At.Latency - deadlineMargin
+	if s.awaitsSlot() { // The median includes the time in the server's queue, which this call spends here.
+		last = deadline - s.At.Baseline - deadlineMargin
+	}
+	if last <= v.Now && !s.rejected() { // the last attempt has failed fast, so there is time for a riskier one
+		last += s.At.Latency
+	}
+	if !s.awaited && v.ClientDeadline {
+		// The client that set the deadline has a target latency of half its timeout. Respond
+		// before that, or its concurrency limit would take this process for the slow one. The
+		// call therefore waits for at most two fifths of its time.
+		last = min(last, since+(deadline-since)/5*2)
+	}
+	return last
 }
 
 // slotWait returns how long a call may wait for a busy endpoint. Only a deadline shows that its caller

@@ -13,42 +13,62 @@ import (
 // State is what has happened to a call. It only advances. The zero State is that of a new call.
 type State struct {
 	Count
-	Last      attempts.Result // of the last attempt that has run
-	Earlier   error           // the latest error before it that was no timeout, cancellation or rejection
-	Rejection attempts.Result // the first rejection since then, or since the last wait
+	callState
+	attemptState
+	waitCause
+	stepState
+}
 
-	// Reason is why the call could wait now, or 0. The fields below it describe its cause.
-	Reason              waitqueue.Reason
-	At                  Condition
-	waitqueue.Diagnosis               // the queue's, of the last attempt that has run
-	awaited             bool          // Limits.Await applies
-	late                bool          // responses are late or missing
-	paced               bool          // see attempts.Refusal.Paced
-	gated               bool          // the shared breaker has rejected the call
-	configured          bool          // a breaker that the program has configured is open
-	untimed             time.Duration // how long it may wait by Limits.Untimed
+// callState accumulates over the whole call.
+type callState struct {
+	Earlier error         // the latest error before Last that was no timeout, cancellation or rejection
+	Since   time.Duration // when it first joined the queue; 0 if it has not
 
-	// The shell sets these if it could not carry out a Step. The next attempt clears them.
+	began       time.Duration // when its first attempt was rejected or failed
+	queuedUntil time.Duration // when its last wait in the queue would have ended
+	graceUsed   time.Duration // the backoffs that have ended after the client was closed
+
+	reached  int // failed attempts that reached a server
+	excused  int // those of them that an outage explains
+	failures int // failed attempts with a reason to wait, which lengthen a probe's backoff
+	unsent   int // backoffs after a rejection
+	rounds   int // attempts by KeepTrying
+}
+
+// attemptState lasts from the end of one attempt that has run to the end of the next.
+type attemptState struct {
+	Last                attempts.Result   // of the last attempt that has run
+	failedAt            time.Duration     // when Last ended
+	untimed             time.Duration     // how long the call may wait by Limits.Untimed
+	waitqueue.Diagnosis                   // the queue's, of Last
+	Released            waitqueue.Outcome // not 0 if the queue has released the call for its current attempt
+}
+
+// waitCause is why the call could wait now. It lasts until the next failure or rejection. Several
+// of its Booleans can hold at once.
+type waitCause struct {
+	At     Condition
+	Reason waitqueue.Reason // 0 if waiting would not help
+
+	awaited    bool // Limits.Await applies
+	late       bool // responses are late or missing
+	paced      bool // see attempts.Refusal.Paced
+	gated      bool // the last rejection was the shared breaker's, even if an attempt has run since
+	configured bool // a breaker that the program has configured is open
+}
+
+// stepState is what has kept the call from its next attempt. It lasts until a Step other than Move
+// has been carried out.
+type stepState struct {
+	Rejection attempts.Result // the first rejection since Last, or since the last wait
+
+	// The shell sets these if it could not carry out a Step.
 	Denied    error             // why the budget has not paid
 	Deferable bool              // the fleet may yet have a token for it
 	Queued    waitqueue.Outcome // how its request to the queue has ended
 	GaveUp    bool              // it has been in the queue until then
 
-	Released waitqueue.Outcome // not 0 if the queue has released the call for its current attempt
-	Swap     bool              // it is a new call that yields its place; see waitqueue.Request
-	Since    time.Duration     // when it first joined the queue; 0 if it has not
-
-	queuedUntil time.Duration // when its last wait in the queue would have ended
-
-	began    time.Duration // when its first attempt was rejected or failed
-	failedAt time.Duration // when Last ended
-	reached  int           // failed attempts that reached a server
-	excused  int           // those of them that an outage explains
-	failures int           // failed attempts with a reason to wait, which lengthen a probe's backoff
-	unsent   int           // backoffs after a rejection
-	rounds   int           // attempts by KeepTrying
-
-	graceUsed time.Duration // the backoffs that have ended after the client was closed
+	Swap bool // it is a new call that yields its place; see waitqueue.Request
 }
 
 // Record adds the result of an attempt at an endpoint in the condition c.
@@ -72,17 +92,29 @@ func (s *State) Record(now time.Duration, l *Limits, r *attempts.Result, c Condi
 	if !r.Unreached {
 		s.reached++
 	}
-	// An unknown error of a probe, which has opened the breaker again, does not end the outage.
-	reopened := s.Released != 0 && s.Reason == waitqueue.Unavailable && !r.Neutral && !c.Accepts && r.Kind != attempts.Hopeless
-	s.Sent, s.Token, s.Last, s.Rejection, s.failedAt = s.Sent+1, budget.Token{}, *r, attempts.Result{}, now
-	s.Released, s.Diagnosis, s.untimed, s.configured = 0, waitqueue.Diagnosis{}, 0, false
-	s.Reason, s.At, s.awaited = reasonToWait(l, r, &c), c, l.Await > 0 && r.Unreached
-	if s.awaited || s.Reason == 0 && reopened {
-		s.Reason = waitqueue.Unavailable
+	reason := reasonToWait(l, r, &c)
+	if reason == 0 && s.reopenedBreaker(r, &c) { // An unknown error of a probe does not end the outage.
+		reason = waitqueue.Unavailable
 	}
-	s.paced = false
+	awaited := l.Await > 0 && r.Unreached
+	if awaited {
+		reason = waitqueue.Unavailable
+	}
+
+	s.Sent++
+	s.Token = budget.Token{}
 	s.afterStall = c.Unresponsive
-	s.late = s.Reason == waitqueue.Limited
+	s.attemptState = attemptState{Last: *r, failedAt: now}
+	s.waitCause = waitCause{Reason: reason, At: c, awaited: awaited, late: reason == waitqueue.Limited, gated: s.gated}
+	s.Rejection = attempts.Result{}
+}
+
+// reopenedBreaker reports whether the current attempt was a probe whose result r has opened the
+// breaker again.
+func (s *State) reopenedBreaker(r *attempts.Result, c *Condition) bool {
+	wasProbe := s.Released != 0 && s.Reason == waitqueue.Unavailable
+	mayBeOutage := !r.Neutral && r.Kind != attempts.Hopeless
+	return wasProbe && mayBeOutage && !c.Accepts
 }
 
 // Rejected updates the reason to wait after an endpoint has rejected an attempt, or would do so. If
@@ -90,17 +122,35 @@ func (s *State) Record(now time.Duration, l *Limits, r *attempts.Result, c Condi
 // first to accept the call.
 func (s *State) Rejected(l *Limits, r *attempts.Result, c Condition) {
 	reason := reasonToWait(l, r, &c)
-	if reason != 0 && (r.ForLatency || r.Kind == attempts.Open && c.Unresponsive) && s.Sent == 0 {
+	wouldHang := r.ForLatency || r.Kind == attempts.Open && c.Unresponsive
+	if reason != 0 && wouldHang && s.Sent == 0 {
 		s.untimed = max(s.untimed, min(l.Untimed, c.ExpectedHang))
 	}
 	if s.Rejection.Err != nil && s.Reason != 0 && reason != waitqueue.Limited {
 		return
 	}
-	// A rejection does not say why the breaker opened, so the last attempt at the endpoint decides.
-	// This process may have made none, or a probe may just be closing the breaker.
-	s.Reason, s.At, s.late, s.gated, s.configured = reason, c, r.AtLimit, r.Kind == attempts.SharedOpen, r.Configured
+	s.awaited = l.Await > 0 && reason == waitqueue.Unavailable && s.seemsUnreachable(r, &c)
+	s.Reason = reason
+	s.At = c
+	s.late = r.AtLimit
 	s.paced = r.Paced
-	s.awaited = l.Await > 0 && reason == waitqueue.Unavailable && !r.Partial && (c.Unreached || s.gated && c.Clean || s.awaited && c.Accepts)
+	s.gated = r.Kind == attempts.SharedOpen
+	s.configured = r.Configured
+}
+
+// seemsUnreachable reports whether the rejection r stands for a server that cannot be reached. A
+// rejection does not say why the breaker opened, so the last attempt at the endpoint decides.
+func (s *State) seemsUnreachable(r *attempts.Result, c *Condition) bool {
+	if r.Partial {
+		return false // The endpoint still gets calls.
+	}
+	if r.Kind == attempts.SharedOpen && c.Clean {
+		return true // This process has made no attempt in the outage.
+	}
+	if s.awaited && c.Accepts {
+		return true // A probe is just closing the breaker.
+	}
+	return c.Unreached
 }
 
 // reasonToWait returns what a call could wait for after a result, or 0 if waiting would not help.
@@ -118,7 +168,8 @@ func reasonToWait(l *Limits, r *attempts.Result, c *Condition) waitqueue.Reason 
 	case attempts.Spike:
 		return waitqueue.Spike
 	case attempts.Limited:
-		if r.Stalled || r.AtLimit && c.Unresponsive && !c.Responding {
+		hangs := c.Unresponsive && !c.Responding
+		if r.Stalled || r.AtLimit && hangs {
 			return waitqueue.Unavailable
 		}
 		return waitqueue.Limited
@@ -155,7 +206,9 @@ func (s *State) Failure(l *Limits, anyHealthy bool) waitqueue.Failure {
 
 // Diagnosed records what the queue has concluded from that Failure.
 func (s *State) Diagnosed(d waitqueue.Diagnosis) {
-	if s.Diagnosis, s.failures = d, s.failures+1; d.Blameless && !s.Last.Unreached {
+	s.Diagnosis = d
+	s.failures++
+	if d.Blameless && !s.Last.Unreached {
 		s.excused++
 	}
 }
@@ -167,17 +220,23 @@ func (s *State) Begin(step *Step) {
 		s.takesOver = s.takesOver || step.TakesOver
 		return
 	case Queue:
-		s.takesOver, s.Released, s.untimed = s.Last.Unreached, s.Queued, 0
+		s.takesOver = s.Last.Unreached
+		s.Released = s.Queued
+		s.untimed = 0
 		s.queuedUntil = step.Request.Until
 	case KeepTrying: // the budget and the breaker treat it as a first attempt, so that it can be a probe
-		s.rounds, s.uncounted, s.afterTimeout = s.rounds+1, s.Sent, false
+		s.rounds++
+		s.uncounted = s.Sent
+		s.afterTimeout = false
 	default:
 		if s.rejected() && !s.takesOver {
 			s.unsent++
 		}
-		s.uncounted, s.takesOver, s.afterTimeout = s.Sent-int32(s.counted()), false, s.Last.TimedOut || s.Last.Late
+		s.uncounted = s.Sent - int32(s.counted())
+		s.takesOver = false
+		s.afterTimeout = s.Last.TimedOut || s.Last.Late
 	}
-	s.Rejection, s.Denied, s.Deferable, s.Queued, s.GaveUp, s.Swap = attempts.Result{}, nil, false, 0, false, false
+	s.stepState = stepState{}
 }
 
 // Hedged takes over the Count after a hedged first attempt. An attempt that it includes has lost
@@ -214,7 +273,10 @@ func (s *State) Latest() *attempts.Result {
 // usedAllSends reports whether the call has used up a MaxAttempts that the program has set. A call
 // with a single attempt runs again only if a transport vouches that nothing has reached a server.
 func (s *State) usedAllSends(l *Limits) bool {
-	return s.reached >= l.Sends || l.Sends == 1 && s.Sent > 0 && !s.Last.Mark.Unreached
+	if s.reached >= l.Sends {
+		return true
+	}
+	return l.Sends == 1 && s.Sent > 0 && !s.Last.Mark.Unreached
 }
 
 // pause returns the delay that the server has requested, or false if that exceeds MaxRetryAfter.

@@ -27,7 +27,8 @@ func (l *Loop) wait(ctx context.Context, step *Step, onJoin func()) (ok bool) {
 	if r := &step.Request; step.Do == Queue {
 		l.Queued = l.Policy.Queue().Wait(ctx, l.Terms.End(), l.place(), *r, l.rejected() && !r.Swap, func() {
 			if l.Since == 0 {
-				if l.Since = clock.Now(); onJoin != nil {
+				l.Since = clock.Now()
+				if onJoin != nil {
 					onJoin()
 				}
 			}
