@@ -45,7 +45,9 @@ func (t *attemptInfo) current() attemptInfo {
 // forRetry returns the attemptInfo for attempt n, above 1, of a call that is made within t.
 func (t *attemptInfo) forRetry(n int, now time.Duration) attemptInfo {
 	next := t.current()
-	next.number, next.previous, next.began = int32(n), int8(min(int(next.previous)+n-1, MaxPrevious)), now
+	next.number = int32(n)
+	next.previous = int8(min(int(next.previous)+n-1, MaxPrevious))
+	next.began = now
 	return next
 }
 
@@ -74,7 +76,9 @@ func Serve(ctx context.Context, n int, untrusted bool) context.Context {
 	s := new(serving)
 	t := s.derive(ctx)
 	s.request = cmp.Or(t.Request(), &s.own)
-	t.serving, t.bounded, t.attempt = s, nil, t.attempt.current()
+	t.serving = s
+	t.bounded = nil
+	t.attempt = t.attempt.current()
 	if n = min(n, MaxPrevious); n > int(t.attempt.previous) || n == int(t.attempt.previous) && !untrusted {
 		t.attempt.previous, t.attempt.untrusted = int8(n), untrusted
 	}

@@ -67,7 +67,9 @@ func (t *Terms) Begin(call, ctx context.Context, n int, timeout, now time.Durati
 		c.Context, bound.cancel = w.bound(c.Context, timeout)
 		c.timer.Store(bound)
 	default:
-		c.deadline, c.timeout, c.terms.bounded = now+timeout, timeout, c
+		c.deadline = now + timeout
+		c.timeout = timeout
+		c.terms.bounded = c
 	}
 	return c, c
 }

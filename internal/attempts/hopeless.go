@@ -40,7 +40,10 @@ var tlsErrorTypes = []string{
 }
 
 func isOutage(err error) bool {
-	return !IsHopeless(err) && (NoConnection(err) || Broke(err) || IsTimeout(err))
+	if IsHopeless(err) {
+		return false
+	}
+	return NoConnection(err) || Broke(err) || IsTimeout(err)
 }
 
 // hopelessPhrases occur in the standard library's messages for the errors of IsHopeless. The alerts
@@ -82,5 +85,11 @@ func DescribesHopeless(text string) bool {
 // TunnelDenied reports whether a forward proxy that has refused a CONNECT with this status will go
 // on doing so. Otherwise it is busy, or cannot reach the server at present.
 func TunnelDenied(status int) bool {
-	return status < 500 && status != 408 && status != 429 || status == 501 || status == 505
+	switch status {
+	case 408, 429: // Request Timeout, Too Many Requests
+		return false
+	case 501, 505: // Not Implemented, HTTP Version Not Supported
+		return true
+	}
+	return status < 500
 }

@@ -46,7 +46,10 @@ func (t *Terms) Nested() bool { return t.permit != nil }
 // given endpoint or at any endpoint of the given group.
 func (t *Terms) Permits(at any, now time.Duration) bool {
 	for p := t.permit; p != nil; p = p.outer {
-		if (p.endpoint == at || p.group == at) && !p.ended.Load() && now-p.began < permitLifetime {
+		if p.endpoint != at && p.group != at {
+			continue
+		}
+		if !p.ended.Load() && now-p.began < permitLifetime {
 			return true
 		}
 	}

@@ -89,8 +89,13 @@ func Classify(ctx context.Context, err error, expired bool, retryable func(error
 
 	pause, _ := Pushback(err)
 	r.Pause, r.Permanent = max(pause, 0), pause < 0
-	r.Mark, r.Neutral, r.Unreached, r.Broke, r.AtProxy = MarkOf(err), IsNeutral(err), Unreached(err), Broke(err), IsGatewayTimeout(err)
-	r.TimedOut = r.AtProxy || IsTimeout(err) || expired && !r.Neutral
+	r.Mark = MarkOf(err)
+	r.Neutral = IsNeutral(err)
+	r.Unreached = Unreached(err)
+	r.Broke = Broke(err)
+	r.AtProxy = IsGatewayTimeout(err)
+	failedAfterTimeout := expired && !r.Neutral
+	r.TimedOut = r.AtProxy || IsTimeout(err) || failedAfterTimeout
 	r.Kind = r.kind()
 	if r.Repeat && retryable != nil && ctx.Err() == nil {
 		r.Repeat = retryable(err)
@@ -102,7 +107,10 @@ func Classify(ctx context.Context, err error, expired bool, retryable func(error
 // by its type, unless the program decides by retryable or retry.After. retry.Do promises to retry
 // every error, so it does not call this.
 func (r *Result) InferHopeless(retryable func(error) bool) {
-	if r.Ran() && retryable == nil && r.Pause == 0 && IsHopeless(r.Err) {
+	if retryable != nil || r.Pause != 0 {
+		return // The program decides.
+	}
+	if r.Ran() && IsHopeless(r.Err) {
 		r.Mark.Hopeless = true
 		r.Kind = r.kind()
 	}
@@ -133,8 +141,16 @@ func (r *Result) kind() Kind {
 // FromServer reports whether the error may be the response of a server that works, as opposed to an
 // outage, a request for a pause, or something that happened in this process.
 func (r *Result) FromServer() bool {
-	return r.Kind <= Hopeless && !r.Mark.Hopeless && !r.Mark.Unavailable && r.Mark.LostConnAt == 0 && r.Pause == 0 &&
-		!r.TimedOut && !r.Unreached && !r.Broke && !errors.Is(r.Err, context.Canceled)
+	if r.Kind > Hopeless || r.Mark.Hopeless {
+		return false // The error is known to have another cause.
+	}
+	if r.Mark.Unavailable || r.Pause != 0 {
+		return false // The server cannot serve requests now.
+	}
+	if r.Unreached || r.Broke || r.Mark.LostConnAt != 0 {
+		return false // The connection has failed.
+	}
+	return !r.TimedOut && !errors.Is(r.Err, context.Canceled)
 }
 
 // IsTimeout reports whether err is the timeout of a context or of a socket.
