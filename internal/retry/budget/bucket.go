@@ -128,8 +128,13 @@ func (b *Bucket) Take(price Tokens, random float64) bool {
 	for {
 		have := b.balance.Load()
 		left := have - int64(price)
-		if left < 0 && (have <= 0 || left < -int64(One) || random*float64(price) >= float64(have)) {
-			return false
+		if left < 0 {
+			if have <= 0 || left < -int64(One) {
+				return false // The debt would be too large.
+			}
+			if random*float64(price) >= float64(have) {
+				return false
+			}
 		}
 		if b.balance.CompareAndSwap(have, left) {
 			b.spent.Add(int64(price))

@@ -65,7 +65,9 @@ type Rules struct {
 // Hard reports whether the rules state an upper limit for all retries, as a share of the calls or
 // per second. Every attempt that follows one that has reached a server then costs a token.
 func (r Rules) Hard() bool {
-	return r.PerSecond > 0 || r.Ratio > 0 && r.BaseRate < 0 || r.Ratio < 0 && r.BaseRate > 0
+	onlyRatio := r.Ratio > 0 && r.BaseRate < 0
+	onlyBaseRate := r.Ratio < 0 && r.BaseRate > 0
+	return r.PerSecond > 0 || onlyRatio || onlyBaseRate
 }
 
 // Budget is the retry budget of one service in one process: a token Bucket that follows Rules and,
@@ -168,6 +170,7 @@ func (r Rules) withDefaults(noCluster bool) *resolvedRules {
 
 		perSecond: max(r.PerSecond, 0), limiter: newLimiter(r.PerSecond),
 	}
+	defaultShare := r.MaxRatio == 0 && r.Ratio == 0 && r.MaxMembers == 0
 	switch {
 	case r.Burst > 0:
 		v.burst = max(Of(r.Burst), 1)
@@ -175,7 +178,7 @@ func (r Rules) withDefaults(noCluster bool) *resolvedRules {
 		v.burst = -1
 	case noCluster:
 		v.burst = Of(DefaultBurst)
-	case r.MaxRatio > 0 || r.MaxRatio == 0 && r.Ratio == 0 && r.MaxMembers == 0:
+	case r.MaxRatio > 0 || defaultShare:
 		most := Of(orDefault(r.MaxRatio, DefaultMaxRatio))
 		v.success = max(min(Of(SuccessCredit), most-v.ratio), 0)
 	}
@@ -328,7 +331,8 @@ const (
 // it. If not, the retry may be free (see Retry.Failover). Otherwise random decides, which must be
 // uniform in [0, 1) (see Bucket.Take).
 func (b *Budget) Take(now time.Duration, w Retry, random float64) (t Token, ok bool) {
-	if b.applyAdvice(now, w.Mode); w.Mode == coord.RetryNone {
+	b.applyAdvice(now, w.Mode)
+	if w.Mode == coord.RetryNone {
 		return Token{}, false
 	}
 	b.bucket.Refill(now, b.baseRate(now, w.Mode), b.limit())
@@ -351,7 +355,13 @@ func (b *Budget) Take(now time.Duration, w Retry, random float64) (t Token, ok b
 // if first attempts earn nothing, which means that the user wants no retries.
 func (b *Budget) takeFreeFailover(now time.Duration) bool {
 	r, last := b.rules.Load(), b.lastFreeFailover.Load()
-	return r.ratio > 0 && !r.hard && now-time.Duration(last) >= freeFailoverInterval && b.lastFreeFailover.CompareAndSwap(last, int64(now))
+	if r.ratio <= 0 || r.hard {
+		return false
+	}
+	if now-time.Duration(last) < freeFailoverInterval {
+		return false
+	}
+	return b.lastFreeFailover.CompareAndSwap(last, int64(now))
 }
 
 // Refund returns a token whose retry was never sent. Call it at most once per token.

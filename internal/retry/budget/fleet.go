@@ -100,7 +100,8 @@ func (b *Budget) takePooled(now time.Duration, t Token) (Token, bool) {
 		return t, true
 	case (*b.fleet.Load()).Borrow(now, t.price):
 		b.bucket.Borrow(t.price)
-		if t.source = Borrowed; b.Hooks != nil {
+		t.source = Borrowed
+		if b.Hooks != nil {
 			b.Hooks.Borrowed(t.price)
 		}
 		return t, true
