@@ -172,7 +172,16 @@ func (a *Advice) RetryMode() coord.Mode {
 
 // AllowsRetries reports whether any retries may be sent to the endpoint.
 func (a *Advice) AllowsRetries() bool {
-	return a.RetryMode() != coord.RetryNone && (a.AdmitRatio == AdmitAll || a.Advisory) && (a.RecentlyThrottled == nil || a.Overridden()) && !a.Outage.Down()
+	if a.RetryMode() == coord.RetryNone {
+		return false
+	}
+	if a.AdmitRatio != AdmitAll && !a.Advisory {
+		return false // Even first attempts are throttled.
+	}
+	if a.RecentlyThrottled != nil && !a.Overridden() {
+		return false
+	}
+	return !a.Outage.Down()
 }
 
 // Degraded reports whether advice is in force or the endpoint was recently throttled. A degraded

@@ -92,11 +92,14 @@ func (r *BreakerRules) CountsTimeout(delegated, onlyEndpoint, limitHelps bool) b
 // window. While overload is delegated the failure ratio must be higher, because rejecting every call
 // would lose those that still succeed.
 func (r *BreakerRules) Trips(ok, failed uint32, runs *FailureRuns, delegated bool) bool {
+	if r.TripsOnStreak(failed, runs) {
+		return true
+	}
 	ratio, done := r.FailureRatio, int64(ok)+int64(failed)
 	if delegated {
 		ratio = max(ratio, overloadFailureRatio)
 	}
-	return r.TripsOnStreak(failed, runs) || r.MinRequests > 0 && done >= int64(r.MinRequests) && float64(failed) >= ratio*float64(done)
+	return r.MinRequests > 0 && done >= int64(r.MinRequests) && float64(failed) >= ratio*float64(done)
 }
 
 // TripsOnStreak is the part of Trips that counts consecutive failures.
@@ -118,12 +121,13 @@ type OpenBreaker struct {
 
 // OpenTime returns how long a breaker stays open.
 func (r *BreakerRules) OpenTime(b OpenBreaker) time.Duration {
+	standaloneDefault := !r.InGroup && !r.OwnThresholds
 	switch {
 	case b.Hastened:
 		return min(b.Timeout, ShortestOpenTime)
 	case b.OwnPath:
 		return min(b.Timeout, harmlessProbeDelay)
-	case r.MinOpen == 0 && (b.Paced || !r.InGroup && !r.OwnThresholds):
+	case r.MinOpen == 0 && (b.Paced || standaloneDefault):
 		return min(b.EarlyProbeDelay(), maxEarlyProbeDelay)
 	case b.Unreachable: // a starting process may become reachable at any moment
 		return min(b.Timeout, harmlessProbeDelay<<min(b.Reopened, 10))

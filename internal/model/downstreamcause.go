@@ -32,7 +32,9 @@ func (b Blame) String() string {
 	if len(b.Services) > 0 {
 		all := make([]string, len(b.Services))
 		for i, s := range b.Services {
-			if all[i] = s; s == "" || s == NoneOfItsCalls || strings.ContainsAny(s, `>("`) || strings.TrimSpace(s) != s {
+			all[i] = s
+			ambiguous := s == "" || s == NoneOfItsCalls || strings.ContainsAny(s, `>("`) || strings.TrimSpace(s) != s
+			if ambiguous {
 				all[i] = strconv.Quote(s)
 			}
 		}

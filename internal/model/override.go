@@ -50,7 +50,9 @@ func (o Override) Revocation(author, reason string, now time.Time) Override {
 	if o.Version < math.MaxUint64 {
 		o.Version++
 	}
-	o.Author, o.Reason, o.Revoked = author, reason, true
+	o.Author = author
+	o.Reason = reason
+	o.Revoked = true
 	o.Issued, o.Expires = now, now.Add(MaxOverrideLife)
 	return o
 }

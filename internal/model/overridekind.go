@@ -50,18 +50,38 @@ var overrideKinds = [...]struct {
 	route Route // where first attempts go, for overrides in the routing category
 }{
 	Freeze:      {name: "freeze", category: admission, admit: freeze},
-	ForceClosed: {name: "force-closed", category: admission, admit: func(a, _ *Advice) { a.AdmitRatio, a.Mode, a.Eject, a.Rebalance = AdmitAll, coord.RetryAll, 0, 0 }},
-	ForceOpen:   {name: "force-open", category: admission, admit: func(a, _ *Advice) { a.AdmitRatio, a.Mode, a.Eject = 0, coord.RetryNone, 0 }},
+	ForceClosed: {name: "force-closed", category: admission, admit: forceClosed},
+	ForceOpen:   {name: "force-open", category: admission, admit: forceOpen},
 	Drain:       {name: "drain", category: routing, oneEndpoint: true, route: RouteAway},
 	Prefer:      {name: "prefer", category: routing, oneEndpoint: true, route: RouteHere},
 	RetriesOff:  {name: "retries-off", category: retries},
 	LocalRules:  {name: "local-rules", category: shadow, wholeService: true},
 }
 
+// forceClosed admits all calls and retries.
+func forceClosed(a, _ *Advice) {
+	a.AdmitRatio = AdmitAll
+	a.Mode = coord.RetryAll
+	a.Eject = 0
+	a.Rebalance = 0
+}
+
+// forceOpen rejects all calls and retries.
+func forceOpen(a, _ *Advice) {
+	a.AdmitRatio = 0
+	a.Mode = coord.RetryNone
+	a.Eject = 0
+}
+
 // freeze carries the previous restrictions over to the new advice.
 func freeze(a, was *Advice) {
-	a.AdmitRatio, a.Mode, a.Source, a.Frozen = was.AdmitRatio, was.Mode, SourceLocal, true
-	a.Eject, a.Fault, a.Ejection = was.Eject, was.Fault, was.Ejection
+	a.AdmitRatio = was.AdmitRatio
+	a.Mode = was.Mode
+	a.Source = SourceLocal
+	a.Frozen = true
+	a.Eject = was.Eject
+	a.Fault = was.Fault
+	a.Ejection = was.Ejection
 	if was.Outage.Down() {
 		a.Outage = was.Outage
 	}

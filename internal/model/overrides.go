@@ -39,7 +39,10 @@ func LocalRulesFor(all []*Override, service string) *Override {
 func OverridesOn(all []*Override, service, endpoint string) (o Overrides) {
 	slots := [...]**Override{admission: &o.Admission, retries: &o.Retries, routing: &o.Routing}
 	for _, x := range all {
-		if !x.Kind.Known() || x.Kind == LocalRules || x.Service != service || x.Endpoint != "" && x.Endpoint != endpoint {
+		if !x.Kind.Known() || x.Kind == LocalRules {
+			continue
+		}
+		if !x.covers(service, endpoint) {
 			continue
 		}
 		if first := slots[overrideKinds[x.Kind].category]; *first == nil || x.outranks(*first) {
@@ -52,15 +55,27 @@ func OverridesOn(all []*Override, service, endpoint string) (o Overrides) {
 // Overlap reports whether two overrides are in the same category and cover a common endpoint. When
 // one of them ends, the other may come into force.
 func Overlap(o, p *Override) bool {
+	if !sameCategory(o, p) {
+		return false
+	}
 	all := func(x *Override) bool { return x.Kind == LocalRules && x.Service == AllServices }
-	return o.Kind.Known() && p.Kind.Known() && overrideKinds[o.Kind].category == overrideKinds[p.Kind].category &&
-		(o.Service == p.Service || all(o) || all(p)) && (o.Endpoint == "" || p.Endpoint == "" || o.Endpoint == p.Endpoint)
+	commonService := o.Service == p.Service || all(o) || all(p)
+	commonEndpoint := o.Endpoint == "" || p.Endpoint == "" || o.Endpoint == p.Endpoint
+	return commonService && commonEndpoint
 }
 
 // Outranks reports whether p has no effect while o is in force.
 func (o *Override) Outranks(p *Override) bool {
-	return o.Kind.Known() && p.Kind.Known() && overrideKinds[o.Kind].category == overrideKinds[p.Kind].category &&
-		o.Service == p.Service && (o.Endpoint == "" || o.Endpoint == p.Endpoint) && o.outranks(p)
+	return sameCategory(o, p) && o.covers(p.Service, p.Endpoint) && o.outranks(p)
+}
+
+func sameCategory(o, p *Override) bool {
+	return o.Kind.Known() && p.Kind.Known() && overrideKinds[o.Kind].category == overrideKinds[p.Kind].category
+}
+
+// covers reports whether o names the endpoint or its whole service.
+func (o *Override) covers(service, endpoint string) bool {
+	return o.Service == service && (o.Endpoint == "" || o.Endpoint == endpoint)
 }
 
 func (o *Override) outranks(p *Override) bool {
@@ -81,12 +96,16 @@ func (o *Overrides) Apply(a, was Advice, asOf time.Duration) Advice {
 	if x := o.Admission; x != nil {
 		a.Outage = Outage{}
 		overrideKinds[x.Kind].admit(&a, &was)
-		a.Override, a.AsOf, a.Evidence, a.Advisory = x, asOf, Evidence{}, false
+		a.Override = x
+		a.AsOf = asOf
+		a.Evidence = Evidence{}
+		a.Advisory = false
 		if !a.Frozen || a.InForce() {
 			a.Source, a.Frozen = SourceOperator, false
 		}
 	}
-	if a.RetriesOff, a.Routing = o.Retries, o.Routing; o.Retries != nil {
+	a.RetriesOff, a.Routing = o.Retries, o.Routing
+	if o.Retries != nil {
 		a.RetriesOffAt = asOf
 	}
 	return a

@@ -86,7 +86,10 @@ const (
 // Impact classifies the counts.
 func (c CallCounts) Impact() Impact {
 	affects := func(n uint64) bool {
-		return n > 0 && c.Succeeded == 0 || n >= minAffectedCalls && n*affectedOneIn >= c.Succeeded+c.Failed
+		if n > 0 && c.Succeeded == 0 {
+			return true
+		}
+		return n >= minAffectedCalls && n*affectedOneIn >= c.Succeeded+c.Failed
 	}
 	switch {
 	case affects(c.Failed):
