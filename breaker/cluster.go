@@ -16,7 +16,13 @@ func (b *Breaker) ownPath() bool {
 		return false
 	}
 	a := b.shared.Advice()
-	return a.Coordinated() && !a.ReplacesBreaker() && l.era == a.Generation && a.HealthyAt(time.Duration(l.brokenAt.Load()))
+	if !a.Coordinated() {
+		return false // Nothing is known about the other members.
+	}
+	if a.ReplacesBreaker() || l.era != a.Generation {
+		return false // The cluster's advice has superseded the local state.
+	}
+	return a.HealthyAt(time.Duration(l.brokenAt.Load()))
 }
 
 // logChange records a state change of the local state machine in the decision log.

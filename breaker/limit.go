@@ -38,7 +38,9 @@ func (m *machine) LimitError(now time.Duration, surge, retry bool) error {
 func (b *Breaker) limitEvidence(w *limiter.State) Evidence {
 	v, n := b.shared.LocalEvidence(), uint64(w.Missed)
 	if v.Outcomes == 0 {
-		v.Outcomes, v.Failures, v.Silent = n, n, n
+		v.Outcomes = n
+		v.Failures = n
+		v.Silent = n
 	}
 	return v
 }

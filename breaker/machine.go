@@ -22,7 +22,10 @@ func (m *machine) State() string { return (*Breaker)(m).localState().String() }
 // has validated c. The breaker keeps its state and its counts. The other fields of c are not used.
 func (m *machine) Reconfigure(c Config) {
 	was := m.config.Load()
-	c.Service, c.Window, c.Classify, c.Hooks = was.Service, was.Window, was.Classify, was.Hooks
+	c.Service = was.Service
+	c.Window = was.Window
+	c.Classify = was.Classify
+	c.Hooks = was.Hooks
 	next := c.resolve(was.InGroup)
 	m.config.Store(next)
 	m.shared.SetPolicy(next.policy())
@@ -34,12 +37,20 @@ func (m *machine) Refused(ctx context.Context, refusal error, r *attempts.Reques
 	e, ok := refusal.(*OpenError)
 	if r != nil {
 		r.Failed(attempts.Failure{
-			Service: m.Owner(), Timeout: timeout, Refused: true, Uncertain: ok && (e.Surge || e.Source != SourceOperator && e.Evidence.State == "closed"),
+			Service: m.Owner(), Timeout: timeout, Refused: true, Uncertain: ok && e.mayBeHealthy(),
 		})
 	}
 	if h := m.config.Load().Hooks.Refused; h != nil && ok {
 		h(ctx, e)
 	}
+}
+
+// mayBeHealthy reports whether the rejection is a precaution, and no proof that the endpoint fails.
+func (e *OpenError) mayBeHealthy() bool {
+	if e.Surge {
+		return true
+	}
+	return e.Source != SourceOperator && e.Evidence.State == "closed"
 }
 
 func (m *machine) Made(rejection error) bool {
@@ -70,7 +81,10 @@ func (m *machine) Hasten(paced bool) bool {
 	if paced && l.earlyProbes.Load() == 0 {
 		wait = 0
 	}
-	if State(l.state.Load()) != Open || now-time.Duration(l.openedAt.Load()) <= wait || l.probeEarly.Swap(true) {
+	if State(l.state.Load()) != Open || now-time.Duration(l.openedAt.Load()) <= wait {
+		return false
+	}
+	if alreadyDue := l.probeEarly.Swap(true); alreadyDue {
 		return false
 	}
 	l.earlyProbes.Add(1)
@@ -88,12 +102,13 @@ func (m *machine) Enter(a *model.Advice, t *attempts.Terms, retry bool, now time
 		}
 		return nil, false, nil
 	}
-	if p := l.pass.Load(); p != nil && now < p.until && l.era == a.Generation && !a.Frozen { // it is closed
-		return p, false, nil
+	if a.Frozen {
+		return nil, false, b.frozen(b.machine(a, now), a)
 	}
-	if l = b.machine(a, now); a.Frozen {
-		return nil, false, b.frozen(l, a)
+	if p := l.pass.Load(); p != nil && now < p.until && l.era == a.Generation {
+		return p, false, nil // The breaker is closed, and its shared pass is still valid.
 	}
+	l = b.machine(a, now)
 	if retry && l.open(now) && l.secondProbe.CompareAndSwap(true, false) {
 		return secondProbe{l}, true, nil
 	}
@@ -101,7 +116,8 @@ func (m *machine) Enter(a *model.Advice, t *attempts.Terms, retry bool, now time
 	if p == nil {
 		return nil, false, l.refuse(a, now)
 	}
-	if probe = p.closed == nil; probe {
+	probe = p.closed == nil
+	if probe {
 		p.watchIdle(t)
 	} else {
 		b.notify() // the concurrency limit may have ceased to reject calls

@@ -18,7 +18,13 @@ var slotSettings = call.Settings{HasQueue: true, MaxWait: call.DefaultMaxWait}
 //
 // waitForSlot returns the call's place in the queue, or the rejection with which the call ends.
 func (b *Breaker) waitForSlot(ctx context.Context, t *attempts.Terms, at *health.Attempt, n int, rejection error) (*waitqueue.Call, error) {
-	if !b.config.Load().waitsForSlots() || !slotSettings.FullWait(t) || n != health.First || !b.onlyBusy(rejection) {
+	if !b.config.Load().waitsForSlots() || !slotSettings.FullWait(t) {
+		return nil, rejection // The program has asked not to wait.
+	}
+	if n != health.First {
+		return nil, rejection // Only first attempts wait.
+	}
+	if !b.onlyBusy(rejection) {
 		return nil, rejection
 	}
 	var l call.Loop

@@ -35,7 +35,9 @@ func (b *Breaker) reject(cache *atomic.Pointer[refusal], a *model.Advice, now ti
 	r := cache.Load()
 	if r == nil || r.advice != a || (now-r.made).Abs() >= refusalTTL {
 		r = &refusal{describe(), now, a}
-		r.err.Service, r.err.Endpoint, r.err.last = b.config.Load().Service, b.endpoint, b.record.LastError(now)
+		r.err.Service = b.config.Load().Service
+		r.err.Endpoint = b.endpoint
+		r.err.last = b.record.LastError(now)
 		cache.Store(r)
 	}
 	return &r.err
@@ -48,15 +50,20 @@ func (m *machine) AddLastError(rejection error) {
 }
 
 func (m *machine) ThrottleError(a *model.Advice, c criticality.Class, retry bool) error {
-	b, caches, now := (*Breaker)(m), syncutil.LoadOrInit(&m.refusals), clock.Now()
+	b := (*Breaker)(m)
+	caches := syncutil.LoadOrInit(&m.refusals)
+	now := clock.Now()
 	if !retry {
 		return b.reject(&caches.throttled[criticality.Of(c)], a, now, func() OpenError { return b.throttleError(a, c, now) })
 	}
 	return b.reject(&caches.retriesOff, a, now, func() OpenError {
 		e := b.throttleError(lastInForce(a), criticality.Critical, now)
 		e.Retry = true
-		if _, e.Source = a.RetryRule(false, false); a.RetriesOff != nil {
-			e.Age, e.Evidence, e.Override = max(now-a.RetriesOffAt, 0), Evidence{}, a.RetriesOff
+		_, e.Source = a.RetryRule(false, false)
+		if a.RetriesOff != nil {
+			e.Age = max(now-a.RetriesOffAt, 0)
+			e.Evidence = Evidence{}
+			e.Override = a.RetriesOff
 		}
 		return e
 	})
@@ -101,7 +108,9 @@ func (b *Breaker) throttleError(a *model.Advice, c Class, now time.Duration) Ope
 		e.Outage = a.Outage.State == model.Recovering && !a.ReplacesBreaker()
 	}
 	if a.Outage.Down() {
-		e.Source, e.Outage, e.Phi = SourceCluster, true, a.OutageAdmitRatio().Float()
+		e.Source = SourceCluster
+		e.Outage = true
+		e.Phi = a.OutageAdmitRatio().Float()
 		if a.Onset != nil {
 			e.downFor = now - a.Onset.At
 		}

@@ -91,7 +91,9 @@ func (b *Breaker) Status() Status {
 	switch {
 	case a.ReplacesBreaker() || r.DecidedBy == SourceCluster:
 		by := lastInForce(a)
-		st.Classes, st.Evidence, st.Age = a.ByClass.Shares(), by.Evidence, max(now-by.AsOf, 0)
+		st.Classes = a.ByClass.Shares()
+		st.Evidence = by.Evidence
+		st.Age = max(now-by.AsOf, 0)
 		st.Began, st.For = by.OnsetEvidence(now)
 	case own != Closed:
 		st.Evidence, st.Age = l.evidence(), max(now-time.Duration(l.openedAt.Load()), 0)
