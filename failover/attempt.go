@@ -43,13 +43,17 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	}
 	at := health.Attempt{Ahead: int32(opts.ahead)}
 	if opts.released != nil { // the queue has paced it, so it is admitted as a first attempt
-		at.Queued, at.Resent, number = true, number > health.First, min(number, health.First)
+		at.Queued = true
+		at.Resent = number > health.First
+		number = min(number, health.First)
 		at.Urgent = opts.released.Urgent(clock.Now())
 		at.Probe = opts.probe && t.Evidence.Unreached()
 	}
-	failing, err := t.mayBeFailing(), t.checkSpillover()
+	failing := t.mayBeFailing()
+	err := t.checkSpillover()
 	if failing && err == nil {
-		if opts.timeout, err = t.bypass(ctx, terms, opts.timeout); err != nil {
+		opts.timeout, err = t.bypass(ctx, terms, opts.timeout)
+		if err != nil {
 			err = at.Bypass(ctx, terms, &t.Record, number, err)
 		}
 	}

@@ -25,7 +25,9 @@ func (l *retryLoop) fail(ctx context.Context) error {
 		err := l.Rejection.Err
 		if e, ok := err.(*breaker.OpenError); ok && (l.Since != 0 || full) {
 			own := *e // many calls share the original
-			own.Waited, own.QueueFull, err = l.Waited, full, &own
+			own.Waited = l.Waited
+			own.QueueFull = full
+			err = &own
 		}
 		err = l.Unsent(err)
 		l.countFailure(ctx, err)
@@ -63,11 +65,33 @@ func addStopReason(e *retry.Error, reason error) {
 // caller is at fault. If the outage is still short, it marks the request as worth retrying later, so
 // that its client can wait in its own queue.
 func (l *retryLoop) reportToRequest(ctx context.Context, request *attempts.Request) {
-	short := l.Reason == waitqueue.Dependency || l.Reason == waitqueue.Unavailable && l.group.queue.Load().InShortOutage() && !l.At.HighBaseline
-	if short && l.Limits.Full && l.Queued != waitqueue.Evicted && l.Queued != waitqueue.Declined {
+	shed := l.Queued == waitqueue.Evicted || l.Queued == waitqueue.Declined
+	if l.mayRecoverSoon() && l.Limits.Full && !shed {
 		request.Postpone()
 	}
-	if r := l.Latest(); ctx.Err() == nil && (r.Mark.Downstream || !r.Mark.NoFault && (!r.Neutral || errors.Is(r.Err, breaker.ErrOpen))) {
+	if ctx.Err() == nil && l.serviceAtFault() {
 		request.CallFailed(l.group.service)
 	}
+}
+
+// mayRecoverSoon reports whether the call has failed for a reason that is worth waiting out.
+func (l *retryLoop) mayRecoverSoon() bool {
+	if l.Reason == waitqueue.Dependency {
+		return true
+	}
+	return l.Reason == waitqueue.Unavailable && l.group.queue.Load().InShortOutage() && !l.At.HighBaseline
+}
+
+// serviceAtFault reports whether the service or one of its dependencies caused the latest error.
+func (l *retryLoop) serviceAtFault() bool {
+	r := l.Latest()
+	switch {
+	case r.Mark.Downstream:
+		return true
+	case r.Mark.NoFault:
+		return false
+	case r.Neutral:
+		return errors.Is(r.Err, breaker.ErrOpen) // A rejection stands for earlier failures.
+	}
+	return true
 }

@@ -23,7 +23,11 @@ func (g *Group) rebuildTable(old *endpointTable, keepDrains bool) *endpointTable
 	for i, m := range g.members {
 		t := &target{member: m}
 		if was := old.find(m.Name); was != nil {
-			t.endpointStats, t.inFlight, t.outcomes, t.spillover, t.drained = was.endpointStats, was.inFlight, was.outcomes, was.spillover, was.drained && keepDrains
+			t.endpointStats = was.endpointStats
+			t.inFlight = was.inFlight
+			t.outcomes = was.outcomes
+			t.spillover = was.spillover
+			t.drained = was.drained && keepDrains
 		} else {
 			t.endpointStats = g.newEndpointStats(m.Name)
 			t.drained = m.pod != nil && m.pod.source.drained[m.Name]
@@ -180,8 +184,11 @@ func (g *Group) tableDuringDrain(r *endpointTable) *endpointTable {
 // usesMoreThan reports whether r uses an endpoint that old does not.
 func (r *endpointTable) usesMoreThan(old *endpointTable) bool {
 	return slices.ContainsFunc(r.targets, func(t *target) bool {
+		if t.disabled {
+			return false
+		}
 		was := old.find(t.Name)
-		return !t.disabled && (was == nil || was.disabled || was.URL != t.URL)
+		return was == nil || was.disabled || was.URL != t.URL
 	})
 }
 

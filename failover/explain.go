@@ -87,7 +87,9 @@ func (g *Group) Explain() Explanation {
 		Decisions:    g.shared.Log().Decisions(),
 	}
 	queue := g.queue.Load().Status()
-	x.Waiting, x.WaitReason, x.LongestWait = queue.Waiting, queue.Reason(), queue.Longest
+	x.Waiting = queue.Waiting
+	x.WaitReason = queue.Reason()
+	x.LongestWait = queue.Longest
 	if a, ok := g.Active(); ok {
 		x.Active = &a
 	}

@@ -39,7 +39,9 @@ func attemptWithHedge[T any](ctx context.Context, terms *attempts.Terms, g *Grou
 		return route
 	}}
 	v, hedge, _ := call.Hedged(ctx, h, &count, func(ctx context.Context, c *call.Count) (v T, _ attempts.Result) {
-		t, terms, ticket, result := r.targets[at], terms, limits.Ticket(nil), &results[c.Sent]
+		t, terms := r.targets[at], terms
+		result := &results[c.Sent]
+		var ticket limits.Ticket
 		if c.Sent > 0 { // this is the hedge, which has its own Terms
 			var err error
 			t, terms = r.targets[other], attempts.Of(ctx)

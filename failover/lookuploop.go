@@ -21,9 +21,15 @@ import (
 // shouldStopWaiting reports whether calls should stop waiting for the first result, after a lookup
 // has failed with err.
 func (s *source) shouldStopWaiting(now time.Duration, err error) bool {
+	if len(s.known) > 0 {
+		return true
+	}
 	var e *net.DNSError
-	unknown := err == errNoEndpoints || errors.As(err, &e) && e.IsNotFound
-	return len(s.known) > 0 || unknown && !s.needsSRV || now-s.began >= maxFirstLookupWait
+	notFound := err == errNoEndpoints || errors.As(err, &e) && e.IsNotFound
+	if notFound && !s.needsSRV {
+		return true // The configured address can be tried instead.
+	}
+	return now-s.began >= maxFirstLookupWait
 }
 
 // runLookups looks up a source until ctx ends.
@@ -99,7 +105,9 @@ func (g *Group) handleLookup(s *source, began time.Duration, list []Endpoint, er
 		} else if s.pods.Authoritative {
 			// All endpoints were removed. A group needs at least one, so Config.Endpoints apply again.
 			s.pods.Clear()
-			s.known, st.found, st.unusable = nil, 0, ""
+			s.known = nil
+			st.found = 0
+			st.unusable = ""
 			maps.DeleteFunc(s.drained, func(name string, _ bool) bool {
 				return !slices.ContainsFunc(s.placeholders, func(p *pod) bool { return p.Name == name })
 			})

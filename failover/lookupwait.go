@@ -15,7 +15,10 @@ var errUnresolved = &net.OpError{Op: "dial", Err: errors.New("no lookup has foun
 // unresolved reports whether t is a DNS name that must not be dialled directly, because its first
 // lookup is pending or because only SRV records have the ports of its servers.
 func (t *target) unresolved() bool {
-	return t.placeholder && t.pod.source.isDNS() && (t.firstLookup != nil || t.pod.source.needsSRV)
+	if !t.placeholder || !t.pod.source.isDNS() {
+		return false
+	}
+	return t.firstLookup != nil || t.pod.source.needsSRV
 }
 
 // needsNoLookup reports whether a first attempt can go to the discovered endpoint t without waiting

@@ -66,9 +66,15 @@ func (c *Config) checkQueue() error {
 // callPolicy returns what package call needs to know of a configuration that has its budget.
 func (g *Group) callPolicy(c *Config) call.Policy {
 	p, b := call.PolicyOf(&c.Retry), &c.Budget
-	p.Service, p.Queue, p.Closed = g.service, g.waitQueue, g.done
-	p.HasQueue, p.MaxWait, p.MaxCalls, p.Await = true, c.Queue.MaxWait, c.Queue.MaxCalls, c.Await
-	p.OwnBudget = !cmp.Or(g.parent, g).madeBudget || b.Ratio != 0 || b.MaxRatio != 0 || b.Burst != 0 || b.Stipend != 0 || b.MaxMembers != 0
+	p.Service = g.service
+	p.Queue = g.waitQueue
+	p.Closed = g.done
+	p.HasQueue = true
+	p.MaxWait = c.Queue.MaxWait
+	p.MaxCalls = c.Queue.MaxCalls
+	p.Await = c.Await
+	tuned := b.Ratio != 0 || b.MaxRatio != 0 || b.Burst != 0 || b.Stipend != 0 || b.MaxMembers != 0
+	p.OwnBudget = tuned || !cmp.Or(g.parent, g).madeBudget
 	p.OwnBreaker = c.Breaker.OpenTimeout != 0 || c.ownBreakerRule()
 	p.WatchOnly, p.ActivePassive = c.watchOnly(), c.ActivePassive != nil
 	return p

@@ -105,14 +105,20 @@ func (l *retryLoop) acquireQuotas(ctx context.Context) (attemptCtx context.Conte
 // may move the attempt to an endpoint that has quota left.
 func (l *retryLoop) acquireAtAnyEndpoint(ctx context.Context) (attemptCtx context.Context, ticket limits.Ticket, err error) {
 	planned := l.quotasAt(l.step.At)
-	if l.group.current().QuotasOf == nil && l.innerQuotas == nil || len(l.targets) == 1 || l.step.For == balancer.Diverted {
+	sameEverywhere := l.group.current().QuotasOf == nil && l.innerQuotas == nil
+	cannotMove := len(l.targets) == 1 || l.step.For == balancer.Diverted
+	if sameEverywhere || cannotMove {
 		return limits.Begin(ctx, planned)
 	}
 	at, ok := l.course.FindQuota(&l.Table, l.endpointTable, l.step.At, func(endpoint int) (wait time.Duration, ok bool) {
 		needs := planned
 		if endpoint != l.step.At {
 			unknown := l.innerQuotas != nil && l.innerQuotas.at(l.targets[endpoint]) == nil
-			if needs = l.quotasAt(endpoint); slices.Equal(needs, planned) || unknown && len(l.innerQuotas.of) >= maxInnerQuotaEndpoints {
+			needs = l.quotasAt(endpoint)
+			if slices.Equal(needs, planned) {
+				return math.MaxInt64, false // Moving there would gain nothing.
+			}
+			if unknown && len(l.innerQuotas.of) >= maxInnerQuotaEndpoints {
 				return math.MaxInt64, false
 			}
 		}

@@ -110,23 +110,37 @@ func (g *Group) reconfigure(c Config, newEndpoints bool) error {
 // withChangeable returns c with those fields of from that can change at run time, except for
 // Endpoints. A field that is not listed here is fixed: checkFixed reports any change to it.
 func (c Config) withChangeable(from *Config) Config {
-	c.Queue, c.Await, c.DrainOver, c.Routes = from.Queue, from.Await, from.DrainOver, maps.Clone(from.Routes)
+	c.Queue = from.Queue
+	c.Await = from.Await
+	c.DrainOver = from.DrainOver
+	c.Routes = maps.Clone(from.Routes)
 	c.HealthCheck = from.HealthCheck
 
 	p := &from.Retry
-	c.Retry.MaxAttempts, c.Retry.AttemptTimeout = p.MaxAttempts, p.AttemptTimeout
-	c.Retry.BaseDelay, c.Retry.MaxDelay, c.Retry.MaxRetryAfter = p.BaseDelay, p.MaxDelay, p.MaxRetryAfter
-	if c.Retry.Hedge = nil; p.Hedge != nil {
+	c.Retry.MaxAttempts = p.MaxAttempts
+	c.Retry.AttemptTimeout = p.AttemptTimeout
+	c.Retry.BaseDelay = p.BaseDelay
+	c.Retry.MaxDelay = p.MaxDelay
+	c.Retry.MaxRetryAfter = p.MaxRetryAfter
+	c.Retry.Hedge = nil
+	if p.Hedge != nil {
 		c.Retry.Hedge = new(*p.Hedge)
 	}
 
 	b := &from.Budget
-	c.Budget.Ratio, c.Budget.MaxRatio, c.Budget.Burst = b.Ratio, b.MaxRatio, b.Burst
-	c.Budget.Stipend, c.Budget.MaxMembers, c.Budget.PerSecond = b.Stipend, b.MaxMembers, b.PerSecond
+	c.Budget.Ratio = b.Ratio
+	c.Budget.MaxRatio = b.MaxRatio
+	c.Budget.Burst = b.Burst
+	c.Budget.Stipend = b.Stipend
+	c.Budget.MaxMembers = b.MaxMembers
+	c.Budget.PerSecond = b.PerSecond
 
 	k := &from.Breaker
-	c.Breaker.MinRequests, c.Breaker.FailureRatio, c.Breaker.ConsecutiveFailures = k.MinRequests, k.FailureRatio, k.ConsecutiveFailures
-	c.Breaker.OpenTimeout, c.Breaker.AttemptTimeout = k.OpenTimeout, k.AttemptTimeout
+	c.Breaker.MinRequests = k.MinRequests
+	c.Breaker.FailureRatio = k.FailureRatio
+	c.Breaker.ConsecutiveFailures = k.ConsecutiveFailures
+	c.Breaker.OpenTimeout = k.OpenTimeout
+	c.Breaker.AttemptTimeout = k.AttemptTimeout
 	return c
 }
 
@@ -154,7 +168,10 @@ func (g *Group) checkFixed(c, next Config) error {
 	}
 
 	// Complete both sides as New does, so that only real differences remain.
-	c.Endpoints, c.Zone, c.Routes, c.Retry.Hedge = nil, c.zone(), next.Routes, next.Retry.Hedge
+	c.Endpoints = nil
+	c.Zone = c.zone()
+	c.Routes = next.Routes
+	c.Retry.Hedge = next.Retry.Hedge
 	if g.madeBudget && c.Retry.Budget == nil {
 		c.Retry.Budget = next.Retry.Budget
 	}
@@ -175,7 +192,8 @@ func diff(path string, was, is reflect.Value, report func(field, change string))
 		path += "."
 	}
 	for i := range was.NumField() {
-		field, a, b := path+was.Type().Field(i).Name, was.Field(i), is.Field(i)
+		field := path + was.Type().Field(i).Name
+		a, b := was.Field(i), is.Field(i)
 		switch {
 		case identical(a, b):
 		case a.Kind() == reflect.Struct:

@@ -59,7 +59,8 @@ func runRetryLoop[T any](ctx context.Context, l *retryLoop, count *call.Count, v
 		}
 		*r = attemptResult{}
 		got := sendAttempt(attemptCtx, l, fn, hedge, r)
-		if settleTicket(l.ticket, &r.Result); r.Err == nil {
+		settleTicket(l.ticket, &r.Result)
+		if r.Err == nil {
 			return got, true
 		}
 		if r.admitted && (l.Sent == 0 || !r.Rejected) { // a rejection inside fn does not replace an earlier value
@@ -91,6 +92,7 @@ func (l *retryLoop) prepareAttempt(ctx context.Context) (context.Context, error)
 // sendAttempt makes the current attempt as a spillover, a hedged attempt or a plain one.
 func sendAttempt[T any](ctx context.Context, l *retryLoop, fn attemptFunc[T], hedge hedgeFunc[T], r *attemptResult) T {
 	l.at = l.targets[l.step.At]
+	isNew := l.Sent == 0 && l.Since == 0 // The call has neither been sent nor waited.
 	switch {
 	case l.pauses.forbids(l.at):
 		rejection := l.at.BypassError(clock.Now(), evidence.Pausing, false)
@@ -99,7 +101,7 @@ func sendAttempt[T any](ctx context.Context, l *retryLoop, fn attemptFunc[T], he
 		return none
 	case l.step.For == balancer.Diverted:
 		return divert(ctx, l, l.at, fn, r)
-	case hedge != nil && l.Sent == 0 && l.Since == 0 && call.MayHedge(l.Terms, l.Policy.MaxAttempts):
+	case hedge != nil && isNew && call.MayHedge(l.Terms, l.Policy.MaxAttempts):
 		h := hedge(ctx, l.Terms, l.endpointTable, l.step.At, l.Count)
 		if h.hedgeAt >= 0 {
 			l.course.Hedged(h.hedgeAt, h.at)
@@ -136,8 +138,9 @@ func (l *retryLoop) goesOn(ctx context.Context, r *attemptResult) bool {
 	}
 	l.record(ctx, r)
 	switch {
-	case g.hasLeft(t) && (!r.Ran() || r.Unreached || !l.Policy.Budget.Hard()): // the failure says nothing about the new active endpoint
-		if l.reroute(); r.Unreached {
+	case g.hasLeft(t) && !l.needsTokenToMove(r): // the failure says nothing about the new active endpoint
+		l.reroute()
+		if r.Unreached {
 			l.step.For = balancer.TakeOver
 		}
 	case r.admitted:
@@ -163,6 +166,12 @@ func (l *retryLoop) goesOn(ctx context.Context, r *attemptResult) bool {
 		}
 	}
 	return l.next(ctx, g.shared.Queue)
+}
+
+// needsTokenToMove reports whether the attempt after r is a retry even if the group has switched to
+// another endpoint. A fixed budget covers every repetition of a request that may have arrived.
+func (l *retryLoop) needsTokenToMove(r *attemptResult) bool {
+	return r.Ran() && !r.Unreached && l.Policy.Budget.Hard()
 }
 
 // workingServerWithin is for how long a success shows that some server behind an endpoint's address
@@ -194,13 +203,28 @@ func (l *retryLoop) record(ctx context.Context, r *attemptResult) {
 	if r.Pause > 0 && l.at.hasOthers {
 		r.Pause = l.notePause(ctx, r.Pause)
 	}
-	if l.Failed(&r.Result, c); !r.Ran() {
+	l.Failed(&r.Result, c)
+	if !r.Ran() {
 		return
 	}
 	l.failedAt, l.lastVerdict = l.at, r.verdict
-	if l.Reason != 0 && (l.Awaited() || l.Policy.Basis(0) <= call.BySchedule) && !errors.Is(ctx.Err(), context.Canceled) && !l.group.hasLeft(l.at) {
+	if l.informsQueue(ctx) {
 		l.Diagnose(l.anyHealthy())
 	}
+}
+
+// informsQueue reports whether the wait queue should learn of the attempt that has just failed.
+func (l *retryLoop) informsQueue(ctx context.Context) bool {
+	if l.Reason == 0 {
+		return false // The failure is no reason to wait.
+	}
+	if !l.Awaited() && l.Policy.Basis(0) > call.BySchedule {
+		return false // The settings keep such calls out of the queue.
+	}
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return false // The caller has given up, which says nothing about the service.
+	}
+	return !l.group.hasLeft(l.at)
 }
 
 // next lets package call decide about the proposal in l.step, and waits as it says. It sets l.step to
@@ -216,7 +240,8 @@ func (l *retryLoop) next(ctx context.Context, onJoin func()) bool {
 	case call.Retry:
 		l.step, l.diversion = l.course.BeginRetry(&l.Table, l.endpointTable), diversion{}
 	default: // the endpoints may have changed during the wait
-		if l.reroute(); len(l.targets) == 1 {
+		l.reroute()
+		if len(l.targets) == 1 {
 			l.expedite(l.targets[0])
 		}
 	}

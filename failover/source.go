@@ -174,7 +174,9 @@ func (e Endpoint) unresolvedEndpoint(n *dnslookup.Name) Endpoint {
 
 // withServer returns the endpoint for one of the servers behind the entry e.
 func (e Endpoint) withServer(s dnslookup.Server) Endpoint {
-	e.Name, e.URL, e.Priority = s.Name, s.URL, e.Priority+s.Priority
+	e.Name = s.Name
+	e.URL = s.URL
+	e.Priority = e.Priority + s.Priority
 	if e.Host == "" {
 		e.Host = s.Host
 	}
@@ -196,7 +198,9 @@ func (s *source) newPods(list []Endpoint) []*pod {
 // start starts the lookups of a group's source.
 func (s *source) start(g *Group) {
 	ctx, stop := context.WithCancel(context.Background())
-	s.stop, s.unreachable, s.began = stop, make(chan string, MaxEndpoints), clock.Now()
+	s.stop = stop
+	s.unreachable = make(chan string, MaxEndpoints)
+	s.began = clock.Now()
 	s.reporter = g.newLookupReporter(s)
 	go g.runLookups(ctx, s)
 }
@@ -240,8 +244,12 @@ func (s *source) maxResultAge() time.Duration {
 // since that result.
 func (g *Group) freshLookup(s *source, again bool) chan struct{} {
 	defer g.lockSources().Unlock()
-	old := clock.Now()-s.lastLookup >= s.maxResultAge()
-	if s.nextLookup == nil && !s.ended && (old || again && s.isDNS()) {
+	if s.nextLookup != nil || s.ended {
+		return s.nextLookup // A lookup has been requested already, or there will be none.
+	}
+	stale := clock.Now()-s.lastLookup >= s.maxResultAge()
+	forced := again && s.isDNS()
+	if stale || forced {
 		s.nextLookup = make(chan struct{})
 		s.requestLookup("")
 	}

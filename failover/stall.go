@@ -70,7 +70,13 @@ func (d *stallDetector) reset() {
 func (t *target) stalledUntil(ctx context.Context, terms *attempts.Terms) time.Duration {
 	g := t.group
 	since, timeout := time.Duration(g.stall.since.Load()), terms.AttemptTimeout(g.current().Retry.AttemptTimeout)
-	if since == 0 || timeout <= 0 || terms.MayRepeat() || !g.mayWait(terms) {
+	if since == 0 {
+		return 0
+	}
+	if timeout <= 0 || terms.MayRepeat() {
+		return 0 // No attempt timeout can end this call.
+	}
+	if !g.mayWait(terms) {
 		return 0
 	}
 	age, tail := clock.Now()-since, t.Evidence.Tail()

@@ -99,7 +99,10 @@ func (g *Group) hasLeft(t *target) bool {
 // movesAtFailover reports whether an attempt with the given timeout is cancelled and repeated when
 // the group fails over.
 func (t *target) movesAtFailover(terms *attempts.Terms, timeout time.Duration) bool {
-	return terms.AttemptTimeout(timeout) <= 0 && terms.MayRepeat() && terms.Stopwatch == nil && !t.group.singleAttempt(terms)
+	if terms.AttemptTimeout(timeout) > 0 {
+		return false // The timeout ends the attempt.
+	}
+	return terms.MayRepeat() && terms.Stopwatch == nil && !t.group.singleAttempt(terms)
 }
 
 // tenure is a context that is cancelled when the group fails over from the entry in use.

@@ -124,7 +124,9 @@ func (s *stream) conclude(o *streamAttempt, err error, crash any) {
 		s.endCall(o, err)
 	}
 	s.mu.Lock()
-	s.done, s.err, s.crash = true, err, crash
+	s.done = true
+	s.err = err
+	s.crash = crash
 	close(s.changed)
 	s.mu.Unlock()
 	if err == nil && o.state.Load() == stateEndedEarly { // the stream ended well without any message
@@ -137,7 +139,8 @@ func (s *stream) conclude(o *streamAttempt, err error, crash any) {
 func (s *stream) setCurrent(o *streamAttempt) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.current = o; o != nil {
+	s.current = o
+	if o != nil {
 		close(s.changed)
 		s.changed = make(chan struct{})
 	}

@@ -181,13 +181,17 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 	if a.trace != nil && a.pools.httpTransport == nil && e.URL != "" {
 		a.trace.endpoint = base
 	}
-	out.URL, out.Host, out.Body = to, host, body
+	out.URL = to
+	out.Host = host
+	out.Body = body
 	out.Header = x.header(loop, e.Internal, n == 1 && (bare || x.noHeaders))
 	if watched != nil {
 		out.GetBody = x.getBody(watched)
 	}
 
-	if a.health.closeNext.Load() && a.health.closeNext.Swap(false) || fresh && a.pools.needsClose(to) {
+	if a.health.closeNext.Load() && a.health.closeNext.Swap(false) { // Load spares most requests the write.
+		out.Close = true
+	} else if fresh && a.pools.needsClose(to) {
 		out.Close = true
 	}
 	if a.pools.hasQuotas.Load() {
@@ -231,7 +235,8 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 	}
 	has := x.t.scanHeaders(resp)
 	err = a.classifyResponse(resp, out.Header, e.Internal, has.reserved)
-	if resp.Request = x.callerRequest(resp); has.references {
+	resp.Request = x.callerRequest(resp)
+	if has.references {
 		x.translate(resp, e, to, host)
 	}
 	if err != nil {
@@ -343,7 +348,9 @@ func (x *exchange) watchBody(resp *http.Response, b *responseBody, life *lifetim
 	if upgraded && end == nil {
 		return nil
 	}
-	b.inner, b.upgraded, b.cancel = resp.Body, upgraded, end
+	b.inner = resp.Body
+	b.upgraded = upgraded
+	b.cancel = end
 	b.inFlight = lifetime.TrackInFlight(x.group, endpoint)
 	if d := x.t.StallTimeout; d > 0 && !upgraded {
 		b.inner = &stallGuard{resp.Body, d, end}
