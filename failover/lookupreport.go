@@ -15,10 +15,6 @@ import (
 // failures are common, and harmless because the known endpoints stay in use.
 const lookupWarnAfter = 5 * time.Second
 
-func init() {
-	upstream.GroupLookups = func(group any) []*upstream.Lookup { return group.(*Group).shared.Lookups() }
-}
-
 // lookupReporter publishes the status of a source to the log and to metrics. Its report method is
 // not safe for concurrent use.
 type lookupReporter struct {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
+	"github.com/murmuration-go/murmuration/failover/internal/access"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/random"
@@ -323,7 +323,7 @@ func TestSubscribersMoveTogether(t *testing.T) {
 		}
 		run()
 		for range 40 {
-			defer lifetime.TrackInFlight(g, "a").End()
+			defer access.To(g).TrackInFlight("a").End()
 		}
 		run()
 	})

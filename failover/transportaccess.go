@@ -7,9 +7,6 @@ import (
 	"log/slog"
 
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
-	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
-	"github.com/murmuration-go/murmuration/failover/internal/features"
-	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
 	"github.com/murmuration-go/murmuration/failover/internal/problems"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
 	"github.com/murmuration-go/murmuration/internal/attempts"
@@ -18,50 +15,75 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// The HTTP and gRPC transports need parts of a Group that are not in its API. They reach them
-// through function variables in internal packages, which are set here.
-func init() {
-	features.Hedges = func(group any) bool { return group.(*Group).hedges() }
-	features.HasQuotas = func(group any) bool { return group.(*Group).hasQuotas() }
-	features.QuotasAt = func(group any, match func(name, url string) bool) []*limits.Limiter {
-		g := group.(*Group)
-		for _, t := range g.table.Load().targets {
-			if match(t.Name, t.URL) {
-				return g.quotasFor(t)
-			}
-		}
-		return g.current().Quotas
-	}
+// transportAccess implements access.Group, which documents the methods. It is a separate type to
+// keep them out of the public API.
+type transportAccess struct{ group *Group }
 
-	lifetime.TrackInFlight = func(group any, endpoint string) *upstream.Open {
-		if t := group.(*Group).table.Load().find(endpoint); t != nil {
-			return t.inFlight.Open()
-		}
-		return nil
-	}
-	dialtimeout.MayWait = func(ctx context.Context, group any) bool { return group.(*Group).mayWait(attempts.Of(ctx)) }
-	dialtimeout.Queues = func(group any) bool { return group.(*Group).queue.Load().Watching() }
-	dialtimeout.SingleAttempt = func(ctx context.Context, group any) bool {
-		return group.(*Group).singleAttempt(attempts.Of(ctx))
-	}
-	dialtimeout.HasSeveralEndpoints = func(group any) bool { return len(group.(*Group).table.Load().targets) > 1 }
+func (a transportAccess) Hedges() bool {
+	return a.group.hedges()
+}
 
-	startup.Endpoints = func(group any) (list []startup.Endpoint) {
-		for _, e := range group.(*Group).endpoints() {
-			list = append(list, e.forTransport())
+func (a transportAccess) HasQuotas() bool {
+	return a.group.hasQuotas()
+}
+
+func (a transportAccess) QuotasAt(match func(name, url string) bool) []*limits.Limiter {
+	g := a.group
+	for _, t := range g.table.Load().targets {
+		if match(t.Name, t.URL) {
+			return g.quotasFor(t)
 		}
-		return list
 	}
-	startup.SetCheck = func(group any, check startup.Check) {
-		g := group.(*Group)
-		syncutil.LoadOrInit(&cmp.Or(g.parent, g).watchers).check.Store(&check)
+	return g.current().Quotas
+}
+
+func (a transportAccess) TrackInFlight(endpoint string) *upstream.Open {
+	if t := a.group.table.Load().find(endpoint); t != nil {
+		return t.inFlight.Open()
 	}
-	checker.Register = func(group any, t checker.Transport) {
-		g := group.(*Group)
-		syncutil.LoadOrInit(&cmp.Or(g.parent, g).watchers).transports.Add(t)
+	return nil
+}
+
+func (a transportAccess) MayWait(ctx context.Context) bool {
+	return a.group.mayWait(attempts.Of(ctx))
+}
+
+func (a transportAccess) Queues() bool {
+	return a.group.queue.Load().Watching()
+}
+
+func (a transportAccess) SingleAttempt(ctx context.Context) bool {
+	return a.group.singleAttempt(attempts.Of(ctx))
+}
+
+func (a transportAccess) HasSeveralEndpoints() bool {
+	return len(a.group.table.Load().targets) > 1
+}
+
+func (a transportAccess) Endpoints() []startup.Endpoint {
+	var list []startup.Endpoint
+	for _, e := range a.group.endpoints() {
+		list = append(list, e.forTransport())
 	}
-	startup.LogError = func(group any, msg string, err error) { group.(*Group).logForTransport(slog.LevelError, msg, err) }
-	startup.LogWarning = func(group any, msg string, err error) { group.(*Group).logForTransport(slog.LevelWarn, msg, err) }
+	return list
+}
+
+func (a transportAccess) SetCheck(check startup.Check) {
+	root := cmp.Or(a.group.parent, a.group)
+	syncutil.LoadOrInit(&root.watchers).check.Store(&check)
+}
+
+func (a transportAccess) Register(t checker.Transport) {
+	root := cmp.Or(a.group.parent, a.group)
+	syncutil.LoadOrInit(&root.watchers).transports.Add(t)
+}
+
+func (a transportAccess) LogError(msg string, err error) {
+	a.group.logForTransport(slog.LevelError, msg, err)
+}
+
+func (a transportAccess) LogWarning(msg string, err error) {
+	a.group.logForTransport(slog.LevelWarn, msg, err)
 }
 
 func (g *Group) logForTransport(level slog.Level, msg string, err error) {

@@ -17,7 +17,7 @@ func (o *observed) discoveryGauge(m *meter) func(metric.Observer) {
 			lookups = member.CoordLookups()
 		}
 		for g := range o.groups.all() {
-			lookups = append(lookups, upstream.GroupLookups(g)...)
+			lookups = append(lookups, upstream.ServiceOf(g).Lookups()...)
 		}
 		failing := map[name]bool{} // several groups may look up the same name for one service
 		for _, l := range lookups {

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
+	"github.com/murmuration-go/murmuration/failover/internal/access"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
@@ -115,7 +115,7 @@ func (c *call) classify(loop context.Context, a *attempt, at stage, err error) e
 	m.Cause = a.causeChain(code)
 	m.Unavailable = code == codes.Unavailable
 	m.Throttled = code == codes.ResourceExhausted && !a.failedLocally(e.status)
-	m.Postponed = m.Downstream && slices.Contains(a.trailer[attempts.RetryTrailer], attempts.RetryLater) && dialtimeout.MayWait(c.ctx, c.group)
+	m.Postponed = m.Downstream && slices.Contains(a.trailer[attempts.RetryTrailer], attempts.RetryLater) && access.To(c.group).MayWait(c.ctx)
 	out = m.On(out)
 	wait, hasPushback := pushback(a, e.status)
 	if m.Postponed && wait < 0 {

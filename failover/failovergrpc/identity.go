@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/murmuration-go/murmuration/failover/internal/startup"
+	"github.com/murmuration-go/murmuration/failover/internal/access"
 )
 
 // identity holds the arguments of grpc.WithAuthority and grpc.WithUserAgent, or empty strings.
@@ -45,7 +45,7 @@ func (c *Conn) adopt(id identity) {
 		seen[id] = true
 	})
 	if conflict {
-		startup.LogError(c.group, "failovergrpc: calls to "+c.group.Service()+" ignore a client's WithAuthority",
+		access.To(c.group).LogError("failovergrpc: calls to "+c.group.Service()+" ignore a client's WithAuthority",
 			fmt.Errorf("the Conn already has an authority or a TLS server name other than %q; give this client a Conn of its own", id.authority))
 	}
 }
@@ -86,6 +86,6 @@ func (ls *links) options(name serverName) []grpc.DialOption {
 
 // logRename reports that an endpoint has rejected the authority of a client.
 func (c *Conn) logRename(endpoint string, cause error) {
-	startup.LogError(c.group, "failovergrpc: an endpoint of "+c.group.Service()+" rejects a client's WithAuthority",
+	access.To(c.group).LogError("failovergrpc: an endpoint of "+c.group.Service()+" rejects a client's WithAuthority",
 		fmt.Errorf("%q is dialed with its own name instead; to forbid that, pass WithAuthority to failovergrpc.NewClient: %w", endpoint, cause))
 }

@@ -9,8 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
-	"github.com/murmuration-go/murmuration/failover/internal/startup"
+	"github.com/murmuration-go/murmuration/failover/internal/access"
 )
 
 // DialOptions returns options that add a group's retries, budget and circuit breaker to a
@@ -103,11 +102,11 @@ var errSeveralEndpoints = errors.New("the group has several endpoints, but every
 // checkEndpoints logs once that the group has endpoints that the interceptor cannot reach. Every
 // call checks, because an update or a lookup can add endpoints later.
 func (i *interceptor) checkEndpoints() {
-	if !dialtimeout.HasSeveralEndpoints(i.group) || i.warned.Load() {
+	if !access.To(i.group).HasSeveralEndpoints() || i.warned.Load() {
 		return
 	}
 	if i.warned.CompareAndSwap(false, true) {
-		startup.LogError(i.group, "failovergrpc: calls to "+i.group.Service()+" cannot fail over", errSeveralEndpoints)
+		access.To(i.group).LogError("failovergrpc: calls to "+i.group.Service()+" cannot fail over", errSeveralEndpoints)
 	}
 }
 

@@ -8,14 +8,14 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/murmuration-go/murmuration/failover/internal/features"
+	"github.com/murmuration-go/murmuration/failover/internal/access"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
 // reportToQuotas passes the rate limit metadata of an attempt's response, if it got one, to the
 // group's quotas.
 func (c *call) reportToQuotas(a *attempt, err error) {
-	if !features.HasQuotas(c.group) || err != nil && !a.gotResponse() {
+	if !access.To(c.group).HasQuotas() || err != nil && !a.gotResponse() {
 		return
 	}
 	md := metadata.Join(a.header, a.trailer)
@@ -37,7 +37,7 @@ func (a *attempt) gotResponse() bool {
 // reportToQuotas passes the first response of a stream, or its end, to the group's quotas.
 func (o *streamAttempt) reportToQuotas(err error) {
 	switch {
-	case !features.HasQuotas(o.stream.group):
+	case !access.To(o.stream.group).HasQuotas():
 	case err != nil:
 		o.stream.reportToQuotas(o.attempt, err)
 	default:
@@ -49,7 +49,7 @@ func (o *streamAttempt) reportToQuotas(err error) {
 
 // holdSlots keeps the stream's slots in concurrency quotas until it ends.
 func (o *streamAttempt) holdSlots() {
-	if !features.HasQuotas(o.stream.group) {
+	if !access.To(o.stream.group).HasQuotas() {
 		return
 	}
 	if end := limits.Keep(o); end != nil {

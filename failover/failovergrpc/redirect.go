@@ -5,7 +5,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/murmuration-go/murmuration/failover/internal/startup"
+	"github.com/murmuration-go/murmuration/failover/internal/access"
 )
 
 // DialOptions returns options that redirect all calls of another grpc.ClientConn to c. With them, a
@@ -34,7 +34,7 @@ func (c *Conn) DialOptions() []grpc.DialOption {
 		c.links.addOptions(grpc.WithChainUnaryInterceptor(resumeUnary), grpc.WithChainStreamInterceptor(resumeStream))
 		c.registerMirror()
 		if !canReadIdentity() {
-			startup.LogError(c.group, "failovergrpc: calls to "+c.group.Service()+" may ignore a client's WithAuthority and WithUserAgent", errUnreadableIdentity)
+			access.To(c.group).LogError("failovergrpc: calls to "+c.group.Service()+" may ignore a client's WithAuthority and WithUserAgent", errUnreadableIdentity)
 		}
 	})
 	return append(c.mirrorOptions(), grpc.WithChainUnaryInterceptor(c.redirectUnary), grpc.WithChainStreamInterceptor(c.redirectStream))

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/access"
 	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
@@ -105,7 +106,7 @@ func (o *streamAttempt) linger() {
 	if o.released.Load() {
 		return
 	}
-	o.inFlight.Store(lifetime.TrackInFlight(o.stream.group, o.endpoint))
+	o.inFlight.Store(access.To(o.stream.group).TrackInFlight(o.endpoint))
 	o.holdSlots()
 	if o.released.Load() { // it has ended meanwhile, perhaps before ended could see the count
 		o.inFlight.Swap(nil).End()

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/internal/features"
+	"github.com/murmuration-go/murmuration/failover/internal/access"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 )
@@ -148,7 +148,7 @@ func (u *unaryCall) excludeConnectWait(cc *grpc.ClientConn) {
 
 // run makes the call, and delivers its reply and outputs to the caller.
 func (u *unaryCall) run() error {
-	if features.Hedges(u.group) && u.MayRepeat() {
+	if access.To(u.group).Hedges() && u.MayRepeat() {
 		u.newReply = replyFactory(u.reply)
 	}
 	a, err := u.do()

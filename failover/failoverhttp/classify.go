@@ -10,8 +10,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
-	"github.com/murmuration-go/murmuration/failover/internal/features"
+	"github.com/murmuration-go/murmuration/failover/internal/access"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
 	"github.com/murmuration-go/murmuration/internal/retry/retryafter"
@@ -74,7 +73,7 @@ func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, intern
 		status = a.statusOfGRPC(resp)
 		code = asHTTP(status)
 	}
-	if features.HasQuotas(a.group) {
+	if access.To(a.group).HasQuotas() {
 		a.reportToQuotas(resp, code)
 	}
 	chain := ""
@@ -101,7 +100,7 @@ func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, intern
 		err = breaker.Neutral(err)
 	case httpheader.FaultBelow(resp.Header):
 		m.NoFault, m.Downstream = true, true
-		m.Postponed = httpheader.Postponed(resp.Header) && dialtimeout.MayWait(a.ctx, a.group)
+		m.Postponed = httpheader.Postponed(resp.Header) && access.To(a.group).MayWait(a.ctx)
 	}
 	err = m.On(err)
 	forbidsRetry := mayHaveCause(code) && httpheader.Refused(resp.Header) && !m.Postponed
@@ -250,7 +249,7 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 	if !m.NoFault && attempts.NoConnection(err) {
 		m.Unreached = true
 	}
-	if features.Hedges(a.group) { // the other attempt may have got a response
+	if access.To(a.group).Hedges() { // the other attempt may have got a response
 		m.Holder = a.exchange
 	}
 	err = m.On(err)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/murmuration-go/murmuration/failover/internal/access"
 	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
 	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
 	"github.com/murmuration-go/murmuration/internal/attempts"
@@ -125,7 +126,7 @@ func (s *connTrace) clientTrace() *httptrace.ClientTrace {
 // dialTimeout returns how long a pod may take to accept the attempt's connection.
 func (s *connTrace) dialTimeout() time.Duration {
 	until, ok := s.Deadline()
-	if !ok || !dialtimeout.HasSeveralEndpoints(s.pools.group) {
+	if !ok || !access.To(s.pools.group).HasSeveralEndpoints() {
 		return dialtimeout.Max
 	}
 	return dialtimeout.ForDeadline(time.Until(until))
@@ -215,7 +216,7 @@ func (s *connTrace) gotConn(c httptrace.GotConnInfo) {
 // one attempt gets a new connection at once, so that it never sends three requests. For other calls
 // the third request replaces a retry.
 func (s *connTrace) beforeResend(conn net.Conn) {
-	if s.idleConnBroke || dialtimeout.SingleAttempt(s.Context, s.pools.group) {
+	if s.idleConnBroke || access.To(s.pools.group).SingleAttempt(s.Context) {
 		_ = conn.Close()
 	}
 	s.idleConnBroke = true

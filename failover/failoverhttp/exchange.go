@@ -11,8 +11,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
-	"github.com/murmuration-go/murmuration/failover/internal/features"
+	"github.com/murmuration-go/murmuration/failover/internal/access"
 	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/random"
@@ -92,7 +91,7 @@ type attempt struct {
 
 // send sends the request through the group.
 func (x *exchange) send() (*http.Response, error) {
-	if features.Hedges(x.group) && x.mayHedge() {
+	if access.To(x.group).Hedges() && x.mayHedge() {
 		return failover.Value(x.ctx, x.group, x.attempt)
 	}
 	return failover.Unhedged(x.ctx, x.group, x.attempt)
@@ -114,7 +113,7 @@ func (x *exchange) attempt(loop context.Context, e failover.Endpoint) (*http.Res
 		e.Internal = e.Internal || x.outer.internal
 	}
 	maxSends := maxSendsSingleEndpoint
-	if dialtimeout.HasSeveralEndpoints(x.group) {
+	if access.To(x.group).HasSeveralEndpoints() {
 		maxSends = maxSendsWithFailover
 	}
 	for nth := 1; ; nth++ {
@@ -241,7 +240,7 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 	}
 	if err != nil {
 		a.quotas.releaseSlots()
-	} else if resp.Body != http.NoBody && features.HasQuotas(x.group) {
+	} else if resp.Body != http.NoBody && access.To(x.group).HasQuotas() {
 		r.body.cancel = limits.Keep(loop)
 	}
 	if a.retryable {
@@ -351,7 +350,7 @@ func (x *exchange) watchBody(resp *http.Response, b *responseBody, life *lifetim
 	b.inner = resp.Body
 	b.upgraded = upgraded
 	b.cancel = end
-	b.inFlight = lifetime.TrackInFlight(x.group, endpoint)
+	b.inFlight = access.To(x.group).TrackInFlight(endpoint)
 	if d := x.t.StallTimeout; d > 0 && !upgraded {
 		b.inner = &stallGuard{resp.Body, d, end}
 	}

@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"sync"
 
-	"github.com/murmuration-go/murmuration/failover/internal/startup"
+	"github.com/murmuration-go/murmuration/failover/internal/access"
 	"github.com/murmuration-go/murmuration/internal/base/httpstack"
 )
 
@@ -62,7 +62,7 @@ func (f *nameFallback) RoundTrip(r *http.Request) (*http.Response, error) {
 	f.works.Store(h.host, false)
 	err = fmt.Errorf("%w: %w", errNoServerName, err)
 	f.warning.Do(func() {
-		startup.LogWarning(h.from.group, "failoverhttp: HTTPS endpoints with a Host use the previous http.DefaultTransport", err)
+		access.To(h.from.group).LogWarning("failoverhttp: HTTPS endpoints with a Host use the previous http.DefaultTransport", err)
 	})
 	return nil, err
 }

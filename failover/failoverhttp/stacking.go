@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/murmuration-go/murmuration/failover/internal/access"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
 	"github.com/murmuration-go/murmuration/internal/base/httpstack"
 	"github.com/murmuration-go/murmuration/internal/quota/httpquota"
@@ -86,7 +87,7 @@ func (t *Transport) guardOf(r *http.Request) *handoff {
 
 // hasEndpointURLs reports whether t may send a request to another URL than its own.
 func (t *Transport) hasEndpointURLs() bool {
-	return slices.ContainsFunc(startup.Endpoints(t.group), func(e startup.Endpoint) bool { return e.URL != "" })
+	return slices.ContainsFunc(access.To(t.group).Endpoints(), func(e startup.Endpoint) bool { return e.URL != "" })
 }
 
 // lists reports whether the host of u was named in Only, Hosts or Groups.
@@ -98,7 +99,7 @@ func (t *Transport) isAlias(u *url.URL) bool {
 	if !t.lists(u) && u.Hostname() != t.group.Service() {
 		return false
 	}
-	return !slices.ContainsFunc(startup.Endpoints(t.group), func(e startup.Endpoint) bool { return leadsTo(e.URL, u) })
+	return !slices.ContainsFunc(access.To(t.group).Endpoints(), func(e startup.Endpoint) bool { return leadsTo(e.URL, u) })
 }
 
 // transportBelow returns the visible transport in a base that was set up for the host o of r, or nil.

@@ -7,8 +7,7 @@ import (
 	"slices"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
-	"github.com/murmuration-go/murmuration/failover/internal/features"
+	"github.com/murmuration-go/murmuration/failover/internal/access"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
 	"github.com/murmuration-go/murmuration/internal/base/httpstack"
 	"github.com/murmuration-go/murmuration/internal/quota/httpquota"
@@ -51,12 +50,12 @@ func (t *Transport) isMeantFor(u *url.URL) bool {
 	if t.perHost || t.lists(u) {
 		return true
 	}
-	return slices.ContainsFunc(startup.Endpoints(t.group), func(e startup.Endpoint) bool { return leadsTo(e.URL, u) })
+	return slices.ContainsFunc(access.To(t.group).Endpoints(), func(e startup.Endpoint) bool { return leadsTo(e.URL, u) })
 }
 
 // keepsPath reports whether t has an endpoint at which a request for u would keep its host and path.
 func (t *Transport) keepsPath(u *url.URL) bool {
-	return slices.ContainsFunc(startup.Endpoints(t.group), func(e startup.Endpoint) bool {
+	return slices.ContainsFunc(access.To(t.group).Endpoints(), func(e startup.Endpoint) bool {
 		return e.URL == "" || leadsTo(e.URL, u) && parseBase(e.URL).escaped == ""
 	})
 }
@@ -79,7 +78,7 @@ func (t *Transport) wantsRetry(resp *http.Response) bool {
 
 // isOnlyAttempt reports whether h belongs to a call that is limited to one attempt.
 func (h *handoff) isOnlyAttempt() bool {
-	return h.call != nil && dialtimeout.SingleAttempt(h, h.call.group)
+	return h.call != nil && access.To(h.call.group).SingleAttempt(h)
 }
 
 // wouldAddRetries reports whether t may retry a request that the sender of h does not.
@@ -89,7 +88,7 @@ func (t *Transport) wouldAddRetries(h *handoff, r *http.Request) bool {
 		return false
 	case h.call.idempotent && !h.isOnlyAttempt():
 		return false
-	case dialtimeout.SingleAttempt(r.Context(), t.groupFor(r)):
+	case access.To(t.groupFor(r)).SingleAttempt(r.Context()):
 		return false
 	}
 	return t.mayRepeat(r)
@@ -100,7 +99,7 @@ var errInnerRetries = errors.New("the transport above it does not retry them; to
 // retryWithin makes a call of t's group within the attempt h.
 func (t *Transport) retryWithin(h *handoff, r *http.Request) (*http.Response, error) {
 	h.from.innerRetryWarning.Do(func() {
-		startup.LogWarning(h.from.group, "failoverhttp: an inner transport may retry requests", errInnerRetries)
+		access.To(h.from.group).LogWarning("failoverhttp: an inner transport may retry requests", errInnerRetries)
 	})
 	h.trace.beginNestedCall()
 	if h.canFailOver() { // A wait would keep the call from the other endpoints.
@@ -111,7 +110,7 @@ func (t *Transport) retryWithin(h *handoff, r *http.Request) (*http.Response, er
 
 // canFailOver reports whether the attempt h, which may be nil, has other endpoints to go to.
 func (h *handoff) canFailOver() bool {
-	return h != nil && dialtimeout.HasSeveralEndpoints(h.call.group)
+	return h != nil && access.To(h.call.group).HasSeveralEndpoints()
 }
 
 // groupFor returns t's group, or the route that r belongs to.
@@ -124,10 +123,10 @@ func (t *Transport) groupFor(r *http.Request) *failover.Group {
 
 // quotasFor returns t's quotas for a request that keeps its URL.
 func (t *Transport) quotasFor(r *http.Request) []*limits.Limiter {
-	if !features.HasQuotas(t.group) {
+	if !access.To(t.group).HasQuotas() {
 		return nil
 	}
-	return features.QuotasAt(t.group, func(_, endpoint string) bool { return leadsTo(endpoint, r.URL) })
+	return access.To(t.group).QuotasAt(func(_, endpoint string) bool { return leadsTo(endpoint, r.URL) })
 }
 
 // quotasBeyond returns those of t's quotas for r that the transport below it does not acquire itself.
@@ -144,7 +143,7 @@ func (h *handoff) unpaid(quotas []*limits.Limiter) []*limits.Limiter {
 	if len(quotas) == 0 || h == nil || h.call == nil {
 		return quotas
 	}
-	paid := features.QuotasAt(h.call.group, func(name, _ string) bool { return name == h.endpoint })
+	paid := access.To(h.call.group).QuotasAt(func(name, _ string) bool { return name == h.endpoint })
 	return h.call.outer.unpaid(without(quotas, paid))
 }
 

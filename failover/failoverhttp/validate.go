@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/murmuration-go/murmuration/failover/internal/access"
 	"github.com/murmuration-go/murmuration/failover/internal/problems"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
 )
@@ -13,7 +14,7 @@ import (
 // NewTransport only logs this error; call Validate to make a program fail at start-up instead.
 func (t *Transport) Validate() error {
 	var faults problems.List
-	for _, e := range startup.Endpoints(t.group) {
+	for _, e := range access.To(t.group).Endpoints() {
 		faults.Add(t.checkEndpoint(e))
 	}
 	return faults.Err()

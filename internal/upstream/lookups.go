@@ -13,9 +13,20 @@ type Lookup struct {
 	Failing atomic.Bool // the latest lookup failed
 }
 
-// GroupLookups returns the lookups of the service that a *failover.Group calls. Package failover
-// sets it, so that package otel can observe a group that has no cluster.
-var GroupLookups func(group any) []*Lookup
+// Handle makes the struct that embeds it a ServiceHolder, and adds nothing to that struct's API.
+type Handle struct{ held *Service }
+
+// NewHandle returns a Handle for s.
+func NewHandle(s *Service) Handle { return Handle{held: s} }
+
+func (h *Handle) heldService() *Service { return h.held }
+
+// ServiceHolder is implemented by *failover.Group.
+type ServiceHolder interface{ heldService() *Service }
+
+// ServiceOf returns the service that a group calls, so that package otel can observe the lookups of
+// a group that has no cluster.
+func ServiceOf(h ServiceHolder) *Service { return h.heldService() }
 
 // lookupsKey is the key of the attachment that lists a service's lookups. Its value is a
 // *[]*Lookup, which Service.mu guards.

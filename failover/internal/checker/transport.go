@@ -41,9 +41,6 @@ func ParsePath(path string) (*url.URL, error) {
 // Transport sends a Request. It returns ErrNoTransport if it is closed or has another protocol.
 type Transport func(context.Context, Request) error
 
-// Register offers a transport to the checks of a *failover.Group. Package failover sets it.
-var Register func(group any, t Transport)
-
 // maxTransports limits Transports, because HTTP transports are never closed and would accumulate.
 const maxTransports = 4
 

@@ -1,5 +1,4 @@
-// Package dialtimeout provides an adaptive timeout for connecting to a discovered endpoint. It also
-// gives the transports access to the properties of a failover.Group that affect how they connect.
+// Package dialtimeout provides an adaptive timeout for connecting to a discovered endpoint.
 package dialtimeout
 
 import (
@@ -55,14 +54,6 @@ func (u *peakDialTime) timeout(ctx context.Context) time.Duration {
 	return min(max(d, 2*time.Duration(known)), Max)
 }
 
-// HasSeveralEndpoints reports whether a *failover.Group has more than one endpoint. Package
-// failover sets it.
-var HasSeveralEndpoints func(group any) bool
-
-// SingleAttempt reports whether a *failover.Group allows the calls of a context only one attempt.
-// Package failover sets it.
-var SingleAttempt func(ctx context.Context, group any) bool
-
 // Dial makes a connection.
 type Dial = func(ctx context.Context, network, addr string) (net.Conn, error)
 
@@ -98,11 +89,3 @@ func Wrap(dial Dial) Dial {
 		return c, err
 	}
 }
-
-// MayWait reports whether a *failover.Group lets the calls of a context wait in its queue. Package
-// failover sets it.
-var MayWait func(ctx context.Context, group any) bool
-
-// Queues reports whether calls of a *failover.Group have recently had a reason to wait. Package
-// failover sets it.
-var Queues func(group any) bool

@@ -1,0 +1,73 @@
+// Package access gives the HTTP and gRPC transports the parts of a failover.Group that are not in
+// its public API.
+package access
+
+import (
+	"context"
+
+	"github.com/murmuration-go/murmuration/failover/internal/checker"
+	"github.com/murmuration-go/murmuration/failover/internal/startup"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/internal/upstream"
+)
+
+// Group is a transport's view of a failover.Group. Its methods are safe for concurrent use.
+type Group interface {
+	// Hedges reports whether the retry policy has a Hedge.
+	Hedges() bool
+
+	// HasQuotas reports whether attempts need any quotas.
+	HasQuotas() bool
+
+	// QuotasAt returns the quotas of an attempt at the first endpoint for which match is true. If there
+	// is none, it returns those that all endpoints share. The caller must not change the result.
+	QuotasAt(match func(name, url string) bool) []*limits.Limiter
+
+	// TrackInFlight keeps a request counted as in flight while its response body or stream is open.
+	// Call End on the result when that ends.
+	TrackInFlight(endpoint string) *upstream.Open
+
+	// MayWait reports whether the calls of a context may wait in the queue.
+	MayWait(ctx context.Context) bool
+
+	// Queues reports whether calls have recently had a reason to wait.
+	Queues() bool
+
+	// SingleAttempt reports whether the calls of a context get only one attempt.
+	SingleAttempt(ctx context.Context) bool
+
+	// HasSeveralEndpoints reports whether the group has more than one endpoint.
+	HasSeveralEndpoints() bool
+
+	// Endpoints returns the current endpoints. Unlike Watch, it may be called from a function that
+	// watches the group.
+	Endpoints() []startup.Endpoint
+
+	// SetCheck makes Reconfigure reject endpoints for which check returns an error. It replaces the
+	// check of an earlier transport, because HTTP transports are never closed and would accumulate.
+	SetCheck(check startup.Check)
+
+	// Register offers a transport to the group's health checks.
+	Register(t checker.Transport)
+
+	// LogError writes a configuration error to the group's Logger, or else with package log.
+	LogError(msg string, err error)
+
+	// LogWarning is LogError for a setup that works, but perhaps not as the program intends.
+	LogWarning(msg string, err error)
+}
+
+// Handle makes the struct that embeds it a Holder. It has no exported methods or fields, so it adds
+// nothing to that struct's API.
+type Handle struct{ view Group }
+
+// NewHandle returns a Handle for g.
+func NewHandle(g Group) Handle { return Handle{view: g} }
+
+func (h *Handle) group() Group { return h.view }
+
+// Holder is implemented by *failover.Group.
+type Holder interface{ group() Group }
+
+// To returns the transports' view of a group.
+func To(h Holder) Group { return h.group() }
