@@ -168,8 +168,8 @@ func (g *Group) checkFixed(c, next Config) error {
 	}
 
 	// Complete both sides as New does, so that only real differences remain.
-	c.Endpoints = nil
 	c.Zone = c.zone()
+	c.Endpoints = nil
 	c.Routes = next.Routes
 	c.Retry.Hedge = next.Retry.Hedge
 	if g.madeBudget && c.Retry.Budget == nil {

@@ -176,7 +176,7 @@ func (e Endpoint) unresolvedEndpoint(n *dnslookup.Name) Endpoint {
 func (e Endpoint) withServer(s dnslookup.Server) Endpoint {
 	e.Name = s.Name
 	e.URL = s.URL
-	e.Priority = e.Priority + s.Priority
+	e.Priority += s.Priority
 	if e.Host == "" {
 		e.Host = s.Host
 	}
