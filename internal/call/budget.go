@@ -10,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
 const (
@@ -107,6 +108,9 @@ func (s *State) Pay(now time.Duration, b *budget.Budget, want budget.Retry, rand
 	token, ok := b.Take(now, want, random)
 	if !ok {
 		s.Denied = ErrBudgetExhausted
+		if s.Reason == 0 && s.mayBeLost { // So many requests were lost that they are an outage's backlog.
+			s.Reason = waitqueue.Unavailable
+		}
 		return b.Pooled()
 	}
 	s.Token, s.Denied = token, nil

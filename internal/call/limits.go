@@ -164,7 +164,7 @@ func Resolve(s *Settings, t *attempts.Terms, b *budget.Budget) Limits {
 // longestAttempts returns how long all attempts of the call could take, with their delays.
 func (l *Limits) longestAttempts() time.Duration {
 	if l.Timeout <= 0 {
-		return DefaultMaxWait
+		return Forever / 2
 	}
 	return l.Wait + time.Duration(min(l.Attempts, maxScheduleRetries))*min(l.Timeout, Forever/maxScheduleRetries)
 }

@@ -38,6 +38,7 @@ type callState struct {
 // attemptState lasts from the end of one attempt that has run to the end of the next.
 type attemptState struct {
 	Last                attempts.Result   // of the last attempt that has run
+	mayBeLost           bool              // Last got no response, and was no long poll
 	failedAt            time.Duration     // when Last ended
 	untimed             time.Duration     // how long the call may wait by Limits.Untimed
 	waitqueue.Diagnosis                   // the queue's, of Last
@@ -105,6 +106,7 @@ func (s *State) Record(now time.Duration, l *Limits, r *attempts.Result, c Condi
 	s.Token = budget.Token{}
 	s.afterStall = c.Unresponsive
 	s.attemptState = attemptState{Last: *r, failedAt: now}
+	s.mayBeLost = r.Kind == attempts.TimedOut && !l.LongPoll && !c.Settled
 	s.waitCause = waitCause{Reason: reason, At: c, awaited: awaited, late: reason == waitqueue.Limited, gated: s.gated}
 	s.Rejection = attempts.Result{}
 }

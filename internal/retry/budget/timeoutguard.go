@@ -26,11 +26,11 @@ const (
 type timeoutGuard struct {
 	lastTimeout      atomic.Int64 // when a retry last timed out like the attempt before it
 	repeatedTimeouts atomic.Int32 // how many retries have, net of successful ones
-	noSuccessSince   atomic.Bool  // no call has succeeded since then
+	noSuccessSince   atomic.Bool  // no call has succeeded since then, or since the last such retry began
 }
 
 // recordRepeatedTimeout records a retry that has timed out like the attempt before it. It counts
-// only if some call has succeeded since the last one, so a total outage does not trigger the guard.
+// only if some call has succeeded meanwhile, so a total outage does not trigger the guard.
 func (g *timeoutGuard) recordRepeatedTimeout(now time.Duration) {
 	if now-time.Duration(g.lastTimeout.Swap(int64(now))) > suppressFor {
 		g.repeatedTimeouts.Store(min(g.repeatedTimeouts.Load(), 0))
@@ -53,11 +53,9 @@ func (g *timeoutGuard) recordSuccess(retry bool) {
 // suppress reports whether to skip the retry of a timed-out attempt because recent retries also
 // timed out. random is uniform in [0, 1).
 func (g *timeoutGuard) suppress(now time.Duration, random float64) bool {
-	if g.noSuccessSince.Load() && g.repeatedTimeouts.Load() == 1 {
-		return false // The only evidence may be the start of an outage.
-	}
 	repeated := g.repeatedTimeouts.Load()
 	if repeated <= 0 || now-time.Duration(g.lastTimeout.Load()) > suppressFor {
+		g.noSuccessSince.Store(true)
 		return false
 	}
 	return random >= max(math.Pow(suppressFactor, -float64(repeated)), minRetried)

@@ -81,10 +81,9 @@ func (r *Record) Troubled() bool { return r.trouble.Load() != nil || r.failsChec
 func (r *Record) Add(now time.Duration, o model.Outcome, requested time.Duration) {
 	r.streak.Add(o)
 	if o == model.Success {
-		r.endRun(now)
 		r.succeeded(now)
 	} else if o == model.Failure {
-		r.runs.current.Add(1)
+		r.runs.add(now)
 	}
 	if o == model.Paused || r.trouble.Load() != nil {
 		r.updatePause(now, o, requested)

@@ -12,11 +12,10 @@ const (
 	// servingPeriod is the longest time for which a success vouches for an endpoint.
 	servingPeriod = 5 * time.Second
 
-	// A run of failures is tolerated up to minToleratedRun, plus runFactor times the longest recent
+	// A run of failures is tolerated up to runFactor times the longest recent
 	// run that a success has ended. A time limit alone was rejected, because a busy process would
 	// send a dead server thousands of requests.
-	minToleratedRun = 12
-	runFactor       = 6
+	runFactor = 6
 
 	runMemory = 16 // successes over which the longest run is forgotten
 
@@ -28,15 +27,26 @@ const (
 // runs counts failures in a row. Concurrent updates may lose a count, which does no harm.
 type runs struct {
 	current atomic.Int32
+	since   atomic.Int64 // when the current run began
 	longest atomic.Int32 // of the recent ones that a success has ended within servingPeriod
 }
 
-// endRun records a success.
-func (r *Record) endRun(now time.Duration) {
+func (r *runs) add(now time.Duration) {
+	length := r.current.Add(1)
+	if length == 1 {
+		r.since.Store(int64(now))
+	}
+}
+
+// EndRun records the success of an attempt that began at the given time. Call it before Add.
+func (r *Record) EndRun(began, now time.Duration) {
 	run := r.runs.current.Load()
 	longest := r.runs.longest.Load()
 	if run == 0 && longest == 0 {
 		return
+	}
+	if run > 0 && began < time.Duration(r.runs.since.Load()) {
+		return // Requests that were in flight when an outage began prove nothing.
 	}
 	r.runs.current.Store(0)
 	if !r.SucceededWithin(servingPeriod, now) {
@@ -53,7 +63,7 @@ func (r *Record) SucceededLately(now time.Duration) bool {
 // ServesOthers reports whether the current run of failures is to be expected of an endpoint that
 // still serves other requests.
 func (r *Record) ServesOthers(now time.Duration) bool {
-	return r.SucceededLately(now) && r.runs.current.Load() <= minToleratedRun+runFactor*r.runs.longest.Load()
+	return r.SucceededLately(now) && r.runs.current.Load() <= runFactor*r.runs.longest.Load()
 }
 
 // MayBeFull reports whether a server that rejects requests is still working on others: its next

@@ -50,6 +50,7 @@ func (at *Attempt) End(ctx context.Context, result *attempts.Result) {
 	}
 	// This is count, inlined for a success. Calling it would add 4% to a healthy call.
 	at.counted = true
+	r.Evidence.EndRun(at.Start, at.Ended)
 	r.Evidence.Add(at.Ended, model.Success, 0)
 	at.counts.End(model.Success, at.Took)
 	if shared := at.record.Shared; !shared.ReleaseFast(at.slot, at.Took) {
