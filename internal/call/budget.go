@@ -101,7 +101,7 @@ func (s *State) Wanted(v *View, nested bool) budget.Retry {
 // Pay takes the token for a retry from the local bucket. If it has none, Pay sets Denied. It
 // returns false unless the retry is paid for, or the fleet may still pay. random is uniform in [0, 1).
 func (s *State) Pay(now time.Duration, b *budget.Budget, want budget.Retry, random float64) bool {
-	if s.Denied == nil && want.AfterTimeout && b.SuppressesTimeouts(now, random) {
+	if s.Denied == nil && want.AfterTimeout && b.SuppressesTimeouts(now) {
 		s.Denied = errRepeatedTimeouts
 		return false
 	}

@@ -236,9 +236,9 @@ func (b *Budget) NestedFirstAttempt(now time.Duration, mode coord.Mode) {
 func (b *Budget) RepeatedTimeout(now time.Duration) { b.timeouts.recordRepeatedTimeout(now) }
 
 // SuppressesTimeouts reports whether the retry of a timed-out attempt is skipped, because recent ones
-// have timed out too. random is uniform in [0, 1).
-func (b *Budget) SuppressesTimeouts(now time.Duration, random float64) bool {
-	return b.CreditsSuccesses() && b.timeouts.suppress(now, random)
+// have timed out too.
+func (b *Budget) SuppressesTimeouts(now time.Duration) bool {
+	return b.CreditsSuccesses() && b.timeouts.suppress(now)
 }
 
 // Success records a successful attempt. In a cluster it earns tokens, unless the user has set

@@ -1,7 +1,6 @@
 package budget
 
 import (
-	"math"
 	"sync/atomic"
 	"time"
 )
@@ -11,10 +10,7 @@ const (
 	maxCredit     = 4 * successWeight // repeated timeouts that earlier successful retries can offset
 	maxRepeated   = successWeight     // so that one successful retry ends the suppression
 
-	// Each repeated timeout, net of successes, divides the share of the retries that are still sent
-	// by suppressFactor. The share stays above minRetried, to detect a recovery.
-	suppressFactor = 16
-	minRetried     = 1.0 / 64
+	probeEvery = 32 // one in so many suppressed retries is sent nevertheless, to detect a recovery
 
 	suppressFor = time.Minute // how long after the last repeated timeout suppression lasts
 )
@@ -24,9 +20,10 @@ const (
 // few such requests, sent five times each, leave it no capacity for the others. If requests are
 // lost by chance instead, their retries succeed, and build up credit.
 type timeoutGuard struct {
-	lastTimeout      atomic.Int64 // when a retry last timed out like the attempt before it
-	repeatedTimeouts atomic.Int32 // how many retries have, net of successful ones
-	noSuccessSince   atomic.Bool  // no call has succeeded since then, or since the last such retry began
+	lastTimeout      atomic.Int64  // when a retry last timed out like the attempt before it
+	repeatedTimeouts atomic.Int32  // how many retries have, net of successful ones
+	suppressed       atomic.Uint32 // retries so far
+	noSuccessSince   atomic.Bool   // no call has succeeded since then, or since the last such retry began
 }
 
 // recordRepeatedTimeout records a retry that has timed out like the attempt before it. It counts
@@ -51,12 +48,12 @@ func (g *timeoutGuard) recordSuccess(retry bool) {
 }
 
 // suppress reports whether to skip the retry of a timed-out attempt because recent retries also
-// timed out. random is uniform in [0, 1).
-func (g *timeoutGuard) suppress(now time.Duration, random float64) bool {
+// timed out.
+func (g *timeoutGuard) suppress(now time.Duration) bool {
 	repeated := g.repeatedTimeouts.Load()
 	if repeated <= 0 || now-time.Duration(g.lastTimeout.Load()) > suppressFor {
 		g.noSuccessSince.Store(true)
 		return false
 	}
-	return random >= max(math.Pow(suppressFactor, -float64(repeated)), minRetried)
+	return g.suppressed.Add(1)%probeEvery != 0
 }
