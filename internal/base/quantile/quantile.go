@@ -66,3 +66,6 @@ type P95 struct{ quantile }
 
 // Add moves the estimate towards d.
 func (p *P95) Add(d time.Duration) { p.add(d, stepSize{4, 4 * 19}, stepSize{32, 32 * 19}) }
+
+// AddEarly is Add with the large steps of the warm-up.
+func (p *P95) AddEarly(d time.Duration) { p.add(d, stepSize{4, 4 * 19}, stepSize{4, 4 * 19}) }

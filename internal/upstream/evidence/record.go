@@ -25,6 +25,7 @@ type Record struct {
 	runs        runs
 	latency     quantile.Median // of successful attempts
 	tail        quantile.P95    // of the same
+	warmupEnd   atomic.Int64    // when those estimates had enough samples
 	lastSuccess atomic.Int64    // to within successResolution
 	gap         quantile.Median // of the times between successes that reach successResolution
 

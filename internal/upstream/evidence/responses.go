@@ -26,8 +26,25 @@ func (r *Record) AddLatency(took time.Duration) {
 // Latency returns the median latency of successful attempts, or 0 if that is unknown.
 func (r *Record) Latency() time.Duration { return r.latency.Value() }
 
-// LatencyKnown reports whether there are enough samples for a stable median.
-func (r *Record) LatencyKnown() bool { return r.latency.Warm() }
+// SampleLatency is AddLatency for an attempt that began at the given time.
+func (r *Record) SampleLatency(began, took time.Duration) {
+	switch {
+	case !r.latency.Warm():
+		r.warmupEnd.Store(int64(began + took))
+		r.AddLatency(took)
+	case r.InWarmup(began):
+		// The fastest responses of a first batch arrive first, and may fill the warm-up alone.
+		r.latency.Add(took)
+		r.tail.AddEarly(took)
+	default:
+		r.AddLatency(took)
+	}
+}
+
+// InWarmup reports whether an attempt began while there were too few samples of the latency.
+func (r *Record) InWarmup(began time.Duration) bool {
+	return !r.latency.Warm() || began < time.Duration(r.warmupEnd.Load())
+}
 
 // succeeded records that an attempt succeeded at now.
 func (r *Record) succeeded(now time.Duration) {

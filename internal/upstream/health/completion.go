@@ -59,7 +59,7 @@ func (at *Attempt) End(ctx context.Context, result *attempts.Result) {
 	if at.pass != nil {
 		at.pass.Succeeded(Spread(at.Start))
 	}
-	if !r.Evidence.LatencyKnown() || Spread(at.Start)&15 == 0 { // one success in 16 is a sample
+	if r.Evidence.InWarmup(at.Start) || Spread(at.Start)&15 == 0 { // one success in 16 is a sample
 		at.recordLatency(ctx, took)
 	}
 }
@@ -153,7 +153,7 @@ func (at *Attempt) recordLatency(ctx context.Context, took time.Duration) {
 	if t.LongPoll { // its duration is waiting time, not latency
 		return
 	}
-	r.Evidence.AddLatency(took)
+	r.Evidence.SampleLatency(at.Start, took)
 	// Calls that override the timeout say nothing about the configured one.
 	if own := time.Duration(r.Timeout.Load()); own > 0 && own == t.AttemptTimeout(own) {
 		wait := time.Duration(0)

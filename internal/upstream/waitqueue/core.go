@@ -57,7 +57,8 @@ type Core struct {
 	Config
 	health
 	main, backoff lane
-	paused        []*Call // calls that wait for their Request.NotBefore
+	paused        []*Call       // calls that wait for their Request.NotBefore, or are set aside
+	asideLatency  time.Duration // the expected latency when a call was last set aside
 
 	arrivals    uint64
 	paced       bool          // a rate limit has rejected the latest call in the main lane; see Request.Paced
@@ -265,6 +266,7 @@ func (q *Core) Resume(c *Call) {
 
 // unpause takes a call out of q.paused.
 func (q *Core) unpause(c *Call) {
+	c.aside = false
 	n := len(q.paused) - 1
 	last := q.paused[n]
 	q.paused[c.pausedIndex-1] = last
@@ -369,7 +371,7 @@ func (q *Core) TickFor(now time.Duration, r *Request) time.Duration {
 // otherwise those that add load.
 func (q *Core) evict(l *lane, outage bool) {
 	for _, c := range q.all() {
-		inLane := c.lane == l && c.index > 0 // a paused call has not entered its lane yet
+		inLane := c.lane == l && (c.index > 0 || c.aside) // a paused call has not entered its lane yet
 		if !inLane || c.request.Exempt {
 			continue
 		}

@@ -65,7 +65,7 @@ type health struct {
 
 	median    time.Duration // latency while hardly any attempt failed and no backlog drained; 0 if unknown
 	sampled   int           // calls from which sampleBaseline has estimated median
-	tail      time.Duration // Success.Tail at the end of the last outage
+	tail      time.Duration // Success.Tail at the end of the last outage, or else at the first success
 	fastest   time.Duration // lowest latency since the last outage
 	baseline  time.Duration // median, or fastest if the server has come back slower
 	latency   time.Duration // moving average over successes, without outliers
@@ -115,15 +115,16 @@ func (h *health) recordFailure(now, median time.Duration, timedOut bool) {
 
 func (h *health) recordSuccess(now time.Duration, s Success, draining bool) {
 	latency := s.Latency
-	if h.fastest == math.MaxInt64 { // the first success after an outage
+	if h.fastest == math.MaxInt64 || h.tail == 0 { // the first success after an outage
 		h.tail = s.Tail
 	}
 	h.fastest = min(h.fastest, latency)
 	h.recordBaseline(s.Median, draining)
 	if draining {
-		// With many cache hits the median is far below the mean, which would look like a queue.
-		h.baseline = max(h.median, h.fastest, h.tail/3)
+		h.baseline = max(h.median, h.fastest)
 	}
+	// With many cache hits the median is far below the mean, which would look like a queue.
+	h.baseline = max(h.baseline, h.tail/2)
 	if now-latency >= h.upSince { // otherwise the latency includes a part of the outage
 		h.expected += (latency - h.expected) / 2
 	}

@@ -38,6 +38,8 @@ func (q *Core) Succeeded(now time.Duration, c *Call, s Success) (recovered bool)
 		q.ramp = max(q.ramp, 2)
 	}
 
+	q.restoreSetAside()
+
 	l := &q.main
 	if c != nil {
 		q.endAttempt(c)
@@ -131,7 +133,7 @@ func (q *Core) release(now time.Duration, l *lane, n int) {
 	}
 }
 
-// next returns the next call of a lane, or nil. It first ends the wait of calls that can no longer
+// next returns the next call of a lane, or nil. It skips the calls that can no longer
 // get a response before their deadline, since the server's work on them would be wasted.
 func (q *Core) next(now time.Duration, l *lane) *Call {
 	for len(l.calls) > 0 {
@@ -140,9 +142,36 @@ func (q *Core) next(now time.Duration, l *lane) *Call {
 			return c
 		}
 		l.miss(now)
-		q.wake(c, Expired)
+		if c.request.Late && !c.request.Resent {
+			q.setAside(c)
+		} else {
+			q.wake(c, Expired)
+		}
 	}
 	return nil
+}
+
+// setAside takes a call out of its lane while responses are too slow for it. If the overload ends
+// before its deadline, it can still be served, as it would have been in the server's own queue.
+func (q *Core) setAside(c *Call) {
+	c.lane.remove(c)
+	q.paused = append(q.paused, c)
+	c.pausedIndex = len(q.paused)
+	c.aside = true
+	q.asideLatency = q.expected
+}
+
+// restoreSetAside returns those calls to their lanes once the latency has halved.
+func (q *Core) restoreSetAside() {
+	if q.expected >= q.asideLatency/2 {
+		return
+	}
+	q.asideLatency = 0
+	for _, c := range slices.Clone(q.paused) {
+		if c.aside {
+			q.Resume(c)
+		}
+	}
 }
 
 // Ahead returns how many calls in the main lane have precedence over a new call. If the next one is

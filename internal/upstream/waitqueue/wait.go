@@ -125,6 +125,7 @@ type Call struct {
 	index       int           // in the heap of that lane, plus one; 0 while the call is not in the heap
 	pausedIndex int           // the same in Core.paused
 	waiting     bool
+	aside       bool // see Core.setAside
 	outcome     Outcome
 	hurries     uint8 // probes for which it has taken the turn of another call
 	inWindow    bool  // it counts as in flight in the window of its lane
