@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"math"
 	"sync/atomic"
 	"time"
 )
@@ -8,7 +9,10 @@ import (
 const (
 	successWeight = 5                 // repeated timeouts that one successful retry offsets
 	maxCredit     = 4 * successWeight // repeated timeouts that earlier successful retries can offset
-	maxRepeated   = successWeight     // so that one successful retry ends the suppression
+	maxRepeated   = 12                // repeated timeouts, net of successes, that are never chance
+
+	maxChance   = 0.08 // probability below which fewer are not taken for chance either
+	rateSamples = 100  // attempts over which the share of timeouts is measured
 
 	probeEvery = 32 // one in so many suppressed retries is sent nevertheless, to detect a recovery
 
@@ -20,10 +24,12 @@ const (
 // few such requests, sent five times each, leave it no capacity for the others. If requests are
 // lost by chance instead, their retries succeed, and build up credit.
 type timeoutGuard struct {
-	lastTimeout      atomic.Int64  // when a retry last timed out like the attempt before it
-	repeatedTimeouts atomic.Int32  // how many retries have, net of successful ones
-	suppressed       atomic.Uint32 // retries so far
-	noSuccessSince   atomic.Bool   // no call has succeeded since then, or since the last such retry began
+	lastTimeout         atomic.Int64  // when a retry last timed out like the attempt before it
+	repeatedTimeouts    atomic.Int32  // how many retries have, net of successful ones
+	timeouts, successes atomic.Int32  // recent attempts, of which rateSamples are counted
+	active              atomic.Bool   // retries are suppressed
+	suppressed          atomic.Uint32 // retries so far
+	noSuccessSince      atomic.Bool   // no call has succeeded since then, or since the last such retry began
 }
 
 // recordRepeatedTimeout records a retry that has timed out like the attempt before it. It counts
@@ -31,9 +37,11 @@ type timeoutGuard struct {
 func (g *timeoutGuard) recordRepeatedTimeout(now time.Duration) {
 	if now-time.Duration(g.lastTimeout.Swap(int64(now))) > suppressFor {
 		g.repeatedTimeouts.Store(min(g.repeatedTimeouts.Load(), 0))
+		g.active.Store(false)
 	}
 	if !g.noSuccessSince.Swap(true) {
 		g.repeatedTimeouts.Store(min(g.repeatedTimeouts.Load()+1, maxRepeated))
+		g.active.CompareAndSwap(false, g.repeatsTooOften())
 	}
 }
 
@@ -42,18 +50,34 @@ func (g *timeoutGuard) recordSuccess(retry bool) {
 	if g.noSuccessSince.Load() {
 		g.noSuccessSince.Store(false)
 	}
+	if g.successes.Load() < rateSamples { // The bound spares healthy calls the write.
+		g.successes.Add(1)
+	}
 	if retry {
 		g.repeatedTimeouts.Store(max(g.repeatedTimeouts.Load()-successWeight, -maxCredit))
+		g.active.Store(g.repeatsTooOften())
 	}
 }
 
-// suppress reports whether to skip the retry of a timed-out attempt because recent retries also
-// timed out.
+// suppress records a timed-out attempt, and reports whether to skip its retry.
 func (g *timeoutGuard) suppress(now time.Duration) bool {
-	repeated := g.repeatedTimeouts.Load()
-	if repeated <= 0 || now-time.Duration(g.lastTimeout.Load()) > suppressFor {
+	g.timeouts.Add(1)
+	if g.timeouts.Load()+g.successes.Load() > rateSamples {
+		g.timeouts.Store((g.timeouts.Load() + 1) / 2)
+		g.successes.Store(g.successes.Load() / 2)
+	}
+	if !g.active.Load() || now-time.Duration(g.lastTimeout.Load()) > suppressFor {
 		g.noSuccessSince.Store(true)
 		return false
 	}
 	return g.suppressed.Add(1)%probeEvery != 0
+}
+
+// repeatsTooOften reports whether more retries have timed out than chance explains. One is enough if
+// timeouts are rare.
+func (g *timeoutGuard) repeatsTooOften() bool {
+	repeated := g.repeatedTimeouts.Load()
+	timeouts := float64(g.timeouts.Load())
+	rate := timeouts / (timeouts + float64(g.successes.Load()))
+	return repeated >= maxRepeated || math.Pow(rate, float64(repeated)) < maxChance
 }
