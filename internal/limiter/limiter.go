@@ -61,6 +61,7 @@ const (
 
 	limitExpiry      = 30 * time.Second // after the last response above the target
 	refusalMemory    = 2 * time.Second  // how long a refusal shows in the admit ratio
+	sheddingMemory   = 10 * time.Second // how long State.Shedding outlasts the last refusal
 	defaultFleetSize = 5                // processes that call the endpoint, if unknown
 )
 
@@ -201,6 +202,7 @@ type State struct {
 	InFlight        int           // in-flight requests, excluding overtaken and abandoned ones
 	AdmitRatio      float64       // share of recent first attempts that were admitted
 	SpikeAdmitRatio float64       // the admit ratio if a traffic spike is being throttled; otherwise 0
+	Shedding        bool          // most of the latest first attempts were refused; unlike AdmitRatio, it spans a gap between batches
 	Unresponsive    bool          // several responses are missing, and no recent one has met the target
 	Missed          int           // length of the current or last streak of missed responses
 	ToleratesMisses bool          // misses do not yet cut the limit; see harmlessMisses
@@ -235,6 +237,9 @@ func (l *Limiter) State(now time.Duration) State {
 	}
 	if now-l.lastRefusal <= refusalMemory {
 		s.AdmitRatio = l.admitRatio
+	}
+	if s.Limit > 0 && now-l.lastRefusal <= sheddingMemory {
+		s.Shedding = l.admitRatio < .5
 	}
 	if now-l.lastSpikeRefusal <= refusalMemory {
 		s.SpikeAdmitRatio = l.admitRatio

@@ -49,7 +49,8 @@ func (e *Endpoint) Status(now time.Duration) model.EndpointStatus {
 	f.Ejected = ejected.Share > 0
 	f.Fault = ejected.Fault
 	f.Streak = recent.cause(now)
-	if f.Limiter.InFlight == 0 && !recent.failedLately(now) { // The limiter learns of a recovery only from the next attempt.
+	f.FailedLately = recent.failedLately(now)
+	if f.Limiter.InFlight == 0 && !f.FailedLately { // The limiter learns of a recovery only from the next attempt.
 		f.Limiter.Unresponsive = false
 		f.Limiter.NoRetry = false
 	}

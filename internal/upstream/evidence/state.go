@@ -18,9 +18,10 @@ type Facts struct {
 	Limiter    limiter.State
 
 	// These only refine State.Cause, so the request path leaves them out.
-	Ejected bool        // outlier detection has ejected the endpoint
-	Fault   model.Fault // for this reason
-	Streak  model.Cause // what a streak of failures in the counters of the whole process suggests
+	Ejected      bool        // outlier detection has ejected the endpoint
+	Fault        model.Fault // for this reason
+	Streak       model.Cause // what a streak of failures in the counters of the whole process suggests
+	FailedLately bool        // those counters show a failure within the last minute
 }
 
 // State is the state of an endpoint, with its reason.
@@ -136,6 +137,12 @@ func cause(f *Facts, r *model.Restriction) model.Cause {
 		return model.CauseHealthCheck
 
 	case a.ReplacesBreaker() && a.Source == model.SourceCluster && a.Mode == coord.RetryNone: // 10. The cluster stops retries.
+		return model.CauseOverloaded
+
+	// 11. Calls have yet to show its recovery, as between two batches.
+	case r.State == model.StateHalfOpen && f.FailedLately:
+		return model.CauseFailing
+	case limit.Shedding && !a.Overridden():
 		return model.CauseOverloaded
 	}
 	return ""

@@ -36,6 +36,14 @@ func TestAssess(t *testing.T) {
 			change: func(f *Facts) { f.Breaker, f.Limiter.InFlight = model.StateHalfOpen, 1 },
 			want:   State{Accepts: true, Healthy: true},
 		},
+		"half-open between two batches": {
+			change: func(f *Facts) { f.Breaker, f.FailedLately = model.StateHalfOpen, true },
+			want:   State{Cause: model.CauseFailing, Accepts: true, Healthy: true, Carries: true},
+		},
+		"most of the last batch was shed": {
+			change: func(f *Facts) { f.Limiter.Shedding = true },
+			want:   State{Cause: model.CauseOverloaded, Accepts: true, Healthy: true, Carries: true},
+		},
 		"shared outage": {
 			change: func(f *Facts) { f.SharedOpen, f.Advice.Outage.State = true, model.Unresponsive },
 			want:   State{Cause: model.CauseUnresponsive},
