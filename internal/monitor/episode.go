@@ -176,6 +176,10 @@ func (s *Service) advance(w *Watcher) {
 		s.cost = s.sum
 	}
 	s.widespread = s.widespread || fails && 2*s.affectedPods > s.pods
+	onlyBadPodsCounted := s.ejected && s.bad >= s.pods
+	if onlyBadPodsCounted && !s.widespread {
+		s.pods = s.all // The others are idle, as between two batches.
+	}
 	is := s.diagnose()
 	is.since = s.startOf(&is, w.before)
 	s.latest = is
@@ -245,11 +249,15 @@ func (s *Service) logProblem(w *Watcher) {
 	if s.LacksMaxWait(clock.Now()) {
 		text += ". Set Queue.MaxWait to let such calls wait for the service"
 	}
+	impact := st.Impact
+	if impact == model.ImpactDelayed && s.recent.calls.Impact() == model.ImpactFailing {
+		impact = model.ImpactFailing // The window of the status can include successes from before the episode.
+	}
 	w.log(slog.LevelWarn, text, s.attrs(&s.recent, slog.Int("pods", s.pods), slog.Int("bad", s.bad),
-		slog.String("impact", string(st.Impact)), slog.String("cause", string(st.Cause)), slog.String("decided_by", st.DecidedBy.String()))...)
+		slog.String("impact", string(impact)), slog.String("cause", string(st.Cause)), slog.String("decided_by", st.DecidedBy.String()))...)
 	s.unlogged.logged(s.recent.calls.Failed, w.at)
 	s.recent = counts{}
-	s.loggedFailing = s.loggedFailing || st.Impact == model.ImpactFailing
+	s.loggedFailing = s.loggedFailing || impact == model.ImpactFailing
 }
 
 // endEpisode ends the episode, and logs its cost if its start was logged.

@@ -13,6 +13,7 @@ import (
 type outcomes struct {
 	was         reading  // the counters at the last reading
 	last        attempts // attempts in the last observed tick
+	demand      uint32   // cumulative first attempts as of that tick, including those in flight
 	tick        uint16   // number of that tick
 	successes   uint8    // consecutive successes, capped at recoveredAfter
 	calledTicks uint8    // remaining ticks for which the endpoint counts as recently called
@@ -59,7 +60,11 @@ func (e *Endpoint) recordTick(d *counts) (since counts) {
 		}
 	}
 	n.last = attempts{uint32(d.ok), uint32(d.unsuccessful())}
-	if n.last != (attempts{}) {
+	// Errors return sooner than responses. If only outcomes counted, a failing pod would seem to be
+	// the only one in use at the start of a batch.
+	began := uint32(e.Totals.Demand) != n.demand
+	n.demand = uint32(e.Totals.Demand)
+	if began || n.last != (attempts{}) {
 		n.calledTicks = podRecentTicks
 	} else if n.calledTicks > 0 {
 		n.calledTicks--

@@ -323,3 +323,20 @@ func TestProblemStateIsDropped(t *testing.T) {
 		}
 	})
 }
+
+// TestPodsWithCallsInFlightCount checks that one pod's fast errors do not pass for an outage of the
+// service while the other pods are still working on their calls.
+func TestPodsWithCallsInFlightCount(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		v := newEvening(t, "payments")
+		v.run(time.Second, 5, 0, 0)
+		v.run(15*time.Second, 0, 0, 0)
+		v.run(3*time.Second, 0, 0, 0, func(e *monitor.Endpoint) {
+			e.CountDemand(0)
+			if e == v.pods[0] {
+				send(e, 1, model.Failure)
+			}
+		})
+		v.wants(`payments has been failing on 1 of 3 pods`)
+	})
+}
