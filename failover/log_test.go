@@ -129,3 +129,20 @@ func TestLogCountsCalls(t *testing.T) {
 		}
 	})
 }
+
+// TestFailureOfALongCallIsLogged checks that the log counts a call that fails long after the last
+// one began.
+func TestFailureOfALongCallIsLogged(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		var w witness
+		g := group(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Logger: slog.New(slog.NewTextHandler(&w, nil))})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		_ = g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error {
+			<-ctx.Done()
+			return ctx.Err()
+		})
+		time.Sleep(10 * time.Second)
+		w.says(t, 1, "total_failed=1")
+	})
+}

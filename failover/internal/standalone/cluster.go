@@ -48,7 +48,7 @@ func New(service string, a Listeners) *Cluster {
 // CoordService implements upstream.Cluster.
 func (c *Cluster) CoordService(string) coord.Service { return c.service }
 
-// Wake starts the ticks if they have stopped. It must be called for each call to the service.
+// Wake starts the ticks if they have stopped. It must be called when a call begins or fails.
 func (c *Cluster) Wake() {
 	if !c.ticking.Load() {
 		c.startTicking()
