@@ -212,6 +212,24 @@ func TestSettingsWithoutACheckAreReported(t *testing.T) {
 	}
 }
 
+func TestSwitchByACheckIsReported(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		p := new(checkedPair)
+		c := p.config()
+		c.ActivePassive = new(failover.ActivePassive)
+		g := checkedGroup(t, c)
+		time.Sleep(10 * time.Second)
+		p.fail(refusesConnections)
+		time.Sleep(2 * time.Minute)
+		if a := g.Explain().Active; a.Endpoint != "standby" || a.Reason != failover.SwitchFailure {
+			t.Errorf("%v; want the standby because of a failure", a)
+		}
+		wantFailingChecks(t, g, "primary")
+		p.wantLogged(t, "primary fails its health check")
+		p.wantLogged(t, "standby is active")
+	})
+}
+
 func TestActivePassiveUsesTheGroupsCheck(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		p := new(checkedPair)

@@ -133,6 +133,14 @@ spec:
               {{- end }}; calls go to
               {{ range $i, $e := printf "murmuration_endpoint:serving{murmuration_service=%q}" $labels.murmuration_service | query | sortByLabel "murmuration_endpoint" }}
               {{- if $i }} and {{ end }}{{ $e.Labels.murmuration_endpoint }}{{ end }} and succeed
+        - alert: MurmurationSwitchedOver # an active/passive group reports no health for the endpoint that it has left
+          expr: >-
+            max by (murmuration_service, murmuration_endpoint) (murmuration_endpoint_active_ratio{murmuration_switch_reason="failure"}) == 1
+            and on (murmuration_service) time() - murmuration_failover_since_seconds < 3600
+          for: 90s
+          labels: {severity: ticket}
+          annotations:
+            summary: "{{ $labels.murmuration_service }} has switched to {{ $labels.murmuration_endpoint }}, because the previous endpoint failed its calls or its health check"
         - alert: MurmurationEndpointAvoided
           expr: max by (murmuration_service, murmuration_fault) (murmuration_endpoint_avoided) > 0
           for: 5m # meanwhile its calls go to the others

@@ -44,3 +44,20 @@ tests:
           - exp_labels: {severity: ticket, murmuration_service: payments, murmuration_endpoint: eu}
             exp_annotations:
               summary: "payments: eu is throttling all requests; calls go to us and succeed"
+  - interval: 1m
+    input_series:
+      - series: 'murmuration_endpoint_active_ratio{instance="10.0.0.1:6060",murmuration_service="db",murmuration_endpoint="eu",murmuration_switch_reason="failure"}'
+        values: '0x70'
+      - series: 'murmuration_endpoint_active_ratio{instance="10.0.0.1:6060",murmuration_service="db",murmuration_endpoint="us",murmuration_switch_reason="failure"}'
+        values: '1x70'
+      - series: 'murmuration_failover_since_seconds{instance="10.0.0.1:6060",murmuration_service="db"}'
+        values: '0x70'
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: MurmurationSwitchedOver
+        exp_alerts:
+          - exp_labels: {severity: ticket, murmuration_service: db, murmuration_endpoint: us}
+            exp_annotations:
+              summary: "db has switched to us, because the previous endpoint failed its calls or its health check"
+      - eval_time: 61m
+        alertname: MurmurationSwitchedOver
