@@ -22,6 +22,10 @@ const (
 	avoidanceIntervals = 2   // how many viewIntervals before and after a sample must show the avoidance
 	maxAvoidedShare    = 0.2 // an avoided endpoint gets at most this part of its even share
 	minEvenShare       = 10  // attempts; with fewer, an endpoint may be passed over by chance
+
+	// podLogIntervals is for how many samples in a row a pod must be avoided before the log has to
+	// name it. The log ignores a pod that restarts without harm to calls.
+	podLogIntervals = 4
 )
 
 // A sample is what the views of a replica showed at one time. Its maps are by endpoint.
@@ -30,6 +34,9 @@ type sample struct {
 	loggedCause map[string]bool
 	noCauseIn   map[string][]string // the views other than the log that gave no cause
 	summary     string
+
+	// The endpoints of the calls that were sent just before and just after the sample.
+	previous, next string
 }
 
 // hooks returns the hooks of the telemetry, which also count the attempts.
@@ -37,12 +44,23 @@ func (v *views) hooks() failover.Hooks {
 	hooks := v.Failover()
 	routed := hooks.Routed
 	hooks.Routed = func(ctx context.Context, service, endpoint string, attempt int) {
-		v.mu.Lock()
-		v.attempts[endpoint]++
-		v.mu.Unlock()
+		v.recordAttempt(endpoint, attempt)
 		routed(ctx, service, endpoint, attempt)
 	}
 	return hooks
+}
+
+func (v *views) recordAttempt(endpoint string, attempt int) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.attempts[endpoint]++
+	if attempt > 1 {
+		return
+	}
+	v.lastCalled = endpoint
+	for i := len(v.samples) - 1; i >= 0 && v.samples[i].next == ""; i-- {
+		v.samples[i].next = endpoint
+	}
 }
 
 // recordLoggedCause records whether a line gives a cause. The caller holds mu.
@@ -70,7 +88,10 @@ func (v *views) addSample(status failover.Status, explanation failover.Explanati
 			noCauseIn[e.URL] = append(noCauseIn[e.URL], "the metrics")
 		}
 	}
-	v.samples = append(v.samples, sample{maps.Clone(v.attempts), maps.Clone(v.loggedCause), noCauseIn, status.Summary})
+	v.samples = append(v.samples, sample{
+		attempts: maps.Clone(v.attempts), loggedCause: maps.Clone(v.loggedCause), noCauseIn: noCauseIn,
+		summary: status.Summary, previous: v.lastCalled,
+	})
 }
 
 func statusHasCause(status failover.Status, endpoint string) bool {
@@ -96,15 +117,21 @@ func (v *views) checkCauses(w world) error {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	avoidedFor := map[string]int{} // samples in a row
 	for i := avoidanceIntervals; i+avoidanceIntervals < len(v.samples); i++ {
 		earlier, now, later := v.samples[i-avoidanceIntervals], v.samples[i], v.samples[i+avoidanceIntervals]
-		for _, endpoint := range w.avoidedBetween(earlier, now) {
-			if !slices.Contains(w.avoidedBetween(now, later), endpoint) {
-				continue // it may have recovered just before the sample
+		for _, host := range w.hosts() {
+			endpoint := protocols[w.entry].url(host)
+			if !w.needsCause(endpoint, earlier, now, later) {
+				avoidedFor[endpoint] = 0
+				continue
 			}
+			avoidedFor[endpoint]++
 			missing := now.noCauseIn[endpoint]
 			// The log waits to see whether a problem lasts.
-			if !later.loggedCause[endpoint] && !later.loggedCause[""] {
+			logged := later.loggedCause[endpoint] || later.loggedCause[""]
+			logIsDue := w.topology != pods || avoidedFor[endpoint] >= podLogIntervals
+			if logIsDue && !logged {
 				missing = append(missing, "the log")
 			}
 			if len(missing) > 0 {
@@ -114,6 +141,25 @@ func (v *views) checkCauses(w world) error {
 		}
 	}
 	return nil
+}
+
+// needsCause reports whether routing judged the endpoint unhealthy at the time of the sample now.
+func (w world) needsCause(endpoint string, earlier, now, later sample) bool {
+	if !slices.Contains(w.avoidedBetween(earlier, now), endpoint) {
+		return false
+	}
+	if !slices.Contains(w.avoidedBetween(now, later), endpoint) {
+		return false // It may have recovered just before the sample.
+	}
+	if !slices.Contains(now.noCauseIn[endpoint], "Status") {
+		return true // The other views must agree.
+	}
+	if endpoint == now.previous || endpoint == now.next {
+		return false // It may have been restored briefly, as after a successful probe or between batches.
+	}
+	// Load balancing passes over a pod with one or two missing responses, which are too few for a verdict.
+	hangs := w.fault == hang || w.fault == stall
+	return w.topology != pods || !hangs
 }
 
 // hasUnevenLatency reports whether working endpoints can differ in latency for a long time.
