@@ -90,7 +90,7 @@ func TestFewMetrics(t *testing.T) {
 		t.Error("nothing is left")
 	}
 	for _, i := range all.told {
-		inPrometheus := regexp.MustCompile(`\b` + strings.ReplaceAll(i.name, ".", "_") + `(_ratio|_total|_seconds_(count|bucket))?\b`)
+		inPrometheus := regexp.MustCompile(`\b` + strings.ReplaceAll(i.name, ".", "_") + `(_ratio|_total|_seconds(_count|_bucket)?)?\b`)
 		if kept, needed := slices.Contains(few.told, i), inPrometheus.MatchString(asked); kept != needed {
 			t.Errorf("%s: somebody needs it: %v; it is kept: %v", i.name, needed, kept)
 		}
