@@ -128,7 +128,9 @@ func (w *Watcher) observe(now time.Duration, e *Endpoint) {
 		n.successes = 0
 	}
 	recovered := a.Fault != model.FaultSlow && n.successes >= recoveredAfter
-	ejected := a.Share > 0.5 && reportable(&a) && !recovered
+	// The share can stay small if the breaker keeps most attempts from a pod that is down.
+	severe := a.Share > 0.5 || a.Share > 0 && n.down
+	ejected := severe && reportable(&a) && !recovered
 	avoided := ejected || n.bypassed
 	if avoided || since.unsuccessful() > since.ok {
 		x := s.ensureProblem()
