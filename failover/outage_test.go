@@ -110,6 +110,8 @@ func TestWorkerPoolWaitsForSlots(t *testing.T) {
 			}
 		}
 		g, threads := group(t, c), make(chan struct{}, 8)
+		// The limit may never apply if the first latencies that it sees already include the queue.
+		countFailures(20, 5, func(int) error { return g.Do(t.Context(), endsAfter(100*time.Millisecond, nil)) })
 		var all sync.WaitGroup
 		for range 60 {
 			all.Go(func() {
@@ -121,7 +123,7 @@ func TestWorkerPoolWaitsForSlots(t *testing.T) {
 						time.Sleep(100 * time.Millisecond)
 						return nil
 					})
-					if err != nil || time.Since(began) > 20*time.Second { // a starved call would wait for 30 s
+					if err != nil || time.Since(began) > 12*time.Second { // A starved call would wait for over 20 s.
 						t.Errorf("after %v: %v", time.Since(began), err)
 					}
 				}

@@ -55,3 +55,25 @@ func TestStreakOfAbandonedAttempts(t *testing.T) {
 		}
 	}
 }
+
+// TestWarmupCoversTheFirstBatch begins with a batch whose cache hits alone would fill the warm-up.
+func TestWarmupCoversTheFirstBatch(t *testing.T) {
+	const began, hit, miss = time.Minute, time.Millisecond, time.Second
+	var r Record
+	for range 100 {
+		r.SampleLatency(began, hit)
+	}
+	if !r.InWarmup(began) || r.InWarmup(began+miss) {
+		t.Error("the warm-up should cover the first batch, and no later call")
+	}
+	for range 40 {
+		r.SampleLatency(began, miss)
+	}
+	if r.Tail() != miss {
+		t.Errorf("the tail is %v, want %v", r.Tail(), miss)
+	}
+	r.SampleLatency(began+miss, time.Minute)
+	if r.Tail() > miss*11/10 {
+		t.Errorf("one later outlier has raised the tail to %v", r.Tail())
+	}
+}
