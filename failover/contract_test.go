@@ -114,6 +114,8 @@ func TestExplainStatesThePolicy(t *testing.T) {
 	}
 	for want, c := range map[string]failover.Config{
 		"10 s of an outage, and 30 s in all (the default)": {},
+		"slot: until the deadline, or 30 s without":        {},
+		"slot: up to 40 s, or 30 s without":                {Retry: retry.Policy{MaxAttempts: 2, AttemptTimeout: 20 * time.Second}},
 		"5 s in all (Queue.MaxWait)":                       {Queue: failover.QueueConfig{MaxWait: 5 * time.Second}, Retry: retry.Policy{MaxAttempts: 3}},
 		"because of Budget, Retry.BaseDelay":               {Retry: retry.Policy{BaseDelay: time.Second}, Budget: retry.BudgetConfig{Ratio: 0.2}},
 		"unreachable server (Await)":                       {Await: time.Minute},

@@ -33,8 +33,23 @@ func (c *snapshot) explainPolicy() string {
 		call.ByAwait:   fmt.Sprintf("up to %s, only for an unreachable server (Await); set Queue.MaxWait for other outages", clock.Format(l.Await)),
 		call.TurnedOff: "off (a negative Queue.MaxWait or Await, or Shadow without a Cluster)",
 	}[c.calls.Basis(0)]
+	if l.SlotWait > l.Wait {
+		waiting += "; for a slot: " + explainSlotWait(&l)
+	}
 	return fmt.Sprintf("attempts: %s, with %s\ndelays: up to %s at first, doubling to %s\nwaiting: %s", count, timeout,
 		clock.Format(l.Backoff.Longest(1, 0)), clock.Format(l.Backoff.Longest(l.Attempts-1, 0)), waiting)
+}
+
+// explainSlotWait says how long an unsent call may wait at the concurrency limit of a responsive endpoint.
+func explainSlotWait(l *call.Limits) string {
+	byDefault := ", or " + clock.Format(call.DefaultMaxWait) + " without a deadline"
+	switch {
+	case l.Timeout <= 0:
+		return "until the deadline" + byDefault
+	case l.SlotWait > call.DefaultMaxWait:
+		return "up to " + clock.Format(l.SlotWait) + byDefault
+	}
+	return "up to " + clock.Format(l.SlotWait)
 }
 
 // scheduleSettings names the settings because of which calls wait only as long as their retry schedule.

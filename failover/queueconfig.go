@@ -31,7 +31,10 @@ type QueueConfig struct {
 	// their own attempts and delays would have lasted, or as Config.Await describes. Group.Explain
 	// gives the result.
 	//
-	// A positive value gives such programs the full wait too. Their settings still hold: for
+	// Unless MaxWait or Config.Await is set, an unsent call may wait for a slot at a responsive
+	// endpoint for as long as its attempts could have taken. Only a deadline extends that beyond 30 s.
+	//
+	// A positive value gives every program the full wait. Its other settings still hold: for
 	// example, MaxAttempts limits the attempts that reach a server, and the budget pays for them.
 	//
 	// A negative value means that no call waits, except for a positive Config.Await.
