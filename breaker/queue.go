@@ -39,7 +39,7 @@ func (b *Breaker) waitForSlot(ctx context.Context, t *attempts.Terms, at *health
 		if l.Next(ctx, func() call.View { return call.View{Endpoints: 1} }, nil) == call.Fail {
 			return nil, afterWait(&l, rejection)
 		}
-		*at = health.Attempt{Queued: true, Ahead: int32(l.Place.Ahead())}
+		*at = health.Attempt{Queued: true, Ahead: int32(b.slotQueue().AheadOf(l.Place))}
 		rejection = at.Begin(ctx, t, b.record, n)
 	}
 	return l.Place, nil

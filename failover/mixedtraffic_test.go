@@ -74,7 +74,7 @@ func (s statusServer) client(t *testing.T) func(path string) error {
 }
 
 func TestMixedBrokenRouteSparesTheHealthyOne(t *testing.T) {
-	for status, healthyEvery := range map[int]int{500: 20, 503: 5} {
+	for status, healthyEvery := range map[int]int{500: 20, 503: 7} {
 		t.Run(fmt.Sprint(status), func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				get := statusServer(func(r *http.Request) int {
@@ -85,7 +85,11 @@ func TestMixedBrokenRouteSparesTheHealthyOne(t *testing.T) {
 				}).client(t)
 				failed := countFailures(1200, 40, func(i int) error {
 					if i < 40 || i%healthyEvery == 0 {
-						return get("/healthy")
+						err := get("/healthy")
+						if err != nil {
+							t.Log(i, err)
+						}
+						return err
 					}
 					_ = get("/broken")
 					return nil

@@ -123,7 +123,7 @@ func TestWorkerPoolWaitsForSlots(t *testing.T) {
 						time.Sleep(100 * time.Millisecond)
 						return nil
 					})
-					if err != nil || time.Since(began) > 15*time.Second { // A starved call would wait for over 20 s.
+					if err != nil || time.Since(began) > 3*time.Second { // A fair turn takes 0.75 s.
 						t.Errorf("after %v: %v", time.Since(began), err)
 					}
 				}

@@ -122,7 +122,7 @@ func (l *retryLoop) options(timeout time.Duration) attemptOptions {
 	opts := attemptOptions{timeout: timeout}
 	if l.Released != 0 {
 		opts.released, opts.probe = l.Place, l.Released == waitqueue.Probe
-		opts.ahead = l.Place.Ahead()
+		opts.ahead = l.group.queue.Load().AheadOf(l.Place)
 	} else if l.Limits.Queue {
 		opts.ahead = l.group.queue.Load().Ahead()
 	}

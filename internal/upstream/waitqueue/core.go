@@ -308,7 +308,7 @@ func (q *Core) Cancel(now time.Duration, c *Call) {
 func (q *Core) Flush() {
 	q.failedCalls = 0
 	for _, c := range q.all() {
-		if c.index > 0 {
+		if c.index > 0 || c.aside {
 			q.wake(c, Released)
 		}
 	}
@@ -359,7 +359,8 @@ func (q *Core) detectOverload(now time.Duration, l *lane) bool {
 	if l.rate > 0 && q.downtime >= minBacklogOutage {
 		return now-l.lastMissed <= growthPeriod
 	}
-	return true
+	// A short queue also grows while the limit adapts to a pool of workers, and costs no call.
+	return now-l.lastMissed <= limit || now-l.calls[0].since > limit/4
 }
 
 // TickFor returns when Tick is due for a call that has just joined with r.

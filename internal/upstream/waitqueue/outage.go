@@ -115,7 +115,7 @@ func (h *health) recordFailure(now, median time.Duration, timedOut bool) {
 
 func (h *health) recordSuccess(now time.Duration, s Success, draining bool) {
 	latency := s.Latency
-	if h.fastest == math.MaxInt64 || h.tail == 0 { // the first success after an outage
+	if h.fastest == math.MaxInt64 || h.tail == 0 { // the first success after an outage, or of all
 		h.tail = s.Tail
 	}
 	h.fastest = min(h.fastest, latency)

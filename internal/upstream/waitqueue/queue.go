@@ -2,6 +2,7 @@ package waitqueue
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,11 +22,12 @@ type Queue struct {
 	watching atomic.Bool
 	total    *atomic.Int32 // see New
 
-	mu      sync.Mutex
-	core    Core
-	timer   *time.Timer   // nil until a call waits
-	timerAt time.Duration // when the timer fires; 0 if it is not running
-	closed  bool
+	mu       sync.Mutex
+	core     Core
+	arriving []*Call       // the calls that reserved counts, up to maxArriving
+	timer    *time.Timer   // nil until a call waits
+	timerAt  time.Duration // when the timer fires; 0 if it is not running
+	closed   bool
 }
 
 // New returns an empty queue. It adds its waiting calls to total, and Config.MaxCalls limits that
@@ -129,7 +131,7 @@ func (q *Queue) Wait(ctx context.Context, end <-chan struct{}, c *Call, r Reques
 		c.wake = make(chan struct{})
 		q.schedule(now, q.core.TickFor(now, &r))
 	}
-	q.Settle(c)
+	q.settle(c)
 	q.unlock(now)
 	if outcome != 0 {
 		return outcome
@@ -176,10 +178,37 @@ func (q *Queue) Wait(ctx context.Context, end <-chan struct{}, c *Call, r Reques
 // then the call counts as Ahead, or else new calls could take its slot again and again. The call's own
 // goroutine must call Settle once its attempt has begun, or when it ends. Wait also settles.
 func (q *Queue) Settle(c *Call) {
-	c.behind = nil
-	if c.reserved.Swap(false) {
-		q.reserved.Add(-1)
+	if c.reserved {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.settle(c)
 	}
+}
+
+// settle is Settle for a caller that holds the lock.
+func (q *Queue) settle(c *Call) {
+	if c.reserved {
+		c.reserved = false
+		q.reserved.Add(-1)
+		q.arriving = slices.DeleteFunc(q.arriving, func(other *Call) bool { return other == c })
+	}
+}
+
+// maxArriving bounds the work of AheadOf when thousands of calls are released at once.
+const maxArriving = 256
+
+// AheadOf returns how many slots a call that has just been released must leave to older ones. A success
+// releases two calls in case the limit has grown, and the scheduler tends to run the younger one first.
+// Without this rule the oldest call could lose that race again and again.
+func (q *Queue) AheadOf(c *Call) (ahead int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, other := range q.arriving {
+		if before(other, c) {
+			ahead++
+		}
+	}
+	return ahead
 }
 
 // Done records that a call which has waited is over, however it has ended.
@@ -242,12 +271,12 @@ func (q *Queue) lock() (now time.Duration) {
 // unlock carries out what the core has decided, and unlocks the queue.
 func (q *Queue) unlock(now time.Duration) {
 	k := &q.core
-	var previous *Call
 	for _, c := range k.TakeWoken() {
 		if c.outcome.Proceeds() && c.request.Reason == Limited && !c.request.NewestFirst {
-			c.reserved.Store(true)
-			c.behind = previous
-			previous = c
+			c.reserved = true
+			if len(q.arriving) < maxArriving {
+				q.arriving = append(q.arriving, c)
+			}
 			q.reserved.Add(1)
 		}
 		close(c.wake)

@@ -2,7 +2,6 @@ package waitqueue
 
 import (
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
@@ -136,8 +135,7 @@ type Call struct {
 
 	// These belong to the shell.
 	wake     chan struct{}
-	reserved atomic.Bool // see Queue.Settle
-	behind   *Call       // the call with a reservation that was released just before it, or nil
+	reserved bool // see Queue.Settle
 }
 
 // Outcome returns how the call's last wait has ended.
@@ -145,13 +143,3 @@ func (c *Call) Outcome() Outcome { return c.outcome }
 
 // Urgent reports whether a call that has just been released could not wait much longer.
 func (c *Call) Urgent(now time.Duration) bool { return c.request.Until-now <= urgency }
-
-// Ahead returns how many slots a call that has just been released must leave free. A success releases
-// two calls in case the limit has grown, and the scheduler tends to run the younger one first. Without
-// this rule it would take the only slot every time, and the oldest call would starve.
-func (c *Call) Ahead() int {
-	if c.behind != nil && c.behind.reserved.Load() {
-		return 1
-	}
-	return 0
-}
