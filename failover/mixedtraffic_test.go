@@ -74,7 +74,7 @@ func (s statusServer) client(t *testing.T) func(path string) error {
 }
 
 func TestMixedBrokenRouteSparesTheHealthyOne(t *testing.T) {
-	for status, healthyEvery := range map[int]int{500: 20, 503: 7} {
+	for status, healthyEvery := range map[int]int{500: 20, 503: 5} {
 		t.Run(fmt.Sprint(status), func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
 				get := statusServer(func(r *http.Request) int {

@@ -359,8 +359,13 @@ func (q *Core) detectOverload(now time.Duration, l *lane) bool {
 	if l.rate > 0 && q.downtime >= minBacklogOutage {
 		return now-l.lastMissed <= growthPeriod
 	}
-	// A short queue also grows while the limit adapts to a pool of workers, and costs no call.
-	return now-l.lastMissed <= limit || now-l.calls[0].since > limit/4
+	if now-l.lastMissed <= limit {
+		return true
+	}
+	// Until a call expires, waiting still saves them all. If the program or the default ends
+	// their wait before their deadline, a long queue is evidence enough.
+	oldest := l.oldest()
+	return !oldest.request.LastChance && now-oldest.since > limit/4
 }
 
 // TickFor returns when Tick is due for a call that has just joined with r.

@@ -22,6 +22,7 @@
 //  5. Lasting overload. When calls have arrived faster than they are served for Config.MaxOutage
 //     although the service responds, waiting calls are evicted, and later ones are declined until
 //     the overload ends. If calls with a deadline may wait longer for a slot, that time applies.
+//     Calls that may wait until their deadlines are evicted only once one has expired.
 //  6. Bound. At most Config.MaxCalls calls wait.
 //
 // Requests that are Exempt are not subject to rules 4 and 5.

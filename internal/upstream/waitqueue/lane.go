@@ -1,7 +1,9 @@
 package waitqueue
 
 import (
+	"cmp"
 	"container/heap"
+	"slices"
 	"time"
 )
 
@@ -102,6 +104,11 @@ func (l *lane) endPeriod(now, limit time.Duration) bool {
 	l.growing++
 	lasting := time.Duration(l.growing)*growthPeriod > limit
 	return lasting && arrived > served
+}
+
+// oldest returns the call that has waited longest. The lane must not be empty.
+func (l *lane) oldest() *Call {
+	return slices.MinFunc(l.calls, func(a, b *Call) int { return cmp.Compare(a.since, b.since) })
 }
 
 // miss records that a call has expired or was cancelled in the lane.

@@ -1,7 +1,6 @@
 package waitqueue
 
 import (
-	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -80,7 +79,7 @@ func (q *Core) endOutage(now time.Duration) {
 		if len(l.calls) == 0 {
 			continue
 		}
-		oldest := slices.MinFunc(l.calls, func(a, b *Call) int { return cmp.Compare(a.since, b.since) })
+		oldest := l.oldest()
 		arrivalPeriod := max(now-oldest.since, q.baseline, DefaultProbeInterval)
 		l.size = 0
 		l.rate = max(l.rate, float64(len(l.calls))/arrivalPeriod.Seconds())
