@@ -191,8 +191,18 @@ type OpenError struct {
 	paced      bool          // the cluster decides when waiting calls are sent
 	causeHint  string        // suffix of the message; see upstream.Endpoint.CauseHint
 	downFor    time.Duration // see attempts.Refusal.DownFor
+	withheld   withholding   // 0 unless the endpoint's group has decided
 	last       health.LastError
 }
+
+// withholding is a reason for which a group keeps a call from an endpoint without an open breaker.
+type withholding uint8
+
+const (
+	forFailures withholding = iota + 1 // the endpoint keeps failing, and another one is healthy
+	forStall                           // responses are overdue, and a timeout would end the call
+	forBacklog                         // waiting calls are about to expire
+)
 
 func (e *OpenError) Error() string {
 	text := e.decision()
@@ -225,6 +235,14 @@ func (e *OpenError) decision() string {
 		return s + ": the endpoint fails its health check"
 	case e.Paused:
 		return s + ": the endpoint has asked for a pause"
+	case e.withheld == forFailures && e.Evidence.Failures == 0:
+		return s + ": the endpoint has not yet shown that it has recovered"
+	case e.withheld == forFailures:
+		return s + fmt.Sprintf(": the endpoint keeps failing (%v)", e.Evidence)
+	case e.withheld == forStall:
+		return s + fmt.Sprintf(": %d attempts are overdue, with no response for %s", e.Evidence.Silent, clock.Format(e.Age))
+	case e.withheld == forBacklog:
+		return s + ": calls that have waited longer are sent first"
 	case e.Spillover > 0:
 		return s + fmt.Sprintf(": local spillover limit of %.3g attempts a second reached, which follows from the endpoint's Capacity", e.Spillover)
 	case e.Source == SourceLocal && e.Window > 0 && e.Retry:

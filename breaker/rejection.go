@@ -26,6 +26,7 @@ type refusal struct {
 type refusals struct {
 	limit, limitRetry, spike, retriesOff atomic.Pointer[refusal]
 	check, pause, failing, sharedOpen    atomic.Pointer[refusal] // see BypassError
+	stall, backlog                       atomic.Pointer[refusal]
 	throttled                            [criticality.Classes]atomic.Pointer[refusal]
 }
 
@@ -83,8 +84,33 @@ func (m *machine) BypassError(now time.Duration, use evidence.Use, shared bool) 
 		})
 	}
 	return b.reject(&caches.failing, a, now, func() OpenError {
-		st := b.Status()
-		return OpenError{Source: SourceLocal, Age: st.Age, Evidence: st.Evidence}
+		if l := b.current.Load(); l.stateAt(a, now) != Closed {
+			return OpenError{Source: SourceLocal, Age: max(now-time.Duration(l.openedAt.Load()), 0), Evidence: l.evidence()}
+		}
+		v, age := b.record.Evidence.BypassEvidence(now)
+		if v.Failures == 0 { // Only other members have seen the failures.
+			v = lastInForce(a).Evidence
+		}
+		return OpenError{Source: SourceLocal, Age: age, Evidence: v, withheld: forFailures}
+	})
+}
+
+func (m *machine) StallError(now time.Duration, overdue uint64, age time.Duration) error {
+	return (*Breaker)(m).reject(&syncutil.LoadOrInit(&m.refusals).stall, nil, now, func() OpenError {
+		v := Evidence{Reporters: 1, Outcomes: overdue, Failures: overdue, Silent: overdue}
+		return OpenError{Source: SourceLocal, Age: age, Evidence: v, withheld: forStall}
+	})
+}
+
+func (m *machine) BacklogError(now time.Duration) error {
+	b := (*Breaker)(m)
+	return b.reject(&syncutil.LoadOrInit(&m.refusals).backlog, nil, now, func() OpenError {
+		limit := b.shared.LimiterState(now)
+		e := OpenError{Source: SourceLocal, Evidence: b.limitEvidence(&limit), withheld: forBacklog}
+		if e.Evidence.Outcomes == 0 { // The outage has only just ended.
+			e.Evidence, e.Age = b.record.Evidence.BypassEvidence(now)
+		}
+		return e
 	})
 }
 

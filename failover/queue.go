@@ -47,8 +47,9 @@ func (g *Group) reportSuccess(t *target, took time.Duration, released *waitqueue
 	}
 }
 
-// holdNewCall queues a new call before its first attempt while an outage is confirmed, or while a
-// stall would cost it its only attempt. It returns false if the call has failed.
+// holdNewCall queues a new call before its first attempt while an outage is confirmed, while a
+// stall would cost it its only attempt, or while waiting calls are about to expire. It returns false
+// if the call has failed.
 func (l *retryLoop) holdNewCall(ctx context.Context) bool {
 	g, t := l.group, l.at
 	if !l.Limits.Full || t.Advice().Overridden() || t.MayNest(l.Terms, clock.Now()) {
@@ -57,14 +58,21 @@ func (l *retryLoop) holdNewCall(ctx context.Context) bool {
 	failed, age, holds := g.queue.Load().Holds()
 	stalledUntil := t.stalledUntil(ctx, l.Terms)
 	swap := !holds && stalledUntil == 0
-	if swap && !g.queue.Load().Urgent() {
+	var rejection error
+	switch {
+	case holds:
+		rejection = &breaker.OpenError{
+			Service: g.service, Endpoint: t.Name, Source: breaker.SourceLocal, Age: age,
+			Evidence: breaker.Evidence{Reporters: 1, Failures: uint64(failed), Outcomes: uint64(failed)},
+		}
+		t.AddLastError(rejection)
+	case stalledUntil != 0:
+		rejection = t.stallRejection()
+	case g.queue.Load().Urgent():
+		rejection = t.BacklogError(clock.Now())
+	default:
 		return true
 	}
-	rejection := &breaker.OpenError{
-		Service: g.service, Endpoint: t.Name, Source: breaker.SourceLocal, Age: age,
-		Evidence: breaker.Evidence{Reporters: 1, Failures: uint64(failed), Outcomes: uint64(failed)},
-	}
-	t.AddLastError(rejection)
 	l.Failed(new(attempts.Classify(ctx, rejection, false, nil)), call.Condition{Latency: t.Evidence.Latency(), StalledUntil: stalledUntil})
 	first := l.step
 	l.Swap, l.step = swap, balancer.Step{}

@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
@@ -91,4 +92,12 @@ func (t *target) stalledUntil(ctx context.Context, terms *attempts.Terms) time.D
 		return 0 // its deadline would end the attempt about as soon as the timeout does
 	}
 	return since + min(timeout, maxStallHold, g.current().maxWait()/2)
+}
+
+// stallRejection returns the error for a call that stalledUntil holds back. A response may have
+// reset the detector since then.
+func (t *target) stallRejection() error {
+	d, now := &t.group.stall, clock.Now()
+	since := cmp.Or(time.Duration(d.since.Load()), now)
+	return t.StallError(now, uint64(max(d.pending.Load(), stalledAttempts)), max(now-since, 0))
 }

@@ -70,6 +70,9 @@ type Schedule struct {
 	partial   bool          // an attempt has succeeded since the endpoint began to fail
 	passed    bool          // a call of rule 3 has succeeded, and no attempt has failed since
 
+	// These count the attempts since the Schedule was last idle; see Evidence.
+	outcomes, failures, timeouts uint64
+
 	// unusual is set for a kind of call if its last failure contradicted the kind: a GET that got a
 	// status which is not retried, or a POST whose connection was refused.
 	unusual [2]bool
@@ -91,6 +94,11 @@ type Failure struct {
 
 // Failed records a failed attempt.
 func (s *Schedule) Failed(now time.Duration, f Failure) {
+	if s.Idle() {
+		s.outcomes, s.failures, s.timeouts = 0, 0, 0
+	}
+	s.outcomes++
+	s.failures++
 	s.successes, s.passed, s.timedOut = 0, false, f.TimedOut
 	s.unusual[f.Kind] = f.EndsCall == (f.Kind == Repeatable)
 	if f.Broke {
@@ -99,6 +107,7 @@ func (s *Schedule) Failed(now time.Duration, f Failure) {
 	weight := errorScore
 	if f.TimedOut {
 		weight = timeoutScore
+		s.timeouts++
 	}
 	s.score = min(s.score+weight, failingScore)
 	if s.advance(now); s.score == failingScore && !f.OwnRule || f.Opened {
@@ -117,6 +126,9 @@ func (s *Schedule) beginFailing(now time.Duration) {
 func (s *Schedule) Succeeded(began time.Duration, k Kind) {
 	if s.failing && began < s.since {
 		return
+	}
+	if !s.Idle() {
+		s.outcomes++
 	}
 	weight := successScore
 	if s.endsCall(k) {
@@ -210,6 +222,15 @@ func (s *Schedule) BypassCause(now, bypassedAt time.Duration) model.Cause {
 		return model.CauseUnresponsive
 	}
 	return model.CauseFailing
+}
+
+// Evidence returns the attempts because of which calls are withheld, and how long ago the endpoint
+// began to fail. Both are zero unless it is failing.
+func (s *Schedule) Evidence(now time.Duration) (_ model.Evidence, age time.Duration) {
+	if !s.failing {
+		return model.Evidence{}, 0
+	}
+	return model.Evidence{Reporters: 1, Outcomes: s.outcomes, Failures: s.failures, Silent: s.timeouts}, max(now-s.since, 0)
 }
 
 // Idle reports whether the Schedule has no evidence left, so that it needs no reports of successes.

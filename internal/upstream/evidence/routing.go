@@ -70,6 +70,13 @@ func (r *Record) AdmitsProbe(now time.Duration, k probing.Kind, a *model.Advice,
 	return t.probes.Admits(now, k, a.FleetSize), t.probes.Unresponsive()
 }
 
+// BypassEvidence returns why AdmitsProbe withholds calls; see probing.Schedule.Evidence.
+func (r *Record) BypassEvidence(now time.Duration) (_ model.Evidence, age time.Duration) {
+	t := r.lockTrouble()
+	defer r.unlockTrouble(t, now)
+	return t.probes.Evidence(now)
+}
+
 // Sent records that an attempt is being sent, which uses up a probe that is due.
 func (r *Record) Sent(now time.Duration) {
 	t := r.lockTrouble()

@@ -79,6 +79,11 @@ type Breaker interface {
 	// use. shared says that the shared circuit breaker is open.
 	BypassError(now time.Duration, use evidence.Use, shared bool) error
 
+	// StallError returns the error for a new call that waits because the given number of attempts have
+	// had no response for age. BacklogError returns the error for one that yields to waiting calls.
+	StallError(now time.Duration, overdue uint64, age time.Duration) error
+	BacklogError(now time.Duration) error
+
 	// Refused reports a refusal to the hook and to the inbound request, if there is one. timeout is
 	// how long the attempt could have taken.
 	Refused(ctx context.Context, refusal error, r *attempts.Request, timeout time.Duration)
