@@ -125,6 +125,11 @@ func (obs *observation) shortLived(throughput float64) float64 {
 // strained reports whether latency is clearly above the baseline.
 func (obs *observation) strained() bool { return obs.latency > saturatedLatencyFactor*obs.baseline }
 
+// queued reports whether latency is so far above the baseline that the endpoint has a queue.
+func (obs *observation) queued() bool {
+	return obs.strained() && obs.latency > obs.baseline+queueingFraction*(obs.timeout-obs.baseline)
+}
+
 // saturated reports whether the endpoint works, but rejects requests because it is full.
 func (obs *observation) saturated() bool {
 	return obs.ok > 0 && obs.fast > minRejectionRate*obs.ok && obs.strained()

@@ -10,6 +10,13 @@ const (
 	// priorTicks is the weight, in ticks, of the prior assumption that failures are unrelated to
 	// load. It prevails until there is enough evidence.
 	priorTicks = 8.
+	// maxSheddingSlope is the slope of the regression, as a fraction of the success rate, below which
+	// the endpoint sheds load. Failures that are unrelated to load give 1.
+	maxSheddingSlope = 0.25
+	// maxQueuedSheddingSlope replaces it while the endpoint has a queue, which also points to load.
+	// Successes earn retries, so the slope of a full endpoint can stay near 0.35 for many seconds.
+	// At 0.5, random errors of a busy endpoint were sometimes mistaken for load shedding.
+	maxQueuedSheddingSlope = 0.4
 	// shedDecay is how much the shed ratio falls in each tick without load shedding.
 	shedDecay = .05
 	// sheddingUtilization is the share of the endpoint's goodput that is admitted while it sheds
@@ -65,14 +72,19 @@ func (d *shedDetector) step(obs *observation) {
 	prior := priorTicks*weight*d.sent + .01
 	// slope is the number of successes that one more attempt brings.
 	slope := (d.product - d.sent*d.succeeded + prior*(1-share)) / (d.squared - d.sent*d.sent + prior)
+	maxSlope := maxSheddingSlope
+	if obs.queued() {
+		maxSlope = maxQueuedSheddingSlope
+	}
+	atCapacity := slope < maxSlope*(1-share)
 	excess := min(max(1-sheddingUtilization*d.ok/Tick.Seconds()/max(obs.demand, .01), .01), .99)
 	d.ticksLeft = max(d.ticksLeft-1, 0)
 	switch {
 	case share > outageRejectionRate:
 		d.shedRatio = 0
 		d.ticksLeft = 0
-	case share > minRejectionRate && slope < (1-share)/4 && hasQuorum(min(obs.succeeding, obs.rejected), obs.present),
-		d.shedRatio > 0 && share > minRejectionRate/3 && slope < (1-share)/4:
+	case share > minRejectionRate && atCapacity && hasQuorum(min(obs.succeeding, obs.rejected), obs.present),
+		d.shedRatio > 0 && share > minRejectionRate/3 && atCapacity:
 		d.begin()
 		d.strained = d.strained || obs.strained()
 		d.shedRatio = excess
