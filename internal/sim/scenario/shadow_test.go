@@ -14,6 +14,9 @@ import (
 // TestShadowAdvice checks that a fleet in shadow mode gets the same advice as one that follows it:
 // the advice comes at most three seconds earlier or later, would refuse no calls where the other
 // refuses none, and ends when the service has recovered.
+//
+// The two runs differ by chance. Where retries keep the server just full, its queue exceeds the
+// target for about a second in some runs, so the onsets of such brief restrictions are not compared.
 func TestShadowAdvice(t *testing.T) {
 	t.Parallel()
 	list, err := Find("S1,S3,S4,S11")
@@ -28,9 +31,13 @@ func TestShadowAdvice(t *testing.T) {
 				follows, watches := mixed(s, 0, false, uint64(seed)), mixed(s, 12, false, uint64(seed))
 				t.Logf("seed %d: restricted after %s and in shadow mode after %s; %d and %d times throttled; would have refused %+v and held %+v; throttled for %v after the traffic was well",
 					seed, seconds(follows.Acted), seconds(watches.Acted), follows.Trips, watches.Trips, watches.WouldRefuse, watches.WouldHold, watches.late)
-				never := follows.Acted == nil && watches.Acted == nil
-				if !never && (follows.Acted == nil || watches.Acted == nil || math.Abs(*follows.Acted-*watches.Acted) > 3) || follows.Trips == 0 && watches.WouldRefuse.OK > 0 {
-					t.Error("the advice differs")
+				lasting := max(follows.restricted, watches.restricted) > 2*time.Second
+				sameOnset := follows.Acted != nil && watches.Acted != nil && math.Abs(*follows.Acted-*watches.Acted) <= 3
+				if lasting && !sameOnset {
+					t.Error("the advice begins at different times")
+				}
+				if follows.Trips == 0 && watches.WouldRefuse.OK > 0 {
+					t.Error("only the advice in shadow mode refuses calls")
 				}
 				if watches.StillRestricted > 0 || watches.late > 15*time.Second {
 					t.Errorf("%d members are still advised to restrict calls", watches.StillRestricted)
@@ -122,6 +129,7 @@ type mixture struct {
 	Result
 	recovery      float64       // like Result.Recovery, for the members that follow the cluster
 	follow, watch float64       // share of the calls in the fault that succeeded, of these members and of the others
+	restricted    time.Duration // the longest time for which the advice restricted something without a break
 	late          time.Duration // how long the endpoint stayed throttled after the service had recovered
 }
 
@@ -159,12 +167,18 @@ func mixed(s Scenario, shadow int, muted bool, seed uint64) (x mixture) {
 				m.LieInReports(lies[len(lies)-1].Report)
 			}
 		}
+		var restricted time.Duration
 		var look func()
 		look = func() {
 			follow, watch = append(follow, callsOf(r.Members()[shadow:])), append(watch, callsOf(r.Members()[:shadow]))
 			if r.Service(0).Count.Throttled > 0 {
 				throttled = len(follow)
 			}
+			restricted += every
+			if r.Service(0).Count.RestrictedMembers == 0 {
+				restricted = 0
+			}
+			x.restricted = max(x.restricted, restricted)
 			r.at(every, look)
 		}
 		r.at(warmUp, look)
