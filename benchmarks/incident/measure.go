@@ -63,7 +63,10 @@ type Result struct {
 	AttemptsBad   int      `json:"attempts_bad"`          // attempts at the bad pod, from 2 s after the onset on
 	P99All        float64  `json:"p99_all_ms"`            // of all calls from the onset on, including failed ones
 
-	Latency   []float64   `json:"latency_ms"`     // at each value of the variable percentiles
+	Latency []float64 `json:"latency_ms"` // at each value of the variable percentiles
+	// Resumed is like Recovery, but counts each success when it arrives, not when its call was due.
+	Resumed *float64 `json:"resumed_s"`
+
 	Arrived   [][]float64 `json:"series_arrived"` // attempts per second, by zone or pod
 	Succeeded []*float64  `json:"series_ok"`      // share of the calls due in each step; null if there were none
 	Ratio     []*float64  `json:"series_amp"`     // attempts sent per call due
@@ -190,6 +193,7 @@ func (e *trial) result(p *world.Plan, bins int) Result {
 		r.Needless = testbed.Ratio(world.Servable(e.servers, refused, strategy.AttemptTimeout), calls)
 		r.Unretried = testbed.Ratio(world.Servable(e.servers, unretried, strategy.AttemptTimeout), calls)
 	}
+	r.Resumed = resumption(e.calls, p.End(), p.Traffic())
 	r.P99All = ms(all.ValueAtPercentile(99))
 	r.Amplification = testbed.Ratio(attempts, firsts)
 	if ok > 0 {
@@ -237,6 +241,20 @@ func atBadPod(p *world.Plan, arrived []time.Duration) int {
 func recovery(calls [][]call, end, traffic time.Duration) *float64 {
 	return testbed.Recovery(end, traffic, func(from, to time.Duration) (ok, all int) {
 		return succeeded(calls, from, to, func(*call) bool { return true })
+	})
+}
+
+// resumption returns the time from the end of the fault until successes arrive about as fast as
+// calls are made.
+func resumption(calls [][]call, end, traffic time.Duration) *float64 {
+	return testbed.Recovery(end, traffic, func(from, to time.Duration) (ok, all int) {
+		for _, member := range calls {
+			for _, c := range member {
+				ok += one(c.ok && from <= c.ended && c.ended < to)
+				all += one(from <= c.due && c.due < to)
+			}
+		}
+		return ok, all
 	})
 }
 
