@@ -21,6 +21,7 @@ var comparisons = []struct {
 	{"healthy call with a timeout", healthy, "murmuration-attempt-timeout", "gobreaker", ""},
 	{"call refused by the cluster", refused, "murmuration-dimmed", "gobreaker", ""},
 	{"call refused by the local breaker", refused, "murmuration-open", "gobreaker", ""},
+	{"call refused by the local breaker", refused, "murmuration-open", "failsafe-breaker", ""},
 	{"retried call", retried, "murmuration", "failsafe", ""},
 	{"HTTP over a stub", stubbed(), "murmuration", "failsafe", "base"},
 	{"gRPC over a stub", unstarted(), "murmuration", "failsafe", "base"},
