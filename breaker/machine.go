@@ -77,7 +77,9 @@ func (m *machine) Hasten(paced bool) bool {
 	}
 	now := clock.Now()
 	l := b.machine(a, now)
-	wait := l.describe().EarlyProbeDelay()
+	var open model.OpenBreaker
+	l.describe(&open)
+	wait := open.EarlyProbeDelay()
 	if paced && l.earlyProbes.Load() == 0 {
 		wait = 0
 	}

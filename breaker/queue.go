@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
@@ -35,8 +36,9 @@ func (b *Breaker) waitForSlot(ctx context.Context, t *attempts.Terms, at *health
 			b.slotQueue().Flush()
 			return nil, afterWait(&l, rejection)
 		}
-		l.Failed(new(attempts.Classify(ctx, rejection, false, nil)), call.Condition{Latency: b.Latency()})
-		if l.Next(ctx, func() call.View { return call.View{Endpoints: 1} }, nil) == call.Fail {
+		now := clock.Now()
+		l.Failed(now, new(attempts.Classify(ctx, rejection, false, nil)), &call.Condition{Latency: b.Latency()})
+		if l.Next(ctx, now, func() { l.View.Endpoints = 1 }, nil) == call.Fail {
 			return nil, afterWait(&l, rejection)
 		}
 		*at = health.Attempt{Queued: true, Ahead: int32(b.slotQueue().AheadOf(l.Place))}

@@ -150,16 +150,20 @@ func (b *Breaker) throttleError(a *model.Advice, c Class, now time.Duration) Ope
 func init() { attempts.DescribeRejection = describeRejection }
 
 // describeRejection implements attempts.DescribeRejection.
-func describeRejection(err error) (attempts.Kind, attempts.Refusal) {
+func describeRejection(err error) (_ attempts.Kind, r attempts.Refusal) {
 	e, ok := attempts.FindError[*OpenError](err)
 	if !ok {
 		return attempts.Invalid, attempts.Refusal{}
 	}
 	byCluster := e.Source == SourceCluster
-	r := attempts.Refusal{
-		Paced: e.paced && !e.Retry || e.Spillover > 0, Partial: e.Phi > 0, AtLimit: e.Window > 0, Configured: e.configured, Hopeless: e.last.Hopeless,
-		ForLatency: e.Window > 0 || byCluster && e.Evidence.Late(), Stalled: byCluster && e.Evidence.Stalled(), DownFor: e.downFor,
-	}
+	r.DownFor = e.downFor
+	r.Partial = e.Phi > 0
+	r.AtLimit = e.Window > 0
+	r.ForLatency = r.AtLimit || byCluster && e.Evidence.Late()
+	r.Paced = e.paced && !e.Retry || e.Spillover > 0
+	r.Stalled = byCluster && e.Evidence.Stalled()
+	r.Configured = e.configured
+	r.Hopeless = e.last.Hopeless
 	switch {
 	case e.Source == SourceOperator:
 		return attempts.Overridden, r

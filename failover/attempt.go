@@ -27,6 +27,9 @@ type attemptResult struct {
 	attempts.Result
 	admitted bool           // the group has run the function, which may still have sent nothing
 	verdict  health.Verdict // how the breaker has classified it
+
+	// refusedAt spares a refusal a second reading of the clock. It is 0 if time may have passed since.
+	refusedAt time.Duration
 }
 
 // attempt runs fn with the endpoint t and records the outcome, unless the spillover limit, the
@@ -35,9 +38,10 @@ type attemptResult struct {
 //
 // Every call runs this function, so it is kept in one piece and checks cheaply before each
 // optional step.
-func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *call.Count, opts attemptOptions, fn attemptFunc[T], r *attemptResult) (v T) {
+func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *call.Count, opts *attemptOptions, fn attemptFunc[T], r *attemptResult) (v T) {
 	// Ask for admission.
-	number := c.Try()
+	try := c.Try()
+	number := try
 	if opts.diversion != nil {
 		number = health.Diverted
 	}
@@ -49,10 +53,14 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 		at.Urgent = opts.released.Urgent(clock.Now())
 		at.Probe = opts.probe && t.Evidence.Unreached()
 	}
+	timeout := opts.timeout
 	failing := t.mayBeFailing()
-	err := t.checkSpillover()
+	var err error
+	if t.spillover != nil {
+		err = t.checkSpillover()
+	}
 	if failing && err == nil {
-		opts.timeout, err = t.bypass(ctx, terms, opts.timeout)
+		timeout, err = t.bypass(ctx, terms, timeout)
 		if err != nil {
 			err = at.Bypass(ctx, terms, &t.Record, number, err)
 		}
@@ -61,13 +69,18 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 		err = at.Begin(ctx, terms, &t.Record, number)
 	}
 	if err != nil {
-		r.Result = attempts.Classify(ctx, err, false, nil)
+		r.SetRejection(terms, err)
+		if !t.Hooked {
+			r.refusedAt = at.Start
+		}
 		return v
 	}
 	defer at.Abandon() // in case fn panics
 
 	// Count the attempt as sent. A first attempt also earns tokens for the retry budget.
-	t.chargeSpillover()
+	if t.spillover != nil {
+		t.chargeSpillover()
+	}
 	if failing {
 		t.Evidence.Sent(at.Start)
 	}
@@ -82,17 +95,17 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 
 	// Derive the context of the attempt.
 	attemptCtx := at.Context(ctx)
-	if c.Try() > 1 || terms.AttemptTimeout(opts.timeout) > 0 {
-		attemptCtx, at.Own = terms.Begin(ctx, attemptCtx, c.Try(), opts.timeout, at.Start)
+	if try > 1 || terms.AttemptTimeout(timeout) > 0 {
+		attemptCtx, at.Own = terms.Begin(ctx, attemptCtx, try, timeout, at.Start)
 	}
-	if t.group.switcher != nil && t.movesAtFailover(terms, opts.timeout) {
+	if t.group.switcher != nil && t.movesAtFailover(terms, timeout) {
 		var stop func()
 		attemptCtx, stop = t.group.switcher.untilFailover(attemptCtx, t)
 		defer stop()
 	}
 
 	// Run it.
-	if !terms.MayRepeat() && showsStall(terms, opts.timeout) {
+	if !terms.MayRepeat() && showsStall(terms, timeout) {
 		t.group.stall.sent(at.Start)
 	}
 	if t.group.hasAttemptHooks || t.placeholder {
@@ -104,7 +117,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	// Record the outcome.
 	if err != nil {
 		r.Result = t.group.current().calls.Classify(ctx, at.Own, err)
-		r.Late = at.Own.EndsWithin(opts.timeout / 4)
+		r.Late = at.Own.EndsWithin(timeout / 4)
 	}
 	at.End(ctx, &r.Result)
 	r.admitted = true
@@ -112,7 +125,8 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	if err == nil || t.group.endsStall(&r.Result) {
 		t.group.stall.reset()
 	}
-	if err != nil || at.Outcome != model.Success || t.needsSuccesses() {
+	plainSuccess := err == nil && at.Outcome == model.Success
+	if !plainSuccess || t.needsSuccesses() || t.group.needsSuccesses() {
 		t.publish(&outcome{
 			Outcome: at.Outcome, began: at.Start, ended: at.Ended, took: at.Took, kind: t.kindOf(terms), retry: c.Sent > 0,
 			goesOn: err != nil && ctx.Err() == nil && c.MayMove(&r.Result, t.group.singleAttempt(terms)),

@@ -10,22 +10,35 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
 // This file describes the endpoints to package call, which decides what follows a failure.
 
-// condition returns what a call with the given attempt timeout needs to know about the endpoint.
-func (t *target) condition(timeout time.Duration) call.Condition {
-	facts := t.Facts(clock.Now())
-	c := call.ConditionOf(&facts, timeout)
-	c.ExpectedHang = t.Evidence.ExpectedHang(facts.Now)
+// readCondition fills c with what the call needs to know about t.
+func (l *retryLoop) readCondition(now time.Duration, t *target, c *call.Condition) {
+	var facts evidence.Facts
+	t.Shared.Gather(now, t.Advice(), &t.Evidence, &facts)
+	if l.WatchesBreaker() {
+		facts.Breaker = t.StateAt(facts.Advice, now)
+	}
+	c.Set(&facts, l.Limits.Timeout)
 	c.MaySwitch = t.group.switcher != nil
-	return c
 }
 
-// view returns the balancer's proposal in l.step, with the state of the endpoint of a retry.
-func (l *retryLoop) view(ctx context.Context) call.View {
-	v := call.View{Endpoints: len(l.targets), AnyHealthy: l.anyHealthy()}
+// readExpectedHang completes c for the result r. It takes a lock, which few results need.
+func (t *target) readExpectedHang(now time.Duration, r *attempts.Result, c *call.Condition) {
+	if c.WouldHang(r) {
+		c.ExpectedHang = t.Evidence.ExpectedHang(now)
+	}
+}
+
+// readView fills l.View with the balancer's proposal in l.step, and the state of the endpoint of a retry.
+func (l *retryLoop) readView(ctx context.Context) {
+	v := &l.View
+	v.Endpoints = len(l.targets)
+	v.Closed = l.group.closed.Load()
+	v.AnyHealthy = l.anyHealthy()
 	switch {
 	case l.step.For == balancer.TakeOver:
 		v.Next = call.TakeOver
@@ -40,18 +53,23 @@ func (l *retryLoop) view(ctx context.Context) call.View {
 			l.checkRetryAt(ctx, l.targets[next.At], &v.Route)
 		}
 	}
-	return v
 }
 
 // checkRetryAt completes the route of a retry at t. If t would reject the retry, that may give the
 // call a reason to wait.
 func (l *retryLoop) checkRetryAt(ctx context.Context, t *target, to *call.Route) {
-	c := t.condition(l.Limits.Timeout)
+	if to.Off == nil && !l.Last.TimedOut {
+		return // Nothing speaks against the retry.
+	}
+	var c call.Condition
+	now := clock.Now()
+	l.readCondition(now, t, &c)
 	if c.TimedOutWhileSlow(&l.Last) {
 		to.Mode, to.Off = coord.RetryNone, t.NoRetry()
 	}
 	if r := attempts.Classify(ctx, to.Off, false, nil); r.Err != nil && (l.Reason == 0 || r.Configured) {
-		l.Rejected(&l.Limits, &r, c)
+		t.readExpectedHang(now, &r, &c)
+		l.Rejected(&l.Limits, &r, &c)
 	}
 }
 

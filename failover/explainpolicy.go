@@ -13,7 +13,8 @@ import (
 
 // explainPolicy returns Explanation.Policy.
 func (c *snapshot) explainPolicy() string {
-	l := call.Resolve(&c.calls.Settings, attempts.Of(context.Background()), c.calls.Budget.Budget)
+	var l call.Limits
+	l.Resolve(&c.calls.Settings, attempts.Of(context.Background()), c.calls.Budget.Budget)
 	count, timeout := fmt.Sprintf("%d by default", l.Attempts), "no AttemptTimeout"
 	if c.Retry.MaxAttempts != 0 {
 		count = fmt.Sprintf("at most %d (MaxAttempts)", l.Attempts)

@@ -50,7 +50,7 @@ func attemptWithHedge[T any](ctx context.Context, terms *attempts.Terms, g *Grou
 			}
 			defer endTicket(ticket) // in case fn panics
 		}
-		v = attempt(ctx, terms, t, c, attemptOptions{timeout: config.Retry.AttemptTimeout}, fn, result)
+		v = attempt(ctx, terms, t, c, &attemptOptions{timeout: config.Retry.AttemptTimeout}, fn, result)
 		settleTicket(ticket, &result.Result)
 		return v, result.Result
 	})

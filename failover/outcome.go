@@ -25,10 +25,12 @@ type outcome struct {
 	broke        bool // its response has failed after the call returned
 }
 
-// needsSuccesses reports whether publish would do anything with a success.
-func (t *target) needsSuccesses() bool {
-	g := t.group
-	return t.Evidence.Troubled() || t.pod != nil || g.detectsOutliers() || g.queue.Load() != nil || g.switcher != nil
+// needsSuccesses reports whether publish would do anything for the endpoint with a success.
+func (t *target) needsSuccesses() bool { return t.Evidence.Troubled() || t.pod != nil }
+
+// needsSuccesses is the same for the group. The two are separate so that both can be inlined.
+func (g *Group) needsSuccesses() bool {
+	return g.detectsOutliers() || g.queue.Load() != nil || g.switcher != nil
 }
 
 // publish passes an outcome at t to routing, the active/passive switcher, outlier detection, the wait

@@ -73,10 +73,11 @@ func (l *retryLoop) holdNewCall(ctx context.Context) bool {
 	default:
 		return true
 	}
-	l.Failed(new(attempts.Classify(ctx, rejection, false, nil)), call.Condition{Latency: t.Evidence.Latency(), StalledUntil: stalledUntil})
+	now := clock.Now()
+	l.Failed(now, new(attempts.Classify(ctx, rejection, false, nil)), &call.Condition{Latency: t.Evidence.Latency(), StalledUntil: stalledUntil})
 	first := l.step
 	l.Swap, l.step = swap, balancer.Step{}
-	proceeds := l.next(ctx, func() {
+	proceeds := l.next(ctx, now, func() {
 		t.Reject(ctx, l.Terms, rejection)
 		g.shared.Queue()
 	})

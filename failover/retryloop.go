@@ -54,7 +54,7 @@ func runRetryLoop[T any](ctx context.Context, l *retryLoop, count *call.Count, v
 		attemptCtx, err := l.prepareAttempt(ctx)
 		if err != nil { // the refusal applies to all endpoints
 			l.Rejection = attempts.Classify(ctx, err, false, nil)
-			l.End(nil)
+			l.End(clock.Now(), nil)
 			break
 		}
 		*r = attemptResult{}
@@ -108,13 +108,14 @@ func sendAttempt[T any](ctx context.Context, l *retryLoop, fn attemptFunc[T], he
 		}
 		l.Hedged(h.count)
 		l.at, *r = l.targets[h.at], h.attemptResult
+		r.refusedAt = 0 // The race may have gone on since.
 		return h.v
 	}
 	timeout := l.Policy.Timeout
 	if l.step.For == balancer.EjectionProbe && l.Terms.MayRepeat() { // the call can be repeated elsewhere
 		timeout = l.ProbeTimeout(l.endpointTable, l.step.At, timeout)
 	}
-	return attempt(ctx, l.Terms, l.at, &l.Count, l.options(timeout), fn, r)
+	return attempt(ctx, l.Terms, l.at, &l.Count, new(l.options(timeout)), fn, r)
 }
 
 // options returns the options for the current attempt.
@@ -136,7 +137,11 @@ func (l *retryLoop) goesOn(ctx context.Context, r *attemptResult) bool {
 	if r.admitted && l.noteInnerQuotaFull(t, r.Err) {
 		return true
 	}
-	l.record(ctx, r)
+	now := r.refusedAt
+	if now == 0 {
+		now = clock.Now()
+	}
+	l.record(ctx, now, r)
 	switch {
 	case g.hasLeft(t) && !l.needsTokenToMove(r): // the failure says nothing about the new active endpoint
 		l.reroute()
@@ -165,7 +170,7 @@ func (l *retryLoop) goesOn(ctx context.Context, r *attemptResult) bool {
 			l.step = l.course.SkipProbe()
 		}
 	}
-	return l.next(ctx, g.shared.Queue)
+	return l.next(ctx, now, g.shared.Queue)
 }
 
 // needsTokenToMove reports whether the attempt after r is a retry even if the group has switched to
@@ -179,14 +184,16 @@ func (l *retryLoop) needsTokenToMove(r *attemptResult) bool {
 const workingServerWithin = 2 * time.Minute
 
 // record passes the result of an attempt to the call's state, and a failure also to the queue.
-func (l *retryLoop) record(ctx context.Context, r *attemptResult) {
-	c := l.at.condition(l.Limits.Timeout)
+func (l *retryLoop) record(ctx context.Context, now time.Duration, r *attemptResult) {
+	var c call.Condition
+	l.readCondition(now, l.at, &c)
+	l.at.readExpectedHang(now, &r.Result, &c)
 	c.Settled = c.Settled || r.Err == errUnresolved
 	if r.Kind == attempts.Hopeless && r.Mark.Hopeless {
 		switch {
 		case l.anyMayRecover():
 			r.Kind = attempts.Unreachable // waiting is pointless only for this endpoint
-		case l.at.Evidence.SucceededWithin(workingServerWithin, clock.Now()):
+		case l.at.Evidence.SucceededWithin(workingServerWithin, now):
 			r.Kind = attempts.Unknown // a retry may reach another server behind the address
 			c.Settled = true          // but the queue would not help
 		}
@@ -196,14 +203,14 @@ func (l *retryLoop) record(ctx context.Context, r *attemptResult) {
 		l.lastRefusal = open
 	} else if !r.admitted { // the call is unchanged, but can wait for the endpoint's Capacity
 		if open != nil && open.Spillover > 0 {
-			l.Rejected(&l.Limits, &r.Result, c)
+			l.Rejected(&l.Limits, &r.Result, &c)
 		}
 		return
 	}
 	if r.Pause > 0 && l.at.hasOthers {
 		r.Pause = l.notePause(ctx, r.Pause)
 	}
-	l.Failed(&r.Result, c)
+	l.Failed(now, &r.Result, &c)
 	if !r.Ran() {
 		return
 	}
@@ -229,8 +236,8 @@ func (l *retryLoop) informsQueue(ctx context.Context) bool {
 
 // next lets package call decide about the proposal in l.step, and waits as it says. It sets l.step to
 // the next attempt, or returns false if the call has failed.
-func (l *retryLoop) next(ctx context.Context, onJoin func()) bool {
-	switch l.Next(ctx, func() call.View { return l.view(ctx) }, onJoin) {
+func (l *retryLoop) next(ctx context.Context, now time.Duration, onJoin func()) bool {
+	switch l.Next(ctx, now, func() { l.readView(ctx) }, onJoin) {
 	case call.Fail:
 		if l.Released != 0 && l.Reason == 0 { // an operator's override, which applies to the others too
 			l.group.queue.Load().Flush()

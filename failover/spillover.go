@@ -14,11 +14,8 @@ const spilloverBurst = 500 * time.Millisecond
 
 // checkSpillover enforces this process's share of the Capacity of a spillover endpoint, and returns
 // the rejection of an attempt that would exceed it. It takes no token, because the breaker or the
-// concurrency limit may still reject the attempt; see chargeSpillover.
+// concurrency limit may still reject the attempt; see chargeSpillover. Both need t.spillover.
 func (t *target) checkSpillover() error {
-	if t.spillover == nil {
-		return nil
-	}
 	limit := float64(t.Advice().Spillover)
 	if limit == 0 { // the cluster has not seen any spillover yet, or there is no cluster
 		r := t.group.table.Load()
@@ -36,11 +33,7 @@ func (t *target) checkSpillover() error {
 
 // chargeSpillover takes the token of an attempt that is sent. Concurrent attempts may overdraw the
 // bucket, which later ones make up for.
-func (t *target) chargeSpillover() {
-	if t.spillover != nil {
-		t.spillover.Take(time.Now())
-	}
-}
+func (t *target) chargeSpillover() { t.spillover.Take(time.Now()) }
 
 // newSpilloverLimiter returns a limiter with a full bucket, whose rate checkSpillover sets.
 func newSpilloverLimiter() *tokenbucket.Bucket { return tokenbucket.New(0, 1<<30) }

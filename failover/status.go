@@ -94,19 +94,20 @@ func (g *Group) Status() Status { return g.shared.Status(clock.Now()) }
 // countFailure counts a failed call for Status and Hooks.Failed. Every error counts, except for the
 // cases below.
 func (l *retryLoop) countFailure(ctx context.Context, err error) {
-	if errors.Is(ctx.Err(), context.Canceled) {
+	ended := ctx.Err()
+	if errors.Is(ended, context.Canceled) {
 		return
 	}
-	if ctx.Err() != nil && l.Terms.LongPoll {
+	if ended != nil && l.Terms.LongPoll {
 		return // That is how a long poll ends.
 	}
 	if l.LacksMaxWait() {
-		l.group.shared.CallLackedMaxWait(clock.Now())
+		l.group.shared.CallLackedMaxWait(l.EndedAt)
 	}
 	if l.Sent > 0 && l.lastVerdict.Outcome == model.Success {
 		return // The error is a valid response, such as "not found".
 	}
-	if l.lastVerdict.Expected && ctx.Err() == nil {
+	if l.lastVerdict.Expected && ended == nil {
 		return
 	}
 	l.group.shared.CallFailed(l.Sent > 0)

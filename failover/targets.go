@@ -107,7 +107,9 @@ func (t *target) forcedClosed() bool {
 }
 
 // hasSpareCapacity reports whether the concurrency limit and the Capacity would admit another call.
-func (t *target) hasSpareCapacity() bool { return t.HasCapacity(false) && t.checkSpillover() == nil }
+func (t *target) hasSpareCapacity() bool {
+	return t.HasCapacity(false) && (t.spillover == nil || t.checkSpillover() == nil)
+}
 
 // restricted reports whether the cluster, an operator or the local concurrency limit restricts
 // calls to the endpoint.

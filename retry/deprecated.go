@@ -154,7 +154,7 @@ func (c *Call) record(ctx context.Context, err error) {
 	r := attempts.Classify(ctx, err, false, c.policy.Retryable)
 	r.Late = c.hung
 	c.hung = false
-	c.started(ctx).Failed(&r, call.Condition{})
+	c.started(ctx).Failed(clock.Now(), &r, &call.Condition{})
 }
 
 // Next takes the error of the current attempt and decides whether to make another one. If
@@ -173,11 +173,11 @@ func (c *Call) Next(ctx context.Context, err error, to Route) bool {
 	if !to.AwaitToken {
 		c.loop.Limits.TokenWait = 0
 	}
-	return c.loop.Next(ctx, func() call.View {
+	return c.loop.Next(ctx, clock.Now(), func() {
 		if to.AwaitRecovery == nil || !to.AwaitRecovery.KeepWaiting() {
 			c.loop.Limits.HangWait = 0
 		}
-		return call.View{Next: call.Again, Route: to.core()}
+		c.loop.View = call.View{Next: call.Again, Route: to.core()}
 	}, nil) != call.Fail
 }
 
@@ -188,7 +188,7 @@ func (c *Call) Outlast(ctx context.Context, err error) bool {
 		return false
 	}
 	c.record(ctx, err)
-	return c.loop.Next(ctx, func() call.View { return call.View{} }, nil) != call.Fail
+	return c.loop.Next(ctx, clock.Now(), func() {}, nil) != call.Fail
 }
 
 // MayDivert reports whether the call may send a further attempt at once after the current one ended
@@ -217,7 +217,7 @@ func (c *Call) Divert(ctx context.Context, err error, latency time.Duration) boo
 // Failed ends the call with the error of its last attempt.
 func (c *Call) Failed(ctx context.Context, err error) {
 	c.record(ctx, err)
-	c.loop.End(ctx.Err())
+	c.loop.End(clock.Now(), ctx.Err())
 }
 
 // Err returns the error of a call that ended without success: a *Error if anything was

@@ -34,9 +34,11 @@ func (d *depth) deepen() { *d = *d%math.MaxUint8 + 1 }
 // is new: a stream, or a consumer that has reconnected, may run for days.
 const retryStateExpiry = 10 * time.Second
 
+func (t *attemptInfo) expired() bool { return t.began != 0 && clock.Now()-t.began >= retryStateExpiry }
+
 // current returns t without the fields that have expired.
 func (t *attemptInfo) current() attemptInfo {
-	if t.began != 0 && clock.Now()-t.began >= retryStateExpiry {
+	if t.expired() {
 		return attemptInfo{hedges: t.hedges, probes: t.probes}
 	}
 	return *t

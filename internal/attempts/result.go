@@ -3,6 +3,7 @@ package attempts
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 )
 
@@ -72,35 +73,76 @@ func (r *Result) Ran() bool { return r.Kind < Invalid }
 // Classify returns the Result of an attempt that has ended with err, which may be nil. ctx is the
 // context of its caller, and expired says whether its AttemptTimeout has passed. retryable is the
 // program's function, or nil.
-func Classify(ctx context.Context, err error, expired bool, retryable func(error) bool) Result {
+func Classify(ctx context.Context, err error, expired bool, retryable func(error) bool) (r Result) {
 	if err == nil {
-		return Result{}
-	}
-	r := Result{Err: err, Repeat: !RefusesRetries(err), Rejected: Rejected(err)}
-	if m, ok := FindError[*retryMarkError](err); ok && m.after < 0 {
-		r.Repeat = false
+		return r
 	}
 	if NotSent(err) && !isCause(ctx, err) {
-		r.Kind, r.Refusal = DescribeRejection(err)
-		r.Neutral = true
-		r.Hopeless = r.Hopeless && !Of(ctx).WaitForReady // such a call waits even for a new certificate
+		r.SetRejection(Of(ctx), err)
+		r.Repeat = !forbidsRetry(err)
 		return r
 	}
 
-	pause, _ := Pushback(err)
-	r.Pause, r.Permanent = max(pause, 0), pause < 0
-	r.Mark = MarkOf(err)
-	r.Neutral = IsNeutral(err)
-	r.Unreached = Unreached(err)
-	r.Broke = Broke(err)
-	r.AtProxy = IsGatewayTimeout(err)
-	failedAfterTimeout := expired && !r.Neutral
-	r.TimedOut = r.AtProxy || IsTimeout(err) || failedAfterTimeout
+	r.Err = err
+	if isBare(err) {
+		r.Repeat = true
+		r.Broke = slices.Contains(brokenErrors, err)
+	} else {
+		r.inspect(err)
+	}
+	if expired && !r.Neutral {
+		r.TimedOut = true
+	}
 	r.Kind = r.kind()
 	if r.Repeat && retryable != nil && ctx.Err() == nil {
 		r.Repeat = retryable(err)
 	}
 	return r
+}
+
+// isBare reports whether err wraps nothing and has none of the methods that inspect looks for, so that
+// only its identity can say anything. That spares it a dozen searches.
+func isBare(err error) bool {
+	switch err.(type) {
+	case interface{ Unwrap() error }, interface{ Unwrap() []error }, interface{ Is(error) bool }, interface{ As(any) bool }:
+		return false
+	case interface{ NotSent() bool }, interface{ Timeout() bool }, pushback, gatewayError:
+		return false
+	}
+	return true
+}
+
+// inspect sets what err and the errors that it wraps say about an attempt that has run.
+func (r *Result) inspect(err error) {
+	pause, _ := Pushback(err)
+	r.Pause, r.Permanent = max(pause, 0), pause < 0
+	r.Repeat = !forbidsRetry(err)
+	r.Rejected = Rejected(err)
+	r.Mark = MarkOf(err)
+	r.Neutral = IsNeutral(err)
+	r.Unreached = unreached(err, &r.Mark)
+	r.Broke = Broke(err)
+	r.AtProxy = IsGatewayTimeout(err)
+	r.TimedOut = r.AtProxy || IsTimeout(err)
+}
+
+// SetRejection is the part of Classify for an attempt that was not sent. It is all that the
+// library's own rejections need, since they carry no marks. r must be zero.
+func (r *Result) SetRejection(t *Terms, err error) {
+	r.Err = err
+	r.Kind, r.Refusal = DescribeRejection(err)
+	r.Repeat = true
+	r.Rejected = true
+	r.Neutral = true
+	r.Hopeless = r.Hopeless && !t.WaitForReady // such a call waits even for a new certificate
+}
+
+// forbidsRetry reports whether the program or a server has marked err as not to be retried.
+func forbidsRetry(err error) bool {
+	if m, ok := FindError[*retryMarkError](err); ok && m.after < 0 {
+		return true
+	}
+	return RefusesRetries(err)
 }
 
 // InferHopeless completes Classify for an attempt of a failover.Group. It takes an error for Hopeless

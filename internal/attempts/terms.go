@@ -99,11 +99,14 @@ func With(ctx context.Context, change func(*Terms)) context.Context {
 	return c
 }
 
+// IsDefault reports whether t are the Terms of a context that has none.
+func (t *Terms) IsDefault() bool { return t == &defaultTerms }
+
 // MaxAttempts returns how many attempts a call may make. It is one if an untrusted client says that
 // its request is itself a retry. That keeps retries from multiplying, and a false claim harms only
 // that client.
 func (t *Terms) MaxAttempts(configured int) int {
-	if t.attempt.current().untrusted {
+	if t.attempt.untrusted && !t.attempt.expired() {
 		return 1
 	}
 	return cmp.Or(t.Attempts, configured)

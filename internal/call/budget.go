@@ -117,7 +117,7 @@ func (s *State) Pay(now time.Duration, b *budget.Budget, want budget.Retry, rand
 	return true
 }
 
-func (l *Loop) payLocally(v *View) bool {
+func (l *Loop) payLocally(now time.Duration, v *View) bool {
 	b := l.Policy.Budget
 	if b == nil {
 		return true
@@ -125,12 +125,12 @@ func (l *Loop) payLocally(v *View) bool {
 	if l.Sent == 0 {
 		return true // This is still the first attempt.
 	}
-	return l.Pay(clock.Now(), b.Budget, l.Wanted(v, l.Terms.InRetry()), random.Float64())
+	return l.Pay(now, b.Budget, l.Wanted(v, l.Terms.InRetry()), random.Float64())
 }
 
 // payAtOnce takes the token for a retry that has already waited, and reports whether there was one.
 func (l *Loop) payAtOnce(ctx context.Context, v *View, held time.Duration) bool {
-	if !l.payLocally(v) {
+	if !l.payLocally(clock.Now(), v) {
 		return false
 	}
 	return l.payFromFleet(ctx, v, held)

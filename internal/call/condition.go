@@ -1,7 +1,6 @@
 package call
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/model/coord"
@@ -18,7 +17,7 @@ type Condition struct {
 	Latency      time.Duration // its median latency; 0 if unknown
 	Baseline     time.Duration // its latency without load; 0 if unknown
 	Pushback     time.Duration // how much longer the fleet pauses its retries
-	ExpectedHang time.Duration // how long an attempt without any timeout would block
+	ExpectedHang time.Duration // how long an attempt without any timeout would block, if WouldHang
 	StalledUntil time.Duration // a new call that cannot be repeated is no probe before this
 
 	Silent       bool // nothing has succeeded for half of an attempt's timeout
@@ -29,30 +28,31 @@ type Condition struct {
 	Overloaded   bool // the cluster restricts calls, or has just done so
 	Unreached    bool // the last attempt did not reach it
 	Clean        bool // its last attempts have succeeded, or there were none
-	Accepts      bool // its breakers admit calls
+	Accepts      bool // its breakers admit calls; valid only if State.WatchesBreaker
 	RetriesOff   bool // by an operator
 	MaySwitch    bool // it is the active one of an active/passive group
 	Settled      bool // waiting would change nothing: a test has set its state, or a lookup has failed
 }
 
-// ConditionOf reduces the state of an endpoint to what a call with the given attempt timeout needs to
+// Set reduces the state of an endpoint to what a call with the given attempt timeout needs to
 // know. It leaves ExpectedHang, StalledUntil and MaySwitch to the entry point.
-func ConditionOf(f *evidence.Facts, timeout time.Duration) Condition {
-	a := f.Advice
-	return Condition{
-		Latency:      f.Latency,
-		Baseline:     f.Limiter.Baseline,
-		Pushback:     a.Pushback(f.Now),
-		Silent:       !f.SucceededWithin(cmp.Or(timeout, coord.DefaultAttemptTimeout) / 2),
-		Unresponsive: f.Limiter.Unresponsive,
-		Busy:         f.Limiter.InFlight > 0,
-		Responding:   f.SucceededWithin(respondingWithin),
-		HighBaseline: f.Limiter.HighBaseline,
-		Overloaded:   a.Coordinated() && a.Degraded(),
-		Unreached:    f.Unreached,
-		Clean:        !f.Failed,
-		Accepts:      evidence.Assess(f).Accepts,
-		RetriesOff:   a.RetriesOff != nil,
-		Settled:      a.Scripted,
+func (c *Condition) Set(f *evidence.Facts, timeout time.Duration) {
+	if timeout == 0 {
+		timeout = coord.DefaultAttemptTimeout
 	}
+	a := f.Advice
+	c.Latency = f.Latency
+	c.Baseline = f.Limiter.Baseline
+	c.Pushback = a.Pushback(f.Now)
+	c.Silent = !f.SucceededWithin(timeout / 2)
+	c.Unresponsive = f.Limiter.Unresponsive
+	c.Busy = f.Limiter.InFlight > 0
+	c.Responding = f.SucceededWithin(respondingWithin)
+	c.HighBaseline = f.Limiter.HighBaseline
+	c.Overloaded = a.Coordinated() && a.Degraded()
+	c.Unreached = f.Unreached
+	c.Clean = !f.Failed
+	c.Accepts = f.Accepts()
+	c.RetriesOff = a.RetriesOff != nil
+	c.Settled = a.Scripted
 }

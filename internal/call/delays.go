@@ -37,11 +37,21 @@ func (v *View) remaining() time.Duration {
 	return v.Left - v.Latency
 }
 
+// random returns v.Random[i]. A call that fails at once draws no number.
+func (v *View) random(i int) float64 {
+	if v.draw != nil {
+		v.Random[0] = v.draw()
+		v.Random[1] = v.draw()
+		v.draw = nil
+	}
+	return v.Random[i]
+}
+
 // upperHalf returns a duration between d/2 and d.
 func (v *View) upperHalf(d time.Duration) time.Duration { return d/2 + v.upTo(d/2) }
 
 func (v *View) upTo(d time.Duration) time.Duration {
-	return time.Duration(v.Random[1] * float64(max(d, 0)))
+	return time.Duration(v.random(1) * float64(max(d, 0)))
 }
 
 // retryDelay returns the backoff before a retry, or the reason why there can be no retry now.
@@ -60,11 +70,11 @@ func retryDelay(l *Limits, s *State, v *View) (time.Duration, error) {
 	if v.Mode == coord.RetryNone && !mayOutlastOutage {
 		return 0, cmp.Or(v.Off, ErrRetriesOff)
 	}
-	u := v.Random[0]
+	u := v.random(0)
 	if s.Outage && !l.Full { // jitter must not use up the schedule in a fraction of its length
 		u = (1 + u) / 2
 	}
-	switch delay, ok := d.Draw(u, v.Random[1]); {
+	switch delay, ok := d.Draw(u, v.random(1)); {
 	case ok, s.Denied != nil:
 		return delay, s.Denied
 	case d.SharedPause > 0 && d.SharedPause >= d.Remaining:
@@ -104,10 +114,13 @@ func holdDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 	pause, ok := s.pause(l)
 	switch {
 	case !ok, s.Last.Rejected, s.rejected() && s.Reason == 0:
+		return 0, false
 	case v.Down && !l.Queue:
 		until = min(s.scheduleEnd(l)+2*pause, v.DownSince+waitqueue.DefaultMaxOutage)
 	case !v.Down && s.Deferable:
 		until = s.failedAt + l.TokenWait
+	default:
+		return 0, false
 	}
 	delay := max(holdInterval/2, s.failedAt+pause-v.Now) + v.upTo(holdInterval)
 	return delay, v.Now+delay <= until && delay < v.remaining()-v.Latency-holdInterval

@@ -119,26 +119,32 @@ type Limits struct {
 	Class        int
 }
 
-// Resolve returns the limits of a call with the given Terms. b is its retry budget, or nil.
-func Resolve(s *Settings, t *attempts.Terms, b *budget.Budget) Limits {
+// Resolve sets l to the limits of a call with the given Terms. b is its retry budget, or nil.
+func (l *Limits) Resolve(s *Settings, t *attempts.Terms, b *budget.Budget) {
 	own, basis := t.MaxAttempts(s.MaxAttempts), s.Basis(t.Attempts)
-	l := Limits{
-		Sends: max(cmp.Or(own, unlimited), 1), Attempts: budget.MaxAttempts(own, b), Backoff: s.Backoff, Timeout: min(t.AttemptTimeout(s.Timeout), Forever/2),
-		WaitForReady: t.WaitForReady, Pays: s.OwnBudget, Unbounded: s.MaxCalls == 0,
-		Unrepeatable: !t.MayRepeat() || t.MaxAttempts(2) == 1, LongPoll: t.LongPoll, Class: int(t.Priority.Class),
-	}
+	*l = Limits{}
+	l.Sends = max(cmp.Or(own, unlimited), 1)
+	l.Attempts = budget.MaxAttempts(own, b)
+	l.Backoff = s.Backoff
+	l.Timeout = min(t.AttemptTimeout(s.Timeout), Forever/2)
+	l.WaitForReady = t.WaitForReady
+	l.Unbounded = s.MaxCalls == 0
+	l.Unrepeatable = !t.MayRepeat() || t.MaxAttempts(2) == 1
+	l.LongPoll = t.LongPoll
+	l.Class = int(t.Priority.Class)
+	l.Pays = s.OwnBudget
 	if b != nil && b.PerSecond() > 0 { // another group may have configured the budget
 		l.Pays = true
 	}
 	if t.FailFast {
-		return l
+		return
 	}
 	l.KeepTrying = s.KeepTrying
 	l.Await = min(s.Await, Forever)
 	l.Wait = l.schedule()
 	l.Pauses = !t.Sheddable() && s.Await >= 0
 	if !l.Pauses || s.MaxWait < 0 {
-		return l
+		return
 	}
 	maxWait := min(cmp.Or(s.MaxWait, DefaultMaxWait), Forever)
 	l.Queue = s.HasQueue && basis <= BySchedule
@@ -158,7 +164,6 @@ func Resolve(s *Settings, t *attempts.Terms, b *budget.Budget) Limits {
 		timeout := min(cmp.Or(l.Timeout, coord.DefaultAttemptTimeout), DefaultMaxWait)
 		l.HangWait = min(time.Duration(min(l.Attempts, maxScheduleRetries))*timeout, DefaultMaxWait-l.Wait)
 	}
-	return l
 }
 
 // longestAttempts returns how long all attempts of the call could take, with their delays.
@@ -170,12 +175,10 @@ func (l *Limits) longestAttempts() time.Duration {
 }
 
 // schedule returns the sum of the call's longest backoff delays, or 0 if that is below minSchedule.
-func (l *Limits) schedule() (sum time.Duration) {
-	for n := 1; n < min(l.Attempts, maxScheduleRetries); n++ {
-		sum += min(l.Backoff.Longest(n, 0), DefaultMaxWait)
-	}
+func (l *Limits) schedule() time.Duration {
+	sum := l.Backoff.Total(min(l.Attempts, maxScheduleRetries)-1, DefaultMaxWait)
 	if sum < minSchedule {
 		return 0
 	}
-	return min(sum, DefaultMaxWait)
+	return sum
 }

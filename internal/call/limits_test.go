@@ -30,7 +30,8 @@ func TestResolve(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			terms := attempts.Terms{CallOptions: &attempts.CallOptions{FailFast: tc.failFast}}
-			l := Resolve(&tc.settings, &terms, nil)
+			var l Limits
+			l.Resolve(&tc.settings, &terms, nil)
 			if got := (waits{l.Wait, l.HangWait, l.TokenWait, l.Queue, l.Full}); got != tc.want {
 				t.Errorf("Resolve = %+v, want %+v", got, tc.want)
 			}

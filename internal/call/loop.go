@@ -1,7 +1,6 @@
 package call
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,8 +30,8 @@ type Policy struct {
 }
 
 // Classify returns the Result of a group's attempt that has run in the context own, which may be nil.
-func (p *Policy) Classify(caller context.Context, own *attempts.Context, err error) attempts.Result {
-	r := attempts.Classify(caller, attempts.Ran(err), own.EndsWithin(0), p.Retryable)
+func (p *Policy) Classify(caller context.Context, own *attempts.Context, err error) (r attempts.Result) {
+	r = attempts.Classify(caller, attempts.Ran(err), own.EndsWithin(0), p.Retryable)
 	r.InferHopeless(p.Retryable)
 	return r
 }
@@ -56,12 +55,13 @@ var PolicyValues func(retryPolicy any, v coord.Values) coord.Values
 //
 //	l.Start(policy, terms)
 //	for {
-//		l.Failed(result, condition)
-//		if l.Next(ctx, look, nil) == Fail { ... }
+//		l.Failed(now, result, condition)
+//		if l.Next(ctx, now, look, nil) == Fail { ... }
 //	}
 type Loop struct {
 	State
 	Limits Limits
+	View   View // of the current Step
 	Policy *Policy
 	Terms  *attempts.Terms
 
@@ -69,22 +69,23 @@ type Loop struct {
 	Waited waitqueue.Wait  // all its time in the queue, with the reason for the last wait
 	Stop   error           // why there is no further attempt; nil if the last error says it
 
-	interrupted bool // the caller has given up during a wait
+	EndedAt     time.Duration // when the call has failed
+	interrupted bool          // the caller has given up during a wait
 }
 
 // Start resolves the limits of the call. t must be the Terms of its context.
 func (l *Loop) Start(p *Policy, t *attempts.Terms) {
 	l.Policy = p
 	l.Terms = t
-	l.Limits = Resolve(&p.Settings, t, p.Budget.Core())
+	l.Limits.Resolve(&p.Settings, t, p.Budget.Core())
 }
 
 // Failed records an attempt that has failed or was rejected at an endpoint in the condition c.
-func (l *Loop) Failed(r *attempts.Result, c Condition) {
-	if b := l.Policy.Budget; b != nil && l.RepeatsTimeout(r, &c) {
-		b.RepeatedTimeout(clock.Now())
+func (l *Loop) Failed(now time.Duration, r *attempts.Result, c *Condition) {
+	if b := l.Policy.Budget; b != nil && l.RepeatsTimeout(r, c) {
+		b.RepeatedTimeout(now)
 	}
-	l.Record(clock.Now(), &l.Limits, r, c)
+	l.Record(now, &l.Limits, r, c)
 }
 
 // Diagnose reports the last attempt to the queue; see State.Failure.
@@ -93,31 +94,32 @@ func (l *Loop) Diagnose(anyHealthy bool) {
 }
 
 // Next carries out Plan until the next attempt is due or the call fails, and returns the Action that
-// has led to that. look returns the fields of the View that describe the endpoints. onJoin, unless
-// nil, is called when the call first has a place in the queue.
-func (l *Loop) Next(ctx context.Context, look func() View, onJoin func()) Action {
+// has led to that. look sets the fields of l.View that describe the endpoints, and Closed.
+// onJoin, unless nil, is called when the call first has a place in the queue.
+func (l *Loop) Next(ctx context.Context, now time.Duration, look func(), onJoin func()) Action {
 	var held time.Duration
 	for {
-		v := l.view(ctx, look)
-		step := Plan(&l.Limits, &l.State, &v)
+		v := l.view(ctx, now, look)
+		var step Step
+		Plan(&l.Limits, &l.State, v, &step)
 		if step.Do != Move { // a rejected attempt takes its token only to another endpoint
 			l.Refund(l.Policy.Budget.Core())
 		}
 		due := true
 		switch step.Do {
 		case Fail:
-			l.fail(ctx, &step, &v, held)
+			l.fail(ctx, &step, v, held)
 			return Fail
 		case Retry:
-			due = l.awaitRetry(ctx, &step, &v)
+			due = l.awaitRetry(ctx, &step, v)
 		case Queue:
-			l.reportWithheld(ctx, step.Stop, &v, held)
-			due = l.awaitRelease(ctx, &step, &v, onJoin)
+			l.reportWithheld(ctx, step.Stop, v, held)
+			due = l.awaitRelease(ctx, &step, v, onJoin)
 		case Hold:
 			held += step.Delay
 			due = l.wait(ctx, &step, nil) && l.resume(ctx, look, v.Down, held)
 		case KeepTrying:
-			l.reportWithheld(ctx, step.Stop, &v, held)
+			l.reportWithheld(ctx, step.Stop, v, held)
 			due = l.keepTrying(ctx, &step, look)
 		case Move:
 		}
@@ -125,19 +127,21 @@ func (l *Loop) Next(ctx context.Context, look func() View, onJoin func()) Action
 			l.Begin(&step)
 			return step.Do
 		}
+		now = clock.Now()
 	}
 }
 
-// view completes the View of the driver.
-func (l *Loop) view(ctx context.Context, look func() View) View {
-	v := look()
-	v.Now = clock.Now()
+// view gathers l.View anew, and returns it.
+func (l *Loop) view(ctx context.Context, now time.Duration, look func()) *View {
+	v := &l.View
+	*v = View{}
+	look()
+	v.Now = now
 	v.Left = Forever
-	v.Random = [2]float64{random.Float64(), random.Float64()}
+	v.draw = random.Float64
 	if deadline, ok := ctx.Deadline(); ok {
 		v.Left, v.ClientDeadline = min(time.Until(deadline), Forever-1), l.Terms.IsClientDeadline(deadline)
 	}
-	v.Closed = l.Policy.isClosed()
 	if ctx.Err() != nil || l.Terms.HasEnded() {
 		v.Ended = contextError(ctx)
 	}
@@ -147,7 +151,7 @@ func (l *Loop) view(ctx context.Context, look func() View) View {
 
 // awaitRetry pays for a retry and waits for its delay. It reports whether the retry is due.
 func (l *Loop) awaitRetry(ctx context.Context, step *Step, v *View) bool {
-	if !l.payLocally(v) {
+	if !l.payLocally(v.Now, v) {
 		return false
 	}
 	if v.Pushback > l.Last.Pause {
@@ -175,8 +179,8 @@ func (l *Loop) awaitRelease(ctx context.Context, step *Step, v *View, onJoin fun
 }
 
 // resume reports whether the cluster now allows the attempt of a call that has been held for so long.
-func (l *Loop) resume(ctx context.Context, look func() View, wasDown bool, held time.Duration) bool {
-	v := l.view(ctx, look)
+func (l *Loop) resume(ctx context.Context, look func(), wasDown bool, held time.Duration) bool {
+	v := l.view(ctx, clock.Now(), look)
 	if v.Down {
 		return false
 	}
@@ -189,19 +193,19 @@ func (l *Loop) resume(ctx context.Context, look func() View, wasDown bool, held 
 	if v.Mode == coord.RetryNone {
 		return false
 	}
-	return l.payAtOnce(ctx, &v, held)
+	return l.payAtOnce(ctx, v, held)
 }
 
 // keepTrying waits for the delay of a Step, and then until the cluster and the limit per second
 // allow an attempt.
-func (l *Loop) keepTrying(ctx context.Context, step *Step, look func() View) bool {
+func (l *Loop) keepTrying(ctx context.Context, step *Step, look func()) bool {
 	for l.wait(ctx, step, nil) {
-		v := l.view(ctx, look)
-		if !l.mayKeepTrying(&v) {
+		v := l.view(ctx, clock.Now(), look)
+		if !l.mayKeepTrying(v) {
 			step = &Step{Do: Hold, Delay: keepTryingBase}
 			continue
 		}
-		paid := l.payPerSecond(ctx, &v)
+		paid := l.payPerSecond(ctx, v)
 		if paid {
 			return ctx.Err() == nil // it may have ended during a request for tokens
 		}
@@ -228,24 +232,32 @@ func (l *Loop) fail(ctx context.Context, step *Step, v *View, held time.Duration
 	if held > 0 && v.Down {
 		l.notify(ctx, coord.DecisionOutageWait, "", held)
 	}
-	stop := cmp.Or(step.Stop, l.Denied)
+	stop := step.Stop
+	if stop == nil {
+		stop = l.Denied
+	}
 	if l.Queued == 0 || l.Queued.Proceeds() { // otherwise it was reported before the call asked the queue
 		l.reportWithheld(ctx, stop, v, held)
 	}
 	if step.Delay > 0 {
 		l.wait(ctx, step, nil)
+		v.Now = clock.Now()
 	}
 	if l.Denied == ErrRetriesOff && v.Off != nil && errors.Is(stop, v.Off) { // a breaker has opened during the backoff
 		stop = fmt.Errorf("%w; %w", ErrRetriesOff, stop)
 	}
-	l.End(stop)
+	l.End(v.Now, stop)
 }
 
 // End ends the call for the given reason, or if that is nil, for its last result. It tells the client
 // of the current request not to retry, if the reason also applies to that client's retries.
-func (l *Loop) End(stop error) {
+func (l *Loop) End(now time.Duration, stop error) {
+	l.EndedAt = now
 	l.Refund(l.Policy.Budget.Core())
-	l.Stop = cmp.Or(stop, l.Rejection.Err)
+	l.Stop = stop
+	if stop == nil {
+		l.Stop = l.Rejection.Err
+	}
 	if r := l.Terms.Request(); r != nil && l.RetriesUseless(l.Stop, l.Terms.Previous()) {
 		r.Discourage()
 	}

@@ -13,11 +13,12 @@ import (
 // View is the state of the service and of the caller, gathered anew for each Step.
 type View struct {
 	Now            time.Duration
-	Left           time.Duration // until the deadline; Forever if there is none
-	ClientDeadline bool          // the client of an incoming request has chosen that deadline
-	Ended          error         // the caller's context has ended
-	Closed         bool          // the client is closed
-	Random         [2]float64    // uniform in [0, 1)
+	Left           time.Duration  // until the deadline; Forever if there is none
+	ClientDeadline bool           // the client of an incoming request has chosen that deadline
+	Ended          error          // the caller's context has ended
+	Closed         bool           // the client is closed
+	Random         [2]float64     // uniform in [0, 1)
+	draw           func() float64 // if set, it supplies Random when that is first needed
 
 	Next       Proposal
 	Route      // of the retry, if Next is Again
@@ -77,38 +78,47 @@ type Step struct {
 	OutlastsClose bool // for Retry: closing the client does not end the backoff
 }
 
-// Plan decides what follows a failed or rejected attempt. The first rule that applies decides. The
+// Plan sets step to what follows a failed or rejected attempt.
+func Plan(l *Limits, s *State, v *View, step *Step) {
+	*step = Step{}
+	step.Rule, step.Do = applyRules(l, s, v, step)
+	if step.Do != Queue {
+		step.Request = waitqueue.Request{}
+	}
+}
+
+// applyRules returns the first rule that applies, with its action, and sets the details in step. The
 // numbers are those of docs/contract.md.
-func Plan(l *Limits, s *State, v *View) Step {
+func applyRules(l *Limits, s *State, v *View, step *Step) (rule uint8, do Action) {
 	switch {
 	case v.Ended != nil: // 1. The context has ended.
-		return Step{Rule: 1, Do: Fail, Stop: v.Ended}
+		step.Stop = v.Ended
+		return 1, Fail
 	case !s.Latest().Repeat: // 2. The error is permanent, or a request such as a POST was sent.
-		return Step{Rule: 2, Do: Fail}
+		return 2, Fail
 	case s.usedAllSends(l): // 3. MaxAttempts requests have reached a server.
-		return Step{Rule: 3, Do: Fail}
+		return 3, Fail
 	case v.Next >= Elsewhere: // 4. Another endpoint can take the call at once.
-		return Step{Rule: 4, Do: Move, TakesOver: v.Next == TakeOver}
+		step.TakesOver = v.Next == TakeOver
+		return 4, Move
 	case s.Latest().Kind == attempts.Hopeless && !v.Moves: // 5. Waiting cannot cure the error,
-		return Step{Rule: 5, Do: Fail}
+		return 5, Fail
 	}
-	step := planWait(l, s, v)
+	rule, do = planWait(l, s, v, step)
 	if v.Closed && !step.OutlastsClose { // or the client is closed, and this is no short backoff.
-		return Step{Rule: 5, Do: Fail, Stop: ErrClosed}
+		*step = Step{Stop: ErrClosed}
+		return 5, Fail
 	}
-	return step
+	return rule, do
 }
 
 // planWait applies the rules for a call that can go on only after a wait.
-func planWait(l *Limits, s *State, v *View) Step {
+func planWait(l *Limits, s *State, v *View, step *Step) (rule uint8, do Action) {
 	// 6. In a known outage or overload, a call with the full wait joins the queue. A retry after the
 	// usual backoff would fail too.
-	request, mayQueue := queueRequest(l, s, v)
-	if s.configured && !l.Full && !request.Exempt {
-		mayQueue = false // Without MaxWait, a configured breaker rejects at once.
-	}
+	mayQueue := queueRequest(l, s, v, &step.Request)
 	if mayQueue && queuesFirst(l, s, v) {
-		return Step{Rule: 6, Do: Queue, Request: request}
+		return 6, Queue
 	}
 
 	// 7. Otherwise a failed attempt is retried after a backoff, if the call has attempts left (of
@@ -120,7 +130,9 @@ func planWait(l *Limits, s *State, v *View) Step {
 		var delay time.Duration
 		delay, withheld = retryDelay(l, s, v)
 		if withheld == nil {
-			return Step{Rule: 7, Do: Retry, Delay: delay, OutlastsClose: fitsCloseGrace(l, s, delay)}
+			step.Delay = delay
+			step.OutlastsClose = fitsCloseGrace(l, s, delay)
+			return 7, Retry
 		}
 	}
 
@@ -129,14 +141,17 @@ func planWait(l *Limits, s *State, v *View) Step {
 	// a default breaker. A schedule is over if its next delay would pass the deadline.
 	attemptsLeft = attemptsLeft && withheld != ErrNoTime
 	if mayQueue && (attemptsLeft || l.Full) {
-		return Step{Rule: 8, Do: Queue, Request: request, Stop: withheld}
+		step.Stop = withheld
+		return 8, Queue
 	}
 	if attemptsLeft && s.Queued == 0 {
 		if delay, ok := holdDelay(l, s, v); ok {
-			return Step{Rule: 8, Do: Hold, Delay: delay}
+			step.Delay = delay
+			return 8, Hold
 		}
 		if delay, ok := rejectionDelay(l, s, v); ok {
-			return Step{Rule: 8, Do: Retry, Delay: delay}
+			step.Delay = delay
+			return 8, Retry
 		}
 	}
 
@@ -145,13 +160,17 @@ func planWait(l *Limits, s *State, v *View) Step {
 	if l.KeepTrying && max(int(s.Sent), 1) < l.Sends && temporary(l, s) {
 		delay, ok := keepTryingDelay(l, s, v)
 		if ok {
-			return Step{Rule: 9, Do: KeepTrying, Delay: delay, Stop: withheld}
+			step.Delay = delay
+			step.Stop = withheld
+			return 9, KeepTrying
 		}
 		withheld = cmp.Or(withheld, s.Rejection.Err, ErrNoTime)
 	}
 
 	// 10. The call fails. It first obeys a Retry-After, or its caller's next call would come too soon.
-	return Step{Rule: 10, Do: Fail, Stop: withheld, Delay: finalPause(l, s, v, withheld)}
+	step.Stop = withheld
+	step.Delay = finalPause(l, s, v, withheld)
+	return 10, Fail
 }
 
 // queuesFirst reports whether the call joins the queue instead of making its usual retries. With the

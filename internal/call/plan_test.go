@@ -88,10 +88,11 @@ func TestPlan(t *testing.T) {
 		{10, "Retry-After without a token", three, results{throttled}, noToken, Fail, 5 * time.Second, ErrBudgetExhausted},
 		{10, "the same with a negative Await", Settings{HasQueue: true, Await: -1}, results{throttled}, noToken, Fail, 0, ErrBudgetExhausted},
 	} {
-		l := Resolve(&tc.settings, attempts.Of(t.Context()), nil)
+		var l Limits
+		l.Resolve(&tc.settings, attempts.Of(t.Context()), nil)
 		var s State
 		for _, r := range tc.results {
-			s.Record(now, &l, &r, Condition{})
+			s.Record(now, &l, &r, &Condition{})
 		}
 		v := View{Now: now, Left: Forever}
 		if !s.rejected() {
@@ -103,7 +104,8 @@ func TestPlan(t *testing.T) {
 		if tc.change != nil {
 			tc.change(&s, &v)
 		}
-		got := Plan(&l, &s, &v)
+		var got Step
+		Plan(&l, &s, &v, &got)
 		if wait := max(got.Delay, got.Request.Until-now); got.Rule != tc.rule || got.Do != tc.do || wait != tc.wait || got.Stop != tc.stop {
 			t.Errorf("%s: rule %d, action %d, wait %v, stop %v; want %d, %d, %v, %v", tc.name, got.Rule, got.Do, wait, got.Stop, tc.rule, tc.do, tc.wait, tc.stop)
 		}
@@ -125,12 +127,13 @@ func TestPlanKeepsTheLimits(t *testing.T) {
 		} else {
 			settings.KeepTrying = rapid.Bool().Draw(t, "keep")
 		}
-		l := Resolve(&settings, attempts.Of(context.Background()), nil)
+		var l Limits
+		l.Resolve(&settings, attempts.Of(context.Background()), nil)
 		var s State
 		const deadline = now + 20*time.Second
 		for at, n := now, 0; n < 1000; n++ {
 			r := results.Draw(t, "result")
-			if s.Record(at, &l, &r, Condition{Silent: true}); settings.MaxAttempts > 0 && s.reached > settings.MaxAttempts {
+			if s.Record(at, &l, &r, &Condition{Silent: true}); settings.MaxAttempts > 0 && s.reached > settings.MaxAttempts {
 				t.Fatalf("%d requests have reached the server", s.reached)
 			}
 			u := rapid.Float64Range(0, 0.999).Draw(t, "random")
@@ -138,7 +141,8 @@ func TestPlanKeepsTheLimits(t *testing.T) {
 			if r.Ran() {
 				v.Next = Again
 			}
-			step := Plan(&l, &s, &v)
+			var step Step
+			Plan(&l, &s, &v, &step)
 			if at += step.Delay; step.Delay < 0 || max(at, step.Request.Until) > deadline {
 				t.Fatalf("%+v outlasts the deadline", step)
 			}

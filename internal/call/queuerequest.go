@@ -47,27 +47,28 @@ const (
 	saturatedProbeDelay = 4 * time.Second
 )
 
-// queueRequest returns the call's request to the wait queue, or false if it may not wait there.
-func queueRequest(l *Limits, s *State, v *View) (r waitqueue.Request, ok bool) {
+// queueRequest fills r, which must be zero, with the call's request to the wait queue. It returns
+// false if the call may not wait there.
+func queueRequest(l *Limits, s *State, v *View, r *waitqueue.Request) bool {
 	if s.Reason == 0 {
-		return r, false
+		return false
 	}
 	if s.Queued != 0 {
-		return r, false // It has already asked for this attempt.
+		return false // It has already asked for this attempt.
 	}
 	if s.reached > 0 && (s.reached-s.excused >= resendLimit(s) || s.At.RetriesOff) {
-		return r, false // It may not be sent again.
+		return false // It may not be sent again.
 	}
-	now, since := v.Now, cmp.Or(s.Since, v.Now)
-	r = waitqueue.Request{Reason: s.Reason, Class: l.Class, Unrepeatable: l.Unrepeatable, Late: s.late, Resent: s.Sent > 0, Gated: s.gated || v.Down, Swap: s.Swap}
-	r.Paced = s.paced
-	r.Probing = s.rejected() && s.At.Busy
+	now, since := v.Now, s.Since
+	if since == 0 {
+		since = now
+	}
+	untilReady := l.WaitForReady && s.Rejection.Kind == attempts.Open && s.Sent == 0
 	switch {
-	case l.WaitForReady && s.Rejection.Kind == attempts.Open && s.Sent == 0:
+	case untilReady:
 		r.Until = now + Forever
 		r.Exempt = true
 		r.Unbounded = true
-		return r, true
 	case s.awaited:
 		r.Until = since + l.Await
 		r.Exempt = true
@@ -76,6 +77,8 @@ func queueRequest(l *Limits, s *State, v *View) (r waitqueue.Request, ok bool) {
 		r.Until = since + s.untimed
 		r.Exempt = true
 		r.NewestFirst = true
+	case s.configured && !l.Full:
+		return false // Without MaxWait, a configured breaker rejects at once.
 	case l.Full && s.Reason == waitqueue.Limited:
 		r.Until = since + slotWait(l, v)
 	case l.Queue && s.awaitsSlot():
@@ -85,7 +88,19 @@ func queueRequest(l *Limits, s *State, v *View) (r waitqueue.Request, ok bool) {
 	case l.Queue && s.scheduleEnd(l) > now:
 		r.Until = s.scheduleEnd(l)
 	default:
-		return r, false
+		return false
+	}
+	r.Reason = s.Reason
+	r.Class = l.Class
+	r.Unrepeatable = l.Unrepeatable
+	r.Late = s.late
+	r.Resent = s.Sent > 0
+	r.Gated = s.gated || v.Down
+	r.Swap = s.Swap
+	r.Paced = s.paced
+	r.Probing = s.rejected() && s.At.Busy
+	if untilReady {
+		return true
 	}
 	if v.Left != Forever {
 		last := lastRelease(s, v, since)
@@ -96,7 +111,7 @@ func queueRequest(l *Limits, s *State, v *View) (r waitqueue.Request, ok bool) {
 	if !s.rejected() {
 		pause, ok := s.pause(l)
 		if !ok {
-			return r, false
+			return false
 		}
 		if pause = max(pause, overloadDelay(l, s, r.Until-now), s.At.Pushback); pause > 0 {
 			// The jitter keeps the replicas from returning in the same instant.
@@ -107,7 +122,7 @@ func queueRequest(l *Limits, s *State, v *View) (r waitqueue.Request, ok bool) {
 	ownPace := l.Backoff.Base > 0 || l.Sends != unlimited || s.awaited
 	heldBack := s.gated || s.At.StalledUntil > now
 	r.MayHurry = !ownPace && !heldBack
-	return r, true
+	return true
 }
 
 // lastRelease returns when a call with a deadline must leave the queue, so that an attempt can still

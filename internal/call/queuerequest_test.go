@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
 func TestQueueRequest(t *testing.T) {
@@ -37,7 +38,8 @@ func TestQueueRequest(t *testing.T) {
 	} {
 		tc.view.Now = now
 		var wait time.Duration
-		if r, ok := queueRequest(&tc.limits, stateAfter(&tc.limits, tc.at, tc.results...), &tc.view); ok {
+		var r waitqueue.Request
+		if queueRequest(&tc.limits, stateAfter(&tc.limits, tc.at, tc.results...), &tc.view, &r) {
 			wait = r.Until - now
 		}
 		if wait != tc.wait {

@@ -73,7 +73,7 @@ type stepState struct {
 }
 
 // Record adds the result of an attempt at an endpoint in the condition c.
-func (s *State) Record(now time.Duration, l *Limits, r *attempts.Result, c Condition) {
+func (s *State) Record(now time.Duration, l *Limits, r *attempts.Result, c *Condition) {
 	if s.began == 0 {
 		s.began = now
 	}
@@ -93,8 +93,8 @@ func (s *State) Record(now time.Duration, l *Limits, r *attempts.Result, c Condi
 	if !r.Unreached {
 		s.reached++
 	}
-	reason := reasonToWait(l, r, &c)
-	if reason == 0 && s.reopenedBreaker(r, &c) { // An unknown error of a probe does not end the outage.
+	reason := reasonToWait(l, r, c)
+	if reason == 0 && s.reopenedBreaker(r, c) { // An unknown error of a probe does not end the outage.
 		reason = waitqueue.Unavailable
 	}
 	awaited := l.Await > 0 && r.Unreached
@@ -107,7 +107,7 @@ func (s *State) Record(now time.Duration, l *Limits, r *attempts.Result, c Condi
 	s.afterStall = c.Unresponsive
 	s.attemptState = attemptState{Last: *r, failedAt: now}
 	s.mayBeLost = r.Kind == attempts.TimedOut && !l.LongPoll && !c.Settled
-	s.waitCause = waitCause{Reason: reason, At: c, awaited: awaited, late: reason == waitqueue.Limited, gated: s.gated}
+	s.waitCause = waitCause{Reason: reason, At: *c, awaited: awaited, late: reason == waitqueue.Limited, gated: s.gated}
 	s.Rejection = attempts.Result{}
 }
 
@@ -122,18 +122,17 @@ func (s *State) reopenedBreaker(r *attempts.Result, c *Condition) bool {
 // Rejected updates the reason to wait after an endpoint has rejected an attempt, or would do so. If
 // several endpoints reject a call, one that is only busy takes precedence, because it will be the
 // first to accept the call.
-func (s *State) Rejected(l *Limits, r *attempts.Result, c Condition) {
-	reason := reasonToWait(l, r, &c)
-	wouldHang := r.ForLatency || r.Kind == attempts.Open && c.Unresponsive
-	if reason != 0 && wouldHang && s.Sent == 0 {
+func (s *State) Rejected(l *Limits, r *attempts.Result, c *Condition) {
+	reason := reasonToWait(l, r, c)
+	if reason != 0 && c.WouldHang(r) && s.Sent == 0 {
 		s.untimed = max(s.untimed, min(l.Untimed, c.ExpectedHang))
 	}
 	if s.Rejection.Err != nil && s.Reason != 0 && reason != waitqueue.Limited {
 		return
 	}
-	s.awaited = l.Await > 0 && reason == waitqueue.Unavailable && s.seemsUnreachable(r, &c)
+	s.awaited = l.Await > 0 && reason == waitqueue.Unavailable && s.seemsUnreachable(r, c)
 	s.Reason = reason
-	s.At = c
+	s.At = *c
 	s.late = r.AtLimit
 	s.paced = r.Paced
 	s.gated = r.Kind == attempts.SharedOpen
@@ -294,6 +293,14 @@ func (s *State) pause(l *Limits) (time.Duration, bool) {
 func (c *Condition) TimedOutWhileSlow(r *attempts.Result) bool {
 	return r.TimedOut && !r.AtProxy && c.HighBaseline
 }
+
+// WouldHang reports whether the rejection r has kept an attempt from waiting for a late response.
+func (c *Condition) WouldHang(r *attempts.Result) bool {
+	return r.ForLatency || r.Kind == attempts.Open && c.Unresponsive
+}
+
+// WatchesBreaker reports whether Record and Rejected read Condition.Accepts.
+func (s *State) WatchesBreaker() bool { return s.Released != 0 || s.awaited }
 
 // Awaited reports whether the call waits by Limits.Await.
 func (s *State) Awaited() bool { return s.awaited }

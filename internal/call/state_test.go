@@ -16,7 +16,7 @@ var (
 func stateAfter(l *Limits, at Condition, results ...attempts.Result) *State {
 	s := new(State)
 	for _, r := range results {
-		s.Record(now, l, &r, at)
+		s.Record(now, l, &r, &at)
 	}
 	return s
 }

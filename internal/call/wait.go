@@ -22,7 +22,9 @@ func (l *Loop) wait(ctx context.Context, step *Step, onJoin func()) (ok bool) {
 		if h := l.Policy.OnWait; h != nil && hook {
 			h(ctx, l.Policy.Service, max(int(l.Sent), 1), l.Latest().Err, minDelay)
 		}
-		began = clock.Now() // the time in the hook does not count as waiting for the service
+		if step.Do == Queue || step.Delay > 0 {
+			began = clock.Now() // the time in the hook does not count as waiting for the service
+		}
 	}
 	if r := &step.Request; step.Do == Queue {
 		l.Queued = l.Policy.Queue().Wait(ctx, l.Terms.End(), l.place(), *r, l.rejected() && !r.Swap, func() {
@@ -34,7 +36,8 @@ func (l *Loop) wait(ctx context.Context, step *Step, onJoin func()) (ok bool) {
 			}
 			begin(max(r.NotBefore-clock.Now(), 0), !l.rejected() && !l.awaited)
 		})
-		ok, l.GaveUp = l.Queued.Proceeds(), began != 0
+		l.GaveUp = began != 0
+		ok = began != 0 && l.Queued.Proceeds()
 		l.interrupted = l.Queued == waitqueue.Cancelled
 	} else {
 		begin(step.Delay, step.Do == Retry || step.Do == KeepTrying)
@@ -45,7 +48,7 @@ func (l *Loop) wait(ctx context.Context, step *Step, onJoin func()) (ok bool) {
 		}
 	}
 	if began == 0 {
-		return false
+		return ok // The call has not waited.
 	}
 
 	now := clock.Now()

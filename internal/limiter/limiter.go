@@ -212,23 +212,28 @@ type State struct {
 }
 
 // State returns a snapshot of the limiter. A nil Limiter has no limit.
-func (l *Limiter) State(now time.Duration) State {
+func (l *Limiter) State(now time.Duration) (s State) {
+	l.ReadState(now, &s)
+	return s
+}
+
+// ReadState is State without the copy, which the path of a rejection cannot afford.
+func (l *Limiter) ReadState(now time.Duration, s *State) {
+	*s = State{}
+	s.AdmitRatio = 1
 	if l == nil {
-		return State{AdmitRatio: 1}
+		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.dropAbandoned(now)
-	s := State{
-		InFlight:        l.tracked + l.untracked(),
-		AdmitRatio:      1,
-		Missed:          cmp.Or(l.missStreak, int(l.lastMissStreak)),
-		Unresponsive:    l.missStreak > 1 && now-l.lastOnTarget > l.timeout/2,
-		NoRetry:         l.unresponsive,
-		ToleratesMisses: l.lastCut <= l.lastOnTarget && l.harmlessMisses() > 0,
-		Baseline:        l.baseline,
-		HighBaseline:    l.baseline > l.timeout/2,
-	}
+	s.InFlight = l.tracked + l.untracked()
+	s.Missed = cmp.Or(l.missStreak, int(l.lastMissStreak))
+	s.Unresponsive = l.missStreak > 1 && now-l.lastOnTarget > l.timeout/2
+	s.NoRetry = l.unresponsive
+	s.ToleratesMisses = l.lastCut <= l.lastOnTarget && l.harmlessMisses() > 0
+	s.Baseline = l.baseline
+	s.HighBaseline = l.baseline > l.timeout/2
 	if !l.unconstrained(now) {
 		s.Limit = max(l.limit, 1)
 	}
@@ -244,5 +249,4 @@ func (l *Limiter) State(now time.Duration) State {
 	if now-l.lastSpikeRefusal <= refusalMemory {
 		s.SpikeAdmitRatio = l.admitRatio
 	}
-	return s
 }

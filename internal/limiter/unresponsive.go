@@ -87,9 +87,12 @@ func (l *Limiter) checkUnresponsive(now time.Duration, peersSucceed bool) {
 // unless the endpoint is the only one and nearly idle. The extra requests may be what uses up stale
 // connections.
 func (l *Limiter) harmlessMisses() int {
+	if !l.onlyEndpoint || l.baseline == 0 {
+		return 0
+	}
 	baseline := l.baseline.Seconds()
 	fleet := float64(l.fleetSize)
-	if !l.onlyEndpoint || baseline == 0 || l.rate.recent*fleet*baseline > maxIdleUtilization {
+	if l.rate.recent*fleet*baseline > maxIdleUtilization {
 		return 0
 	}
 	return int(min(maxBacklogSeconds/baseline, maxBacklogRequests) / fleet)

@@ -120,7 +120,7 @@ type OpenBreaker struct {
 }
 
 // OpenTime returns how long a breaker stays open.
-func (r *BreakerRules) OpenTime(b OpenBreaker) time.Duration {
+func (r *BreakerRules) OpenTime(b *OpenBreaker) time.Duration {
 	standaloneDefault := !r.InGroup && !r.OwnThresholds
 	switch {
 	case b.Hastened:

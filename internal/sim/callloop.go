@@ -103,7 +103,7 @@ func (c *libraryClient) limits(a *Attempt) *call.Limits {
 		if a.Previous > 0 { // a call that is made for an upstream retry gets one attempt
 			options.Attempts = 1
 		}
-		*l = call.Resolve(&c.settings, &attempts.Terms{CallOptions: &options}, c.account)
+		l.Resolve(&c.settings, &attempts.Terms{CallOptions: &options}, c.account)
 	}
 	return l
 }
@@ -112,7 +112,7 @@ func (c *libraryClient) limits(a *Attempt) *call.Limits {
 func (c *libraryClient) plan(a *Attempt) {
 	t, l := &a.state, c.limits(a)
 	c.look(a)
-	t.step = call.Plan(l, &t.State, &t.view)
+	call.Plan(l, &t.State, &t.view, &t.step)
 	if t.view.Next == call.Again && t.Last.Repeat && t.Try() <= l.Attempts && t.wantedAfter != t.Sent {
 		t.wantedAfter = t.Sent
 		c.counts().RetriesWanted++
@@ -217,7 +217,7 @@ func (c *libraryClient) admit(a *Attempt) progress {
 		return admitted
 	}
 	if t.proposal.For != balancer.Diverted { // a rejected spillover leaves the call unchanged
-		t.Record(c.now(), c.limits(a), new(r.result()), c.condition(t.proposal.At))
+		t.Record(c.now(), c.limits(a), new(r.result()), new(c.condition(t.proposal.At)))
 	}
 	c.propose(a, t.course.Refused(c.table, c, r.forBalancer()))
 	return undecided
@@ -231,7 +231,7 @@ func (c *libraryClient) recordFailure(a *Attempt, o Outcome) {
 	if t.RepeatsTimeout(&r, &is) {
 		c.account.RepeatedTimeout(now)
 	}
-	t.Record(now, l, &r, is)
+	t.Record(now, l, &r, &is)
 	if t.Reason != 0 && c.options.Wait {
 		t.Diagnosed(c.waitQueue().Failed(now, t.placeInQueue(), t.Failure(l, c.anyHealthy())))
 	}

@@ -37,13 +37,17 @@ func classify(a *Attempt, o Outcome, l *call.Limits) attempts.Result {
 
 func (c *libraryClient) facts(at int) evidence.Facts {
 	now, adv := c.now(), c.eps[at].Advice()
-	return c.eps[at].Facts(now, adv, &c.records[at], c.breakers[at].State(now, adv).String())
+	var f evidence.Facts
+	c.eps[at].Gather(now, adv, &c.records[at], &f)
+	f.Breaker = c.breakers[at].State(now, adv).String()
+	return f
 }
 
 func (c *libraryClient) assess(at int) evidence.State { return evidence.Assess(new(c.facts(at))) }
 
 func (c *libraryClient) condition(at int) call.Condition {
-	is := call.ConditionOf(new(c.facts(at)), c.env.Timeout)
+	var is call.Condition
+	is.Set(new(c.facts(at)), c.env.Timeout)
 	is.Pushback = c.pushback(at)
 	return is
 }
@@ -100,7 +104,7 @@ func (c *libraryClient) retryRoute(a *Attempt, at int) call.Route {
 	}
 	r := off.result()
 	if t.Reason == 0 || r.Configured {
-		t.Rejected(&t.limits, &r, is)
+		t.Rejected(&t.limits, &r, &is)
 	}
 	return call.Route{Mode: coord.RetryNone, Off: r.Err}
 }

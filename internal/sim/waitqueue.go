@@ -101,7 +101,7 @@ func (c *libraryClient) holdNewCall(a *Attempt) progress {
 		return due
 	}
 	first := t.proposal
-	t.Record(now, &t.limits, new(rejection{kind: attempts.Open}.result()), call.Condition{Latency: c.Latency(first.At)})
+	t.Record(now, &t.limits, new(rejection{kind: attempts.Open}.result()), &call.Condition{Latency: c.Latency(first.At)})
 	t.Swap, t.proposal = !q.Holds(now), balancer.Step{}
 	if c.plan(a); t.step.Do == call.Queue {
 		if p := c.join(a); t.Since != 0 {

@@ -170,10 +170,15 @@ func (e *Endpoint) LimiterHealthy() bool { return e == nil || e.limiter.Healthy(
 // LimiterState returns the state of the concurrency limiter. A nil or watch-only Endpoint has no
 // limit.
 func (e *Endpoint) LimiterState(now time.Duration) limiter.State {
+	return e.bindingLimiter().State(now)
+}
+
+// bindingLimiter returns the concurrency limiter, or nil if there is no limit.
+func (e *Endpoint) bindingLimiter() *limiter.Limiter {
 	if e == nil || e.WatchOnly() {
-		return limiter.State{AdmitRatio: 1}
+		return nil
 	}
-	return e.limiter.State(now)
+	return e.limiter
 }
 
 // ForgetLimit lifts the concurrency limit; see limiter.Limiter.Forget.

@@ -10,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
 // Goroutines read and write at the same time. Totals must never fall, no outcome may show
@@ -166,6 +167,9 @@ func TestNilEndpoint(t *testing.T) {
 		var args []reflect.Value
 		for j := range method.Type().NumIn() {
 			args = append(args, reflect.Zero(method.Type().In(j)))
+			if method.Type().In(j) == reflect.TypeFor[*evidence.Facts]() { // It receives the result.
+				args[j] = reflect.ValueOf(new(evidence.Facts))
+			}
 		}
 		func() {
 			defer func() {

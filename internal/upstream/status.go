@@ -45,7 +45,9 @@ func (e *Endpoint) Status(now time.Duration) model.EndpointStatus {
 	e.mu.Unlock()
 
 	ejected := e.Ejection(now)
-	f := e.Facts(now, e.Advice(), e.evidence(), e.Breaker())
+	var f evidence.Facts
+	e.Gather(now, e.Advice(), e.evidence(), &f)
+	f.Breaker = e.Breaker()
 	f.Ejected = ejected.Share > 0
 	f.Fault = ejected.Fault
 	f.Streak = recent.cause(now)
@@ -65,12 +67,14 @@ func (e *Endpoint) Status(now time.Duration) model.EndpointStatus {
 	return st
 }
 
-// Facts gathers what the state of the endpoint depends on, for a breaker with the given record and
-// state. It is valid on a nil Endpoint.
-func (e *Endpoint) Facts(now time.Duration, a *model.Advice, r *evidence.Record, breaker string) evidence.Facts {
-	return evidence.Facts{
-		Summary: r.Summary(now), Now: now, Advice: a, Breaker: breaker, SharedOpen: e.InOutage(now, a), Limiter: e.LimiterState(now),
-	}
+// Gather fills f with what the state of the endpoint depends on, for a breaker with the given record.
+// It leaves f.Breaker to the caller. It is valid on a nil Endpoint.
+func (e *Endpoint) Gather(now time.Duration, a *model.Advice, r *evidence.Record, f *evidence.Facts) {
+	f.Now = now
+	f.Advice = a
+	f.SharedOpen = e.InOutage(now, a)
+	r.Summarize(now, &f.Summary)
+	e.bindingLimiter().ReadState(now, &f.Limiter)
 }
 
 // Restriction returns which attempts may be sent under the advice a, the limiter state w, and the

@@ -22,9 +22,6 @@ func Uint32() uint32 { return generator.Uint32() }
 // Uint64 returns 64 random bits.
 func Uint64() uint64 { return generator.Uint64() }
 
-// Float32 returns a number in [0, 1).
-func Float32() float32 { return generator.Float32() }
-
 // Float64 returns a number in [0, 1).
 func Float64() float64 { return generator.Float64() }
 

@@ -44,6 +44,17 @@ func (b Backoff) Longest(n int, latency time.Duration) time.Duration {
 	return min(base, limit)
 }
 
+// Total returns the sum of the longest delays before the first n retries at an endpoint of unknown
+// latency, or limit if that is less.
+func (b Backoff) Total(n int, limit time.Duration) (sum time.Duration) {
+	delay, longest := b.Longest(1, 0), b.maxDelay()
+	for range n {
+		sum += min(delay, limit-sum)
+		delay += min(delay, longest-delay)
+	}
+	return sum
+}
+
 // maxDelay returns Max with its default applied.
 func (b Backoff) maxDelay() time.Duration {
 	if b.Max <= 0 {

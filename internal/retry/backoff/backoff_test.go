@@ -82,3 +82,16 @@ func TestFullJitter(t *testing.T) {
 		}
 	}
 }
+
+func TestTotalAddsLongestDelays(t *testing.T) {
+	const limit = 30 * time.Second
+	for _, b := range []Backoff{{}, usual, {Base: -1}, {Base: math.MaxInt64}, {Base: time.Second, Max: 1}, {Max: math.MaxInt64}} {
+		var want time.Duration
+		for n := range 70 {
+			if got := b.Total(n, limit); got != want {
+				t.Fatalf("%+v: %d delays take %v, want %v", b, n, got, want)
+			}
+			want += min(b.Longest(n+1, 0), limit-want)
+		}
+	}
+}

@@ -226,7 +226,7 @@ func (b *Breaker) State(now time.Duration, a *model.Advice) State {
 	switch {
 	case b.stuck(now):
 		return Closed
-	case b.state == Open && now-b.since > b.config.OpenTime(b.describe(a)):
+	case b.state == Open && now-b.since > b.config.OpenTime(new(b.describe(a))):
 		return HalfOpen
 	}
 	return b.state
@@ -316,7 +316,7 @@ func (b *Breaker) begin(now time.Duration, era uint64, wary bool) {
 // advance updates the machine to the time now.
 func (b *Breaker) advance(now time.Duration, a *model.Advice) {
 	b.grow(now)
-	if b.state == Open && now-b.since > b.config.OpenTime(b.describe(a)) {
+	if b.state == Open && now-b.since > b.config.OpenTime(new(b.describe(a))) {
 		b.setState(now, HalfOpen)
 	}
 }

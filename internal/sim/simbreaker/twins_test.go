@@ -181,7 +181,7 @@ func (w *twins) due(which int) time.Duration {
 	b := w.standIn
 	switch {
 	case b.state == Open:
-		return b.since + b.config.OpenTime(b.describe(w.advice))
+		return b.since + b.config.OpenTime(new(b.describe(w.advice)))
 	case b.probing:
 		return b.probeAt + max(b.openFor, model.StuckProbeTimeout)
 	case b.state == Closed && len(w.flying) > 0 && which == 1: // when the outcome comes too late to be counted

@@ -78,6 +78,21 @@ func (r *Record) unlockTrouble(t *trouble, now time.Duration) {
 // Troubled is the cheap test that spares healthy calls an assessment.
 func (r *Record) Troubled() bool { return r.trouble.Load() != nil || r.failsCheck.Load() }
 
+// Steady reports whether a success at now would change nothing, so that EndRun and Add can be skipped.
+func (r *Record) Steady(now time.Duration) bool {
+	if r.trouble.Load() != nil || !r.streak.Clean() {
+		return false
+	}
+	if r.runs.current.Load() != 0 || r.runs.longest.Load() != 0 {
+		return false
+	}
+	if r.missed.Load() != 0 || r.cancellations.Load() != 0 {
+		return false
+	}
+	since := now - time.Duration(r.lastSuccess.Load())
+	return since >= 0 && since < successResolution
+}
+
 // Add records the outcome of an attempt. requested is the pause that its response asked for, or 0.
 func (r *Record) Add(now time.Duration, o model.Outcome, requested time.Duration) {
 	r.streak.Add(o)
@@ -151,22 +166,21 @@ type Summary struct {
 	Bypassed model.Cause // why calls that must not probe it go elsewhere; empty if none do
 }
 
-// Summary returns the evidence at now. It is valid on a nil Record.
-func (r *Record) Summary(now time.Duration) Summary {
+// Summarize sets s to the evidence at now. It is valid on a nil Record.
+func (r *Record) Summarize(now time.Duration, s *Summary) {
+	*s = Summary{}
 	if r == nil {
-		return Summary{}
+		return
 	}
-	s := Summary{
-		Latency:           r.Latency(),
-		LastSuccess:       time.Duration(r.lastSuccess.Load()),
-		Failed:            !r.streak.Clean(),
-		Unreached:         r.Unreached(),
-		RecentlyUnreached: r.RecentlyUnreached(now),
-		FailsCheck:        r.failsCheck.Load(),
-	}
+	s.Latency = r.Latency()
+	s.LastSuccess = time.Duration(r.lastSuccess.Load())
+	s.Failed = !r.streak.Clean()
+	s.Unreached = r.Unreached()
+	s.RecentlyUnreached = r.RecentlyUnreached(now)
+	s.FailsCheck = r.failsCheck.Load()
 	t := r.trouble.Load()
 	if t == nil {
-		return s
+		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -174,5 +188,4 @@ func (r *Record) Summary(now time.Duration) Summary {
 	s.Unwell = !t.probes.Healthy(now)
 	s.Strained = now < t.strain.until
 	s.Bypassed = t.probes.BypassCause(now, r.BypassedAt())
-	return s
 }

@@ -91,7 +91,7 @@ func TestPauseStates(t *testing.T) {
 	} {
 		r := new(Record)
 		addOutcomes(r, 0, c.outcomes, c.requested)
-		if got := r.Summary(at(c.ms)).Pause; got != c.want {
+		if got := summaryOf(r, at(c.ms)).Pause; got != c.want {
 			t.Errorf("%+v: got %d", c, got)
 		}
 	}
@@ -102,7 +102,7 @@ func TestOneCallTestsTheEndOfAPause(t *testing.T) {
 	addOutcomes(r, 0, "PPPPP", time.Second)
 	r.Sent(at(3000))
 	for ms, want := range map[int]PauseState{3000: InPause, 5000: PauseOver} {
-		if got := r.Summary(at(ms)).Pause; got != want {
+		if got := summaryOf(r, at(ms)).Pause; got != want {
 			t.Errorf("state %d at %d ms, want %d", got, ms, want)
 		}
 	}
@@ -133,7 +133,7 @@ func TestStrain(t *testing.T) {
 		}
 		addOutcomes(r, 0, c.first, 0)
 		addOutcomes(r, 5000, c.after5s, 0)
-		if got := r.Summary(at(c.ms)).Strained; got != c.want {
+		if got := summaryOf(r, at(c.ms)).Strained; got != c.want {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}
@@ -150,4 +150,9 @@ func TestARecoveredEndpointReturnsToTheFastPath(t *testing.T) {
 	if r.Troubled() {
 		t.Errorf("evidence remains: %+v", r.trouble.Load())
 	}
+}
+
+func summaryOf(r *Record, now time.Duration) (s Summary) {
+	r.Summarize(now, &s)
+	return s
 }

@@ -48,7 +48,7 @@ const (
 
 // Assess returns the state of an endpoint.
 func Assess(f *Facts) State {
-	s := State{Use: use(f), Accepts: accepts(f)}
+	s := State{Use: use(f), Accepts: f.Accepts()}
 	s.Restriction = f.Advice.Restriction(model.LocalState{
 		Breaker: f.Breaker, AdmitRatio: f.Limiter.AdmitRatio, Unresponsive: f.Limiter.NoRetry, InOutage: f.SharedOpen,
 	})
@@ -72,7 +72,8 @@ func use(f *Facts) Use {
 	return BySchedule
 }
 
-func accepts(f *Facts) bool {
+// Accepts returns State.Accepts, for callers that need no more of Assess.
+func (f *Facts) Accepts() bool {
 	switch a := f.Advice; {
 	case a.Frozen:
 		return f.Breaker == model.StateClosed

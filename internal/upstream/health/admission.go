@@ -27,6 +27,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 	at.terms = t
 	at.advice = a
 	at.n = uint8(min(uint(n), retried))
+	at.Start = clock.Now()
 	if t.Nested() || r.nesting.slots.Load() != 0 {
 		if at.beginNested(ctx) {
 			return nil
@@ -40,7 +41,6 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 		}
 	}
 	at.setLimit(ctx)
-	at.Start = clock.Now()
 	var counted bool
 	if at.Ahead == 0 { // the fast path checks no limit, so it would overtake waiting calls
 		at.slot, counted = at.record.Shared.AcquireFast(at.Start)
@@ -94,7 +94,6 @@ func throttles(a *model.Advice) bool { return !a.Advisory && a.AdmitRatio < mode
 // beginNested starts the attempt without admission checks if it is made within another attempt at
 // the same endpoint, and reports whether it did.
 func (at *Attempt) beginNested(ctx context.Context) bool {
-	at.Start = clock.Now()
 	if !at.admitNested(at.Start) {
 		return false
 	}
@@ -162,7 +161,7 @@ func (at *Attempt) admit() error {
 		n = retried
 	}
 	var ok bool
-	at.shared, ok = ApplyAdvice(clock.Now(), r.Shared, a, upstream.Request{
+	at.shared, ok = ApplyAdvice(at.Start, r.Shared, a, upstream.Request{
 		Class:    at.class(),
 		UserHash: at.terms.UserHash(),
 		Retry:    n > First,

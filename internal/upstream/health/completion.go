@@ -23,7 +23,8 @@ func (at *Attempt) release() {
 // End counts how the attempt has ended. ctx is the context of its caller.
 func (at *Attempt) End(ctx context.Context, result *attempts.Result) {
 	err := result.Err
-	took := at.terms.Stopwatch.Took(at.Start, clock.Now())
+	now := clock.Now()
+	took := at.terms.Stopwatch.Took(at.Start, now)
 	at.Took = took
 	at.Ended = at.Start + took
 	r := at.record
@@ -31,7 +32,7 @@ func (at *Attempt) End(ctx context.Context, result *attempts.Result) {
 		at.endNesting(err)
 	}
 	if err != nil || took >= attempts.MinDownstreamWait || r.Classifies || r.Evidence.Unreached() || at.terms.Request() != nil {
-		at.judge(ctx, result)
+		at.judge(ctx, now, result)
 		took = at.Took
 	}
 	if at.Own != nil || at.Calls != nil {
@@ -50,14 +51,16 @@ func (at *Attempt) End(ctx context.Context, result *attempts.Result) {
 	}
 	// This is count, inlined for a success. Calling it would add 4% to a healthy call.
 	at.counted = true
-	r.Evidence.EndRun(at.Start, at.Ended)
-	r.Evidence.Add(at.Ended, model.Success, 0)
+	if !r.Evidence.Steady(at.Ended) {
+		r.Evidence.EndRun(at.Start, at.Ended)
+		r.Evidence.Add(at.Ended, model.Success, 0)
+	}
 	at.counts.End(model.Success, at.Took)
 	if shared := at.record.Shared; !shared.ReleaseFast(at.slot, at.Took) {
 		shared.Release(at.Ended, at.slot, model.Success, at.Took, at.limit.Known())
 	}
 	if at.pass != nil {
-		at.pass.Succeeded(Spread(at.Start))
+		at.pass.Succeeded(Spread(at.Start), now)
 	}
 	if r.Evidence.InWarmup(at.Start) || Spread(at.Start)&15 == 0 { // one success in 16 is a sample
 		at.recordLatency(ctx, took)
@@ -66,18 +69,17 @@ func (at *Attempt) End(ctx context.Context, result *attempts.Result) {
 
 // judge classifies an attempt that is not a plain, fast success, and reports the result to the
 // inbound request.
-func (at *Attempt) judge(ctx context.Context, result *attempts.Result) {
+func (at *Attempt) judge(ctx context.Context, now time.Duration, result *attempts.Result) {
 	err := result.Err
 	r := at.record
 	request := at.terms.Request()
-	now := at.Ended
 	paused := false
 	at.Own.End() // before Classify, which may take long
 	if at.Took >= attempts.MinDownstreamWait {
 		lost := procpause.PausedWithin(at.Took)
 		at.Took -= lost
 		if at.Took >= attempts.MinDownstreamWait {
-			request.Waited(at.Start, now)
+			request.Waited(at.Start, at.Ended)
 		}
 		paused = lost > at.Took
 	}
@@ -88,7 +90,7 @@ func (at *Attempt) judge(ctx context.Context, result *attempts.Result) {
 		return
 	}
 	took := at.Took
-	e := Ending{Result: *result, Took: took, Paused: paused, Limit: at.limit, SlowFrom: at.advice.SlowFrom, Request: request}
+	e := Ending{Result: *result, Now: now, Took: took, Paused: paused, Limit: at.limit, SlowFrom: at.advice.SlowFrom, Request: request}
 	if err != nil {
 		e.inspectCaller(ctx, at.terms)
 	}
@@ -96,14 +98,14 @@ func (at *Attempt) judge(ctx context.Context, result *attempts.Result) {
 	o := at.Outcome
 	untimed := at.Own == nil && at.limit.Unset && !at.limit.Cancelled
 	if untimed && o.Failed() {
-		r.Evidence.AddUntimedFailure(now, took, e.Ended, o == model.Slow)
+		r.Evidence.AddUntimedFailure(at.Ended, took, e.Ended, o == model.Slow)
 	}
 	// A gateway timeout close to the caller's deadline comes from that deadline, not from a proxy's
 	// own.
 	callerTimeout := at.limit.CallerTimeout
 	beforeDeadline := callerTimeout == 0 || took < callerTimeout-callerTimeout/4
 	if o == model.Failure && result.AtProxy && beforeDeadline {
-		r.Shared.RecordProxyTimeout(now, took)
+		r.Shared.RecordProxyTimeout(at.Ended, took)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 // Ending describes how an attempt ended. The breaker classifies it.
 type Ending struct {
 	attempts.Result
+	Now      time.Duration
 	Took     time.Duration
 	Paused   bool               // this process was paused for most of the attempt
 	Limit    evidence.TimeLimit // how long the attempt was allowed to take

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/redact"
 )
 
@@ -36,8 +35,7 @@ func (r *Record) LastError(now time.Duration) LastError {
 const failureResolution = time.Millisecond
 
 // Failed records the error of an attempt, which must not be nil.
-func (r *Record) Failed(result *attempts.Result) {
-	now := clock.Now()
+func (r *Record) Failed(now time.Duration, result *attempts.Result) {
 	hopeless := result.Mark.Hopeless || attempts.IsHopeless(result.Err)
 	if f := r.lastFailure.Load(); f == nil || f.hopeless != hopeless || (now-f.at).Abs() >= failureResolution {
 		r.lastFailure.Store(&failure{redact.Error(result.Err), now, hopeless})

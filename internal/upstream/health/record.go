@@ -118,7 +118,7 @@ type Breaker interface {
 type Pass interface {
 	// Succeeded and End report the outcome of the attempt, after the limiter has recorded it.
 	// spread is any number that varies between calls.
-	Succeeded(spread uint32)
+	Succeeded(spread uint32, now time.Duration)
 	End(o model.Outcome, r attempts.Result, now time.Duration)
 }
 
@@ -133,15 +133,11 @@ func (r *Record) Open(shared *upstream.Endpoint, b Breaker) {
 	r.User.SetEvidence(&r.Evidence)
 }
 
-// Facts returns what the state of the endpoint depends on.
-func (r *Record) Facts(now time.Duration) evidence.Facts {
-	a := r.Advice()
-	return r.Shared.Facts(now, a, &r.Evidence, r.StateAt(a, now))
-}
-
 // Assess returns the state of the endpoint.
 func (r *Record) Assess(now time.Duration) evidence.State {
-	f := r.Facts(now)
+	var f evidence.Facts
+	r.Shared.Gather(now, r.Advice(), &r.Evidence, &f)
+	f.Breaker = r.StateAt(f.Advice, now)
 	return evidence.Assess(&f)
 }
 
