@@ -11,6 +11,9 @@ import (
 // target latency to count as busy rather than unavailable.
 const respondingWithin = 500 * time.Millisecond
 
+// hungAfter is the least time without a success after which missing responses are more than a queue.
+const hungAfter = 10 * time.Second
+
 // Condition is the state of the endpoint at which an attempt has just failed or been rejected. The
 // zero Condition is that of an entry point that knows nothing about its endpoints.
 type Condition struct {
@@ -22,6 +25,7 @@ type Condition struct {
 
 	Silent       bool // nothing has succeeded for half of an attempt's timeout
 	Unresponsive bool // several responses in a row are missing
+	Hung         bool // the limiter has stopped retries, and not even a late response has come for long
 	Busy         bool // this process has an attempt in flight there
 	Responding   bool // an attempt has just succeeded, if late
 	HighBaseline bool // its latency without load exceeds half of the timeout
@@ -46,6 +50,7 @@ func (c *Condition) Set(f *evidence.Facts, timeout time.Duration) {
 	c.Pushback = a.Pushback(f.Now)
 	c.Silent = !f.SucceededWithin(timeout / 2)
 	c.Unresponsive = f.Limiter.Unresponsive
+	c.Hung = f.Limiter.NoRetry && !f.SucceededWithin(max(timeout, 2*f.Latency, hungAfter))
 	c.Busy = f.Limiter.InFlight > 0
 	c.Responding = f.SucceededWithin(respondingWithin)
 	c.HighBaseline = f.Limiter.HighBaseline

@@ -258,9 +258,8 @@ func (s *State) rejected() bool { return s.Rejection.Err != nil }
 // awaitsSlot reports whether only the concurrency limit of a responsive endpoint, or the cluster's
 // throttling in its place, has kept the call from being sent.
 func (s *State) awaitsSlot() bool {
-	atLimit := s.Reason == waitqueue.Limited && (s.late || s.At.Overloaded)
-	hasResponded := s.At.Baseline > 0
-	return s.Sent == 0 && atLimit && hasResponded
+	atLimit := s.Reason == waitqueue.Limited && (s.late || s.Rejection.ForLatency)
+	return s.Sent == 0 && atLimit && !s.At.Hung
 }
 
 // Latest returns the result that the next Step follows from.

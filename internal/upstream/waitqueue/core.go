@@ -180,6 +180,7 @@ func (q *Core) Failed(now time.Duration, c *Call, f Failure) Diagnosis {
 		q.partialUntil = now + partialMemory
 		q.carried = 0
 	}
+	c.suspect = responded && now < q.partialUntil
 	q.recordFailure(now, f.Median, f.TimedOut)
 	return Diagnosis{
 		Outage:    again || q.confirmed() || wasDown,
@@ -285,12 +286,12 @@ func (q *Core) Expire(now time.Duration, c *Call) {
 	neverSent := c.failures == 0 && !c.request.Resent
 	switch {
 	case lastChance && hasCapacity && neverSent:
-		c.lane.miss(now)
+		c.lane.miss(now, c)
 		q.wake(c, Released)
 	case lastChance && q.mayProbeEarly(now):
 		q.startProbe(now, c)
 	default:
-		c.lane.miss(now)
+		c.lane.miss(now, c)
 		q.wake(c, Expired)
 	}
 }
@@ -298,7 +299,7 @@ func (q *Core) Expire(now time.Duration, c *Call) {
 // Cancel ends the wait of a call whose caller has given up.
 func (q *Core) Cancel(now time.Duration, c *Call) {
 	if c.waiting {
-		c.lane.miss(now)
+		c.lane.miss(now, c)
 		q.wake(c, Cancelled)
 	}
 	q.endAttempt(c)

@@ -47,14 +47,14 @@ type lane struct {
 
 func (l *lane) add(c *Call) {
 	heap.Push((*callHeap)(&l.calls), c)
-	if c.request.hasFailed() {
+	if c.hasFailed() {
 		l.failed++
 	}
 }
 
 func (l *lane) remove(c *Call) {
 	heap.Remove((*callHeap)(&l.calls), c.index-1)
-	if c.request.hasFailed() {
+	if c.hasFailed() {
 		l.failed--
 	}
 	if len(l.calls) == 0 {
@@ -112,7 +112,10 @@ func (l *lane) oldest() *Call {
 }
 
 // miss records that a call has expired or was cancelled in the lane.
-func (l *lane) miss(now time.Duration) {
+func (l *lane) miss(now time.Duration, c *Call) {
+	if c.suspect {
+		return // It might have failed at an idle server too.
+	}
 	l.missed++
 	l.lastMissed = now
 }
@@ -140,6 +143,8 @@ func before(a, b *Call) bool {
 	switch {
 	case a.request.Class != b.request.Class:
 		return a.request.Class < b.request.Class
+	case a.suspect != b.suspect:
+		return b.suspect
 	case a.request.NewestFirst != b.request.NewestFirst:
 		return b.request.NewestFirst
 	case a.request.NewestFirst:

@@ -140,7 +140,7 @@ func (q *Core) next(now time.Duration, l *lane) *Call {
 		if d := c.request.Deadline; d == 0 || d-now > q.expected {
 			return c
 		}
-		l.miss(now)
+		l.miss(now, c)
 		if c.request.Late && !c.request.Resent {
 			q.setAside(c)
 		} else {

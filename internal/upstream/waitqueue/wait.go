@@ -111,9 +111,6 @@ type Request struct {
 // the failures of other requests have kept from being sent: the server may well serve this one.
 func (r *Request) addsLoad() bool { return r.Resent || r.Late || r.Reason != Unavailable }
 
-// hasFailed reports whether the call has been sent, and waits for something other than a slot.
-func (r *Request) hasFailed() bool { return r.Resent && r.Reason == Unavailable }
-
 // Call is the state of one call, which lasts over all of its waits. The zero Call is ready to use.
 // A Call belongs to one Queue, whose lock guards it.
 type Call struct {
@@ -124,6 +121,7 @@ type Call struct {
 	index       int           // in the heap of that lane, plus one; 0 while the call is not in the heap
 	pausedIndex int           // the same in Core.paused
 	waiting     bool
+	suspect     bool // it has failed while the server served others, so the request may be the cause
 	aside       bool // see Core.setAside
 	outcome     Outcome
 	hurries     uint8 // probes for which it has taken the turn of another call
@@ -143,3 +141,8 @@ func (c *Call) Outcome() Outcome { return c.outcome }
 
 // Urgent reports whether a call that has just been released could not wait much longer.
 func (c *Call) Urgent(now time.Duration) bool { return c.request.Until-now <= urgency }
+
+// hasFailed reports whether the call waits because its own attempt has failed.
+func (c *Call) hasFailed() bool {
+	return c.suspect || c.request.Resent && c.request.Reason == Unavailable
+}
