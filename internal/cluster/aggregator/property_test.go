@@ -158,7 +158,11 @@ func TestInvariants(t *testing.T) {
 
 func check(t *rapid.T, s *tested) {
 	d, r := s.d, &s.controller
-	for i, x := range []float64{r.admitRatio, r.baseline, r.lastRate, r.throughput, r.capacity, r.shedding.shedRatio, r.shedding.product, r.shedding.squared, s.demand.value, s.baseline.value, s.timeout, s.slowThreshold()} {
+	var fit regression
+	if r.shedding.fit != nil {
+		fit = *r.shedding.fit
+	}
+	for i, x := range []float64{r.admitRatio, r.baseline, r.lastRate, r.throughput, r.capacity, r.shedding.shedRatio, fit.product, fit.squared, s.demand.value, s.baseline.value, s.timeout, s.slowThreshold()} {
 		if math.IsNaN(x) || math.IsInf(x, 0) || x < 0 {
 			t.Fatalf("number %d is %v", i, x)
 		}

@@ -40,10 +40,15 @@ const (
 type shedDetector struct {
 	shedRatio float64 // share of the calls that the endpoint cannot serve; 0 if it sheds none
 	ok, fast  float64 // moving averages of the successes and fast failures in a tick
-	banTicks  int32   // ticks for which retries stay off after the rejections end
-	ticksLeft int32   // ticks until the rejections are forgotten
+	banTicks  int16   // ticks for which retries stay off after the rejections end
+	ticksLeft int16   // ticks until the rejections are forgotten
 	strained  bool    // latency has risen with them
 
+	fit *regression // nil while hardly anything is rejected
+}
+
+// regression estimates how the successes depend on the attempts.
+type regression struct {
 	ticks            float64 // since the rejections began
 	sent, succeeded  float64 // means of the attempts and successes in a tick since then
 	product, squared float64 // means of attempts * successes, and of attempts squared
@@ -55,23 +60,24 @@ func (d *shedDetector) rejectionRate() float64 { return d.fast / (d.ok + d.fast 
 func (d *shedDetector) step(obs *observation) {
 	// The regression starts only once the failures have. Compared with a healthy tick, random errors
 	// and their retries would look like more attempts that bring fewer successes.
-	onset := d.ticks <= 1 && d.ticksLeft == 0 && d.rejectionRate() < minRejectionRate
+	started := d.fit != nil && d.fit.ticks > 1
+	onset := !started && d.ticksLeft == 0 && d.rejectionRate() < minRejectionRate
 	d.ok += (obs.ok - d.ok) * .3
 	d.fast += (obs.fast - d.fast) * .3
 	share := d.rejectionRate()
-	d.ticks++
-	if onset || share < minRejectionRate/3 {
-		d.ticks = 1
+	negligible := share < minRejectionRate/3
+	if negligible && d.ticksLeft == 0 {
+		d.fit = nil
+		d.shedRatio = max(d.shedRatio-shedDecay, 0)
+		return
 	}
-	sent := obs.ok + obs.fast + obs.slow
-	weight := max(1/d.ticks, minTickWeight)
-	d.sent += (sent - d.sent) * weight
-	d.succeeded += (obs.ok - d.succeeded) * weight
-	d.product += (sent*obs.ok - d.product) * weight
-	d.squared += (sent*sent - d.squared) * weight
-	prior := priorTicks*weight*d.sent + .01
-	// slope is the number of successes that one more attempt brings.
-	slope := (d.product - d.sent*d.succeeded + prior*(1-share)) / (d.squared - d.sent*d.sent + prior)
+	if d.fit == nil {
+		d.fit = new(regression)
+	}
+	if onset || negligible {
+		d.fit.ticks = 0
+	}
+	slope := d.fit.add(obs, share)
 	maxSlope := maxSheddingSlope
 	if obs.queued() {
 		maxSlope = maxQueuedSheddingSlope
@@ -94,6 +100,20 @@ func (d *shedDetector) step(obs *observation) {
 	default:
 		d.shedRatio = max(d.shedRatio-shedDecay, 0)
 	}
+}
+
+// add records a tick in which the given share of the attempts is rejected, and returns the number of
+// successes that one more attempt brings.
+func (r *regression) add(obs *observation, share float64) float64 {
+	r.ticks++
+	sent := obs.ok + obs.fast + obs.slow
+	weight := max(1/r.ticks, minTickWeight)
+	r.sent += (sent - r.sent) * weight
+	r.succeeded += (obs.ok - r.succeeded) * weight
+	r.product += (sent*obs.ok - r.product) * weight
+	r.squared += (sent*sent - r.squared) * weight
+	prior := priorTicks*weight*r.sent + .01
+	return (r.product - r.sent*r.succeeded + prior*(1-share)) / (r.squared - r.sent*r.sent + prior)
 }
 
 // begin records that the endpoint sheds load. If a rejection costs the endpoint some work, retries
