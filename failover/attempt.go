@@ -39,13 +39,16 @@ type attemptResult struct {
 // Every call runs this function, so it is kept in one piece and checks cheaply before each
 // optional step.
 func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *call.Count, opts *attemptOptions, fn attemptFunc[T], r *attemptResult) (v T) {
+	g := t.group
+
 	// Ask for admission.
 	try := c.Try()
 	number := try
 	if opts.diversion != nil {
 		number = health.Diverted
 	}
-	at := health.Attempt{Ahead: int32(opts.ahead)}
+	var at health.Attempt
+	at.Ahead = int32(opts.ahead)
 	if opts.released != nil { // the queue has paced it, so it is admitted as a first attempt
 		at.Queued = true
 		at.Resent = number > health.First
@@ -85,12 +88,12 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 		t.Evidence.Sent(at.Start)
 	}
 	if opts.released != nil {
-		t.group.queue.Load().Settle(opts.released)
+		g.queue.Load().Settle(opts.released)
 	}
 	at.Calls = t.inFlight.Begin()
 	c.Sending()
 	if number == health.First {
-		t.group.current().calls.Budget.Earn(c, at.RetryMode(), terms.InRetry())
+		g.current().calls.Budget.Earn(c, at.RetryMode(), terms.InRetry())
 	}
 
 	// Derive the context of the attempt.
@@ -98,17 +101,17 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	if try > 1 || terms.AttemptTimeout(timeout) > 0 {
 		attemptCtx, at.Own = terms.Begin(ctx, attemptCtx, try, timeout, at.Start)
 	}
-	if t.group.switcher != nil && t.movesAtFailover(terms, timeout) {
+	if g.switcher != nil && t.movesAtFailover(terms, timeout) {
 		var stop func()
-		attemptCtx, stop = t.group.switcher.untilFailover(attemptCtx, t)
+		attemptCtx, stop = g.switcher.untilFailover(attemptCtx, t)
 		defer stop()
 	}
 
 	// Run it.
 	if !terms.MayRepeat() && showsStall(terms, timeout) {
-		t.group.stall.sent(at.Start)
+		g.stall.sent(at.Start)
 	}
-	if t.group.hasAttemptHooks || t.placeholder {
+	if g.hasAttemptHooks || t.placeholder {
 		v, err = runWithHooks(attemptCtx, t, c, opts.diversion, fn)
 	} else {
 		v, err = fn(attemptCtx, &t.Endpoint)
@@ -116,21 +119,26 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 
 	// Record the outcome.
 	if err != nil {
-		r.Result = t.group.current().calls.Classify(ctx, at.Own, err)
+		r.Result = g.current().calls.Classify(ctx, at.Own, err)
 		r.Late = at.Own.EndsWithin(timeout / 4)
 	}
 	at.End(ctx, &r.Result)
 	r.admitted = true
-	r.verdict = at.Verdict
-	if err == nil || t.group.endsStall(&r.Result) {
-		t.group.stall.reset()
+	if err == nil || g.endsStall(&r.Result) {
+		g.stall.reset()
 	}
-	plainSuccess := err == nil && at.Outcome == model.Success
-	if !plainSuccess || t.needsSuccesses() || t.group.needsSuccesses() {
-		t.publish(&outcome{
-			Outcome: at.Outcome, began: at.Start, ended: at.Ended, took: at.Took, kind: t.kindOf(terms), retry: c.Sent > 0,
-			goesOn: err != nil && ctx.Err() == nil && c.MayMove(&r.Result, t.group.singleAttempt(terms)),
-		}, &r.Result, opts.released)
+	if err != nil || at.Outcome != model.Success || t.needsSuccesses() || g.needsSuccesses() {
+		r.verdict = at.Verdict
+		t.publishAttempt(ctx, terms, &at, c, &r.Result, opts.released)
 	}
 	return v
+}
+
+// publishAttempt publishes the outcome of the current attempt of a call.
+func (t *target) publishAttempt(ctx context.Context, terms *attempts.Terms, at *health.Attempt, c *call.Count, r *attempts.Result, released *waitqueue.Call) {
+	o := outcome{Outcome: at.Outcome, began: at.Start, ended: at.Ended, took: at.Took, kind: t.kindOf(terms), retry: c.Sent > 0}
+	if r.Err != nil && ctx.Err() == nil {
+		o.goesOn = c.MayMove(r, t.group.singleAttempt(terms))
+	}
+	t.publish(&o, r, released)
 }

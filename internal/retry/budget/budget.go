@@ -247,7 +247,9 @@ func (b *Budget) SuppressesTimeouts(now time.Duration) bool {
 // FirstAttempt, a success earns nothing while retries are off.
 // afterTimeout says that the attempt was the retry of a timeout.
 func (b *Budget) Success(afterTimeout bool) {
-	b.timeouts.recordSuccess(afterTimeout)
+	if afterTimeout || b.timeouts.needsSuccess() {
+		b.timeouts.recordSuccess(afterTimeout)
+	}
 	if limit := creditBurst + Tokens(b.surplus.Load()); b.CreditsSuccesses() && !b.bucket.holds(limit) && b.shared.Mode() != coord.RetryNone {
 		b.bucket.Earn(b.rules.Load().success, limit)
 	}
@@ -273,6 +275,9 @@ func (b *Budget) Ratio() Tokens {
 func (b *Budget) FirstAttemptFast(mode coord.Mode) bool {
 	if mode == coord.RetryNone || b.shared.Burns() != b.bucket.Drains() {
 		return false
+	}
+	if b.CreditsSuccesses() && b.bucket.holds(creditBurst+Tokens(b.surplus.Load())) {
+		return true // The default bucket is full, as it is for nearly all healthy calls.
 	}
 	if limit := b.limit(); !b.bucket.holds(limit) {
 		b.bucket.Earn(b.rules.Load().ratio, limit)

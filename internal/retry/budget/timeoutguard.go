@@ -45,6 +45,11 @@ func (g *timeoutGuard) recordRepeatedTimeout(now time.Duration) {
 	}
 }
 
+// needsSuccess reports whether recordSuccess would do anything with the success of a first attempt.
+func (g *timeoutGuard) needsSuccess() bool {
+	return g.noSuccessSince.Load() || g.successes.Load() < rateSamples
+}
+
 // recordSuccess records a success. retry means that it was the retry of a timed-out attempt.
 func (g *timeoutGuard) recordSuccess(retry bool) {
 	if g.noSuccessSince.Load() {

@@ -83,10 +83,10 @@ func (r *Record) Steady(now time.Duration) bool {
 	if r.trouble.Load() != nil || !r.streak.Clean() {
 		return false
 	}
-	if r.runs.current.Load() != 0 || r.runs.longest.Load() != 0 {
+	if r.runs.current.Load()|r.runs.longest.Load() != 0 {
 		return false
 	}
-	if r.missed.Load() != 0 || r.cancellations.Load() != 0 {
+	if r.missed.Load()|r.cancellations.Load() != 0 {
 		return false
 	}
 	since := now - time.Duration(r.lastSuccess.Load())

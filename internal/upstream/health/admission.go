@@ -22,7 +22,8 @@ import (
 // refuses it. n is Diverted, First, or higher for a retry. at must be zero except for the fields
 // that a wait queue sets, and t must be the Terms of ctx.
 func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n int) (refusal error) {
-	a := r.Shared.Advice()
+	shared := r.Shared
+	a := shared.Advice()
 	at.record = r
 	at.terms = t
 	at.advice = a
@@ -33,9 +34,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 			return nil
 		}
 	}
-	newCall := n == First && !at.Queued
-	inOutage := a.Outage.State != model.NoOutage
-	if !newCall || throttles(a) || inOutage {
+	if n != First || at.Queued || throttles(a) || inOutage(a) {
 		if refusal = at.admit(); refusal != nil {
 			return at.refused(ctx, refusal)
 		}
@@ -43,7 +42,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 	at.setLimit(ctx)
 	var counted bool
 	if at.Ahead == 0 { // the fast path checks no limit, so it would overtake waiting calls
-		at.slot, counted = at.record.Shared.AcquireFast(at.Start)
+		at.slot, counted = shared.AcquireFast(at.Start)
 	}
 	longLived := t.LongLived()
 	if !counted && !longLived {
@@ -52,17 +51,16 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 		}
 	}
 	var probe bool
-	at.pass, probe, refusal = at.record.Enter(at.advice, at.terms, n > First, at.Start)
+	at.pass, probe, refusal = r.Enter(a, t, n > First, at.Start)
 	// A probe of the shared breaker passes the local one, unless that must stay open for a minimum time.
 	if refusal != nil && (!at.shared || r.MinOpen() > 0) {
 		return at.refused(ctx, at.rejectedByBreaker(refusal))
 	}
 	procpause.RecordCall(at.Start)
-	shared := at.record.Shared
 	if probe || at.shared && a.Outage.Down() {
 		at.Probe = true
 	}
-	at.restricted = at.Probe || !shared.LimiterHealthy() || a.AdmitRatio < model.AdmitAll || inOutage
+	at.restricted = at.Probe || !shared.LimiterHealthy() || a.AdmitRatio < model.AdmitAll || inOutage(a)
 	if at.restricted {
 		at.beginNesting()
 	} else if r.nesting.slots.Load() != 0 {
@@ -87,6 +85,9 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 	}
 	return nil
 }
+
+// inOutage reports whether the shared breaker is open, or has only just closed.
+func inOutage(a *model.Advice) bool { return a.Outage.State != model.NoOutage }
 
 // throttles reports whether the admit ratio of a is binding, and refuses some first attempts.
 func throttles(a *model.Advice) bool { return !a.Advisory && a.AdmitRatio < model.AdmitAll }

@@ -43,8 +43,8 @@ type Attempt struct {
 	counted     bool             // its outcome has been counted
 	borrows     bool             // it has one of the slots for inner calls; see nesting
 	wouldReject bool             // a watch-only concurrency limit would have rejected it
-	permit      *attempts.Permit // nil unless it shares its admission; see nesting
 	shared      bool             // it is one of the probes of the shared circuit breaker
+	permit      *attempts.Permit // nil unless it shares its admission; see nesting
 	record      *Record
 	terms       *attempts.Terms
 	advice      *model.Advice // under which it was sent
