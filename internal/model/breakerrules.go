@@ -130,7 +130,12 @@ func (r *BreakerRules) OpenTime(b *OpenBreaker) time.Duration {
 	case r.MinOpen == 0 && (b.Paced || standaloneDefault):
 		return min(b.EarlyProbeDelay(), maxEarlyProbeDelay)
 	case b.Unreachable: // a starting process may become reachable at any moment
-		return min(b.Timeout, harmlessProbeDelay<<min(b.Reopened, 10))
+		delay := harmlessProbeDelay << min(b.Reopened, 10)
+		// These extra probes must not postpone the one that is due when the first Timeout ends.
+		if left := b.Timeout - (delay - harmlessProbeDelay); left > 0 {
+			return min(delay, left)
+		}
+		return b.Timeout
 	}
 	return b.Timeout
 }
