@@ -98,7 +98,8 @@ func (r *Record) Add(now time.Duration, o model.Outcome, requested time.Duration
 	r.streak.Add(o)
 	if o == model.Success {
 		r.succeeded(now)
-	} else if o == model.Failure {
+	}
+	if o == model.Failure {
 		r.runs.add(now)
 	}
 	if o == model.Paused || r.trouble.Load() != nil {
