@@ -15,10 +15,12 @@ type watchers struct {
 	mu   sync.Mutex // held while a watcher runs, so that they run one at a time
 	list []*watcher // given to Group.Watch; guarded by mu
 
+	// These are here so that a group allocates them only on demand. mu does not guard them.
 	check      atomic.Pointer[startup.Check] // nil unless the group has a transport
 	transports checker.Transports            // for ready-made health checks
 }
 
+// watcher gives fn an identity by which stop finds it, since functions cannot be compared.
 type watcher struct{ fn func([]Endpoint) }
 
 // Watch calls fn with the group's endpoints, nearest first: once before Watch returns, and again
@@ -29,7 +31,7 @@ type watcher struct{ fn func([]Endpoint) }
 // running once stop has returned. After an Update, calls may reach new endpoints before fn has
 // received them. fn must not call Update, Watch or stop.
 func (g *Group) Watch(fn func([]Endpoint)) (stop func()) {
-	if g.parent != nil {
+	if g.parent != nil { // A Route has the endpoints of its group.
 		return g.parent.Watch(fn)
 	}
 	w, all := &watcher{fn}, syncutil.LoadOrInit(&g.watchers)

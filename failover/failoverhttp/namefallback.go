@@ -13,7 +13,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/httpstack"
 )
 
-// adaptDefault implements httpstack.Adapter.
+// adaptDefault implements httpstack.Adapter. It adds a nameFallback if the program has replaced a
+// visible *http.Transport in http.DefaultTransport with a RoundTripper that exposes none.
 func adaptDefault(global, initial http.RoundTripper) http.RoundTripper {
 	current := withSelector(global)
 	if bottom, _ := bottomOf(initial); bottom == nil {
@@ -38,7 +39,7 @@ type nameFallback struct {
 var errNoServerName = errors.New("the wrapper in http.DefaultTransport hides the TLS server name; add it with failoverhttp.Wrap")
 
 func (f *nameFallback) RoundTrip(r *http.Request) (*http.Response, error) {
-	h, same := handoffOf(r)
+	h, same := handoffOf(r) // same is false for a request that a wrapper has made itself
 	if !same || !needsServerName(r, h.host) {
 		return f.current.RoundTrip(r)
 	}
@@ -52,6 +53,7 @@ func (f *nameFallback) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		return resp, err
 	}
+	// Nothing is known of this Host yet, so this request finds out.
 	resp, err := f.current.RoundTrip(r)
 	if err == nil {
 		f.works.Store(h.host, true)

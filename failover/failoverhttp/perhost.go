@@ -66,11 +66,11 @@ type PerHostConfig struct {
 // this process alone, and metrics count them together as the service "other_hosts". A host that
 // gets its name at its 100th request starts with a new breaker, budget and wait queue.
 type PerHost struct {
-	link
+	link  // lets other transports find the base
 	base  http.RoundTripper
 	fixed map[origin]*Transport // of Hosts and Groups
 	owned []*failover.Group     // of Hosts
-	cache *hostCache
+	cache *hostCache            // the hosts with the Default settings
 
 	hasQuotas  bool // Default has quotas
 	configured bool // there is a Configure
@@ -169,6 +169,7 @@ func (c *PerHostConfig) transportFor(o origin, named bool) (*Transport, error) {
 	settings, service := withHostEndpoint(c.Default), serviceName(o, c.Default.Routes)
 	if !named {
 		service = otherHosts
+		// Shadow without a Cluster means watch-only, so removing the Cluster alone would end all protection.
 		settings.Shadow = settings.Shadow && settings.Cluster == nil
 		settings.Cluster, settings.Logger = nil, nil
 		settings.Hooks.Made = nil
@@ -182,6 +183,8 @@ func (c *PerHostConfig) transportFor(o origin, named bool) (*Transport, error) {
 	return c.newTransport(o, g, true), nil
 }
 
+// newTransport returns the Transport for the host o. anyHost says that it has the Default settings,
+// and so yields to a stacked transport that was set up for that host.
 func (c *PerHostConfig) newTransport(o origin, g *failover.Group, anyHost bool) *Transport {
 	t := newTransport(g, c.Base, true)
 	t.anyHost = anyHost
@@ -203,6 +206,8 @@ func (p *PerHost) RoundTrip(req *http.Request) (*http.Response, error) {
 	if t, ok := lookUp(p.fixed, o); ok {
 		return t.RoundTrip(req)
 	}
+	// Transports can be stacked. One above this PerHost, or one in its base, may already guard the
+	// request, which means that it provides the retries and the breaker.
 	outer, guarded := handoffOf(req)
 	var inner *Transport
 	if !guarded {

@@ -10,6 +10,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
+// This file connects an attempt to the quotas of its group, and to those of a quotahttp.Transport in
+// its base. If one of the latter is full, the attempt ends unsent, and the group waits for the quota
+// and restarts it. A wait inside the base would count as latency of the endpoint.
+
 // reportToQuotas passes a response to the group's quotas. code is its HTTP status, or the
 // equivalent of its grpc-status.
 func (a *attempt) reportToQuotas(resp *http.Response, code int) {
@@ -70,9 +74,9 @@ func (b *quotaContext) Begin(ctx context.Context, all []*limits.Limiter, sameCos
 	first := !b.asked
 	b.asked, b.full = true, nil
 	switch {
-	case !first:
+	case !first: // A wrapper sends a second request within this attempt.
 		return nil, nil
-	case slices.Equal(all, b.paid):
+	case slices.Equal(all, b.paid): // This is the restarted attempt.
 		b.ticket = limits.TicketOf(b.Context)
 	case b.paid == nil && b.untouched() && sameCost(ctx, b.Context, all):
 		_, b.ticket, _, err = limits.Try(ctx, all)
@@ -117,7 +121,7 @@ func (b *quotaContext) acquired() limits.Ticket {
 // next attempt is sent, which may need the slots.
 func (b *quotaContext) releaseSlots() {
 	if c := b.acquired(); c != nil {
-		if end := c.Keep(); end != nil {
+		if end := c.Keep(); end != nil { // Keep hands over the function that frees the slots.
 			end()
 		}
 	}

@@ -82,7 +82,8 @@ func toUTF8(data []byte) []byte {
 	return bytes.TrimPrefix(data, []byte(byteOrderMark))
 }
 
-// parseJSON returns the tree of a JSON document.
+// parseJSON returns the tree of a JSON document. A node is an object, a []any, a string, a json.Number,
+// a bool or nil.
 func parseJSON(data []byte) (any, error) {
 	if !utf8.Valid(data) || bytes.IndexByte(data, 0) >= 0 { // encoding/json would replace invalid bytes silently
 		return nil, errors.New("the text is not UTF-8; save it in that encoding")
@@ -95,7 +96,7 @@ func parseJSON(data []byte) (any, error) {
 		return nil, err
 	}
 	d := json.NewDecoder(bytes.NewReader(data))
-	d.UseNumber()
+	d.UseNumber() // A float64 would round large integers.
 	return readTree(d)
 }
 

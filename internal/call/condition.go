@@ -15,7 +15,10 @@ const respondingWithin = 500 * time.Millisecond
 const hungAfter = 10 * time.Second
 
 // Condition is the state of the endpoint at which an attempt has just failed or been rejected. The
-// zero Condition is that of an entry point that knows nothing about its endpoints.
+// zero Condition is that of an entry point that knows nothing about its endpoints, such as retry.Do.
+//
+// Its Booleans are separate observations, and several can hold at once. Silent needs no failure, so it
+// is also true of an endpoint that has been idle.
 type Condition struct {
 	Latency      time.Duration // its median latency; 0 if unknown
 	Baseline     time.Duration // its latency without load; 0 if unknown
@@ -44,7 +47,7 @@ func (c *Condition) Set(f *evidence.Facts, timeout time.Duration) {
 	if timeout == 0 {
 		timeout = coord.DefaultAttemptTimeout
 	}
-	a := f.Advice
+	a := f.Advice // what the cluster or an operator has decided for the endpoint
 	c.Latency = f.Latency
 	c.Baseline = f.Limiter.Baseline
 	c.Pushback = a.Pushback(f.Now)

@@ -11,7 +11,8 @@ import (
 )
 
 // This file sets the limits of a call's wait: how long it lasts, and how often the call may be
-// resent.
+// resent. Times such as Until are readings of clock.Now. Limits and State describe the fields that
+// these rules read, and docs/contract.md gives the result.
 
 const (
 	// maxThrottledAttempts is how often a call is sent while the server throttles it and serves
@@ -51,7 +52,7 @@ const (
 // false if the call may not wait there.
 func queueRequest(l *Limits, s *State, v *View, r *waitqueue.Request) bool {
 	if s.Reason == 0 {
-		return false
+		return false // Waiting would not help.
 	}
 	if s.Queued != 0 {
 		return false // It has already asked for this attempt.
@@ -64,16 +65,17 @@ func queueRequest(l *Limits, s *State, v *View, r *waitqueue.Request) bool {
 		since = now
 	}
 	untilReady := l.WaitForReady && s.Rejection.Kind == attempts.Open && s.Sent == 0
+	// The first kind of wait that applies sets its length. Exempt ones go on in a long outage.
 	switch {
 	case untilReady:
 		r.Until = now + Forever
 		r.Exempt = true
 		r.Unbounded = true
-	case s.awaited:
+	case s.awaited: // The program waits for a server that is not reachable yet.
 		r.Until = since + l.Await
 		r.Exempt = true
 		r.Unbounded = l.Unbounded
-	case s.untimed > 0 && v.Left == Forever:
+	case s.untimed > 0 && v.Left == Forever: // Without any timeout, it would have hung at the server.
 		r.Until = since + s.untimed
 		r.Exempt = true
 		r.NewestFirst = true
@@ -85,7 +87,7 @@ func queueRequest(l *Limits, s *State, v *View, r *waitqueue.Request) bool {
 		r.Until = s.began + slotWait(l, v)
 	case l.Full:
 		r.Until = since + l.Wait
-	case l.Queue && s.scheduleEnd(l) > now:
+	case l.Queue && s.scheduleEnd(l) > now: // It waits as long as its own retries would have lasted.
 		r.Until = s.scheduleEnd(l)
 	default:
 		return false
@@ -111,10 +113,11 @@ func queueRequest(l *Limits, s *State, v *View, r *waitqueue.Request) bool {
 	if !s.rejected() {
 		pause, ok := s.pause(l)
 		if !ok {
-			return false
+			return false // The server has asked for a longer pause than the program allows.
 		}
 		if pause = max(pause, overloadDelay(l, s, r.Until-now), s.At.Pushback); pause > 0 {
-			// The jitter keeps the replicas from returning in the same instant.
+			// The jitter keeps the replicas from returning in the same instant. It takes at most a
+			// quarter of the pause, and half of the wait that the pause and one attempt leave.
 			r.NotBefore = now + pause + v.upTo(min(pause/4, (r.Until-now-pause-cmp.Or(l.Timeout, coord.DefaultAttemptTimeout))/2))
 		}
 	}
@@ -173,7 +176,7 @@ func overloadDelay(l *Limits, s *State, left time.Duration) time.Duration {
 	switch n := min(s.reached-s.excused, budget.CreditMaxAttempts); {
 	case s.At.TimedOutWhileSlow(&s.Last): // a shorter delay would find the endpoint just as slow
 		return 2 * l.Timeout
-	case s.Reason == waitqueue.Limited && n > 1:
+	case s.Reason == waitqueue.Limited && n > 1: // one timeout, doubled with each further failure
 		return min(min(l.Timeout, left)<<(n-2), left/2)
 	}
 	return 0

@@ -28,7 +28,7 @@ func (l *List) Add(err error) {
 			l.Add(each)
 		}
 		if inner, ok := e.(*listError); ok {
-			l.count += inner.count - len(inner.first)
+			l.count += inner.count - len(inner.first) // those that it has counted but not kept
 		}
 	default:
 		l.count++
@@ -58,6 +58,7 @@ func Join(errs ...error) error {
 	return l.Err()
 }
 
+// listError is a separate type so that a List, which may be empty, is not itself an error.
 type listError List
 
 func (e *listError) Unwrap() []error { return e.first }
