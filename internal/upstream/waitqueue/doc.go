@@ -13,16 +13,19 @@
 //     window. While old calls are short of time, each new call gives its turn to the oldest.
 //  3. Order. Higher priority classes go first, and within a class the oldest call, which is the
 //     nearest to its deadline. Calls without any timeout follow, newest first, because their
-//     callers are the most likely to be still there. A call that cannot get a response before its
+//     callers are the most likely to be still there. Last in a class come calls that have failed
+//     while the server served others. A call that cannot get a response before its
 //     deadline expires. If it is unsent and waits for a slot, it is set aside instead, until the
-//     latency has halved. New calls leave free slots to waiting ones, except those that have failed.
+//     latency has halved. New calls leave free slots to waiting ones, except those that have failed,
+//     and a released call leaves them to released calls that precede it.
 //  4. Long outages. When nothing has succeeded for Config.MaxOutage, waiting calls are evicted, and
 //     later ones are declined until an attempt succeeds, except while a probe is in flight. Outages
 //     that follow each other closely add up.
 //  5. Lasting overload. When calls have arrived faster than they are served for Config.MaxOutage
 //     although the service responds, waiting calls are evicted, and later ones are declined until
 //     the overload ends. If calls with a deadline may wait longer for a slot, that time applies.
-//     Calls that may wait until their deadlines are evicted only once one has expired.
+//     Eviction also requires that a call has expired, been cancelled or been set aside in that time,
+//     or that the oldest has waited for a quarter of it and may not wait until its deadline.
 //  6. Bound. At most Config.MaxCalls calls wait.
 //
 // Requests that are Exempt are not subject to rules 4 and 5.

@@ -111,7 +111,7 @@ func (l *lane) oldest() *Call {
 	return slices.MinFunc(l.calls, func(a, b *Call) int { return cmp.Compare(a.since, b.since) })
 }
 
-// miss records that a call has expired or was cancelled in the lane.
+// miss records that a call has expired, was cancelled or was set aside in the lane.
 func (l *lane) miss(now time.Duration, c *Call) {
 	if c.suspect {
 		return // It might have failed at an idle server too.
