@@ -50,6 +50,7 @@ func (l *retryLoop) readView(ctx context.Context) {
 		v.Moves, v.Failover = next.Moves, next.Failover
 		if next.At >= 0 {
 			v.Moves = v.Moves && !l.pauses.holds(l.targets[next.At])
+			v.Pause = l.pauseBeforeRetry(ctx, l.targets[next.At])
 			l.checkRetryAt(ctx, l.targets[next.At], &v.Route)
 		}
 	}

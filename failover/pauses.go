@@ -29,9 +29,15 @@ func (p requestedPauses) firstEnd() time.Duration {
 	return first
 }
 
-// notePause records the pause that the current endpoint has asked for, and returns how long the call
+// notePause records the pause that the current endpoint has asked for, which may be 0, and returns how long the call
 // must wait for the endpoint that is free first.
 func (l *retryLoop) notePause(ctx context.Context, pause time.Duration) time.Duration {
+	if obeyed, ok := l.Limits.Backoff.MinDelay(pause); ok && obeyed == 0 {
+		if l.pauses != nil {
+			l.pauses[l.at.endpointStats] = 0 // This endpoint is free at once.
+		}
+		return pause
+	}
 	if l.pauses == nil {
 		l.pauses = requestedPauses{}
 	}
@@ -39,12 +45,31 @@ func (l *retryLoop) notePause(ctx context.Context, pause time.Duration) time.Dur
 	l.pauses[l.at.endpointStats] = now + min(pause, call.Forever)
 
 	// If the call cannot wait for a fallback, its preferred endpoint may still come back in time.
-	_, allowed := l.Limits.Backoff.MinDelay(pause)
-	if !allowed || !call.HasTime(ctx, pause) {
+	if !l.canAwait(ctx, pause) {
 		if !l.IsPreferred(slices.Index(l.targets, l.at)) {
 			preferred := l.targets[l.Nearest()].endpointStats
 			l.pauses[preferred] = max(l.pauses[preferred], now)
 		}
 	}
 	return max(l.pauses.firstEnd()-now, 0)
+}
+
+// canAwait reports whether MaxRetryAfter and the deadline allow a pause.
+func (l *retryLoop) canAwait(ctx context.Context, pause time.Duration) bool {
+	_, allowed := l.Limits.Backoff.MinDelay(pause)
+	return allowed && call.HasTime(ctx, pause)
+}
+
+// pauseBeforeRetry returns how long a retry at t must wait for a pause that t has asked for earlier,
+// although the last endpoint has asked for none. If the call cannot wait so long, the result is 0, and
+// forbids moves the retry.
+func (l *retryLoop) pauseBeforeRetry(ctx context.Context, t *target) time.Duration {
+	if l.Last.Pause > 0 || !l.pauses.holds(t) {
+		return 0
+	}
+	left := l.pauses[t.endpointStats] - clock.Now()
+	if !l.canAwait(ctx, left) {
+		return 0
+	}
+	return left
 }

@@ -207,7 +207,7 @@ func (l *retryLoop) record(ctx context.Context, now time.Duration, r *attemptRes
 		}
 		return
 	}
-	if r.Pause > 0 && l.at.hasOthers {
+	if r.Ran() && l.at.hasOthers {
 		r.Pause = l.notePause(ctx, r.Pause)
 	}
 	l.Failed(now, &r.Result, &c)

@@ -12,7 +12,7 @@ import (
 const respondingWithin = 500 * time.Millisecond
 
 // hungAfter is the least time without a success after which missing responses are more than a queue.
-const hungAfter = 10 * time.Second
+const hungAfter = 5 * time.Second
 
 // Condition is the state of the endpoint at which an attempt has just failed or been rejected. The
 // zero Condition is that of an entry point that knows nothing about its endpoints, such as retry.Do.

@@ -59,7 +59,7 @@ func retryDelay(l *Limits, s *State, v *View) (time.Duration, error) {
 	d := backoff.Delay{Backoff: l.Backoff, Retry: s.counted() + s.unsent, Latency: v.Latency, SharedPause: v.Pushback, Remaining: v.remaining()}
 	d.Backoff.Failing, d.Reserve = v.Failing, cmp.Or(l.Timeout, coord.DefaultAttemptTimeout)
 	if !v.Moves {
-		d.RetryAfter = s.Last.Pause
+		d.RetryAfter = max(s.Last.Pause, v.Pause)
 	}
 	if v.Silent { // this lengthens the backoff, but not the time reserved for the response
 		d.Latency = 2 * d.Reserve

@@ -47,6 +47,7 @@ type Route struct {
 	Off      error         // why it accepts none, if known
 	Latency  time.Duration // its median latency; 0 if unknown
 	Pushback time.Duration // how much longer the fleet pauses its retries there
+	Pause    time.Duration // what is left of a Retry-After that it sent before the last attempt
 	Failing  int           // members that see it fail
 	Silent   bool          // it is unresponsive
 	Moves    bool          // it is not the one that has failed, whose Retry-After then does not apply
