@@ -274,7 +274,9 @@ func TestReportOrderIsIrrelevant(t *testing.T) {
 }
 
 func state(s *tested) string {
-	text := fmt.Sprint(s.controller, s.demand, s.baseline, s.timeout, s.pushbackUntil)
+	controller := s.controller
+	controller.shedding.fit = nil // Its address would differ.
+	text := fmt.Sprint(controller, s.controller.shedding.fit, s.demand, s.baseline, s.timeout, s.pushbackUntil)
 	for _, r := range s.reporters.All() {
 		plain := *r // without the addresses
 		plain.distress.Set(distress{})

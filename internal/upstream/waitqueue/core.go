@@ -299,7 +299,9 @@ func (q *Core) Expire(now time.Duration, c *Call) {
 // Cancel ends the wait of a call whose caller has given up.
 func (q *Core) Cancel(now time.Duration, c *Call) {
 	if c.waiting {
-		c.lane.miss(now, c)
+		if now-c.since >= q.MaxOutage/4 || c.shortOfTime(now) { // An earlier cancellation has other reasons.
+			c.lane.miss(now, c)
+		}
 		q.wake(c, Cancelled)
 	}
 	q.endAttempt(c)

@@ -116,6 +116,9 @@ func (l *lane) miss(now time.Duration, c *Call) {
 	if c.suspect {
 		return // It might have failed at an idle server too.
 	}
+	if c.aside {
+		return // It has counted when it was set aside.
+	}
 	l.missed++
 	l.lastMissed = now
 }

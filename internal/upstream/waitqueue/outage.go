@@ -164,6 +164,7 @@ func (h *health) recordBaseline(median time.Duration, backlog bool) {
 func (h *health) sampleBaseline(latency time.Duration) {
 	if h.median == 0 || h.sampled > 0 && h.sampled < baselineSamples {
 		h.sampled++
+		h.tail = max(h.tail, latency)
 		h.median += (latency - h.median) / time.Duration(h.sampled)
 	}
 }
