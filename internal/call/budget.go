@@ -62,6 +62,7 @@ func (b *Budget) outage() (since time.Duration, down bool) {
 	return since, down && !b.Coordinator.Explain("").Operator
 }
 
+// claimProbe reports whether the caller may make the next probe of this process in a shared outage.
 func (b *Budget) claimProbe(now time.Duration) bool {
 	last := b.LastFailure.Load()
 	return now-time.Duration(last) >= keepTryingProbeInterval && b.LastFailure.CompareAndSwap(last, int64(now))
@@ -99,7 +100,8 @@ func (s *State) Wanted(v *View, nested bool) budget.Retry {
 }
 
 // Pay takes the token for a retry from the local bucket. If it has none, Pay sets Denied. It
-// returns false unless the retry is paid for, or the fleet may still pay. random is uniform in [0, 1).
+// returns false unless the retry is paid for, or the fleet may still pay. random is uniform in [0,
+// 1).
 func (s *State) Pay(now time.Duration, b *budget.Budget, want budget.Retry, random float64) bool {
 	if s.Denied == nil && want.AfterTimeout && b.SuppressesTimeouts(now) {
 		s.Denied = errRepeatedTimeouts
@@ -117,6 +119,7 @@ func (s *State) Pay(now time.Duration, b *budget.Budget, want budget.Retry, rand
 	return true
 }
 
+// payLocally is Pay for the next attempt, unless that is free. payFromFleet completes the payment.
 func (l *Loop) payLocally(now time.Duration, v *View) bool {
 	b := l.Policy.Budget
 	if b == nil {
@@ -198,7 +201,7 @@ func (l *Loop) reportWithheld(ctx context.Context, why error, v *View, held time
 		}
 	case why == ErrRetriesOff:
 		l.notify(ctx, coord.DecisionRetriesOff, v.Endpoint, held)
-	case errors.Is(why, v.Off):
+	case errors.Is(why, v.Off): // the endpoint accepts no retries
 		b.Shared.Held(v.Endpoint)
 	}
 }

@@ -17,8 +17,8 @@ const hungAfter = 5 * time.Second
 // Condition is the state of the endpoint at which an attempt has just failed or been rejected. The
 // zero Condition is that of an entry point that knows nothing about its endpoints, such as retry.Do.
 //
-// Its Booleans are separate observations, and several can hold at once. Silent needs no failure, so it
-// is also true of an endpoint that has been idle.
+// Its Booleans are separate observations, and several can hold at once. Silent needs no failure, so
+// it is also true of an endpoint that has been idle.
 type Condition struct {
 	Latency      time.Duration // its median latency; 0 if unknown
 	Baseline     time.Duration // its latency without load; 0 if unknown
@@ -38,7 +38,7 @@ type Condition struct {
 	Accepts      bool // its breakers admit calls; valid only if State.WatchesBreaker
 	RetriesOff   bool // by an operator
 	MaySwitch    bool // it is the active one of an active/passive group
-	Settled      bool // waiting would change nothing: a test has set its state, or a lookup has failed
+	Settled      bool // waiting would change nothing, as when a test has set its state or a lookup has failed
 }
 
 // Set reduces the state of an endpoint to what a call with the given attempt timeout needs to

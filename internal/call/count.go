@@ -9,12 +9,14 @@ import (
 
 // Count numbers the attempts of a call. It is all the state that a healthy call needs. The zero
 // Count is that of a new call.
+//
+// An attempt takes over an earlier one that did not reach its endpoint. The two then count as one.
 type Count struct {
 	Token       budget.Token  // what the current attempt has cost
 	HedgedAfter time.Duration // set only for a hedge
 
 	Sent         int32 // attempts that have run and ended
-	uncounted    int32 // those of them that another attempt has taken over
+	uncounted    int32 // those of them that were taken over, or preceded an attempt by KeepTrying
 	takesOver    bool  // the next attempt takes over one that did not reach its endpoint
 	earned       bool  // the first attempt has been reported to the budget
 	afterStall   bool  // other responses were missing too, so its success does not show a lost request

@@ -75,7 +75,7 @@ func retryDelay(l *Limits, s *State, v *View) (time.Duration, error) {
 		u = (1 + u) / 2
 	}
 	switch delay, ok := d.Draw(u, v.random(1)); {
-	case ok, s.Denied != nil:
+	case ok, s.Denied != nil: // a denial by the budget takes precedence over the reasons below
 		return delay, s.Denied
 	case d.SharedPause > 0 && d.SharedPause >= d.Remaining:
 		return 0, errSharedPause

@@ -22,6 +22,7 @@ var (
 )
 
 // Causes returns the fields Stop and Earlier of the retry.Error of a call that has sent something.
+// Earlier is set only if the last error does not show what is wrong with the endpoint.
 func (l *Loop) Causes() (stop, earlier error) {
 	last := l.Last.Err
 	if !errors.Is(last, l.Stop) {

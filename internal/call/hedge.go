@@ -46,7 +46,8 @@ func Hedged[T any](ctx context.Context, h Hedge, c *Count, run func(context.Cont
 		ok bool
 	}
 	var returned any
-	defer func() { // after a panic, the caller gets neither value
+	// Close each value that the caller does not get. After a panic, it gets neither.
+	defer func() {
 		for i := range got {
 			if got[i].ok {
 				discard(got[i].v, returned)
@@ -63,7 +64,7 @@ func Hedged[T any](ctx context.Context, h Hedge, c *Count, run func(context.Cont
 	if hedge {
 		winner, other = other, winner
 	}
-	winner.ok = false
+	winner.ok = false // the caller owns this value
 	if other.ok {
 		returned = winner.v
 	}

@@ -57,7 +57,7 @@ type Settings struct {
 // Basis is the setting that decides how long calls wait in an outage.
 type Basis uint8
 
-// The bases. The first two give calls the full wait.
+// The bases. The first two give calls the full wait, and the first three allow Limits.Queue.
 const (
 	ByDefault Basis = iota
 	ByMaxWait
@@ -66,7 +66,8 @@ const (
 	TurnedOff  // by a negative setting, or by watch-only mode
 )
 
-// Basis returns what decides how long calls wait. attempts is the limit of retry.WithMaxAttempts, or 0.
+// Basis returns what decides how long calls wait. attempts is the limit of retry.WithMaxAttempts,
+// or 0.
 func (s *Settings) Basis(attempts int) Basis {
 	ownSchedule := s.MaxAttempts != 0 || s.Backoff.Base != 0 || s.Backoff.Max != 0 || s.OwnBudget || s.OwnBreaker
 	switch {
@@ -89,7 +90,7 @@ func (s *Settings) FullWait(t *attempts.Terms) bool {
 
 func impatient(t *attempts.Terms) bool { return t.FailFast || t.Sheddable() }
 
-// Limits are the numbers that apply to one call. No zero stands for a default.
+// Limits are the numbers that apply to one call. The defaults have been filled in.
 type Limits struct {
 	Sends    int // requests that may reach a server
 	Attempts int // attempts with the usual backoff
@@ -114,12 +115,13 @@ type Limits struct {
 	Pauses       bool // it obeys a Retry-After even if no retry follows
 	Pays         bool // attempts from the queue cost a token
 	Unbounded    bool // the default of MaxCalls does not apply to Await
-	Unrepeatable bool
+	Unrepeatable bool // the call itself rules out a second attempt, whatever the Settings
 	LongPoll     bool
-	Class        int
+	Class        int // its priority class; see waitqueue.Request
 }
 
-// Resolve sets l to the limits of a call with the given Terms. b is its retry budget, or nil.
+// Resolve sets l to the limits of a call with the given Terms. b is its retry budget, or nil. Each
+// early return leaves the waits below it at zero, which turns them off.
 func (l *Limits) Resolve(s *Settings, t *attempts.Terms, b *budget.Budget) {
 	own, basis := t.MaxAttempts(s.MaxAttempts), s.Basis(t.Attempts)
 	*l = Limits{}

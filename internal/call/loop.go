@@ -97,7 +97,7 @@ func (l *Loop) Diagnose(anyHealthy bool) {
 // has led to that. look sets the fields of l.View that describe the endpoints, and Closed.
 // onJoin, unless nil, is called when the call first has a place in the queue.
 func (l *Loop) Next(ctx context.Context, now time.Duration, look func(), onJoin func()) Action {
-	var held time.Duration
+	var held time.Duration // the delays of all Hold steps so far
 	for {
 		v := l.view(ctx, now, look)
 		var step Step
@@ -154,6 +154,7 @@ func (l *Loop) awaitRetry(ctx context.Context, step *Step, v *View) bool {
 	if !l.payLocally(v.Now, v) {
 		return false
 	}
+	// The hook is told only if the fleet pauses for longer than the server has asked of this call.
 	if v.Pushback > l.Last.Pause {
 		l.notify(ctx, coord.DecisionSharedPause, v.Endpoint, step.Delay)
 	}
@@ -178,7 +179,8 @@ func (l *Loop) awaitRelease(ctx context.Context, step *Step, v *View, onJoin fun
 	return l.payAtOnce(ctx, v, 0)
 }
 
-// resume reports whether the cluster now allows the attempt of a call that has been held for so long.
+// resume reports whether the cluster now allows the attempt of a call, and pays for it. held is the
+// time that the call has spent in Hold steps.
 func (l *Loop) resume(ctx context.Context, look func(), wasDown bool, held time.Duration) bool {
 	v := l.view(ctx, clock.Now(), look)
 	if v.Down {
@@ -227,7 +229,8 @@ func (l *Loop) mayKeepTrying(v *View) bool {
 	return l.Policy.Budget.claimProbe(v.Now)
 }
 
-// fail reports why the call ends, after it has been held for so long.
+// fail reports why the call ends, waits for the delay of step, and ends the call. held is the time
+// that it has spent in Hold steps.
 func (l *Loop) fail(ctx context.Context, step *Step, v *View, held time.Duration) {
 	if held > 0 && v.Down {
 		l.notify(ctx, coord.DecisionOutageWait, "", held)

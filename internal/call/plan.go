@@ -102,11 +102,13 @@ func applyRules(l *Limits, s *State, v *View, step *Step) (rule uint8, do Action
 	case v.Next >= Elsewhere: // 4. Another endpoint can take the call at once.
 		step.TakesOver = v.Next == TakeOver
 		return 4, Move
-	case s.Latest().Kind == attempts.Hopeless && !v.Moves: // 5. Waiting cannot cure the error,
+	case s.Latest().Kind == attempts.Hopeless && !v.Moves: // 5. Waiting cannot cure the error.
 		return 5, Fail
 	}
 	rule, do = planWait(l, s, v, step)
-	if v.Closed && !step.OutlastsClose { // or the client is closed, and this is no short backoff.
+	// Rule 5 also ends the calls of a closed client. It spares a short backoff, so the wait must be
+	// planned first.
+	if v.Closed && !step.OutlastsClose {
 		*step = Step{Stop: ErrClosed}
 		return 5, Fail
 	}

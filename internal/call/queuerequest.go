@@ -39,8 +39,9 @@ const (
 	// set a longer one.
 	firstProbeDelay = 500 * time.Millisecond
 
-	// maxProbeDelay caps the backoff of a probe. The backoff spreads out the return of replicas
-	// that each have only one or two waiting calls, which no single queue can pace.
+	// maxProbeDelay caps the backoff of a probe, unless twice its base is longer or the program has
+	// set MaxDelay. The backoff spreads out the return of replicas that each have only one or two
+	// waiting calls, which no single queue can pace.
 	maxProbeDelay = 4 * time.Second
 
 	// saturatedProbeDelay replaces firstProbeDelay at a saturated server, where each rejection
@@ -148,8 +149,8 @@ func lastRelease(s *State, v *View, since time.Duration) time.Duration {
 	return last
 }
 
-// slotWait returns how long a call may wait for a busy endpoint. Only a deadline shows that its caller
-// wants to wait longer than by default.
+// slotWait returns how long a call may wait for a busy endpoint. Only a deadline shows that its
+// caller wants to wait longer than by default.
 func slotWait(l *Limits, v *View) time.Duration {
 	if v.Left == Forever {
 		return max(l.Wait, min(l.SlotWait, DefaultMaxWait))
@@ -182,7 +183,8 @@ func overloadDelay(l *Limits, s *State, left time.Duration) time.Duration {
 	return 0
 }
 
-// probeDelay returns the longest backoff before the call may be a probe. left is how long it may wait.
+// probeDelay returns the longest backoff before the call may be a probe. left is how long it may
+// wait.
 func probeDelay(l *Limits, s *State, left time.Duration) time.Duration {
 	base := max(firstProbeDelay, l.Backoff.Base)
 	switch {

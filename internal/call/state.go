@@ -67,7 +67,7 @@ type stepState struct {
 	Denied    error             // why the budget has not paid
 	Deferable bool              // the fleet may yet have a token for it
 	Queued    waitqueue.Outcome // how its request to the queue has ended
-	GaveUp    bool              // it has been in the queue until then
+	GaveUp    bool              // it has had a place in the queue, and no attempt has followed
 
 	Swap bool // it is a new call that yields its place; see waitqueue.Request
 }
@@ -240,7 +240,7 @@ func (s *State) Begin(step *Step) {
 	s.stepState = stepState{}
 }
 
-// Hedged takes over the Count after a hedged first attempt. An attempt that it includes has lost
+// Hedged adopts the Count after a hedged first attempt. An attempt that it includes has lost
 // the race, and counts towards Limits.Sends.
 func (s *State) Hedged(c Count) { s.Count, s.reached = c, int(c.Sent) }
 

@@ -13,7 +13,7 @@ import (
 // course: false if the caller has given up, Close has ended it, or the queue has not released
 // the call.
 func (l *Loop) wait(ctx context.Context, step *Step, onJoin func()) (ok bool) {
-	var began time.Duration
+	var began time.Duration // stays 0 if there is no delay, or the queue does not take the call
 	begin := func(minDelay time.Duration, hook bool) {
 		l.Terms.BeginWait()
 		if holder := l.Last.Mark.Holder; holder != nil && (step.Do == Queue || step.Do == Hold) {
@@ -36,7 +36,7 @@ func (l *Loop) wait(ctx context.Context, step *Step, onJoin func()) (ok bool) {
 			}
 			begin(max(r.NotBefore-clock.Now(), 0), !l.rejected() && !l.awaited)
 		})
-		l.GaveUp = began != 0
+		l.GaveUp = began != 0 // State.Begin clears it if an attempt follows
 		ok = began != 0 && l.Queued.Proceeds()
 		l.interrupted = l.Queued == waitqueue.Cancelled
 	} else {

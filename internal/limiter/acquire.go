@@ -80,9 +80,11 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 	if req.TimeoutFromClient && l.timeout > 0 {
 		req.Timeout = min(req.Timeout, l.timeout+l.timeout/timeoutSmoothingSamples)
 	}
+	// A longer timeout applies at once, and a shorter one gradually.
 	l.timeout = max(req.Timeout, l.timeout-(l.timeout-req.Timeout)/timeoutSmoothingSamples)
 	l.fleetSize = int32(cmp.Or(req.FleetSize, defaultFleetSize))
-	// The old state may be hours out of date.
+	// Start afresh on the first request, after Forget, and after an idle period: the old state may
+	// be hours out of date.
 	if l.lastOnTarget == never || now-l.lastRequest > idleReset {
 		l.missStreak = 0
 		l.lastOnTarget = now
@@ -166,7 +168,7 @@ func (l *Limiter) hasCapacity(now time.Duration, req Request) bool {
 	if req.Retry && l.unresponsive {
 		return false
 	}
-	// The in-flight requests may all be lost.
+	// Admit a probe even if no slot is free, because the in-flight requests may all be lost.
 	if l.unresponsive && limit >= 1 && now-l.lastSent >= maxProbeInterval {
 		return true
 	}
@@ -181,6 +183,7 @@ func (l *Limiter) hasCapacity(now time.Duration, req Request) bool {
 	case req.Share > 0 && limit > 1:
 		limit = max(limit*req.Share, 1)
 	}
+	// Once the limit is down to one request, the time between probes grows with the outage.
 	from := probeBackoffAfter
 	if req.Queued {
 		from = queuedProbeBackoffAfter
@@ -188,7 +191,7 @@ func (l *Limiter) hasCapacity(now time.Duration, req Request) bool {
 	if l.unresponsive && limit < 2 && now-l.lastSent < min((now-l.lastOnTarget-from)/2, maxProbeInterval) {
 		return false
 	}
-	if limit < 1 {
+	if limit < 1 { // a limit of 1/n admits one request in n times the target latency
 		pause := time.Duration(float64(l.target()) / limit)
 		if l.baseline == 0 {
 			pause = min(pause, (now-l.lastOnTarget)/coldStartPauseDivisor)

@@ -40,6 +40,7 @@ func (l *Limiter) AcquireFast(now time.Duration) (p Permit, ok bool) {
 	if !l.healthy.Load() || now-time.Duration(l.lastTracked.Load()) >= trackingInterval {
 		return 0, false
 	}
+	// One addition increments both halves of untrackedCounts.
 	return newPermit(0, int(uint32(l.untrackedCounts.Add(1<<32+1)))), true
 }
 
@@ -125,6 +126,7 @@ func (l *Limiter) dropAbandoned(now time.Duration) {
 		}
 		l.drop(1)
 	}
+	// Untracked requests have no send time, but all were admitted while the limiter was healthy.
 	if !l.healthy.Load() && now-l.healthChanged > abandonFactor*l.timeout {
 		l.abandoned = int(uint32(l.untrackedCounts.Load()))
 	}

@@ -138,8 +138,8 @@ func New() *Limiter {
 	}
 }
 
-// Forget lifts the limit, and discards the latency that it was based on. A limit that was found under
-// a shorter timeout would take many round trips to grow.
+// Forget lifts the limit, and discards the latency that it was based on. It is for a raised attempt
+// timeout: a limit that was found under a shorter timeout would take many round trips to grow.
 func (l *Limiter) Forget() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -68,6 +68,7 @@ func (d Demand) IsSpike() bool { return isSpike(d.recent, d.expected) }
 
 // negligible reports whether the rate is too low to load an endpoint, even with occasional bursts.
 func (r *requestRate) negligible() bool {
+	// During rateWarmup, the part of it that is still to come counts as time without requests.
 	known := min(1, (r.intervalStart-r.since).Seconds()/rateWarmup.Seconds())
 	return !r.busyFleet && r.usual*known < negligibleRPS && max(r.recent, r.count/2) < negligibleBurstRPS
 }
@@ -87,6 +88,7 @@ func (r *requestRate) endInterval(now time.Duration, elapsed float64) {
 	if age < rateWarmup.Seconds() {
 		r.usual += (rate - r.usual) * min(1, elapsed/age)
 	} else {
+		// The cap bounds how fast a spike raises the usual rate.
 		r.usual += (min(rate, 2*r.usual+1) - r.usual) * min(1, max(elapsed/rateAveragingPeriod.Seconds(), elapsed/age))
 	}
 	r.intervalStart = now

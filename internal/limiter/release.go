@@ -170,7 +170,7 @@ func (l *Limiter) updateBaseline(n, busy int, latency time.Duration) {
 	if alone {
 		l.soloLatency = latency
 	}
-	early := 4*n <= busy
+	early := 4*n <= busy // it was near the front of a burst
 	ahead := int(l.baselineInFlight)
 	if !early {
 		l.baselineInFlight = 0

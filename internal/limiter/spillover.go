@@ -102,8 +102,8 @@ func (l *Limiter) admitsSpillover(now time.Duration, req *Request) bool {
 	return float64(inFlight+req.Ahead) < math.Floor(limit)
 }
 
-// recordSpillover adjusts the spillover limit after a response or a timeout. n requests were in flight when its
-// request was sent.
+// recordSpillover adjusts the spillover limit after a response or a timeout. n requests were in
+// flight when its request was sent.
 func (l *Limiter) recordSpillover(now time.Duration, n int, latency time.Duration, overtaken bool) {
 	s := l.spillover
 	if overtaken { // the cap keeps a rare outlier from hiding a queue
@@ -121,7 +121,7 @@ func (l *Limiter) recordSpillover(now time.Duration, n int, latency time.Duratio
 		s.slowStreak = 0
 		step := spilloverLimitStep
 		if s.lastCut == never {
-			step = 1
+			step = 1 // this doubles the limit with each round trip
 		}
 		s.limit = max(stepLimit(s.limit, n, delay, allowed, step), spilloverMinLimit)
 	case !overtaken:

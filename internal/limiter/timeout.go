@@ -123,6 +123,8 @@ func (t *timeoutEstimator) recordResponse(now, latency, baseline time.Duration, 
 	if healthy {
 		t.median.Add(latency)
 	}
+	// A response that took longer disproves the inferred timeout. One at about the baseline ends it
+	// too, unless a proxy has set it; see recordFailure and RecordProxyTimeout.
 	if latency > t.inferred || latency <= 2*baseline && t.proxyTimeouts == 0 {
 		t.inferred = 0
 		t.proxyTimeouts = 0

@@ -51,7 +51,8 @@ func (b *breaks) endIfProven(now time.Duration) bool {
 	return true
 }
 
-// Settle returns the outcome that counts for an attempt whose function has ended with o.
+// Settle returns the outcome that counts for an attempt whose function has ended with o. A success
+// that takes the place of a broken response becomes model.Unproven.
 func (r *Record) Settle(now time.Duration, o model.Outcome) model.Outcome {
 	t := r.lockTrouble()
 	defer r.unlockTrouble(t, now)
@@ -101,8 +102,9 @@ func (r *Record) Broke(now, began time.Duration, stalled bool) (o model.Outcome,
 	return model.Failure, retested
 }
 
-// proofAfter returns how long a response must last after one has broken whose attempt began at the
-// given time, or 0 if that is unknown. newest is when the endpoint's latest response began.
+// proofAfter returns how long a response must last after one has broken. began is when the attempt
+// of the broken one began, or 0 if that is unknown. newest is when the endpoint's latest response
+// began.
 func (b *breaks) proofAfter(now, began, newest time.Duration) time.Duration {
 	if began != 0 {
 		return max(2*(now-began), minProof)

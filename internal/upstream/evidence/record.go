@@ -20,7 +20,7 @@ import (
 // Record is the evidence about one endpoint. The zero Record is that of an endpoint that has not
 // been called. It is safe for concurrent use, and takes no lock while the endpoint is healthy.
 type Record struct {
-	// Responses; see responses.go.
+	// Responses; see responses.go and serving.go.
 	streak      model.Streak
 	runs        runs
 	latency     quantile.Median // of successful attempts
@@ -34,7 +34,7 @@ type Record struct {
 	cancellations atomic.Uint32                   // distinct cancellations since then
 	cancelledAt   atomic.Int64                    // when a cancelled attempt last counted
 	lostAt        atomic.Int64                    // when a lost connection last counted
-	unreachedAt   atomic.Int64                    // when the last attempt failed to reach the endpoint; 0 if it did not fail
+	unreachedAt   atomic.Int64                    // when the last attempt failed to reach the endpoint; 0 if it reached it
 	untimed       atomic.Pointer[untimedFailures] // nil until an attempt without any timeout has failed
 
 	bypassedAt atomic.Int64 // when a call last went to another endpoint without asking the breaker
@@ -78,7 +78,8 @@ func (r *Record) unlockTrouble(t *trouble, now time.Duration) {
 // Troubled is the cheap test that spares healthy calls an assessment.
 func (r *Record) Troubled() bool { return r.trouble.Load() != nil || r.failsCheck.Load() }
 
-// Steady reports whether a success at now would change nothing, so that EndRun and Add can be skipped.
+// Steady reports whether a success at now would change nothing, so that EndRun and Add can be
+// skipped.
 func (r *Record) Steady(now time.Duration) bool {
 	if r.trouble.Load() != nil || !r.streak.Clean() {
 		return false
@@ -132,7 +133,8 @@ func (r *Record) Clean() bool { return r.streak.Clean() && !r.Unreached() }
 // IsNewLoss records that an attempt lost a connection that it had held since the given time. It
 // returns false if another attempt has reported a loss after that time. When a load balancer is
 // replaced, a dozen requests fail together, but they are one event and not a dozen consecutive
-// failures. An endpoint that loses every connection is still detected by the attempts that start later.
+// failures. An endpoint that loses every connection is still detected by the attempts that start
+// later.
 func (r *Record) IsNewLoss(now, since time.Duration) bool {
 	for {
 		last := r.lostAt.Load()

@@ -64,8 +64,8 @@ func (r *Record) succeeded(now time.Duration) {
 // Tail returns the 95th percentile of the latency of successful attempts, or 0 if that is unknown.
 func (r *Record) Tail() time.Duration { return r.tail.Value() }
 
-// Gap returns the median time between two successes, or successResolution if that is shorter or
-// unknown.
+// Gap returns the median time between two successes, but at least successResolution, even if the
+// median is unknown.
 func (r *Record) Gap() time.Duration { return max(r.gap.Value(), successResolution) }
 
 // SucceededWithin reports whether an attempt succeeded less than d before now.
@@ -105,7 +105,7 @@ const maxMissed = 20
 // Until the latency is known, the threshold is half of the allowed time. The whole of it would not
 // work: it is usually the time left until the deadline.
 func (r *Record) Overdue(now, took, thr time.Duration, w TimeLimit) bool {
-	long := max(thr, 2*r.tail.Value())
+	long := max(thr, 2*r.tail.Value()) // beyond this, a single attempt counts
 	switch {
 	case long == 0 && !w.Configured && w.Cancelled:
 		long = math.MaxInt64 // there is no basis for a threshold
@@ -114,7 +114,7 @@ func (r *Record) Overdue(now, took, thr time.Duration, w TimeLimit) bool {
 	case w.Configured:
 		long = min(long, w.Timeout-w.Timeout/5) // it was about to time out
 	}
-	some := w.Timeout / 2 // some responses should have arrived by then
+	some := w.Timeout / 2 // some responses should have arrived by then; see maxMissed
 	if !w.Configured && w.Cancelled {
 		some = max(some, r.tail.Value()/2) // the time allowed is only a guess
 	}

@@ -5,16 +5,17 @@ import (
 	"time"
 )
 
-// This file distinguishes an endpoint that fails some requests, such as those of one route or tenant,
-// from one that fails them all. Only a success can do that, so the question is how long to wait for one.
+// This file distinguishes an endpoint that fails some requests, such as those of one route or
+// tenant, from one that fails them all. Only a success can do that, so the question is how long to
+// wait for one.
 
 const (
 	// servingPeriod is the longest time for which a success vouches for an endpoint.
 	servingPeriod = 5 * time.Second
 
-	// A run of failures is tolerated up to runFactor times the longest recent
-	// run that a success has ended. A time limit alone was rejected, because a busy process would
-	// send a dead server thousands of requests.
+	// A run of failures is tolerated up to runFactor times the longest recent run that a success
+	// has ended. A time limit alone was rejected, because a busy process would send a dead server
+	// thousands of requests.
 	runFactor = 6
 
 	runMemory = 16 // successes over which the longest run is forgotten

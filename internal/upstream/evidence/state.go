@@ -75,7 +75,7 @@ func use(f *Facts) Use {
 // Accepts returns State.Accepts, for callers that need no more of Assess.
 func (f *Facts) Accepts() bool {
 	switch a := f.Advice; {
-	case a.Frozen:
+	case a.Frozen: // an operator has frozen the local breaker in its state
 		return f.Breaker == model.StateClosed
 	case a.Outage.Down():
 		return false

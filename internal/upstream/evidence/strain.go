@@ -15,15 +15,16 @@ const (
 	// overloadScore is added for a loss that suggests an overload. Two in short succession are enough.
 	overloadScore = 3 * lostScore
 
-	// It stays so for minStrain, and twice as long each time that it fails again soon.
+	// A strain lasts for minStrain, and twice as long each time that the endpoint fails again soon.
 	minStrain = 3 * time.Second
 	maxStrain = time.Minute
 
-	// Each test of an endpoint that carries most others overloads it, so those are rarer.
+	// Each test of an endpoint that carries most others overloads it, so its strain grows fourfold,
+	// up to maxOverloadStrain.
 	maxOverloadStrain = 5 * time.Minute
 
 	// A slow server needs longer to work off its queue, and to build the next one. Its strain lasts at
-	// least this many times its latency.
+	// least this many times its latency, up to maxStrain.
 	strainLatencies = 20
 
 	// An endpoint that carries most others has a queue if queuedResponses in a row, over at least
@@ -36,9 +37,9 @@ const (
 	usualSamples    = 3
 )
 
-// strain tracks whether an endpoint can carry the calls of those that fail their health check. It ends
-// by time alone. A standby gets no calls that could end it, and the successes of a pod that has just
-// been relieved do not show that it could do without relief.
+// strain tracks whether an endpoint can carry the calls of those that fail their health check. It
+// ends by time alone. A standby gets no calls that could end it, and the successes of a pod that
+// has just been relieved do not show that it could do without relief.
 type strain struct {
 	score         int
 	until, length time.Duration
@@ -81,6 +82,7 @@ func (s *strain) idle(now time.Duration) bool {
 	return s.score == 0 && !s.recent(now) && !s.carriesMost
 }
 
+// recent reports whether a new strain would count as a repetition of the last one.
 func (s *strain) recent(now time.Duration) bool { return now < s.until+2*s.length }
 
 func (s *strain) add(now time.Duration, o model.Outcome, latency time.Duration) {

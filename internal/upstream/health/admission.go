@@ -60,6 +60,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 	if probe || at.shared && a.Outage.Down() {
 		at.Probe = true
 	}
+	// Under a restriction, a call within this attempt could be rejected; see nested.go.
 	at.restricted = at.Probe || !shared.LimiterHealthy() || a.AdmitRatio < model.AdmitAll || inOutage(a)
 	if at.restricted {
 		at.beginNesting()
@@ -78,7 +79,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 	} else {
 		at.counts = shared.SendClassed(at.advice, at.class(), at.reportedTimeout(), countAs, Spread(at.Start))
 	}
-	if longLived {
+	if longLived { // a long poll, stream or upload is exempt from the limit, but may have a fast-path slot
 		at.counts = at.counts.LongLived()
 		at.record.Shared.Cancel(at.slot)
 		at.slot = 0
@@ -144,8 +145,8 @@ func limitFromDeadline(deadline time.Time, t *attempts.Terms) evidence.TimeLimit
 	return evidence.TimeLimit{Timeout: min(left, 10*time.Second), Cancelled: client, Unset: client, CallerTimeout: left}
 }
 
-// reportedTimeout returns the timeout against which an outcome counts as slow. A deadline that a client
-// chose for its own request is not trusted for that.
+// reportedTimeout returns the timeout against which an outcome counts as slow. A deadline that a
+// client chose for its own request is not trusted for that.
 func (at *Attempt) reportedTimeout() time.Duration {
 	if at.limit.Cancelled {
 		return coord.DefaultAttemptTimeout

@@ -39,7 +39,7 @@ type Attempt struct {
 	Probe  bool  // it tests whether the endpoint has recovered; Begin also sets it for the breaker's probe
 
 	n           uint8            // Diverted, First or retried
-	restricted  bool             // it was admitted under a restriction; see Context
+	restricted  bool             // it is a probe, or the limiter or the cluster may be refusing others
 	counted     bool             // its outcome has been counted
 	borrows     bool             // it has one of the slots for inner calls; see nesting
 	wouldReject bool             // a watch-only concurrency limit would have rejected it

@@ -76,6 +76,7 @@ func (at *Attempt) judge(ctx context.Context, now time.Duration, result *attempt
 	paused := false
 	at.Own.End() // before Classify, which may take long
 	if at.Took >= attempts.MinDownstreamWait {
+		// Time for which this process was paused is not the latency of the endpoint.
 		lost := procpause.PausedWithin(at.Took)
 		at.Took -= lost
 		if at.Took >= attempts.MinDownstreamWait {

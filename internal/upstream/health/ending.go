@@ -68,7 +68,8 @@ func (e *Ending) inspectCaller(ctx context.Context, t *attempts.Terms) {
 	}
 }
 
-// Verdict is how the breaker has classified an attempt.
+// Verdict is how the breaker has classified an attempt. It is unrelated to the verdicts of the
+// cluster's aggregators.
 type Verdict struct {
 	Outcome  model.Outcome
 	Expected bool // the program has marked its error as neutral, so its call does not count as failed

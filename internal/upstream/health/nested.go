@@ -13,7 +13,8 @@ import (
 // admission. Otherwise the outer attempt would hold the only probe or slot, the inner call would be
 // rejected, and nothing would ever reach the endpoint again.
 
-// maxNestedSlots is how many inner calls may be in flight that do not use the context of their outer attempt.
+// maxNestedSlots is how many inner calls may be in flight that do not use the context of their
+// outer attempt.
 const maxNestedSlots = 16
 
 // nestedSlotsExpire is how long those slots last. Any call can take one, so they must not weaken
@@ -62,8 +63,8 @@ func (r *Record) MayNest(t *attempts.Terms, now time.Duration) bool {
 	return t.Permits(r, now) || n.outer.Load() > 0 && n.inFlight.Load() < n.slots.Load()
 }
 
-// beginNesting begins an attempt that was admitted under a restriction. It gets a permit only if an inner
-// call is likely to be rejected, because that allocates.
+// beginNesting begins an attempt that was admitted under a restriction. It gets a permit only if an
+// inner call is likely to be rejected, because that allocates.
 func (at *Attempt) beginNesting() {
 	r := at.record
 	a := at.advice

@@ -19,7 +19,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
-// Record connects a breaker with the evidence about its endpoint. It is safe for concurrent use after Open.
+// Record connects a breaker with the evidence about its endpoint. It is safe for concurrent use
+// after Open.
 //
 // A group creates the Record itself, and passes it to breaker.New as the Cluster. The breaker then
 // shares the group's reference to the service, and takes no further slot in the cluster.

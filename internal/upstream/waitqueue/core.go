@@ -60,7 +60,7 @@ type Core struct {
 	paused        []*Call       // calls that wait for their Request.NotBefore, or are set aside
 	asideLatency  time.Duration // the expected latency when a call was last set aside
 
-	arrivals    uint64
+	arrivals    uint64        // calls that have joined so far; see Call.arrival
 	paced       bool          // a rate limit has rejected the latest call in the main lane; see Request.Paced
 	limited     bool          // the concurrency limit has rejected the latest call in the main lane
 	probe       *Call         // the probe in flight, or nil
@@ -106,7 +106,8 @@ func (q *Core) longFrom() (time.Duration, bool) {
 	if q.down {
 		return max(q.downSince+q.outageLimit()-q.carried, q.retestUntil), true
 	}
-	return q.failingSince + q.MaxOutage, q.failingSince != 0 && !q.timedOut // as with nothing but 429
+	// A service that is not down but serves nothing, as when every response is a 429, counts too.
+	return q.failingSince + q.MaxOutage, q.failingSince != 0 && !q.timedOut
 }
 
 // longOutage reports whether nothing has succeeded for so long that calls fail fast.
@@ -176,6 +177,7 @@ func (q *Core) Failed(now time.Duration, c *Call, f Failure) Diagnosis {
 	}
 	responded := !f.TimedOut && !f.Unreached
 	justRecovered := q.streak > 0 && q.streak < partialStreak && now-q.upSince < probeLease
+	// Only some requests fail; see partialStreak.
 	if responded && justRecovered {
 		q.partialUntil = now + partialMemory
 		q.carried = 0
@@ -276,7 +278,8 @@ func (q *Core) unpause(c *Call) {
 	c.pausedIndex = 0
 }
 
-// Expire ends the wait of a call at its Request.Until.
+// Expire ends the wait of a call at its Request.Until. A call with Request.LastChance is released
+// if it was never sent and the server has capacity, or else if it may be an early probe.
 func (q *Core) Expire(now time.Duration, c *Call) {
 	if !c.waiting {
 		return
@@ -333,7 +336,7 @@ func (q *Core) Tick(now time.Duration) (next time.Duration) {
 		q.evict(&q.backoff, true)
 	}
 	for _, l := range []*lane{&q.main, &q.backoff} {
-		if q.down && now-q.downSince >= growthPeriod/2 {
+		if q.down && now-q.downSince >= growthPeriod/2 { // growth during an outage is no overload
 			l.restartGrowth(now)
 		}
 		if q.detectOverload(now, l) {
@@ -348,7 +351,8 @@ func (q *Core) Tick(now time.Duration) (next time.Duration) {
 	return q.sendProbe(now)
 }
 
-// detectOverload advances the measurements of a lane, and reports whether it is in a lasting overload.
+// detectOverload advances the measurements of a lane, and reports whether it is in a lasting
+// overload.
 func (q *Core) detectOverload(now time.Duration, l *lane) bool {
 	limit := max(q.MaxOutage, l.patience)
 	if l.standing(now, 2*limit) {

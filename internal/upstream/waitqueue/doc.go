@@ -14,10 +14,10 @@
 //  3. Order. Higher priority classes go first, and within a class the oldest call, which is the
 //     nearest to its deadline. Calls without any timeout follow, newest first, because their
 //     callers are the most likely to be still there. Last in a class come calls that have failed
-//     while the server served others. A call that cannot get a response before its
-//     deadline expires. If it is unsent and waits for a slot, it is set aside instead, until the
-//     latency has halved. New calls leave free slots to waiting ones, except those that have failed,
-//     and a released call leaves them to released calls that precede it.
+//     while the server served others. A call expires if it cannot get a response before its
+//     deadline. If it is unsent and waits for a slot, it is set aside instead, until the latency
+//     has halved. New calls leave free slots to waiting ones, except those that have failed, and
+//     a released call leaves them to released calls that precede it.
 //  4. Long outages. When nothing has succeeded for Config.MaxOutage, waiting calls are evicted, and
 //     later ones are declined until an attempt succeeds, except while a probe is in flight. Outages
 //     that follow each other closely add up.

@@ -28,14 +28,14 @@ type lane struct {
 
 	standingSince time.Duration // since when the lane has not been found empty
 	lastServed    time.Duration // when a call from it last succeeded
-	lastMissed    time.Duration // when a call last expired in it
+	lastMissed    time.Duration // when it last missed a call; see miss
 
 	// patience is how long the latest call at a busy endpoint was prepared to wait, or 0 if it had no
 	// deadline to show that. An overload that is shorter than this is a brief one to its callers.
 	patience time.Duration
 
 	periodStart           time.Duration
-	served, missed        int // calls in the current period; missed ones have expired
+	served, missed        int // calls in the current period; see miss
 	length                int // of the lane when it began
 	growing               int // periods for which the lane has been growing
 	runArrived, runServed int // calls in those periods
@@ -63,7 +63,7 @@ func (l *lane) remove(c *Call) {
 	}
 }
 
-// restartGrowth forgets how the lane has grown, because an outage explains that.
+// restartGrowth forgets how the lane has grown, and begins a new measurement.
 func (l *lane) restartGrowth(now time.Duration) {
 	l.beginPeriod(now)
 	l.growing = 0
@@ -123,8 +123,8 @@ func (l *lane) miss(now time.Duration, c *Call) {
 	l.lastMissed = now
 }
 
-// standing reports whether calls still expire in a lane that has not been empty for the time limit. That
-// shows an overload in which short stalls keep restarting the measurement of growth.
+// standing reports whether calls still expire in a lane that has not been empty for the time limit.
+// That shows an overload in which short stalls keep restarting the measurement of growth.
 func (l *lane) standing(now, limit time.Duration) bool {
 	if len(l.calls) == 0 {
 		l.standingSince = now

@@ -29,7 +29,7 @@ const (
 	loadedFactor       = 2                // multiple of the baseline latency that shows a queue at the server
 	saturatedFactor    = 1.5              // the same for a server that also rejects requests
 	saturatedSlowShare = 0.7              // share of successes that must be so slow; a few always are
-	latencyNoise       = time.Millisecond // added to both, since very short latencies vary by more
+	latencyNoise       = time.Millisecond // added to both latency thresholds, since very short latencies vary by more
 	maxLatencyFactor   = 8                // multiple of the baseline at which samples are cut off
 	healthyFailureRate = 0.025            // failure rate up to which the baseline follows the median
 	recoveredStreak    = 32               // successes in a row after which a server no longer counts as saturated
@@ -65,9 +65,9 @@ type health struct {
 
 	median    time.Duration // latency while hardly any attempt failed and no backlog drained; 0 if unknown
 	sampled   int           // calls from which sampleBaseline has estimated median
-	tail      time.Duration // Success.Tail at the end of the last outage, or else at the first success
+	tail      time.Duration // Success.Tail at the end of the last outage, or else at the first success; see also sampleBaseline
 	fastest   time.Duration // lowest latency since the last outage
-	baseline  time.Duration // median, or fastest if the server has come back slower
+	baseline  time.Duration // median, or fastest if the server has come back slower; at least tail/2
 	latency   time.Duration // moving average over successes, without outliers
 	slowShare float64       // moving share of the successes that take saturatedFactor times the baseline
 	expected  time.Duration // latency of a request that is sent now; 0 if unknown
@@ -113,6 +113,7 @@ func (h *health) recordFailure(now, median time.Duration, timedOut bool) {
 	h.timedOut = timedOut
 }
 
+// recordSuccess updates the estimates. draining says that the backlog of an outage still waits.
 func (h *health) recordSuccess(now time.Duration, s Success, draining bool) {
 	latency := s.Latency
 	if h.fastest == math.MaxInt64 || h.tail == 0 { // the first success after an outage, or of all
@@ -159,8 +160,9 @@ func (h *health) recordBaseline(median time.Duration, backlog bool) {
 	}
 }
 
-// sampleBaseline estimates the baseline from the first released calls if the outage began before any
-// response. The first response alone may be a cache hit, after which all others would look like a queue.
+// sampleBaseline estimates the baseline from the first released calls if the outage began before
+// any response. The first response alone may be a cache hit, after which all others would look like
+// a queue.
 func (h *health) sampleBaseline(latency time.Duration) {
 	if h.median == 0 || h.sampled > 0 && h.sampled < baselineSamples {
 		h.sampled++

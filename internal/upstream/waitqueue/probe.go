@@ -89,8 +89,8 @@ func (q *Core) probeTime(now time.Duration) time.Duration {
 	return q.nextProbe
 }
 
-// reachable reports whether a probe has been in flight for long, in an outage in which attempts had been
-// failing fast. The server is then probably back, and the call takes long by its nature.
+// reachable reports whether a probe has been in flight for long, in an outage in which attempts had
+// been failing fast. The server is then probably back, and the call takes long by its nature.
 func (q *Core) reachable(now time.Duration) bool {
 	if !q.down || q.pending == nil {
 		return false
@@ -103,7 +103,8 @@ func (q *Core) reachable(now time.Duration) bool {
 	return failedFast && age >= probeLease && age < maxPendingProbe
 }
 
-// mayProbeEarly reports whether a call that is about to expire may be a probe before the next one is due.
+// mayProbeEarly reports whether a call that is about to expire may be a probe before the next one
+// is due.
 func (q *Core) mayProbeEarly(now time.Duration) bool {
 	if q.stalled(now) && q.Len() > fewCalls { // more requests would only lengthen the server's queue
 		return false
@@ -117,8 +118,8 @@ func (q *Core) mayProbeEarly(now time.Duration) bool {
 // chooseProbe returns the call that is best suited as a probe: of those whose backoff has ended,
 // the one that has failed least. If there is none, it returns when there will be one, or 0.
 //
-// stalled says that attempts have just timed out. The server may have them all in its queue, so a call
-// that has been sent is not sent again while new calls test the server anyway.
+// stalled says that attempts have just timed out. The server may have them all in its queue, so a
+// call that has been sent is not sent again while new calls test the server anyway.
 func chooseProbe(now time.Duration, calls []*Call, stalled bool) (best *Call, due time.Duration) {
 	cost := func(c *Call) int {
 		if c.request.Unrepeatable {
@@ -143,10 +144,10 @@ func chooseProbe(now time.Duration, calls []*Call, stalled bool) (best *Call, du
 	return best, due
 }
 
-// yieldToUrgent returns the call that takes the turn of the probe that is due: the oldest call that is
-// short of time, or else due itself. When a server returns, the probes of all replicas reach it at
-// once and occupy it for a while. That capacity should go to the calls that cannot wait any longer.
-// The two calls exchange their backoff, so the number of probes stays the same.
+// yieldToUrgent returns the call that takes the turn of the probe that is due: the oldest call that
+// is short of time, or else due itself. When a server returns, the probes of all replicas reach it
+// at once and occupy it for a while. That capacity should go to the calls that cannot wait any
+// longer. The two calls exchange their backoff, so the number of probes stays the same.
 //
 // While attempts reach no server, no request can be the cause, so the oldest call always takes the
 // turn. Calls then arrive in the order in which they were made.
@@ -212,8 +213,9 @@ func (q *Core) endAttempt(c *Call) {
 	}
 }
 
-// hurried reports whether the call has too little time left to be a probe of a slow server. It would
-// leave work behind, and its early timeout would tell the concurrency limit nothing.
+// hurried reports whether the call has too little time left to be a probe of a slow server. It
+// would leave work behind, and its early timeout would tell the concurrency limit nothing. This is
+// unrelated to Request.MayHurry and Call.hurries, which concern yieldToUrgent.
 func (c *Call) hurried(now time.Duration) bool {
 	r := &c.request
 	return r.Late && r.Deadline != 0 && r.Deadline-now < min(probeLease, (r.Deadline-c.since)*3/4)

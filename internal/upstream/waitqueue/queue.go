@@ -174,9 +174,10 @@ func (q *Queue) Wait(ctx context.Context, end <-chan struct{}, c *Call, r Reques
 	}
 }
 
-// Settle ends the reservation of a call that was released from a wait at the concurrency limit. Until
-// then the call counts as Ahead, or else new calls could take its slot again and again. The call's own
-// goroutine must call Settle once its attempt has begun, or when it ends. Wait also settles.
+// Settle ends the reservation of a call that was released from a wait at the concurrency limit.
+// Until then the call counts as Ahead, or else new calls could take its slot again and again. The
+// call's own goroutine must call Settle once its attempt has begun, or when it ends. Wait also
+// settles.
 func (q *Queue) Settle(c *Call) {
 	if c.reserved {
 		q.mu.Lock()
@@ -197,9 +198,9 @@ func (q *Queue) settle(c *Call) {
 // maxArriving bounds the work of AheadOf when thousands of calls are released at once.
 const maxArriving = 256
 
-// AheadOf returns how many slots a call that has just been released must leave to older ones. A success
-// releases two calls in case the limit has grown, and the scheduler tends to run the younger one first.
-// Without this rule the oldest call could lose that race again and again.
+// AheadOf returns how many slots a call that has just been released must leave to older ones. A
+// success releases two calls in case the limit has grown, and the scheduler tends to run the
+// younger one first. Without this rule the oldest call could lose that race again and again.
 func (q *Queue) AheadOf(c *Call) (ahead int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -24,6 +24,7 @@ const (
 func (q *Core) Succeeded(now time.Duration, c *Call, s Success) (recovered bool) {
 	recovered = q.down && c != nil
 	q.endOutage(now)
+	// A lane has a rate only while the backlog of an outage drains; see window.rate.
 	if q.main.rate > 0 && (c != nil || q.median == 0) {
 		q.sampleBaseline(s.Latency)
 	}
@@ -44,6 +45,7 @@ func (q *Core) Succeeded(now time.Duration, c *Call, s Success) (recovered bool)
 		q.endAttempt(c)
 		c.lane.served++
 		c.lane.lastServed = now
+		// A success releases calls of its own lane, unless only the main lane has any.
 		if len(c.lane.calls) > 0 || len(l.calls) == 0 {
 			l = c.lane
 		}

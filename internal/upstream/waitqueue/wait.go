@@ -74,7 +74,7 @@ const (
 	Released  Outcome = iota + 1 // the call may make an attempt
 	Probe                        // the same, and the attempt tests whether the service has recovered
 	Expired                      // the call has waited as long as it may
-	Cancelled                    // the caller has given up
+	Cancelled                    // the caller has given up, or the queue is closed
 	Evicted                      // the outage has become a long one, or the overload a lasting one
 	Declined                     // the same was true before the call came, so it has not waited
 	Full                         // the queue is full, so the call has not waited
@@ -88,17 +88,17 @@ type Request struct {
 	Reason Reason
 	Class  int // lower classes are released first
 
-	NotBefore time.Duration // the end of a pause that the server has asked for
+	NotBefore time.Duration // the end of a requested pause, or of the backoff after a timeout under load
 	ProbeAt   time.Duration // the end of the call's own backoff; successes may release it earlier
 	Until     time.Duration // when the wait ends at the latest
 	Deadline  time.Duration // of the call; 0 if it has none
 
 	Swap         bool // it is a new call that gives its turn to the next waiting one
-	LastChance   bool // at Until the call may be released once more, if the rules allow it
-	Late         bool // responses are late or missing, so the concurrency limit has rejected the call
+	LastChance   bool // its deadline has set Until, when it may be released once more; see Core.Expire
+	Late         bool // the concurrency limit has rejected it, or it has timed out at a slow server
 	Exempt       bool // it keeps waiting in a long outage and in a lasting overload
 	Unbounded    bool // Config.MaxCalls does not apply to it
-	NewestFirst  bool // The call has no timeout.
+	NewestFirst  bool // it has no timeout; see rule 3 in the package comment
 	Resent       bool // it has been sent before, so a call that has not is preferred as a probe
 	Probing      bool // another call's attempt is in flight, and may be about to end the outage
 	Paced        bool // a rate limit has rejected it: that of the fleet's backlog, or a Capacity

@@ -47,8 +47,8 @@ func (w *window) usual(latency time.Duration) float64 {
 
 // adjust changes the size after a success. load is the current latency as a multiple of baseline.
 //
-// slower says that the server has come back slower. The cause may be the backlog of other replicas, so a
-// steady latency proves little, and the window stays within twice the usual concurrency.
+// slower says that the server has come back slower. The cause may be the backlog of other replicas,
+// so a steady latency proves little, and the window stays within twice the usual concurrency.
 func (w *window) adjust(load float64, baseline time.Duration, slower bool) {
 	switch {
 	case load > loadedFactor:
