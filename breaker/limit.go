@@ -7,6 +7,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/limiter"
 )
 
+// LimitError implements health.Breaker. It returns the error for an attempt that the concurrency
+// limit refuses or, if surge is set, that is throttled as part of a traffic spike.
 func (m *machine) LimitError(now time.Duration, surge, retry bool) error {
 	b, c := (*Breaker)(m), syncutil.LoadOrInit(&m.refusals)
 	cache := &c.limit
@@ -27,7 +29,7 @@ func (m *machine) LimitError(now time.Duration, surge, retry bool) error {
 		}
 		return e
 	})
-	if cache.Load() != was {
+	if cache.Load() != was { // Look for a change to Dimmed once per new error, not per refusal.
 		b.notify()
 	}
 	return err

@@ -50,7 +50,7 @@ func (e *OpenError) mayBeHealthy() bool {
 	if e.Surge {
 		return true
 	}
-	return e.Source != SourceOperator && e.Evidence.State == "closed"
+	return e.Source != SourceOperator && e.Evidence.State == "closed" // the aggregator's state, not this breaker's
 }
 
 func (m *machine) Made(rejection error) bool {
@@ -118,7 +118,7 @@ func (m *machine) Enter(a *model.Advice, t *attempts.Terms, retry bool, now time
 	if p == nil {
 		return nil, false, l.refuse(a, now)
 	}
-	probe = p.closed == nil
+	probe = p.closed == nil // The pass was issued while the breaker was half-open.
 	if probe {
 		p.watchIdle(t)
 	} else {

@@ -9,7 +9,8 @@ import (
 
 // This file keeps the local breaker closed on failures that do not condemn the whole endpoint.
 
-// delegatesOverload is model.BreakerRules.DelegatesOverload, provided that a concurrency limit is enforced.
+// delegatesOverload reports whether the breaker leaves overload to the concurrency limit. That
+// requires a limit that is enforced, and not only watched as in shadow mode.
 func (b *Breaker) delegatesOverload() bool {
 	return b.config.Load().DelegatesOverload(b.shared.Advice()) && !b.shared.WatchOnly()
 }
@@ -66,6 +67,6 @@ func (b *Breaker) bypassedForTimeouts(now time.Duration) bool {
 // also open the breaker if calls go elsewhere, or if only the breaker's state and hooks can report it.
 func (b *Breaker) limitHelps(now time.Duration) bool {
 	w := b.shared.LimiterState(now)
-	sequential := w.InFlight == 0 && w.AdmitRatio == 1
+	sequential := w.InFlight == 0 && w.AdmitRatio == 1 // The attempt that timed out is no longer in flight.
 	return !sequential && !(w.NoRetry && b.record.Standalone && w.Limit > 0) && !b.bypassedForTimeouts(now)
 }

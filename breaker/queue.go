@@ -14,8 +14,9 @@ import (
 var slotSettings = call.Settings{HasQueue: true, MaxWait: call.DefaultMaxWait}
 
 // waitForSlot handles an attempt that was rejected with the given error. If the concurrency limit is
-// the reason and the endpoint is responding, the call waits for a free slot, and at then begins.
-// Rejecting it would shed no load if its caller goes on to the next item at once, as a worker does.
+// the reason and the endpoint is responding, the call waits for a free slot and then begins the
+// attempt. Rejecting it would shed no load if its caller goes on to the next item at once, as a
+// worker does.
 //
 // waitForSlot returns the call's place in the queue, or the rejection with which the call ends.
 func (b *Breaker) waitForSlot(ctx context.Context, t *attempts.Terms, at *health.Attempt, n int, rejection error) (*waitqueue.Call, error) {

@@ -44,6 +44,8 @@ func (b *Breaker) reject(cache *atomic.Pointer[refusal], a *model.Advice, now ti
 	return &r.err
 }
 
+// The methods of machine below implement health.Breaker, which documents them.
+
 func (m *machine) AddLastError(rejection error) {
 	if e, ok := rejection.(*OpenError); ok {
 		e.last = m.record.LastError(clock.Now())
@@ -147,6 +149,7 @@ func (b *Breaker) throttleError(a *model.Advice, c Class, now time.Duration) Ope
 	return e
 }
 
+// Package attempts classifies rejections, but cannot import this package for OpenError.
 func init() { attempts.DescribeRejection = describeRejection }
 
 // describeRejection implements attempts.DescribeRejection.

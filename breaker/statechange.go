@@ -91,7 +91,8 @@ func (b *Breaker) notify() {
 	}
 }
 
-// Observe implements upstream.Observer. The hook runs on a goroutine of its own, since it must not block gossip.
+// Observe implements upstream.Observer. The hook runs on a goroutine of its own, since it must not
+// block gossip.
 func (m *machine) Observe() {
 	if b := (*Breaker)(m); b.observe() {
 		time.AfterFunc(0, b.deliver)
