@@ -23,8 +23,8 @@ import (
 // group neither fences nor promotes a database.
 //
 // New waits for up to a second for the choice of the other replicas, and calls wait until it is
-// known. The group runs a goroutine until Close.
-// Watch, Drain and Explanation.Endpoints cover only the endpoints of the active entry.
+// known. The group runs a goroutine until Close. Watch, Drain and Explanation.Endpoints cover only
+// the endpoints of the active entry.
 type ActivePassive struct {
 	// Grace is how long all replicas must go without a success, counted from the first failure,
 	// before the fleet fails over. The default is 1 s. If you set more than 8 s, raise
@@ -137,7 +137,7 @@ const (
 func (p ActivePassive) withDefaults() ActivePassive {
 	p.Grace = min(cmp.Or(p.Grace, defaultGrace), maxDuration)
 	p.CheckInterval = min(cmp.Or(p.CheckInterval, defaultCheckInterval), maxDuration)
-	p.CheckTimeout = min(cmp.Or(p.CheckTimeout, defaultCheckTimeout), maxDuration/checkedServers)
+	p.CheckTimeout = min(cmp.Or(p.CheckTimeout, defaultCheckTimeout), maxDuration/checkedServers) // checkPlan multiplies it
 	return p
 }
 

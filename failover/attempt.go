@@ -73,7 +73,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	}
 	if err != nil {
 		r.SetRejection(terms, err)
-		if !t.Hooked {
+		if !t.Hooked { // The breaker's Refused hook may have taken time.
 			r.refusedAt = at.Start
 		}
 		return v
@@ -111,7 +111,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	if !terms.MayRepeat() && showsStall(terms, timeout) {
 		g.stall.sent(at.Start)
 	}
-	if g.hasAttemptHooks || t.placeholder {
+	if g.hasAttemptHooks || t.placeholder { // runWithHooks also rejects an unresolved DNS name.
 		v, err = runWithHooks(attemptCtx, t, c, opts.diversion, fn)
 	} else {
 		v, err = fn(attemptCtx, &t.Endpoint)
@@ -120,7 +120,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	// Record the outcome.
 	if err != nil {
 		r.Result = g.current().calls.Classify(ctx, at.Own, err)
-		r.Late = at.Own.EndsWithin(timeout / 4)
+		r.Late = at.Own.EndsWithin(timeout / 4) // A server that knows the timeout gives up just before it.
 	}
 	at.End(ctx, &r.Result)
 	r.admitted = true

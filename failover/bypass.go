@@ -23,7 +23,7 @@ const untimedProbeTimeout = 10 * time.Second
 // may probe it, but only that call's success closes the breaker.
 func (s *endpointStats) setCheckFailing(failing bool) {
 	failed := s.Evidence.SetFailsCheck(failing)
-	if failed && !failing && s.MinOpen() == 0 {
+	if failed && !failing && s.MinOpen() == 0 { // An OpenTimeout that the program has set still holds.
 		s.Evidence.ExpediteProbe(clock.Now())
 		s.Hasten(true)
 	}
@@ -130,6 +130,7 @@ func (t *target) probeTimeout(ctx context.Context, timeout time.Duration) time.D
 	return timeout
 }
 
+// kindOf returns whether a call could be repeated elsewhere if it failed as a probe of t.
 func (t *target) kindOf(terms *attempts.Terms) probing.Kind {
 	if !terms.MayRepeat() || t.group.singleAttempt(terms) {
 		return probing.Unrepeatable

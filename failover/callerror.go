@@ -23,7 +23,7 @@ func (l *retryLoop) fail(ctx context.Context) error {
 	}
 	if l.Sent == 0 {
 		err := l.Rejection.Err
-		if e, ok := err.(*breaker.OpenError); ok && (l.Since != 0 || full) {
+		if e, ok := err.(*breaker.OpenError); ok && (l.Since != 0 || full) { // The call has waited, or tried to.
 			own := *e // many calls share the original
 			own.Waited = l.Waited
 			own.QueueFull = full

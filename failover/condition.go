@@ -48,7 +48,7 @@ func (l *retryLoop) readView(ctx context.Context) {
 		next := l.course.Next(&l.Table, l.endpointTable)
 		v.Next, v.Route = call.Again, l.retryRoute(next.At)
 		v.Moves, v.Failover = next.Moves, next.Failover
-		if next.At >= 0 {
+		if next.At >= 0 { // Otherwise no endpoint can take the retry.
 			v.Moves = v.Moves && !l.pauses.holds(l.targets[next.At])
 			v.Pause = l.pauseBeforeRetry(ctx, l.targets[next.At])
 			l.checkRetryAt(ctx, l.targets[next.At], &v.Route)

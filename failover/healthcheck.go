@@ -77,7 +77,7 @@ func (c *Config) healthCheck() HealthCheck {
 		h.Check = defaults.Check
 	}
 	h.Interval = min(cmp.Or(h.Interval, defaults.Interval), maxDuration)
-	h.Timeout = min(cmp.Or(h.Timeout, defaults.Timeout), maxDuration/checkedServers)
+	h.Timeout = min(cmp.Or(h.Timeout, defaults.Timeout), maxDuration/checkedServers) // switcher.checkPlan multiplies it
 	return h
 }
 
@@ -191,7 +191,7 @@ func (g *Group) applyChecks() {
 
 func (g *Group) applyChecksTo(route *Group) {
 	if g.switcher != nil || g.current().watchOnly() {
-		return
+		return // The switcher acts on the results itself, and shadow mode must not act on them.
 	}
 	failing := g.checker.Load().Failing()
 	targets := route.table.Load().targets

@@ -32,7 +32,8 @@ func (s *source) shouldStopWaiting(now time.Duration, err error) bool {
 	return now-s.began >= maxFirstLookupWait
 }
 
-// runLookups looks up a source until ctx ends.
+// runLookups looks up a source until ctx ends. again means that a call has requested the lookup,
+// because it could not reach a pod or needs a fresh result.
 func (g *Group) runLookups(ctx context.Context, s *source) {
 	for again := false; ; {
 		began := clock.Now()
@@ -92,7 +93,7 @@ func (g *Group) handleLookup(s *source, began time.Duration, list []Endpoint, er
 	st := s.loadState()
 	var waiting chan struct{}
 	g.mu.Lock()
-	defer closeIfSet(s.nextLookup)
+	defer closeIfSet(s.nextLookup) // Waiting calls wake up after advance has replaced the table.
 	s.nextLookup, s.lastLookup = nil, now
 	var unusable error
 	if err == nil {
@@ -200,6 +201,7 @@ func (g *Group) advance(s *source, unreachable string) time.Duration {
 	if unreachable != "" {
 		s.pods.Unreached(unreachable)
 	}
+	// If no server of this IP family has been reached, calls wait for a lookup of the other one.
 	otherFamily := s.firstLookup != nil && s.known[unreachable] != nil && !s.reached.Load()
 	changed := g.refresh(now)
 	due := s.pods.NextLookup()

@@ -16,7 +16,7 @@ type entry struct {
 	source  *source // nil for a static endpoint
 }
 
-// member is an endpoint in use. It is immutable.
+// member is an endpoint in use, not a member of the cluster. It is immutable.
 type member struct {
 	Endpoint
 	warmup float64 // slow-start factor for its weight; less than 1 while it is new

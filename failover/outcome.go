@@ -62,7 +62,7 @@ func (t *target) publish(o *outcome, r *attempts.Result, released *waitqueue.Cal
 		g.reportSuccess(t, o.took, released)
 	}
 	if o.Outcome == model.Unproven {
-		g.shared.CallSucceeded()
+		g.shared.CallSucceeded() // It offsets a broken response at the endpoint, but its caller is served.
 	}
 	if o.Outcome == model.Slow {
 		g.table.Load().find(t.Name).noteTimeout()

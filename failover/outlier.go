@@ -19,7 +19,7 @@ func (g *Group) newEndpointStats(name string) *endpointStats {
 	k := &endpointStats{Record: health.Record{Service: g.shared}, group: g}
 	k.Group = k
 	c := g.current().breaker(g.service)
-	c.Cluster = &k.Record
+	c.Cluster = &k.Record // The breaker uses this record, and the group's reference to the service.
 	k.breaker = breaker.New(name, c)
 	return k
 }

@@ -22,15 +22,15 @@ func (p requestedPauses) forbids(t *target) bool {
 }
 
 func (p requestedPauses) firstEnd() time.Duration {
-	first := 2 * call.Forever
+	first := 2 * call.Forever // later than any end, which is at most now + Forever
 	for _, end := range p {
 		first = min(first, end)
 	}
 	return first
 }
 
-// notePause records the pause that the current endpoint has asked for, which may be 0, and returns how long the call
-// must wait for the endpoint that is free first.
+// notePause records the pause that the current endpoint has asked for, which may be 0, and returns
+// how long the call must wait for the endpoint that is free first.
 func (l *retryLoop) notePause(ctx context.Context, pause time.Duration) time.Duration {
 	if obeyed, ok := l.Limits.Backoff.MinDelay(pause); ok && obeyed == 0 {
 		if l.pauses != nil {

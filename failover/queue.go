@@ -57,7 +57,7 @@ func (l *retryLoop) holdNewCall(ctx context.Context) bool {
 	}
 	failed, age, holds := g.queue.Load().Holds()
 	stalledUntil := t.stalledUntil(ctx, l.Terms)
-	swap := !holds && stalledUntil == 0
+	swap := !holds && stalledUntil == 0 // The call only gives its turn to the next waiting one.
 	var rejection error
 	switch {
 	case holds:

@@ -83,7 +83,8 @@ func (g *Group) callPolicy(c *Config) call.Policy {
 	return p
 }
 
-// mayWait reports whether calls with the given terms have the full wait.
+// mayWait reports whether calls with the given terms have the full wait of
+// QueueConfig.MaxWait, as opposed to none or one that follows from their retry schedule.
 func (g *Group) mayWait(terms *attempts.Terms) bool { return g.current().calls.FullWait(terms) }
 
 // maxWait returns how long a call may wait, unless it waits by Config.Await.

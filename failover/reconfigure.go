@@ -34,6 +34,7 @@ func (g *Group) current() *snapshot { return g.live.Load() }
 // limits, the tokens of its retry budget as far as they fit, and its waiting calls. Calls that have
 // begun keep their retry policy and their maximum wait, but a shorter Queue.MaxWait also applies to
 // an outage that has begun. A longer AttemptTimeout lifts the concurrency limits.
+//
 // New thresholds apply from a breaker's next failure, and a new OpenTimeout also while it is open.
 // A lower Queue.MaxCalls evicts no call. A route that is no longer listed gets the group's settings.
 //
@@ -249,6 +250,7 @@ func (g *Group) install(c *snapshot) {
 		g.queue.Load().Recovered()
 	}
 	for _, t := range g.table.Load().targets {
+		// health.Breaker lacks this method, because its package cannot import breaker.Config.
 		t.Record.Breaker.(interface{ Reconfigure(breaker.Config) }).Reconfigure(c.breaker(g.service))
 	}
 	g.updateQueue()

@@ -188,7 +188,7 @@ func (l *retryLoop) record(ctx context.Context, now time.Duration, r *attemptRes
 	var c call.Condition
 	l.readCondition(now, l.at, &c)
 	l.at.readExpectedHang(now, &r.Result, &c)
-	c.Settled = c.Settled || r.Err == errUnresolved
+	c.Settled = c.Settled || r.Err == errUnresolved // The call has waited for a lookup, so the queue would not help.
 	if r.Kind == attempts.Hopeless && r.Mark.Hopeless {
 		switch {
 		case l.anyMayRecover():
@@ -243,7 +243,7 @@ func (l *retryLoop) next(ctx context.Context, now time.Duration, onJoin func()) 
 			l.group.queue.Load().Flush()
 		}
 		return false
-	case call.Move:
+	case call.Move: // l.step already has the other endpoint
 	case call.Retry:
 		l.step, l.diversion = l.course.BeginRetry(&l.Table, l.endpointTable), diversion{}
 	default: // the endpoints may have changed during the wait

@@ -16,11 +16,11 @@ import (
 // goroutine runs Group.runLookups. Package discovery decides which endpoints of the results are
 // used.
 type source struct {
-	entry       Endpoint // the configured entry; empty for Config.Discover
-	displayName string   // what is looked up, for logs and errors
-	name        string   // the name of the entry, for metrics
-	resolve     func(ctx context.Context, again bool) ([]Endpoint, error)
-	timeout     time.Duration // for one call of resolve
+	entry       Endpoint                                                  // the configured entry; empty for Config.Discover
+	displayName string                                                    // what is looked up, for logs and errors
+	name        string                                                    // the name of the entry, for metrics
+	resolve     func(ctx context.Context, again bool) ([]Endpoint, error) // see runLookups for again
+	timeout     time.Duration                                             // for one call of resolve
 	stop        context.CancelFunc
 	unreachable chan string // receives the names of pods that calls could not reach
 	began       time.Duration
@@ -31,8 +31,8 @@ type source struct {
 	// ports of its servers.
 	needsSRV    bool
 	reached     atomic.Bool // a call has reached a discovered server
-	otherFamily bool        // the last result also has the other IP family; used by runLookups
-	discardOld  bool        // the last result invalidates all earlier ones; used by runLookups
+	otherFamily bool        // the last result also has the other IP family; only for the lookup goroutine
+	discardOld  bool        // the last result invalidates all earlier ones; likewise
 
 	state atomic.Pointer[lookupState] // nil before the first lookup
 
@@ -141,7 +141,7 @@ func newDNSSource(e Endpoint, n *dnslookup.Name, dns *net.Resolver) *source {
 	s := &source{entry: e, displayName: redact(e.URL), name: e.unresolvedEndpoint(n).Name, timeout: dnsTimeout, needsSRV: n.NeedsSRV, firstLookup: make(chan struct{})}
 	s.resolve = func(ctx context.Context, again bool) ([]Endpoint, error) {
 		if again && !s.reached.Load() {
-			n.Unreached()
+			n.Unreached() // The lookup then prefers the other IP family.
 		}
 		servers, err := n.Find(ctx, dns, again)
 		s.otherFamily, s.discardOld = n.OtherFamily, n.DiscardOld

@@ -81,7 +81,7 @@ func (t *target) stalledUntil(ctx context.Context, terms *attempts.Terms) time.D
 		return 0
 	}
 	age, tail := clock.Now()-since, t.Evidence.Tail()
-	if age/2 > timeout {
+	if age/2 > timeout { // The overdue attempts timed out long ago.
 		g.stall.reset()
 		return 0
 	}

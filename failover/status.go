@@ -108,7 +108,7 @@ func (l *retryLoop) countFailure(ctx context.Context, err error) {
 		return // The error is a valid response, such as "not found".
 	}
 	if l.lastVerdict.Expected && ended == nil {
-		return
+		return // The program has marked the error as neutral.
 	}
 	l.group.shared.CallFailed(l.Sent > 0)
 	l.group.notifyFailed(ctx, err)

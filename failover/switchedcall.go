@@ -22,7 +22,7 @@ func (s *switcher) observe(t *target, o *outcome) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.inUse != s.machine.Active():
+	case s.inUse != s.machine.Active(): // The machine has switched, and the group has yet to follow.
 	case o.Proper():
 		s.machine.Succeeded(o.ended)
 	case o.Failed():

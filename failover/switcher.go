@@ -34,18 +34,18 @@ type switcher struct {
 	log     Logger          // may be nil
 	life    context.Context //nolint:containedctx // it ends the goroutines of the switcher
 	stop    context.CancelFunc
-	pending chan Active
+	pending chan Active     // switches that Hooks.Switched has yet to receive
 	changed syncutil.Signal // the machine may have output
 	epoch   time.Time       // the wall time at which clock.Now was 0
 
 	// Only the goroutine of run uses these.
 	peers    *switchover.Peers
-	siblings bool
+	siblings bool // this process has another group for the service
 
 	mu      sync.Mutex // if both are held, Group.mu is locked first
 	machine *switchover.Machine
 	inUse   string // the entry whose endpoints the group has; written with Group.mu held too
-	current Active
+	current Active // the state that was last published
 
 	tenure atomic.Pointer[tenure] // of the entry in use
 	hold   atomic.Pointer[hold]   // nil while calls may be sent; written with Group.mu held
@@ -233,7 +233,7 @@ func (s *switcher) view() switchover.View {
 		case o == nil:
 		case o.Kind == model.Drain:
 			v.Drained = append(v.Drained, name)
-		case prefer == nil || cmp.Or(o.Issued.Compare(prefer.Issued), cmp.Compare(o.ID, prefer.ID)) > 0:
+		case prefer == nil || cmp.Or(o.Issued.Compare(prefer.Issued), cmp.Compare(o.ID, prefer.ID)) > 0: // the newest wins
 			prefer, v.Prefer = o, name
 		}
 		if name == is.Endpoint && orders.Admission != nil && orders.Admission.Kind == model.Freeze {
@@ -250,7 +250,7 @@ func (s *switcher) applyOutput() bool {
 	out, was := s.machine.TakeOutbox(), s.current
 	is, since := s.machine.Status(clock.Now())
 	joined := s.machine.Consulted() || is.Blocked == BlockedNoChoice
-	moves := is.Endpoint != s.inUse || s.machine.Ready() == s.holds()
+	moves := is.Endpoint != s.inUse || s.machine.Ready() == s.holds() // or a hold must begin or end
 	warnings := s.machine.TakeWarnings()
 	s.mu.Unlock()
 	for _, m := range out {
@@ -262,7 +262,7 @@ func (s *switcher) applyOutput() bool {
 	if is.Endpoint != cmp.Or(was.Endpoint, is.Endpoint) {
 		old := s.tenure.Swap(newTenure())
 		if is.Reason == SwitchFailure {
-			old.end()
+			old.end() // This cancels the attempts that hang at the old entry; see untilFailover.
 		}
 	}
 	is.Service = s.group.service

@@ -99,7 +99,7 @@ func (r *endpointTable) freezeEjections() *endpointTable {
 
 // forcedClosed reports whether an operator has forced the endpoint's breaker closed.
 func (t *target) forcedClosed() bool {
-	if !t.Advice().InForce() { // there is no override, and Status might change the breaker's state
+	if !t.Advice().InForce() { // there is no override
 		return false
 	}
 	order := t.breaker.Status().Override

@@ -86,6 +86,8 @@ func (a transportAccess) LogWarning(msg string, err error) {
 	a.group.logForTransport(slog.LevelWarn, msg, err)
 }
 
+// logForTransport logs a problem of a transport or a health check, to the standard logger if the
+// group has no Logger.
 func (g *Group) logForTransport(level slog.Level, msg string, err error) {
 	logger := g.current().listeners().Log
 	if logger == nil {

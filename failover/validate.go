@@ -40,7 +40,7 @@ func (c Config) Validate() error {
 		zone,
 		subset,
 		quotas,
-		c.checkRoutes(""),
+		c.checkRoutes(""), // The service's name is unknown here; validateFor checks with the real one.
 		c.checkQueue(),
 		c.checkActivePassive(),
 		c.HealthCheck.validate(),
