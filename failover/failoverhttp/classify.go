@@ -105,7 +105,7 @@ func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, intern
 	err = m.On(err)
 	forbidsRetry := mayHaveCause(code) && httpheader.Refused(resp.Header) && !m.Postponed
 	if forbidsRetry && !a.callerGone() {
-		return retry.After(err, -1)
+		return retry.After(err, -1) // A negative delay means that the server wants no retry.
 	}
 	retryable := a.isRetryable(code, wanted, sent)
 	if retryable || isTransient(code) {

@@ -69,7 +69,8 @@ func (t *connHealth) reset(now time.Duration) {
 func (t *connHealth) isSuspect() bool { return t.lastTimeout.Load() > t.lastResponse.Load() }
 
 // recordTimeout records the timeout of a request that got its connection at the time since. It
-// reports whether all connections to the endpoint should be replaced.
+// reports whether all connections to the endpoint should be replaced. shared means that the
+// connection may carry other requests, as with HTTP/2.
 func (t *connHealth) recordTimeout(since time.Duration, shared bool) bool {
 	if t.lastResponse.Load() >= int64(since) {
 		return false

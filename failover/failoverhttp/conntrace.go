@@ -86,7 +86,7 @@ func (s *connTrace) Value(key any) any {
 	switch {
 	case key == traceKey:
 		return s.clientTrace()
-	case attempts.IsKey(key):
+	case attempts.IsKey(key): // The upload's stopwatch must not time the base's own calls.
 		return attempts.Of(s.Context).Untimed()
 	case dialtimeout.IsTimeoutKey(key):
 		return s.dialTimeout()

@@ -51,7 +51,7 @@ type exchange struct {
 	responses [2]heldResponse
 
 	// The flags are grouped to avoid padding.
-	idempotent     bool
+	idempotent     bool         // the request may be sent more than once; see Transport.mayRepeat
 	noHeaders      bool         // the request had no headers
 	watched        bool         // Request.Cancel is being watched
 	sent           bool         // an attempt was sent, so further ones are retries or hedges
@@ -61,7 +61,7 @@ type exchange struct {
 	errorKind      atomic.Int32 // errorFromBase, errorFromCaller or errorRewritten
 	attempts       int32
 
-	first request
+	first request // storage for the first attempt, which saves an allocation
 }
 
 // heldResponse is the response of an attempt, kept in case the call ends with it.
@@ -164,6 +164,7 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 		n = x.beginSend(attempts.IsHedge(loop, x.ctx), e.Name)
 	}
 
+	// A stallGuard cancels the attempt to end a Read, and a connTrace to stop an HTTP/2 resend.
 	begin := lifetime.Begin
 	if x.t.StallTimeout > 0 || !a.pools.untraced() && a.pools.mayMultiplex(to) {
 		begin = lifetime.BeginCancellable

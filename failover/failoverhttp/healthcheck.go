@@ -92,6 +92,7 @@ func (t *Transport) sendCheck(ctx context.Context, r checker.Request) error {
 	req.URL.Host = r.Address(req.URL.Host)
 	httpstack.Tag(req, httpstack.HealthCheckTag)
 	err = t.newAddressCheck(e, req).run(ctx)
+	// After this error, a nameFallback sends with the transport that can name the server.
 	if errors.Is(err, errNoServerName) {
 		return t.newAddressCheck(e, req).run(ctx)
 	}
@@ -214,7 +215,8 @@ func (c *addressCheck) get(ctx context.Context, pool http.RoundTripper, closeCon
 	return reused.Load(), checkResult(c.req.URL, resp.StatusCode)
 }
 
-// checkResult interprets the status of the response to a check.
+// checkResult interprets the status of the response to a check. A status that objects to the check
+// itself, such as to its path or credentials, is marked as rejected.
 func checkResult(u *url.URL, status int) error {
 	if status/100 == 2 {
 		return nil

@@ -262,8 +262,8 @@ func (p *PerHost) CloseIdleConnections() {
 }
 
 // Close closes the groups that the PerHost has made. Requests for their hosts stop waiting, and
-// later ones fail with failover.ErrClosed; attempts in flight finish. Only a PerHost with a Cluster or
-// with Hosts has to be closed. Close always returns nil.
+// later ones fail with failover.ErrClosed; attempts in flight finish. Only a PerHost with a Cluster
+// or with Hosts has to be closed. Close always returns nil.
 func (p *PerHost) Close() error {
 	for _, g := range p.owned {
 		_ = g.Close()

@@ -115,8 +115,8 @@ func (b *prefetchedBody) readBuffered(p []byte) (n int, buffered bool, err error
 	return 0, b.err != nil, b.err
 }
 
-// Close closes the source. A base's body need not allow Close during a Read, so a read by fill may finish
-// in the background until closeBy. After that, closing the source interrupts it.
+// Close closes the source. A base's body need not allow Close during a Read, so a read by fill may
+// finish in the background until closeBy. After that, closing the source interrupts it.
 func (b *prefetchedBody) Close() error {
 	b.mu.Lock()
 	reading, again := b.filling, b.closed

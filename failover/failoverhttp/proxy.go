@@ -54,7 +54,7 @@ func (s *secureProxies) wrapDial(dial dialtimeout.Dial) dialtimeout.Dial {
 		if config.ServerName == "" {
 			config.ServerName, _, _ = net.SplitHostPort(addr)
 		}
-		config.NextProtos = nil
+		config.NextProtos = nil // net/http speaks HTTP/1 to the proxy, so HTTP/2 must not be offered.
 		secure := tls.Client(c, config)
 		if err := secure.HandshakeContext(ctx); err != nil {
 			_ = c.Close()

@@ -15,6 +15,9 @@ import (
 
 // This file decides which of several stacked transports guards a request. They communicate through
 // the request's context, because the wrappers between them may be opaque.
+//
+// To guard a request is to send it through one's group, with its retries and breakers. An inner
+// transport claims a request if it guards it in place of the outer one.
 
 // handoff is the context of a request that a Transport gives to its base. It describes the attempt or
 // health check to the transports and the poolSelector below.
@@ -128,7 +131,7 @@ const (
 )
 
 // delegate sends a request unguarded, because a transport below has claimed all earlier ones. Until
-// it has learned that, t's own timeout, hedging and metrics apply as well.
+// t has learned that, its own timeout, hedging and metrics apply as well.
 func (t *Transport) delegate(r *http.Request) (*http.Response, error) {
 	return httpquota.Send((*delegator)(t), r, t.quotasBeyond(t.claimant.Load(), r))
 }

@@ -76,6 +76,7 @@ func (t *Transport) parsed(e *failover.Endpoint) *baseURL {
 	return b
 }
 
+// parseBase parses an endpoint's URL. If that is unusable, the result has only problem and shown.
 func parseBase(raw string) *baseURL {
 	if isHost(raw) {
 		secure := parseBase("https://" + raw)

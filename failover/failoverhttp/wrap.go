@@ -21,7 +21,8 @@ import (
 // once.
 //
 // If an attempt times out before the wrapper has called next, for example while it waits for an
-// access token, next rejects the request, and even a POST may be retried; see "Timeouts" at Transport.
+// access token, next rejects the request, and even a POST may be retried; see "Timeouts" at
+// Transport.
 func Wrap(base http.RoundTripper, around func(next http.RoundTripper) http.RoundTripper) http.RoundTripper {
 	base = httpstack.OrDefault(base)
 	return &wrapped{around(base), base, around}
@@ -73,7 +74,8 @@ func (w *rewrapped) CloseIdleConnections()     { httpstack.CloseIdle(w.next) }
 // link is embedded under this name, so that the field is not exported.
 type link = httpstack.Link
 
-// layers returns the RoundTrippers in a result of withSelector, down to the first opaque one.
+// layers returns the RoundTrippers in a result of withSelector, down to the first opaque one,
+// which is one that does not reveal what it wraps.
 func layers(rt http.RoundTripper) iter.Seq[http.RoundTripper] {
 	return func(yield func(http.RoundTripper) bool) {
 		for n := 0; rt != nil && n < httpstack.MaxLayers; n++ {

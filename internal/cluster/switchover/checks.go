@@ -33,14 +33,14 @@ const (
 // checkState is the result of the health checks of one endpoint.
 type checkState struct {
 	passing     bool
-	standby     bool   // the last result was Standby
-	rejected    bool   // the last result was Rejected
-	conclusive  bool   // since it last passed, it has been Standby, or has kept failing while another entry passed
-	failures    uint64 // in a row
-	served      bool   // a call has succeeded between two of them
-	since, last time.Duration
-	flakyUntil  time.Duration
-	untested    int // checks in a row that could not run
+	standby     bool          // the last result was Standby
+	rejected    bool          // the last result was Rejected
+	conclusive  bool          // since it last passed, it has been Standby, or has kept failing while another entry passed
+	failures    uint64        // in a row
+	served      bool          // a call has succeeded between two of them
+	since, last time.Duration // the first and the latest result of this run of passes or failures
+	flakyUntil  time.Duration // see persistentChecks
+	untested    int           // checks in a row that could not run
 }
 
 func (c checkState) known() bool { return c.passing || c.failures > 0 }
@@ -162,7 +162,8 @@ func (m *Machine) dropStaleChecks(now time.Duration) {
 	}
 }
 
-// keepsFailingCheck reports whether the active endpoint does so at this member.
+// keepsFailingCheck reports whether this member's check of the active endpoint keeps failing, and
+// is not disregarded as broken.
 func (m *Machine) keepsFailingCheck() bool {
 	return m.checks[m.ids[m.active]].persistent(m.config.Grace) && !m.checkIsBroken()
 }

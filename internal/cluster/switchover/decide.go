@@ -73,7 +73,7 @@ func (m *Machine) conclude(now time.Duration, p *poll) {
 	case pinned:
 	case m.unlisted(now) && len(p.awaited) == 0 && m.hasMajority(p):
 		m.replaceUnlisted(now, p)
-	case m.choiceUnknown():
+	case m.choiceUnknown(): // This member's evidence is about another endpoint than the Choice.
 	case m.mayUndo(now) && m.confirmsUndo(now, p):
 		c := decision(p, model.SwitchUndone)
 		c.Relapses = m.choice.Relapses
@@ -194,6 +194,7 @@ func (m *Machine) failOver(now time.Duration, p *poll) {
 func (m *Machine) down(now time.Duration, f *findings) bool {
 	own, alone := &m.evidence.streak, f.witnesses < 2
 	awaitsWitness := len(m.peers) > 0 && (f.worked || now-own.first < longGrace)
+	// Only this member fails while another passes the check, so its network path may be at fault.
 	ownPath := alone && f.reachable && !m.pathWorks()
 	switch {
 	case !own.current(now) || now-own.first < m.config.Grace:
@@ -261,7 +262,7 @@ func (m *Machine) inHoldDown(now time.Duration) bool {
 }
 
 // standby returns the entry to fail over to, or -1: the first eligible one, or else the next one
-// that cannot be checked.
+// that cannot be checked or whose check is broken (rule 7).
 func (m *Machine) standby(now time.Duration, p *poll, f *findings) int {
 	held := func(i int) bool {
 		return m.inHoldDown(now) && (i < m.active || i == m.previous())

@@ -2,6 +2,10 @@
 // deterministic state machine: outcomes, messages and the time go in, and messages and a Choice
 // come out.
 //
+// An entry is an endpoint in one member's list; the lists of members may differ. The checkers are
+// the three members that run the health checks. A witness is a member that has only failures at the
+// active endpoint. Releases are named by their commits, as in docs/releases.md.
+//
 // # Agreement
 //
 // The Choice is a last-writer-wins register that is ordered by its epoch. Any member may raise the
@@ -32,7 +36,7 @@
 //     meanwhile. That does not apply with Config.OneWay, or to an endpoint that the check has told
 //     apart from the others.
 //
-// A failback needs two of the three members that run the health checks to agree.
+// A failback needs two of the three checkers to agree.
 //
 // # Invariants
 //

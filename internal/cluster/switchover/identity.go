@@ -151,7 +151,7 @@ func (m *Machine) identify(now time.Duration, in *Message) (related bool) {
 	}
 	was := m.heard[in.From]
 	m.heard[in.From] = member{unrelated: !related, starting: in.starting(), at: now}
-	if was.unrelated == related {
+	if was.unrelated == related { // The relation has changed.
 		m.selectPeers()
 	}
 	return related

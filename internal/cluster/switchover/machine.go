@@ -19,8 +19,8 @@ const (
 
 // Config is the configuration of a Machine.
 type Config struct {
-	Self, Service string // Self is empty without a cluster
-	Program       string
+	Self, Service string        // Self is empty without a cluster
+	Program       string        // members of the same program always share a Choice (rule 4)
 	OneWay        bool          // the fleet does not return to a deposed entry
 	Grace         time.Duration // time without a success after which the active endpoint is down
 	FailbackAfter time.Duration // how long health checks must pass; 0 means no automatic failback
@@ -35,7 +35,7 @@ type View struct {
 	Prefer  string   // the endpoint that an operator has pinned, if any
 	Drained []string // the endpoints that an operator has taken out of use
 	Frozen  bool     // an operator has pinned whichever endpoint is active
-	Random  uint64
+	Random  uint64   // selects the peers that get this tick's messages
 
 	Checks    bool // the group has a health check
 	Called    bool // a call has had to wait until the Machine is Ready
@@ -66,7 +66,7 @@ type Machine struct {
 	peers    []string // the other live members that share the Choice
 	lost     []string // former peers that may be on the other side of a partition
 	checkers []string // the members that run the health checks
-	siblings bool
+	siblings bool     // this process has another Machine for the service; see SetPeers
 
 	started time.Duration
 	joined  bool          // it has a Choice
@@ -86,7 +86,7 @@ type Machine struct {
 	comeback     comeback
 	checkRefuted bool          // calls have succeeded while the check failed at all entries, as it still does
 	doubted      time.Duration // when a poll last needed a check of the active endpoint
-	recheckUntil time.Duration
+	recheckUntil time.Duration // until when it runs the checks even if it is no checker
 	poll         *poll
 	nextPoll     time.Duration
 	blocked      model.SwitchBlock
@@ -226,7 +226,7 @@ func (m *Machine) Deliver(now time.Duration, in *Message) {
 		return
 	}
 	if !m.joined && (in.Kind == Forward || in.Kind == Reply) {
-		return // The Choice of the first is unconfirmed, and that of the second may be incomplete.
+		return // The Choice in a Forward is unconfirmed, and that in a Reply may be incomplete.
 	}
 	m.learnAliases(in.Aliases)
 	m.merge(now, in)

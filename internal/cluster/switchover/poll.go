@@ -12,6 +12,7 @@ const (
 	vetoTimeout  = 600 * time.Millisecond // the same, for a poll about a minority's Choice
 	pollInterval = 500 * time.Millisecond // between two polls of a member
 	// refutedInterval replaces pollInterval after a poll has found that a switch is unwarranted.
+	// It is also how long a message shows that its sender lists the chosen server.
 	refutedInterval = 2 * time.Second
 	// lateSuccess is the time after the first failure within which a success may have been in
 	// flight already, and so proves nothing.
@@ -66,7 +67,7 @@ func (p *poll) succeededAfter(t time.Duration) bool {
 	return slices.ContainsFunc(p.replies, func(r reply) bool { return r.Succeeded && r.at-r.SuccessAge > t })
 }
 
-// checkOf returns a member's check of an entry, or nil.
+// checkOf returns a member's check of an entry, or nil. A match by server wins over one by name.
 func (m *Machine) checkOf(r *Report, entry int) (found *Check) {
 	for i, c := range r.Checks {
 		if id := (ID{c.Endpoint, c.Server}); m.find(id) == entry && (found == nil || m.local(id).sameServer(m.ids[entry])) {
