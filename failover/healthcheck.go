@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"net"
 	"slices"
 	"time"
 
@@ -159,10 +160,21 @@ func (g *Group) checkPlan() checker.Plan {
 	for _, t := range g.table.Load().targets {
 		if !t.unresolved() {
 			check := func(ctx context.Context) error { return g.runCheck(ctx, h, t.Endpoint) }
-			p.Targets = append(p.Targets, checker.Target{Name: t.Name, Address: t.checkAddress(namespace()), Local: t.isLocal(), Check: check})
+			p.Targets = append(p.Targets, checker.Target{Name: t.Name, Address: t.checkAddress(namespace()), Local: t.isLocal() && !g.gossipsAt(t.Endpoint), Check: check})
 		}
 	}
 	return p
+}
+
+// gossipsAt reports whether the other members reach this one at the endpoint's IP address. Even a
+// loopback address then means the same machine to all of them.
+func (g *Group) gossipsAt(e Endpoint) bool {
+	cluster, ok := coord.As[checklink.Cluster](g.current().Cluster)
+	if !ok {
+		return false
+	}
+	host, _, err := net.SplitHostPort(cluster.Addr())
+	return err == nil && host == dialedHost(e.URL)
 }
 
 // runCheck checks one server.

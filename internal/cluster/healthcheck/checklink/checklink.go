@@ -10,6 +10,8 @@ import (
 // Cluster is a cluster whose members can share health checks.
 type Cluster interface {
 	coord.Member
+	// Addr returns the address at which the other members reach this one.
+	Addr() string
 	// CoordHealthChecks makes this member take part in the health checks of a service. The Link is
 	// nil if the cluster is closed.
 	CoordHealthChecks(service string) Link
