@@ -323,3 +323,20 @@ func TestMixedHangingProbeMakesRoom(t *testing.T) {
 		}
 	})
 }
+
+func TestMixedHungRouteSparesTheHealthyOne(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		g := group(t, failover.Config{})
+		// The share of the hanging calls grows, until only one call in three seconds is healthy.
+		failed := countFailures(1200, 20, func(i int) error {
+			if i < 40 || i < 200 && i%5 == 0 || i%60 == 0 {
+				return doWithin(t.Context(), g, 2*time.Second, endsAfter(10*time.Millisecond, nil))
+			}
+			_ = doWithin(t.Context(), g, 2*time.Second, endsAfter(time.Hour, nil))
+			return nil
+		})
+		if failed > 0 {
+			t.Errorf("%d healthy calls have failed", failed)
+		}
+	})
+}

@@ -101,6 +101,7 @@ type Limiter struct {
 	// Missed responses; see unresponsive.go.
 	lastMissStreak int32 // length of the current or last streak of missed responses
 	missStreak     int   // missed responses since the last one within the target
+	lost           int8  // recent requests that timed out although later ones succeeded; see recordLost
 	timeoutStreak  int8  // timeouts in a row, up to unresponsiveAfter
 	unresponsive   bool  // the endpoint is unresponsive
 

@@ -79,6 +79,10 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 		l.updateBaseline(p.inFlight(), busy, r.Latency)
 	}
 
+	if overtaken && r.TimedOut {
+		l.recordLost()
+	}
+
 	// A failure after the target latency is a missed response.
 	switch {
 	case r.OK || overtaken || r.Latency <= l.targetFor(r.Timeout):
@@ -104,6 +108,7 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 		}
 	case r.Latency <= target:
 		l.markResponsive(now)
+		l.lost -= (l.lost + lostMemory - 1) / lostMemory
 		if !untracked && !overtaken && l.queueTooLong(p.inFlight(), busy, r.Latency, target) {
 			l.lastSlow = now
 			l.ensureLimit()

@@ -9,6 +9,9 @@ const (
 	unresponsiveAfter = 5 // missed responses in a row; fewer can be chance
 	peerSuccessFactor = 4 // multiplies unresponsiveAfter while other processes get responses
 
+	lostMemory = 8   // responses over which lost requests are forgotten
+	maxLost    = 100 // the longest streak that they excuse
+
 	// probeBackoffAfter is the time without a response after which probes are spaced out.
 	probeBackoffAfter = 3 * time.Second
 
@@ -56,6 +59,11 @@ func (l *Limiter) countMiss(r *trackedRequest) {
 	}
 }
 
+// recordLost records a request that got no response while the endpoint served later ones, as happens if
+// one route hangs. Streaks of missed responses are then to be expected. The count settles at about
+// lostMemory times their mean length, and only a longer streak shows an unresponsive endpoint.
+func (l *Limiter) recordLost() { l.lost = min(l.lost+1, maxLost) }
+
 // checkUnresponsive marks the endpoint as unresponsive after a streak of missed responses, which
 // stops retries. While the streak lasts, it halves the limit twice per caller timeout.
 func (l *Limiter) checkUnresponsive(now time.Duration, peersSucceed bool) {
@@ -63,6 +71,7 @@ func (l *Limiter) checkUnresponsive(now time.Duration, peersSucceed bool) {
 	if peersSucceed {
 		streak *= peerSuccessFactor
 	}
+	streak = max(streak, int(l.lost))
 	half := l.timeout / 2
 	grace := half
 	if l.rate.negligible() { // the requests of one burst may all be slow
