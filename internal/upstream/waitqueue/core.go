@@ -366,10 +366,10 @@ func (q *Core) detectOverload(now time.Duration, l *lane) bool {
 	if l.rate > 0 && q.downtime >= minBacklogOutage {
 		return now-l.lastMissed <= growthPeriod
 	}
-	if now-l.lastMissed <= limit {
+	if now-l.lastMissed <= limit && l.missRate >= minMissRate {
 		return true
 	}
-	// Until a call expires, waiting still saves them all. If the program or the default ends
+	// Until calls keep expiring, waiting saves nearly all. If the program or the default ends
 	// their wait before their deadline, a long queue is evidence enough.
 	oldest := l.oldest()
 	return !oldest.request.LastChance && now-oldest.since > limit/4

@@ -24,7 +24,7 @@
 //  5. Lasting overload. When calls have arrived faster than they are served for Config.MaxOutage
 //     although the service responds, waiting calls are evicted, and later ones are declined until
 //     the overload ends. If calls with a deadline may wait longer for a slot, that time applies.
-//     Eviction also requires that a call has expired, been given up or been set aside in that time,
+//     Eviction also requires that a tenth of the calls expire, are given up or are set aside,
 //     or that the oldest has waited for a quarter of it and may not wait until its deadline.
 //  6. Bound. At most Config.MaxCalls calls wait.
 //

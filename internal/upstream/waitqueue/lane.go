@@ -13,6 +13,9 @@ const (
 	overloadCalm  = 2 * time.Second  // without a request to wait, after which an overload has ended
 	overloadLimit = 30 * time.Second // after which calls may wait again, to test whether it has
 
+	missSamples = 32  // calls over which lane.missRate is averaged
+	minMissRate = 0.1 // below which a queue does no harm
+
 	// minBacklogOutage is the shortest outage that explains a backlog. An overloaded server has shorter
 	// gaps between its responses.
 	minBacklogOutage = 2 * time.Second
@@ -27,6 +30,7 @@ type lane struct {
 	window
 
 	standingSince time.Duration // since when the lane has not been found empty
+	missRate      float64       // moving share of the calls that have missed, among those that have missed or succeeded
 	lastServed    time.Duration // when a call from it last succeeded
 	lastMissed    time.Duration // when it last missed a call; see miss
 
@@ -121,6 +125,7 @@ func (l *lane) miss(now time.Duration, c *Call) {
 	}
 	l.missed++
 	l.lastMissed = now
+	l.missRate += (1 - l.missRate) / missSamples
 }
 
 // standing reports whether calls still expire in a lane that has not been empty for the time limit.
@@ -128,6 +133,9 @@ func (l *lane) miss(now time.Duration, c *Call) {
 func (l *lane) standing(now, limit time.Duration) bool {
 	if len(l.calls) == 0 {
 		l.standingSince = now
+	}
+	if l.missRate < minMissRate {
+		return false // A pool of workers never empties the lane, and loses a call now and then.
 	}
 	return now-l.standingSince > limit && now-l.lastMissed < growthPeriod && now-l.lastServed < overloadCalm
 }
