@@ -31,6 +31,11 @@ const (
 type breaks struct {
 	owed int // successes that have counted for broken responses
 
+	// repeated says that responses have broken again with hardly any success in between, so that the
+	// cause is no single event.
+	repeated bool
+	lead     int // unproven responses less successes since the last break
+
 	first, last time.Duration // the breaks that began and last continued the present run
 	counted     time.Duration // the last one that counted as a failure
 	proof       time.Duration // how long a response must last to end the run
@@ -61,9 +66,14 @@ func (r *Record) Settle(now time.Duration, o model.Outcome) model.Outcome {
 	if o.Failed() { // An outage explains the breaks, and its end must be noticed at once.
 		b.owed = 0
 	}
-	if o != model.Success || b.owed == 0 {
+	if o != model.Success {
 		return o
 	}
+	if b.owed == 0 {
+		b.lead = max(b.lead-1, 0)
+		return o
+	}
+	b.lead++
 	b.owed--
 	b.lastBegun = now
 	if b.unproven == 0 {
@@ -87,7 +97,11 @@ func (r *Record) Broke(now, began time.Duration, stalled bool) (o model.Outcome,
 	if within(proof, newest, now) { // otherwise no success belongs to it
 		b.owed++
 	}
-	duplicate := began != 0 && b.isDuplicate(now, began)
+	if began > b.last {
+		b.repeated = b.lead > 0 && within(b.proof, b.unproven, now)
+	}
+	b.lead = 0
+	duplicate := began != 0 && !b.repeated && b.isDuplicate(now, began)
 	if !within(proof, b.last, now) {
 		b.first = now
 	}
