@@ -129,7 +129,7 @@ spec:
               {{ $labels.murmuration_service }}: {{ $labels.murmuration_endpoint }} is
               {{ range printf "murmuration_endpoint:unhealthy{murmuration_service=%q,murmuration_endpoint=%q}" $labels.murmuration_service $labels.murmuration_endpoint | query }}
               {{- .Labels.murmuration_cause | reReplaceAll "^override$" "restricted by an operator" | reReplaceAll "^traffic_spike$" "throttled during a traffic spike"
-              | reReplaceAll "^health_check$" "failing its health check" | reReplaceAll "^throttling$" "throttling all requests" }}
+              | reReplaceAll "^health_check$" "failing the health check" | reReplaceAll "^throttling$" "throttling all requests" }}
               {{- end }}; calls go to
               {{ range $i, $e := printf "murmuration_endpoint:serving{murmuration_service=%q}" $labels.murmuration_service | query | sortByLabel "murmuration_endpoint" }}
               {{- if $i }} and {{ end }}{{ $e.Labels.murmuration_endpoint }}{{ end }} and succeed

@@ -146,9 +146,9 @@ func TestHealthCheckInABrowser(t *testing.T) {
 	page.until("a quiet day", quiet)
 
 	s.unready.Store("eu")
-	const summary = "eu is failing its health check; calls go to us and succeed"
+	const summary = "eu is failing the health check; calls go to us and succeed"
 	page.until("the failover", says("#headline", "Callers are not affected, but look at payments")+" && "+says("#notices", summary)+
-		" && "+says("#notices", "eu: failing its health check.")+" && "+cell("Active endpoint", "us"))
+		" && "+says("#notices", "eu: failing the health check.")+" && "+cell("Active endpoint", "us"))
 	page.until("the ongoing incident", says("#incidents", "ongoing")+" && "+says("#incidents", summary))
 	page.shoot("health-check")
 

@@ -30,7 +30,7 @@ func (c Cause) String() string {
 	case CauseTrafficSpike:
 		return "throttled during a traffic spike"
 	case CauseHealthCheck:
-		return "failing its health check"
+		return "failing the health check"
 	case CauseThrottling:
 		return "throttling all requests"
 	case CauseOverride:

@@ -22,7 +22,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, murmuration_service: payments, murmuration_endpoint: eu}
             exp_annotations:
-              summary: "payments: eu is failing its health check; calls go to us and succeed"
+              summary: "payments: eu is failing the health check; calls go to us and succeed"
   - interval: 5s
     input_series:
       - series: 'murmuration_service_impact_ratio{instance="10.0.0.1:6060",murmuration_service="payments",murmuration_impact="succeeding"}'

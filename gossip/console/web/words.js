@@ -222,7 +222,7 @@ export function because(b) {
   return `${b.named} of ${many(b.answered, "failed response")} say that ${b.services ? `its call to ${b.services} failed` : "none of its own calls failed"}`
 }
 
-const causes = { traffic_spike: "traffic spike", health_check: "failing its health check", throttling: "throttling all requests", override: "" }
+const causes = { traffic_spike: "traffic spike", health_check: "failing the health check", throttling: "throttling all requests", override: "" }
 
 // excluded reports whether calls avoid an endpoint whatever the state of its breaker.
 export const excluded = (e) => e.cause === "health_check" || e.cause === "throttling"
