@@ -73,6 +73,8 @@ func (t *Transport) sendOutside(req *http.Request) (*http.Response, error) {
 		awaitCancel(req)
 	} else if resp != nil {
 		delete(resp.Header, httpheader.Retry)
+		delete(resp.Header, httpheader.Fault)
+		delete(resp.Header, httpheader.Waited)
 		delete(resp.Header, httpheader.Because)
 		resp.Request = t.markOutside(req)
 	}

@@ -159,3 +159,17 @@ func TestHostOfTheCaller(t *testing.T) {
 		}
 	}
 }
+
+func TestRedirectOutsideDropsReservedHeaders(t *testing.T) {
+	s := newSetup(t, failover.Config{}, stub(func(r *http.Request) (*http.Response, error) {
+		if r.URL.Host == "a.test" {
+			return respond(302, "Location", "http://outside.test/"), nil
+		}
+		return respond(503, "Murmuration-Retry", "no", "Murmuration-Fault", "below", "Murmuration-Waited", "100", "Murmuration-Because", "db"), nil
+	}), "http://a.test")
+	resp, err := s.client.Get("http://svc/")
+	code, _ := read(t, resp, err)
+	if code != 503 || len(resp.Header) != 0 {
+		t.Errorf("got %d with %v, want 503 without headers", code, resp.Header)
+	}
+}
