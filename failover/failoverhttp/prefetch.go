@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"io"
 	"maps"
-	"math"
 	"net/http"
 	"sync"
 	"time"
@@ -25,7 +24,7 @@ const (
 // be discarded yet, because the caller gets it if no retry follows. Without the prefetch, the span
 // would therefore include the backoff. A bare *http.Transport has no such span.
 func (a *attempt) prefetch(resp *http.Response) *http.Response {
-	limit := min(orDefault(a.t.DrainBytes, defaultDrainBytes), math.MaxInt64-1)
+	limit := a.t.drainLimit()
 	if limit == 0 || a.t.DrainTimeout < 0 {
 		return resp // The program has turned draining off.
 	}
