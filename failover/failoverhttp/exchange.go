@@ -215,8 +215,7 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 		err = a.classifyError(out, a.pools.explainHost(err, e))
 		return nil, a.resend, err
 	case resp == nil:
-		err := fmt.Errorf("failoverhttp: the base RoundTripper %T returned neither a response nor an error, which is a bug in it", a.via)
-		return nil, false, localError(err)
+		return nil, false, localError(nilResponseError(a.via))
 	}
 	if a.trace != nil {
 		a.pools.recordResponse(a.trace, a.health)
@@ -409,4 +408,9 @@ func (x *exchange) end() {
 	if x.cancel != nil {
 		x.cancel()
 	}
+}
+
+// nilResponseError describes a base that has broken the contract of http.RoundTripper.
+func nilResponseError(base http.RoundTripper) error {
+	return fmt.Errorf("failoverhttp: the base RoundTripper %T returned neither a response nor an error, which is a bug in it", base)
 }

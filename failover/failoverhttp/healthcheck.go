@@ -207,6 +207,9 @@ func (c *addressCheck) get(ctx context.Context, pool http.RoundTripper, closeCon
 	if err != nil {
 		return reused.Load(), c.pools.explainHost(err, c.endpoint)
 	}
+	if resp == nil {
+		return reused.Load(), nilResponseError(c.transport.base)
+	}
 	if resp.Body != nil {
 		defer time.AfterFunc(checkBodyTimeout, cancel).Stop()
 		_, _ = io.CopyN(io.Discard, resp.Body, maxCheckBody)
