@@ -100,7 +100,7 @@ func (e Endpoint) check(i int, allowDNS bool) (string, error) {
 	switch err := coord.CheckName(name); {
 	case e.Name == "" && e.URL == "":
 		bad("Name", "is empty, and so is URL; an endpoint needs at least one of them")
-	case e.Name == "" && redact(e.URL) != e.URL:
+	case e.Name == "" && hasPassword(e.URL):
 		bad("Name", "is empty, and the URL, which would be the name, seems to contain a password; remove that or set a Name, since names are sent to other members")
 	case e.Name == "" && err != nil:
 		bad("Name", "must be set, since the URL cannot be used as the name: %v", err)
@@ -136,11 +136,27 @@ func redact(s string) string {
 	if !ok {
 		return s
 	}
-	if user, host, ok := strings.Cut(rest, "@"); ok && strings.Contains(user, ":") {
-		name, _, _ := strings.Cut(user, ":")
-		return scheme + "://" + name + ":xxxxx@" + host
+	end := strings.LastIndexByte(rest, '@') // The user name and the password may contain one too.
+	if end < 0 {
+		return s
 	}
-	return s
+	name, _, ok := strings.Cut(rest[:end], ":")
+	if !ok {
+		return s
+	}
+	return scheme + "://" + name + ":xxxxx" + rest[end:]
+}
+
+// hasPassword reports whether the URL s has a colon between its scheme and its first @. This is
+// narrower than what redact hides, because a wrong guess here rejects a valid configuration.
+func hasPassword(s string) bool {
+	_, rest, _ := strings.Cut(s, "://")
+	user, _, ok := strings.Cut(rest, "@")
+	if !ok {
+		return false
+	}
+	_, password, ok := strings.Cut(user, ":")
+	return ok && password != "xxxxx" // A redacted URL reveals nothing.
 }
 
 func checkHost(e Endpoint) error {
