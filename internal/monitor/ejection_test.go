@@ -8,6 +8,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/monitor"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // TestEjectionIsLoggedTwice checks that the log has one line when an endpoint is ejected and one
@@ -62,4 +64,37 @@ func TestEjectionIsLoggedTwice(t *testing.T) {
 	if n := log.count("\n"); n < 10 || n > 50 {
 		t.Errorf("%d lines about a hundred endpoints", n)
 	}
+}
+
+// TestAttemptsInFlightShowNoRecovery checks that an ejected pod is logged although the slower part
+// of its last batch succeeds. Only later attempts end the episode.
+func TestAttemptsInFlightShowNoRecovery(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		v := newEvening(t, "payments")
+		v.service.CountCalls()
+		flaky := v.pods[0]
+		callOthers := func(e *monitor.Endpoint) {
+			if e != flaky {
+				send(e, 20, model.Success)
+			}
+			v.w.Track(e, new(e.Sample()))
+		}
+		v.run(time.Second, 5, 0, 0, callOthers)
+		var batch []upstream.Attempt
+		for range 10 {
+			batch = append(batch, flaky.Send(flaky.Advice(), time.Second, false, 0))
+		}
+		send(flaky, 4, model.Failure)
+		flaky.Join(nil).SetEjectionFunc(func(time.Duration) model.Avoidance {
+			return model.Avoidance{Share: .97, Fault: model.FaultFails, Source: model.SourceLocal, Age: time.Minute}
+		})
+		v.run(tick, 0, 0, 0, callOthers)
+		for _, attempt := range batch {
+			attempt.End(model.Success, tick)
+		}
+		v.run(20*time.Second, 0, 0, 0, callOthers)
+		v.wants(`level=WARN .* cause=failing`)
+		v.run(5*time.Second, 1, 0, 0, callOthers)
+		v.wants(`payments has recovered`)
+	})
 }

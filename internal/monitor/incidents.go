@@ -3,6 +3,7 @@ package monitor
 import (
 	"fmt"
 	"log/slog"
+	"math"
 	"slices"
 	"time"
 
@@ -16,6 +17,7 @@ func (w *Watcher) Track(e *Endpoint, sample *model.Sample) {
 	now := clock.Now()
 	was := e.Totals
 	e.Totals = sample.Totals
+	e.outcomes.inFlight = int16(min(sample.Flow.InFlight, math.MaxInt16))
 	e.countTimeouts(now, &was)
 	seen := incident.Observation{
 		Advice: e.Advice(), Breaker: e.Breaker(), Ejection: e.Ejection(now), Status: e.Status(now),

@@ -15,12 +15,17 @@ type outcomes struct {
 	last        attempts // attempts in the last observed tick
 	demand      uint32   // cumulative first attempts as of that tick, including those in flight
 	tick        uint16   // number of that tick
-	successes   uint8    // consecutive successes, capped at recoveredAfter
+	inFlight    int16    // attempts in flight in that tick
+	successes   int16    // consecutive successes, capped at recoveredAfter; see resetSuccesses
 	calledTicks uint8    // remaining ticks for which the endpoint counts as recently called
 	known, left bool     // the counters have been read; the endpoint is no longer in use
 	down        bool     // attempts have failed, and none has succeeded since
 	bypassed    bool     // it is a preferred endpoint, but calls stay away from it
 }
+
+// resetSuccesses restarts the count of successes, and leaves out the attempts in flight. Errors
+// return sooner than responses, so the rest of a batch at a flaky pod would look like a recovery.
+func (n *outcomes) resetSuccesses() { n.successes = -n.inFlight }
 
 // reading is a snapshot of an endpoint's cumulative counters, which may wrap around.
 type reading struct{ ok, timedOut, failed, unsent, downstream uint32 }
@@ -69,9 +74,9 @@ func (e *Endpoint) recordTick(d *counts) (since counts) {
 	} else if n.calledTicks > 0 {
 		n.calledTicks--
 	}
-	n.successes = uint8(min(uint64(n.successes)+d.ok, recoveredAfter))
+	n.successes = int16(min(int64(n.successes)+int64(d.ok), recoveredAfter))
 	if d.unsuccessful() > 0 {
-		n.successes = 0
+		n.resetSuccesses()
 	}
 	return since
 }
@@ -125,7 +130,7 @@ func (w *Watcher) observe(now time.Duration, e *Endpoint) {
 	}
 	a := e.Ejection(now)
 	if a.Share == 0 { // the cluster may eject a pod before this process has seen it fail
-		n.successes = 0
+		n.resetSuccesses()
 	}
 	recovered := a.Fault != model.FaultSlow && n.successes >= recoveredAfter
 	// The share can stay small if the breaker keeps most attempts from a pod that is down.
