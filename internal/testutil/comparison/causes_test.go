@@ -34,9 +34,7 @@ type sample struct {
 	loggedCause map[string]bool
 	noCauseIn   map[string][]string // the views other than the log that gave no cause
 	summary     string
-
-	// The endpoints of the calls that were sent just before and just after the sample.
-	previous, next string
+	calls       int // first attempts so far
 }
 
 // hooks returns the hooks of the telemetry, which also count the attempts.
@@ -57,10 +55,17 @@ func (v *views) recordAttempt(endpoint string, attempt int) {
 	if attempt > 1 {
 		return
 	}
-	v.lastCalled = endpoint
-	for i := len(v.samples) - 1; i >= 0 && v.samples[i].next == ""; i-- {
-		v.samples[i].next = endpoint
+	v.called = append(v.called, endpoint)
+}
+
+// calledAround returns the endpoints of the calls just before and just after a sample. They include
+// an endpoint that routing had restored at that time. The caller holds mu.
+func (v *views) calledAround(w world, s sample) []string {
+	n := 1
+	if w.topology == pods {
+		n = 2 * len(w.hosts()) // Pods take turns, and one may lose its turn to a less busy one.
 	}
+	return v.called[max(s.calls-n, 0):min(s.calls+n, len(v.called))]
 }
 
 // recordLoggedCause records whether a line gives a cause. The caller holds mu.
@@ -90,7 +95,7 @@ func (v *views) addSample(status failover.Status, explanation failover.Explanati
 	}
 	v.samples = append(v.samples, sample{
 		attempts: maps.Clone(v.attempts), loggedCause: maps.Clone(v.loggedCause), noCauseIn: noCauseIn,
-		summary: status.Summary, previous: v.lastCalled,
+		summary: status.Summary, calls: len(v.called),
 	})
 }
 
@@ -122,7 +127,7 @@ func (v *views) checkCauses(w world) error {
 		earlier, now, later := v.samples[i-avoidanceIntervals], v.samples[i], v.samples[i+avoidanceIntervals]
 		for _, host := range w.hosts() {
 			endpoint := protocols[w.entry].url(host)
-			if !w.needsCause(endpoint, earlier, now, later) {
+			if !v.needsCause(w, endpoint, earlier, now, later) {
 				avoidedFor[endpoint] = 0
 				continue
 			}
@@ -144,7 +149,7 @@ func (v *views) checkCauses(w world) error {
 }
 
 // needsCause reports whether routing judged the endpoint unhealthy at the time of the sample now.
-func (w world) needsCause(endpoint string, earlier, now, later sample) bool {
+func (v *views) needsCause(w world, endpoint string, earlier, now, later sample) bool {
 	if !slices.Contains(w.avoidedBetween(earlier, now), endpoint) {
 		return false
 	}
@@ -154,7 +159,7 @@ func (w world) needsCause(endpoint string, earlier, now, later sample) bool {
 	if !slices.Contains(now.noCauseIn[endpoint], "Status") {
 		return true // The other views must agree.
 	}
-	if endpoint == now.previous || endpoint == now.next {
+	if slices.Contains(v.calledAround(w, now), endpoint) {
 		return false // It may have been restored briefly, as after a successful probe or between batches.
 	}
 	// Load balancing passes over a pod with one or two missing responses, which are too few for a verdict.

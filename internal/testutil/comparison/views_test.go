@@ -39,7 +39,7 @@ type views struct {
 	warned         bool // a warning has had the impact "failing"
 
 	attempts    map[string]int  // so far, by endpoint
-	lastCalled  string          // the endpoint of the latest first attempt
+	called      []string        // the endpoint of each first attempt
 	loggedCause map[string]bool // by the endpoint that the line names, or "" for the whole service
 	samples     []sample        // one for each viewInterval
 }
