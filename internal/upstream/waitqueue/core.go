@@ -366,6 +366,9 @@ func (q *Core) detectOverload(now time.Duration, l *lane) bool {
 	if l.rate > 0 && q.downtime >= minBacklogOutage {
 		return now-l.lastMissed <= growthPeriod
 	}
+	if q.saturated(now) {
+		return true // The retries of a backlog would keep the server full after the overload has ended.
+	}
 	if now-l.lastMissed <= limit && l.missRate >= minMissRate {
 		return true
 	}
