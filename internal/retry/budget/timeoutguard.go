@@ -75,6 +75,11 @@ func (g *timeoutGuard) suppress(now time.Duration) bool {
 		g.noSuccessSince.Store(true)
 		return false
 	}
+	// When a path begins to lose many requests, timeouts still look rare. Chance explains the
+	// repetitions only once their rate is known.
+	if !g.repeatsTooOften() {
+		return false
+	}
 	return g.suppressed.Add(1)%probeEvery != 0
 }
 
