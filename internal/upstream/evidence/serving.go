@@ -10,7 +10,7 @@ import (
 // wait for one.
 
 const (
-	// servingPeriod is the longest time for which a success vouches for an endpoint.
+	// servingPeriod is how long a success alone vouches for an endpoint.
 	servingPeriod = 5 * time.Second
 
 	// A run of failures is tolerated up to runFactor times the longest recent run that a success
@@ -18,7 +18,13 @@ const (
 	// thousands of requests.
 	runFactor = 6
 
-	runMemory = 16 // successes over which the longest run is forgotten
+	// maxRunPeriod is the time without a success after which a run is an outage, however few its
+	// failures are. A replica that gets a small share of the healthy calls waits many seconds for one.
+	maxRunPeriod = 20 * time.Second
+
+	runMemory = 16  // successes over which the longest run is forgotten
+	runUnit   = 16  // units of runs.longest in one failure, so that a short run fades as slowly as a long one
+	maxRun    = 1e6 // keeps runs.longest from overflowing
 
 	// responseGaps is how long a full server may take for its next success, in multiples of the usual
 	// time between two.
@@ -29,7 +35,7 @@ const (
 type runs struct {
 	current atomic.Int32
 	since   atomic.Int64 // when the current run began
-	longest atomic.Int32 // of the recent ones that a success has ended within servingPeriod
+	longest atomic.Int32 // of the recent ones that a success has ended within maxRunPeriod; see runUnit
 }
 
 func (r *runs) add(now time.Duration) {
@@ -50,10 +56,10 @@ func (r *Record) EndRun(began, now time.Duration) {
 		return // Requests that were in flight when an outage began prove nothing.
 	}
 	r.runs.current.Store(0)
-	if !r.SucceededWithin(servingPeriod, now) {
+	if !r.SucceededWithin(maxRunPeriod, now) {
 		run = 0 // That was an outage.
 	}
-	r.runs.longest.Store(max(run, longest-longest/runMemory-1))
+	r.runs.longest.Store(max(min(run, maxRun)*runUnit, longest-longest/runMemory-1))
 }
 
 // SucceededLately reports whether a success is recent enough to vouch for the endpoint.
@@ -64,7 +70,7 @@ func (r *Record) SucceededLately(now time.Duration) bool {
 // ServesOthers reports whether the current run of failures is to be expected of an endpoint that
 // still serves other requests.
 func (r *Record) ServesOthers(now time.Duration) bool {
-	return r.SucceededLately(now) && r.runs.current.Load() <= runFactor*r.runs.longest.Load()
+	return r.SucceededWithin(maxRunPeriod, now) && r.runs.current.Load() <= runFactor*r.runs.longest.Load()/runUnit
 }
 
 // MayBeFull reports whether a server that rejects requests is still working on others: its next
@@ -72,5 +78,5 @@ func (r *Record) ServesOthers(now time.Duration) bool {
 // hundreds in a row while all its slots are taken.
 func (r *Record) MayBeFull(now time.Duration, inFlight int) bool {
 	due := min(responseGaps*(r.Latency()+r.Gap()), servingPeriod)
-	return r.SucceededWithin(due, now) && (inFlight > 0 || r.runs.longest.Load() > 0)
+	return r.SucceededWithin(due, now) && (inFlight > 0 || r.runs.longest.Load() >= runUnit)
 }
