@@ -125,9 +125,9 @@ func (v *views) checkCauses(w world) error {
 	avoidedFor := map[string]int{} // samples in a row
 	for i := avoidanceIntervals; i+avoidanceIntervals < len(v.samples); i++ {
 		earlier, now, later := v.samples[i-avoidanceIntervals], v.samples[i], v.samples[i+avoidanceIntervals]
-		for _, host := range w.hosts() {
+		for n, host := range w.hosts() {
 			endpoint := protocols[w.entry].url(host)
-			if !v.needsCause(w, endpoint, earlier, now, later) {
+			if w.checksOverload(n) || !v.needsCause(w, endpoint, earlier, now, later) {
 				avoidedFor[endpoint] = 0
 				continue
 			}
@@ -173,6 +173,13 @@ func (w world) hasUnevenLatency() bool {
 		return true
 	}
 	return w.fault == slower || w.fault == overload
+}
+
+// checksOverload reports whether pod n is the only one that passes its check, and has too few handlers
+// for all calls. Its latency then exceeds that of the others, so load balancing moves attempts away.
+func (w world) checksOverload(n int) bool {
+	onlyOne := w.topology == pods && n == w.badChecks && n == len(w.hosts())-1
+	return onlyOne && float64(w.handlers) < w.rate*w.median.Seconds()
 }
 
 // avoidedBetween returns the preferred endpoints that got far less than an even share of the
