@@ -166,7 +166,7 @@ func (b *sharedBreaker) onlyBlocksRetries(t *Pool) bool {
 	}
 	openFor := t.now - b.since
 	failsFast := t.fast > 0 && t.slow == 0
-	mostlyProbes := b.calls <= min(probeRate*openFor.Seconds(), 2*b.fast)
+	mostlyProbes := b.calls <= min(probeRate*openFor.Seconds(), 2*(b.fast+b.slow))
 	return openFor > retestAfter && failsFast && mostlyProbes
 }
 
