@@ -105,6 +105,7 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 		// However, it shows that the endpoint responds again, so retries may resume.
 		if l.unresponsive && now-l.lastSlowFailure > queuedProbeBackoffAfter {
 			l.markResponsive(now)
+			l.limit = max(l.limit, 1/retryFraction) // A lower limit has no slot for a retry.
 		}
 	case r.Latency <= target:
 		l.markResponsive(now)
