@@ -57,9 +57,8 @@ func TestFleetSharesQuota(t *testing.T) {
 				time.Sleep(5 * time.Millisecond)
 			}
 		}
-		check := func(what string, least float64) {
+		check := func(what string, lasts time.Duration, least float64) {
 			accepted, refused = 0, 0
-			const lasts = time.Minute
 			run(lasts)
 			used := float64(accepted) / 100 / lasts.Seconds()
 			t.Logf("%s: %.1f %% of the limit used, %d calls refused", what, 100*used, refused)
@@ -68,16 +67,17 @@ func TestFleetSharesQuota(t *testing.T) {
 			}
 		}
 		run(10 * time.Second)
-		check("all together", .97)
+		check("all together", time.Minute, .97)
 		var far []string
 		for _, m := range f.members[:n/2] {
 			far = append(far, m.Addr())
 		}
 		f.net.Split(far...)
-		check("half cut off", .45) // one member at a time makes most of the calls, and the other half keeps its share
+		check("half cut off", time.Minute, .45) // one member at a time makes most of the calls, and the other half keeps its share
 		f.net.Split()
 		f.until(t, "complete lists", 3*time.Minute, f.complete(n))
-		check("together again", .97)
+		check("rejoining", 10*time.Second, .45) // The shares of 50 members take as long to settle as at the start.
+		check("together again", time.Minute, .97)
 		s := parts[0].Explain(clock.Now())
 		if s.By != limits.ByStewards || s.Live != n || s.FleetWanted < 150 {
 			t.Errorf("it knows %+v", s)
