@@ -176,7 +176,7 @@ func TestRestricted(t *testing.T) {
 }
 
 // units matches what Prometheus adds to the name of a metric.
-var units = regexp.MustCompile(`(_ratio|_seconds_count|_total)$`)
+var units = regexp.MustCompile(`(_ratio|_seconds|_seconds_count|_total)$`)
 
 // TestAlertsAreExplained checks that the documentation has a row for each alert, and that the
 // alerts use only metrics that exist.
