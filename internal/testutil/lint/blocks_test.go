@@ -63,7 +63,8 @@ var importable = func() map[string]string {
 // TestBlocksCompile checks that every Go block in the documentation is formatted and compiles.
 //
 // A block is a program, a list of declarations with optional imports, or a list of statements. A
-// program is compiled by itself. All other blocks of one page see each other's declarations, and
+// program is compiled with the blocks of package main that follow it and have no main function.
+// All other blocks of one page see each other's declarations, and
 // the packages and variables above. Values that a block only shows, or declares for the next one,
 // need not be used. A page that shows other libraries is compiled in a module that requires them.
 func TestBlocksCompile(t *testing.T) {
@@ -114,8 +115,12 @@ func TestBlocksCompile(t *testing.T) {
 		for i, text := range files {
 			add(text, name, fmt.Sprintf("block%d.go", i))
 		}
+		program := 0
 		for i, text := range programs {
-			add(text, fmt.Sprintf("%s/program%d", name, i), "main.go")
+			if strings.Contains(text, "\nfunc main() {") {
+				program = i
+			}
+			add(text, fmt.Sprintf("%s/program%d", name, program), fmt.Sprintf("file%d.go", i))
 		}
 	}
 	if blocks < 20 {
