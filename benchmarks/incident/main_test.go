@@ -17,14 +17,16 @@ import (
 
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/strategy"
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// TestIncident runs two incidents concurrently in real time. It checks ratios, not times.
+// TestIncident runs two incidents in real time, one after the other because each needs over a core
+// at its peak. It checks ratios, not times.
 func TestIncident(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes half a minute")
+		t.Skip("takes a minute")
 	}
 	for _, x := range []struct {
 		id    string
@@ -35,7 +37,6 @@ func TestIncident(t *testing.T) {
 		{"S2", 10 * sec, notFarBehind},
 	} {
 		t.Run(x.id, func(t *testing.T) {
-			t.Parallel()
 			l, err := world.Find(x.id)
 			if err != nil {
 				t.Fatal(err)
@@ -52,7 +53,7 @@ func TestIncident(t *testing.T) {
 			_ = r.table(&told)
 			t.Log(told.String())
 			if r.Invalid != "" {
-				t.Skip(r.Invalid)
+				testenv.SkipBusy(t, "%s", r.Invalid)
 			}
 			var us Result
 			var others []Result
