@@ -16,6 +16,7 @@ import (
 // overlaid maps the folders that Build takes from the checkout to their place in the library tree.
 var overlaid = map[string]string{
 	"benchmarks/internal/replica": "builtwith/replica",
+	"internal/testutil/arrival":   "internal/testutil/arrival",
 	"internal/testutil/testbed":   "internal/testutil/testbed",
 }
 
