@@ -39,10 +39,10 @@ func (v *View) remaining() time.Duration {
 
 // random returns v.Random[i]. A call that fails at once draws no number.
 func (v *View) random(i int) float64 {
-	if v.draw != nil {
-		v.Random[0] = v.draw()
-		v.Random[1] = v.draw()
-		v.draw = nil
+	if v.source != nil {
+		v.Random[0] = v.source.Float64()
+		v.Random[1] = v.source.Float64()
+		v.source = nil
 	}
 	return v.Random[i]
 }

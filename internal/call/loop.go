@@ -138,7 +138,7 @@ func (l *Loop) view(ctx context.Context, now time.Duration, look func()) *View {
 	look()
 	v.Now = now
 	v.Left = Forever
-	v.draw = random.Float64
+	v.source = processRandom{}
 	if deadline, ok := ctx.Deadline(); ok {
 		v.Left, v.ClientDeadline = min(time.Until(deadline), Forever-1), l.Terms.IsClientDeadline(deadline)
 	}
@@ -265,3 +265,8 @@ func (l *Loop) End(now time.Duration, stop error) {
 		r.Discourage()
 	}
 }
+
+// processRandom is the randomSource of real calls.
+type processRandom struct{}
+
+func (processRandom) Float64() float64 { return random.Float64() }

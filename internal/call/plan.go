@@ -13,12 +13,12 @@ import (
 // View is the state of the service and of the caller, gathered anew for each Step.
 type View struct {
 	Now            time.Duration
-	Left           time.Duration  // until the deadline; Forever if there is none
-	ClientDeadline bool           // the client of an incoming request has chosen that deadline
-	Ended          error          // the caller's context has ended
-	Closed         bool           // the client is closed
-	Random         [2]float64     // uniform in [0, 1)
-	draw           func() float64 // if set, it supplies Random when that is first needed
+	Left           time.Duration // until the deadline; Forever if there is none
+	ClientDeadline bool          // the client of an incoming request has chosen that deadline
+	Ended          error         // the caller's context has ended
+	Closed         bool          // the client is closed
+	Random         [2]float64    // uniform in [0, 1)
+	source         randomSource  // if set, it supplies Random when that is first needed
 
 	Next       Proposal
 	Route      // of the retry, if Next is Again
@@ -28,6 +28,10 @@ type View struct {
 	Down      bool          // the shared breakers of all endpoints are open, and no operator decides
 	DownSince time.Duration // since when
 }
+
+// randomSource returns numbers that are uniform in [0, 1). It is not a function type, because
+// retry.Call contains a View and must stay comparable.
+type randomSource interface{ Float64() float64 }
 
 // Proposal is where the balancer would send the next attempt.
 type Proposal uint8
