@@ -7,10 +7,12 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 func TestDiscardWithLargestDrainBytes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		rest := strings.NewReader("body")
 		body := &responseBody{inner: io.NopCloser(rest)}
 		held := heldResponse{resp: &http.Response{ProtoMajor: 1, Body: body}, body: body}
