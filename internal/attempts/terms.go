@@ -40,10 +40,11 @@ type CallOptions struct {
 	FailFast bool // calls never wait in a queue
 
 	// Transports, servers and breakers set these.
-	KeepTrying   bool       // the call has backed off by retry.Policy.KeepTrying, and may probe an open breaker early
-	WaitForReady bool       // gRPC's option: the call waits for an open local breaker until its context ends
-	Stopwatch    *Stopwatch // nil: all of an attempt's time counts
-	Pin          *Pin       // nil unless the call is part of a health check
+	KeepTrying   bool          // the call has backed off by retry.Policy.KeepTrying, and may probe an open breaker early
+	TryingSince  time.Duration // with KeepTrying: when its first attempt failed or was rejected
+	WaitForReady bool          // gRPC's option: the call waits for an open local breaker until its context ends
+	Stopwatch    *Stopwatch    // nil: all of an attempt's time counts
+	Pin          *Pin          // nil unless the call is part of a health check
 	until        *Until
 	serving      *serving
 	renew        *atomic.Bool // see Renew; nil if no new connection is needed

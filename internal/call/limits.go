@@ -110,6 +110,8 @@ type Limits struct {
 	Await     time.Duration // for an unreachable server, also in a long outage
 	Untimed   time.Duration // for a slow server, if the call has no timeout at all
 
+	TryingSince time.Duration // see waitqueue.Request
+
 	KeepTrying   bool
 	WaitForReady bool // it waits for an open local breaker until its context ends
 	Pauses       bool // it obeys a Retry-After even if no retry follows

@@ -93,6 +93,10 @@ func queueRequest(l *Limits, s *State, v *View, r *waitqueue.Request) bool {
 	default:
 		return false
 	}
+	if l.TryingSince != 0 { // Failing fast would shed no load, because the call comes back.
+		r.TryingSince = l.TryingSince
+		r.Exempt = true
+	}
 	r.Reason = s.Reason
 	r.Class = l.Class
 	r.Unrepeatable = l.Unrepeatable

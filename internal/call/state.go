@@ -301,6 +301,9 @@ func (c *Condition) WouldHang(r *attempts.Result) bool {
 // WatchesBreaker reports whether Record and Rejected read Condition.Accepts.
 func (s *State) WatchesBreaker() bool { return s.Released != 0 || s.awaited }
 
+// Began returns when the first attempt of the call was rejected or failed.
+func (s *State) Began() time.Duration { return s.began }
+
 // Awaited reports whether the call waits by Limits.Await.
 func (s *State) Awaited() bool { return s.awaited }
 

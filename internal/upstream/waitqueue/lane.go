@@ -160,9 +160,14 @@ func before(a, b *Call) bool {
 		return b.request.NewestFirst
 	case a.request.NewestFirst:
 		return a.arrival > b.arrival
+	case a.firstTried() != b.firstTried():
+		return a.firstTried() < b.firstTried()
 	}
 	return a.arrival < b.arrival
 }
+
+// firstTried returns when the call, or the longer call to which it belongs, began to wait.
+func (c *Call) firstTried() time.Duration { return cmp.Or(c.request.TryingSince, c.since) }
 
 // callHeap implements heap.Interface.
 type callHeap []*Call

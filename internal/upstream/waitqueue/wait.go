@@ -93,6 +93,10 @@ type Request struct {
 	Until     time.Duration // when the wait ends at the latest
 	Deadline  time.Duration // of the call; 0 if it has none
 
+	// TryingSince is set if the call is one attempt of a longer call that keeps trying. It is when that
+	// call first failed, and puts the attempt ahead of younger calls.
+	TryingSince time.Duration
+
 	Swap         bool // it is a new call that gives its turn to the next waiting one
 	LastChance   bool // its deadline has set Until, when it may be released once more; see Core.Expire
 	Late         bool // the concurrency limit has rejected it, or it has timed out at a slow server
