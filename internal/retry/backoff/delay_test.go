@@ -3,6 +3,7 @@ package backoff
 import (
 	"cmp"
 	"math"
+	"math/bits"
 	"testing"
 	"time"
 
@@ -32,7 +33,7 @@ func TestClusterFactor(t *testing.T) {
 		{usual, 1024, 1, 100 * ms, 1100 * ms},
 		{usual, 1024, 2, 100 * ms, 2 * time.Second},
 		{usual, 1024, 1, time.Minute, 2 * time.Second},
-		{usual, math.MaxInt, 1, 0, 640 * ms},
+		{usual, 1 << (bits.UintSize - 2), 1, 0, (bits.UintSize - 1) * 10 * ms},
 		{Backoff{Base: -1}, 1024, 1, time.Second, 0},
 		{Backoff{Base: 30 * ms, Max: 10 * ms}, 4, 1, 0, 10 * ms},
 		{Backoff{Base: forever, Max: forever}, 4, 1, 0, forever},
