@@ -123,7 +123,10 @@ func (v *views) checkCauses(w world) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	avoidedFor := map[string]int{} // samples in a row
-	for i := avoidanceIntervals; i+avoidanceIntervals < len(v.samples); i++ {
+	// After the last phase only the slowest workers of a pool remain. They have so few requests in
+	// flight that one slow response can keep their attempts from a pod.
+	samples := min(len(v.samples), int((w.before+w.lasts+w.after)/viewInterval))
+	for i := avoidanceIntervals; i+avoidanceIntervals < samples; i++ {
 		earlier, now, later := v.samples[i-avoidanceIntervals], v.samples[i], v.samples[i+avoidanceIntervals]
 		for n, host := range w.hosts() {
 			endpoint := protocols[w.entry].url(host)
