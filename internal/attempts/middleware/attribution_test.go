@@ -200,6 +200,7 @@ func TestCallsThatSucceedCostNothing(t *testing.T) {
 func TestCauseInTheResponse(t *testing.T) { virtualtime.Test(t, whatAnAnswerSays) }
 
 func whatAnAnswerSays(t *testing.T) {
+	time.Sleep(clock.MinRealTime) // Package procpause ignores delays at earlier times.
 	const timeout = 300 * time.Millisecond
 	payments := attempts.Failure{Service: "payments"}
 	waited, refused := attempts.Failure{Service: "payments", Timeout: timeout}, attempts.Failure{Service: "payments", Timeout: timeout, Refused: true}

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
 // delays records scheduling delays of this process, for example from a lack of CPU. A call that was
@@ -25,6 +27,9 @@ const minDelay = 10 * time.Millisecond
 
 // RecordDelay records that an event in this process ran late by the given time.
 func RecordDelay(now, by time.Duration) {
+	if now < clock.MinRealTime {
+		return // Virtual time starts again with each test, so the delay would recur in later ones.
+	}
 	if by >= minDelay {
 		processDelays.add(now, by)
 	}
