@@ -35,6 +35,7 @@ type Request struct {
 	Moved             bool          // traffic has only moved here from other endpoints
 	Probe             bool          // the cluster paces it: as a probe, or just after one has succeeded
 	OnlyEndpoint      bool          // no other endpoint could take the request
+	AmongSeveral      bool          // the service has other endpoints, whether or not they are available
 	Lenient           bool          // limit only after a streak of timeouts, and in recovery
 	FleetSize         int           // number of processes that call the endpoint; 0 if unknown
 	Random            float64       // uniform in [0, 1)
@@ -92,6 +93,11 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 		l.limit = math.Inf(1)
 		l.spillover = nil
 	}
+	// Pods that serve the same bursts get their limits at different times, and one that has none yet
+	// would receive the overflow of all others.
+	if req.AmongSeveral && l.absorbedLastBurst(now) {
+		l.limit = math.Inf(1)
+	}
 	l.rate.busyFleet = req.UsualRate*float64(req.FleetSize) >= negligibleFleetRPS
 	if req.Overloaded { // a quiet process would need many seconds to see that itself
 		l.lastSlow = now
@@ -127,6 +133,18 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 	l.peak = max(l.peak*(1-1/peakDecaySamples), float64(n))
 	l.lastSent = now
 	return l.track(now, n), None
+}
+
+// absorbedLastBurst reports whether requests have paused, and the endpoint has served those before
+// the pause in time without the help of the limit.
+func (l *Limiter) absorbedLastBurst(now time.Duration) bool {
+	if l.tracked+l.untracked() > 0 {
+		return false
+	}
+	if now-l.lastRequest <= l.target() {
+		return false
+	}
+	return now-max(l.lastSlowFailure, l.lastRefusal, l.lastCut) > limitExpiry
 }
 
 // updateAdmitRatio records whether a first attempt was admitted.

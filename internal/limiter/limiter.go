@@ -10,7 +10,8 @@
 //     the target, if it shows that the queue has since grown too long.
 //  2. Each response then moves the limit towards inFlight * (target - baseline) / (latency -
 //     baseline). For example, if 20 requests queued for 0.4 s and 0.5 s is allowed, 25 fit. The
-//     limit is normally lifted after 30 s without a response above the target.
+//     limit is normally lifted after 30 s without a response above the target. Among several
+//     endpoints, a pause in the requests lifts it too, unless some have timed out or were refused.
 //  3. If the endpoint is unresponsive, retries stop, and the limit halves down to one request,
 //     which is sent at growing intervals: the endpoint may have to work off all these requests when
 //     it recovers. The first responses within the target raise the limit again.
@@ -135,7 +136,7 @@ const never = math.MinInt64 / 2
 func New() *Limiter {
 	return &Limiter{
 		limit: math.Inf(1), fleetSize: defaultFleetSize, headSequence: 1, admitRatio: 1,
-		lastOnTarget: never, lastSlow: never, lastCut: never, lastTimeoutStreak: never, lastRefusal: never, lastSpikeRefusal: never,
+		lastOnTarget: never, lastSlow: never, lastSlowFailure: never, lastCut: never, lastTimeoutStreak: never, lastRefusal: never, lastSpikeRefusal: never,
 	}
 }
 

@@ -52,6 +52,7 @@ func (e *Endpoint) Acquire(now time.Duration, a *model.Advice, as Request) (limi
 	}
 	c := e.limiterRequest(now, a, as)
 	c.Moved = e.trafficShifted()
+	c.AmongSeveral = len(e.service.Endpoints()) > 1
 	if c.Yields {
 		c.UsualConcurrency = e.service.usualConcurrency()
 	}
