@@ -14,6 +14,16 @@ var knownGaps = []struct {
 		without: func(w *world) { w.maxWait = w.deadline },
 	},
 	{
+		// MaxWait asks for fast failures once an outage has lasted that long. A worker then gets through
+		// more of its list than one that the simple client blocks until each deadline.
+		name: "workers fail fast after MaxWait",
+		applies: func(w world) bool {
+			outlastsMaxWait := w.maxWait > 0 && w.lasts > w.maxWait
+			return outlastsMaxWait && w.traffic == workers && !w.hasHealthyEndpoint()
+		},
+		without: func(w *world) { w.maxWait = w.lasts + w.after },
+	},
+	{
 		name:    "slow release of the backlog to a cold server",
 		applies: func(w world) bool { return w.topology == single && w.fault == coldStart && w.traffic == batches },
 		without: func(w *world) { w.fault = refused },
