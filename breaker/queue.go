@@ -32,7 +32,7 @@ func (b *Breaker) waitForSlot(ctx context.Context, t *attempts.Terms, at *health
 	var l call.Loop
 	l.Start(&call.Policy{Settings: slotSettings, Queue: b.slotQueue}, t)
 	l.Limits.TryingSince = t.TryingSince
-	if timeout, _ := t.EnclosingAttempt(); timeout > 0 && t.KeepTrying {
+	if timeout, _ := t.EnclosingAttempt(); timeout > 0 && (t.KeepTrying || t.Patient()) {
 		// After a longer wait the attempt would time out at the server. The next one has a full timeout
 		// again, and the same rank in the queue.
 		l.Limits.Wait = min(l.Limits.Wait, timeout/4)

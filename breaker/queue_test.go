@@ -13,7 +13,8 @@ import (
 )
 
 // TestKeepTryingKeepsItsRank overloads a server for 30 s. If each attempt joined the end of the
-// queue for slots, it would be sent with too little of its timeout left.
+// queue for slots, it would be sent with too little of its timeout left. If the limit applied only
+// after a streak of timeouts, the server would first waste seconds on abandoned requests.
 func TestKeepTryingKeepsItsRank(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
@@ -57,8 +58,8 @@ func TestKeepTryingKeepsItsRank(t *testing.T) {
 			time.Sleep(50 * time.Millisecond)
 		}
 		calls.Wait()
-		if n := failed.Load(); n > 45 {
-			t.Errorf("%d of 900 calls have failed, want at most 45", n)
+		if n := failed.Load(); n > 9 {
+			t.Errorf("%d of 900 calls have failed, want at most 9", n)
 		}
 	})
 }

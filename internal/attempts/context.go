@@ -24,6 +24,7 @@ type Context struct {
 
 	timer    atomic.Pointer[timer] // nil until Done or End is called
 	ownTerms bool                  // its Terms differ from those of its parent in more than the timeout
+	patient  bool                  // see SetPatient
 }
 
 // timer is the standard context that implements the timeout of a Context.
@@ -98,6 +99,17 @@ func (t *Terms) EnclosingAttempt() (timeout time.Duration, call context.Context)
 	}
 	return 0, nil
 }
+
+// SetPatient records that a rejection within the attempt only delays its call, which keeps trying
+// until its context ends. Call it before the context is used. c may be nil.
+func (c *Context) SetPatient() {
+	if c != nil {
+		c.patient = true
+	}
+}
+
+// Patient reports whether SetPatient was called for the attempt of EnclosingAttempt.
+func (t *Terms) Patient() bool { return t.bounded != nil && t.bounded.patient && !t.FailFast }
 
 // End ends the context, as a context.CancelFunc does, if it has a timeout.
 func (c *Context) End() {

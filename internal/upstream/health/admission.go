@@ -228,7 +228,7 @@ func (at *Attempt) acquireSlot() error {
 		Probe:             at.shared,
 		Ahead:             int(at.Ahead),
 		OnlyEndpoint:      (r.Indispensable() || r.Standalone) && !r.Evidence.Abandoned(),
-		Lenient:           r.Standalone,
+		Lenient:           r.Standalone && !at.terms.Patient(),
 		Timeout:           at.limit.CallerTimeout,
 		TimeoutFromClient: at.limit.Cancelled,
 		TimeoutUnset:      at.limit.Unset,
