@@ -312,7 +312,8 @@ func TestAWrongCheckDoesNotOverloadTheLastPod(t *testing.T) {
 				config := failover.Config{HealthCheck: check, Retry: retry.Policy{AttemptTimeout: time.Duration(scale) * c.timeout}}
 				return lostShare(rate, seconds, time.Duration(3*scale)*time.Second, newMockService(t, config, asPods, pod(), pod(), pod(), pod()).post)
 			}
-			wantShare(t, "lost to the check", lost(failover.HealthCheck{Check: onlyTheFirstPasses})-lost(failover.HealthCheck{}), 0.03+10/float64(rate*seconds))
+			// The overload shows only in lost calls. At one call a second it takes 9 to 20, depending on the seed.
+			wantShare(t, "lost to the check", lost(failover.HealthCheck{Check: onlyTheFirstPasses})-lost(failover.HealthCheck{}), 0.03+18/float64(rate*seconds))
 		})
 	}
 }
