@@ -127,8 +127,8 @@ func (q *Core) Holds(now time.Duration) bool {
 	if !q.confirmed() || !q.InShortOutage(now) {
 		return false
 	}
-	if now < q.partialUntil {
-		return false // Only some requests fail.
+	if q.failsSelectively(now) {
+		return false
 	}
 	working := q.saturated(now) || q.reachable(now)
 	return !working
@@ -182,7 +182,7 @@ func (q *Core) Failed(now time.Duration, c *Call, f Failure) Diagnosis {
 		q.partialUntil = now + partialMemory
 		q.carried = 0
 	}
-	c.suspect = responded && now < q.partialUntil
+	c.suspect = responded && q.failsSelectively(now)
 	q.recordFailure(now, f.Median, f.TimedOut)
 	return Diagnosis{
 		Outage:    again || q.confirmed() || wasDown,

@@ -193,3 +193,9 @@ func (h *health) saturated(now time.Duration) bool {
 	rejecting := now-h.lastRejection <= rejectionMemory && h.streak < recoveredStreak
 	return rejecting && h.slowShare > saturatedSlowShare
 }
+
+// failsSelectively reports whether only certain requests fail; see partialStreak. A saturated server
+// also rejects some requests and serves others, but it does so by chance.
+func (h *health) failsSelectively(now time.Duration) bool {
+	return now < h.partialUntil && !h.saturated(now)
+}

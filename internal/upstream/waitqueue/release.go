@@ -191,7 +191,7 @@ func (q *Core) Urgent(now time.Duration) bool {
 	if q.down || len(q.main.calls) == 0 {
 		return false
 	}
-	if now < q.partialUntil { // The waiting calls may be those that always fail.
+	if q.failsSelectively(now) { // The waiting calls may be those that always fail.
 		return false
 	}
 	if q.limitIsWindow() { // each success releases calls, as far as the limit allows
