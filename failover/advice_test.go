@@ -136,21 +136,23 @@ func TestRetriesGoOnlyWhereAllowed(t *testing.T) {
 }
 
 func TestNothingIsEarnedWhileRetriesAreOff(t *testing.T) {
-	c, s := inCluster("a")
-	c.Budget = retry.BudgetConfig{Ratio: 1, Burst: 10}
-	g := group(t, c)
-	advise(s, "a", retriesOff)
-	for range 20 {
+	virtualtime.Test(t, func(t *testing.T) {
+		c, s := inCluster("a")
+		c.Budget = retry.BudgetConfig{Ratio: 1, Burst: 10}
+		g := group(t, c)
+		advise(s, "a", retriesOff)
+		for range 20 {
+			wants(t, g, true, []string{"a"})
+		}
+		if got := g.Explain().BudgetTokens; got != 0 {
+			t.Errorf("%v tokens, want none", got)
+		}
+		advise(s, "a", allWell)
 		wants(t, g, true, []string{"a"})
-	}
-	if got := g.Explain().BudgetTokens; got != 0 {
-		t.Errorf("%v tokens, want none", got)
-	}
-	advise(s, "a", allWell)
-	wants(t, g, true, []string{"a"})
-	if got := g.Explain().BudgetTokens; got != 1 {
-		t.Errorf("%v tokens, want 1", got)
-	}
+		if got := g.Explain().BudgetTokens; got != 1 {
+			t.Errorf("%v tokens, want 1", got)
+		}
+	})
 }
 
 func TestExplain(t *testing.T) {

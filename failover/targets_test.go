@@ -9,6 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -100,25 +101,27 @@ func TestRetryPrefersUntriedEndpoints(t *testing.T) {
 
 // An endpoint whose local breaker is open is skipped, without a token or a wait.
 func TestOpenBreakerIsSkipped(t *testing.T) {
-	c := quick("a", "b", "c")
-	c.Budget = retry.BudgetConfig{Burst: -1, Ratio: -1} // no retries
-	g := group(t, c)
-	trip(g, "a")
-	wants(t, g, true, []string{"b"})
-	wants(t, g, false, []string{"b"}, "b")
-	trip(g, "b")
-	wants(t, g, true, []string{"c"})
+	virtualtime.Test(t, func(t *testing.T) {
+		c := quick("a", "b", "c")
+		c.Budget = retry.BudgetConfig{Burst: -1, Ratio: -1} // no retries
+		g := group(t, c)
+		trip(g, "a")
+		wants(t, g, true, []string{"b"})
+		wants(t, g, false, []string{"b"}, "b")
+		trip(g, "b")
+		wants(t, g, true, []string{"c"})
 
-	// A retry skips it too, and costs one token as usual.
-	c = quick("a", "b", "c")
-	siblings(&c)
-	c.Budget = retry.BudgetConfig{Burst: 3, Ratio: -1}
-	g = group(t, c)
-	trip(g, "b")
-	wants(t, g, true, []string{"a", "c"}, "a")
-	if got := g.Explain().BudgetTokens; got != 2 {
-		t.Errorf("%v tokens are left, want 2", got)
-	}
+		// A retry skips it too, and costs one token as usual.
+		c = quick("a", "b", "c")
+		siblings(&c)
+		c.Budget = retry.BudgetConfig{Burst: 3, Ratio: -1}
+		g = group(t, c)
+		trip(g, "b")
+		wants(t, g, true, []string{"a", "c"}, "a")
+		if got := g.Explain().BudgetTokens; got != 2 {
+			t.Errorf("%v tokens are left, want 2", got)
+		}
+	})
 }
 
 func TestSixtyFourEndpoints(t *testing.T) {

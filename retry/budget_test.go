@@ -109,23 +109,25 @@ func TestBudgetIsSharedPerServiceAndCluster(t *testing.T) {
 // TestRefusalsAreFreeAndEarnNothing checks that a refused attempt, which was never sent,
 // neither costs a token nor earns one.
 func TestRefusalsAreFreeAndEarnNothing(t *testing.T) {
-	b := retry.NewBudget(retry.BudgetConfig{Ratio: 1, Burst: 5})
-	p := retry.Policy{Budget: b, BaseDelay: -1}
-	spend(t, b, 1) // 5 + 1, cut to 5, - 1
-	_ = retry.Do(t.Context(), p, func(context.Context) error { return refusal{} })
-	if got := b.Tokens(); got != 4 {
-		t.Errorf("after a refused first try there are %v tokens, want 4", got)
-	}
-	n := 0
-	_ = retry.Do(t.Context(), p, func(context.Context) error {
-		if n++; n == 2 {
-			return refusal{}
+	virtualtime.Test(t, func(t *testing.T) {
+		b := retry.NewBudget(retry.BudgetConfig{Ratio: 1, Burst: 5})
+		p := retry.Policy{Budget: b, BaseDelay: -1}
+		spend(t, b, 1) // 5 + 1, cut to 5, - 1
+		_ = retry.Do(t.Context(), p, func(context.Context) error { return refusal{} })
+		if got := b.Tokens(); got != 4 {
+			t.Errorf("after a refused first try there are %v tokens, want 4", got)
 		}
-		return errDown
+		n := 0
+		_ = retry.Do(t.Context(), p, func(context.Context) error {
+			if n++; n == 2 {
+				return refusal{}
+			}
+			return errDown
+		})
+		if got := b.Tokens(); n != 2 || got != 5 || b.Stats().Spent != 1 { // 4 + 1 - 1 + 1
+			t.Errorf("after a refused retry there are %v tokens and %v spent, want 5 and 1", got, b.Stats().Spent)
+		}
 	})
-	if got := b.Tokens(); n != 2 || got != 5 || b.Stats().Spent != 1 { // 4 + 1 - 1 + 1
-		t.Errorf("after a refused retry there are %v tokens and %v spent, want 5 and 1", got, b.Stats().Spent)
-	}
 }
 
 func TestTokenComesBackWhenTheWaitIsCancelled(t *testing.T) {
@@ -261,25 +263,27 @@ func TestMadeHook(t *testing.T) {
 // TestSuccessesEarnTokens checks how many tokens a successful first attempt earns, and that the
 // user's settings are a hard limit.
 func TestSuccessesEarnTokens(t *testing.T) {
-	for _, tc := range []struct {
-		config retry.BudgetConfig
-		earns  float64
-	}{
-		{retry.BudgetConfig{}, budget.DefaultRatio + budget.SuccessCredit},
-		{retry.BudgetConfig{MaxRatio: .5}, .5},
-		{retry.BudgetConfig{Ratio: .2, MaxRatio: 1}, 1},
-		{retry.BudgetConfig{MaxRatio: -1}, budget.DefaultRatio},
-		{retry.BudgetConfig{Ratio: .2}, .2},
-		{retry.BudgetConfig{Burst: 30}, budget.DefaultRatio},
-		{retry.BudgetConfig{MaxMembers: 10}, budget.DefaultRatio},
-	} {
-		tc.config.Service, tc.config.Cluster = "svc", newCluster()
-		b := retry.NewBudget(tc.config)
-		spend(t, b, 100)
-		before := b.Stats().Earned
-		_ = retry.Do(t.Context(), retry.Policy{Budget: b}, func(context.Context) error { return nil })
-		if got := b.Stats().Earned - before; !near(got, tc.earns) {
-			t.Errorf("%+v: a call that succeeds earns %v, want %v", tc.config, got, tc.earns)
+	virtualtime.Test(t, func(t *testing.T) {
+		for _, tc := range []struct {
+			config retry.BudgetConfig
+			earns  float64
+		}{
+			{retry.BudgetConfig{}, budget.DefaultRatio + budget.SuccessCredit},
+			{retry.BudgetConfig{MaxRatio: .5}, .5},
+			{retry.BudgetConfig{Ratio: .2, MaxRatio: 1}, 1},
+			{retry.BudgetConfig{MaxRatio: -1}, budget.DefaultRatio},
+			{retry.BudgetConfig{Ratio: .2}, .2},
+			{retry.BudgetConfig{Burst: 30}, budget.DefaultRatio},
+			{retry.BudgetConfig{MaxMembers: 10}, budget.DefaultRatio},
+		} {
+			tc.config.Service, tc.config.Cluster = "svc", newCluster()
+			b := retry.NewBudget(tc.config)
+			spend(t, b, 100)
+			before := b.Stats().Earned
+			_ = retry.Do(t.Context(), retry.Policy{Budget: b}, func(context.Context) error { return nil })
+			if got := b.Stats().Earned - before; !near(got, tc.earns) {
+				t.Errorf("%+v: a call that succeeds earns %v, want %v", tc.config, got, tc.earns)
+			}
 		}
-	}
+	})
 }

@@ -79,50 +79,54 @@ func TestNestedCallsAdd(t *testing.T) {
 // TestRetriesWithinARetryCostDouble checks that two retries cost two tokens, and four within a
 // retry, where the first attempt costs one.
 func TestRetriesWithinARetryCostDouble(t *testing.T) {
-	b := retry.NewBudget(retry.BudgetConfig{Burst: 7, Ratio: -1})
-	p := retry.Policy{MaxAttempts: 3, Budget: b, BaseDelay: -1}
-	for _, step := range []struct {
-		ctx  context.Context
-		left float64
-	}{
-		{retry.WithPrevious(t.Context(), 1), 2},
-		{retry.WithPrevious(t.Context(), 0), 0},
-	} {
-		_ = retry.Do(step.ctx, p, func(context.Context) error { return errDown })
-		if got := b.Tokens(); got != step.left {
-			t.Fatalf("%v tokens are left, want %v", got, step.left)
+	virtualtime.Test(t, func(t *testing.T) {
+		b := retry.NewBudget(retry.BudgetConfig{Burst: 7, Ratio: -1})
+		p := retry.Policy{MaxAttempts: 3, Budget: b, BaseDelay: -1}
+		for _, step := range []struct {
+			ctx  context.Context
+			left float64
+		}{
+			{retry.WithPrevious(t.Context(), 1), 2},
+			{retry.WithPrevious(t.Context(), 0), 0},
+		} {
+			_ = retry.Do(step.ctx, p, func(context.Context) error { return errDown })
+			if got := b.Tokens(); got != step.left {
+				t.Fatalf("%v tokens are left, want %v", got, step.left)
+			}
 		}
-	}
-	if got := b.Stats().Spent; got != 7 {
-		t.Errorf("%v tokens spent, want 7", got)
-	}
+		if got := b.Stats().Spent; got != 7 {
+			t.Errorf("%v tokens spent, want 7", got)
+		}
+	})
 }
 
 // TestRetryClaimOfUntrustedClient checks that a request that an untrusted client marks as a retry
 // gets no retries itself, and costs the budget nothing. A server that trusts the claim pays for its
 // retries.
 func TestRetryClaimOfUntrustedClient(t *testing.T) {
-	for name, tc := range map[string]struct {
-		ctx      context.Context
-		attempts int
-		left     float64
-	}{
-		"none":                    {middleware.Serve(t.Context()), 3, 5},
-		"garbage":                 {middleware.Serve(t.Context(), "-1", "", "many"), 3, 5},
-		"one":                     {middleware.Serve(t.Context(), "1"), 1, 7},
-		"many, and none":          {middleware.Serve(middleware.Serve(t.Context(), "99999999999999999999"), "0"), 1, 7},
-		"within a retry":          {middleware.Serve(retry.WithPrevious(t.Context(), 2), "1"), 3, 2},
-		"the server knows of one": {retry.WithPrevious(middleware.Serve(t.Context(), "1"), 1), 3, 2},
-		"the server knows better": {retry.WithPrevious(middleware.Serve(t.Context(), "2"), 1), 1, 7},
-	} {
-		b := retry.NewBudget(retry.BudgetConfig{Burst: 7, Ratio: -1})
-		n := 0
-		p := retry.Policy{MaxAttempts: 3, Budget: b, BaseDelay: -1, Hedge: &retry.Hedge{Delay: time.Hour}}
-		_ = retry.Do(tc.ctx, p, func(context.Context) error { n++; return errDown })
-		if n != tc.attempts || b.Tokens() != tc.left {
-			t.Errorf("%s: %d attempts, %v tokens left; want %d, %v", name, n, b.Tokens(), tc.attempts, tc.left)
+	virtualtime.Test(t, func(t *testing.T) {
+		for name, tc := range map[string]struct {
+			ctx      context.Context
+			attempts int
+			left     float64
+		}{
+			"none":                    {middleware.Serve(t.Context()), 3, 5},
+			"garbage":                 {middleware.Serve(t.Context(), "-1", "", "many"), 3, 5},
+			"one":                     {middleware.Serve(t.Context(), "1"), 1, 7},
+			"many, and none":          {middleware.Serve(middleware.Serve(t.Context(), "99999999999999999999"), "0"), 1, 7},
+			"within a retry":          {middleware.Serve(retry.WithPrevious(t.Context(), 2), "1"), 3, 2},
+			"the server knows of one": {retry.WithPrevious(middleware.Serve(t.Context(), "1"), 1), 3, 2},
+			"the server knows better": {retry.WithPrevious(middleware.Serve(t.Context(), "2"), 1), 1, 7},
+		} {
+			b := retry.NewBudget(retry.BudgetConfig{Burst: 7, Ratio: -1})
+			n := 0
+			p := retry.Policy{MaxAttempts: 3, Budget: b, BaseDelay: -1, Hedge: &retry.Hedge{Delay: time.Hour}}
+			_ = retry.Do(tc.ctx, p, func(context.Context) error { n++; return errDown })
+			if n != tc.attempts || b.Tokens() != tc.left {
+				t.Errorf("%s: %d attempts, %v tokens left; want %d, %v", name, n, b.Tokens(), tc.attempts, tc.left)
+			}
 		}
-	}
+	})
 }
 
 // TestLongLivedRetryExpires checks that calls have their usual cost once a reconnected consumer or
@@ -157,17 +161,19 @@ func TestLongLivedRetryExpires(t *testing.T) {
 // TestDoublePriceIsRefunded checks that the double price of a retry that was not sent is refunded
 // in full.
 func TestDoublePriceIsRefunded(t *testing.T) {
-	b := retry.NewBudget(retry.BudgetConfig{Burst: 6, Ratio: -1})
-	n := 0
-	_ = retry.Do(retry.WithPrevious(t.Context(), 1), retry.Policy{Budget: b, BaseDelay: -1}, func(context.Context) error {
-		if n++; n > 1 {
-			return refusal{}
+	virtualtime.Test(t, func(t *testing.T) {
+		b := retry.NewBudget(retry.BudgetConfig{Burst: 6, Ratio: -1})
+		n := 0
+		_ = retry.Do(retry.WithPrevious(t.Context(), 1), retry.Policy{Budget: b, BaseDelay: -1}, func(context.Context) error {
+			if n++; n > 1 {
+				return refusal{}
+			}
+			return errDown
+		})
+		if got := b.Tokens(); n != 2 || got != 5 { // the first attempt, which is itself a retry, has cost one
+			t.Errorf("%v tokens are left after %d attempts, want 5 after 2", got, n)
 		}
-		return errDown
 	})
-	if got := b.Tokens(); n != 2 || got != 5 { // the first attempt, which is itself a retry, has cost one
-		t.Errorf("%v tokens are left after %d attempts, want 5 after 2", got, n)
-	}
 }
 
 func TestReasonsToDiscourageTheCaller(t *testing.T) {
