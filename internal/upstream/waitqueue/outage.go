@@ -195,7 +195,9 @@ func (h *health) saturated(now time.Duration) bool {
 }
 
 // failsSelectively reports whether only certain requests fail; see partialStreak. A saturated server
-// also rejects some requests and serves others, but it does so by chance.
+// also rejects some requests and serves others, but it does so by chance. Slow requests can look like
+// saturation, so that explanation is accepted only while most attempts succeed.
 func (h *health) failsSelectively(now time.Duration) bool {
-	return now < h.partialUntil && !h.saturated(now)
+	sheds := h.saturated(now) && h.failureRate < 0.5
+	return now < h.partialUntil && !sheds
 }
