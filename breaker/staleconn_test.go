@@ -38,3 +38,22 @@ func TestStaleConnections(t *testing.T) {
 		}
 	})
 }
+
+// A response that broke off was not on a stale connection, so recent successes do not excuse it.
+func TestReportedBreaksOpenAStandaloneBreaker(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		const downloads = 50
+		b := breaker.New("files", breaker.Config{})
+		for range downloads {
+			if err := b.Do(t.Context(), func(context.Context) error { return nil }); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for range downloads {
+			b.Report(io.ErrUnexpectedEOF)
+		}
+		if got := b.State(); got != breaker.Open {
+			t.Errorf("the breaker is %v, want open", got)
+		}
+	})
+}
