@@ -57,9 +57,10 @@ func (c *Count) Succeeded(b *budget.Budget) {
 }
 
 // RepeatsTimeout reports whether the current attempt, which has ended with r, was the retry of a
-// timeout and has timed out too, although its endpoint responds to other requests.
+// timeout and has timed out too, although its endpoint is not known to hang. Condition.Silent does
+// not show that, because it is usually true in a replica with few calls.
 func (c *Count) RepeatsTimeout(r *attempts.Result, at *Condition) bool {
-	if at.Silent || at.Unresponsive {
+	if at.Unresponsive {
 		return false
 	}
 	return c.afterTimeout && (r.TimedOut || r.Late)
