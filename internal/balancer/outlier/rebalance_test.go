@@ -68,3 +68,25 @@ func TestTimeoutsAreNoLoad(t *testing.T) {
 		}
 	}
 }
+
+// TestLongCallsAreNotRebalanced gives four pods eight calls a second each. One of them has eight
+// more calls in flight than the others.
+func TestLongCallsAreNotRebalanced(t *testing.T) {
+	const rate = 8
+	for callSeconds, want := range map[float64]bool{1: true, 3: false} {
+		var tier rebalance.Rebalancer
+		for elapsed := time.Duration(0); elapsed < 12*time.Second; elapsed += tick {
+			calls := rate * tick.Seconds()
+			inFlight := rate * min(elapsed.Seconds(), callSeconds)
+			var all []outlier.Endpoint
+			for i := range 4 {
+				all = append(all, outlier.Endpoint{Name: name(i), FirstAttempts: calls, OK: calls, InFlight: inFlight})
+			}
+			all[0].InFlight += min(elapsed.Seconds(), 8)
+			tier.Step(time.Hour+elapsed, all)
+		}
+		if got := tier.RebalanceShare(name(0)) > 0; got != want {
+			t.Errorf("calls of %v s: rebalanced = %v, want %v", callSeconds, got, want)
+		}
+	}
+}

@@ -25,6 +25,10 @@ const (
 	minSpeed          = 1.0 / 20 // lowest speed, relative to the siblings
 	maxSpeed          = 3.0      // highest speed, relative to the siblings
 
+	// maxCallSeconds is the mean duration of calls up to which the controller is stable. With longer
+	// calls the load follows too late, so it would overshoot and fill one endpoint after the other.
+	maxCallSeconds = 3 * drainSeconds
+
 	longPollPeriod = 15 * time.Second // attempts that last this long are long polls or streams
 
 	// maxLongPollShare is the number of long polls, as a share of one second's calls, above which
@@ -128,15 +132,10 @@ func (l *endpointLoad) load() float64 {
 // get fewer calls. A fast endpoint attracts no extra traffic directly, because all members would
 // rush there on stale information.
 func (r *Rebalancer) rebalance() {
-	throttled := 0
-	for _, l := range r.loads.All() {
-		if l.throttled {
-			throttled++
-		}
-	}
+	controllable := r.controllable()
 	var shares, weights, load float64
 	for _, l := range r.loads.All() {
-		l.comparable = 3*throttled < r.loads.Len() && !l.Ejected && l.longPolls() <= maxLongPollShare*l.Share*r.Rate()+dampingCalls
+		l.comparable = controllable && !l.Ejected && l.longPolls() <= maxLongPollShare*l.Share*r.Rate()+dampingCalls
 		if l.comparable {
 			shares += l.Share
 			weights += l.Share * (1 - l.redirected)
@@ -166,6 +165,21 @@ func (r *Rebalancer) rebalance() {
 			}
 		}
 	}
+}
+
+// controllable reports whether moving calls can even out the load. It cannot if many endpoints are
+// throttled, or if the calls at most endpoints take too long; see maxCallSeconds.
+func (r *Rebalancer) controllable() bool {
+	throttled, slow := 0, 0
+	for _, l := range r.loads.All() {
+		if l.throttled {
+			throttled++
+		}
+		if l.inFlight > maxCallSeconds*l.Share*r.Rate() { // Little's law
+			slow++
+		}
+	}
+	return 3*throttled < r.loads.Len() && 2*slow <= r.loads.Len()
 }
 
 // RebalanceShare returns the share of the first attempts drawn for an endpoint that should be drawn
