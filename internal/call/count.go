@@ -57,10 +57,9 @@ func (c *Count) Succeeded(b *budget.Budget) {
 }
 
 // RepeatsTimeout reports whether the current attempt, which has ended with r, was the retry of a
-// timeout and has timed out too, although its endpoint is not known to hang. Condition.Silent does
-// not show that, because it is usually true in a replica with few calls.
+// timeout and has timed out too, although its endpoint responds to other requests.
 func (c *Count) RepeatsTimeout(r *attempts.Result, at *Condition) bool {
-	if at.Unresponsive {
+	if at.Silent || at.Unresponsive {
 		return false
 	}
 	return c.afterTimeout && (r.TimedOut || r.Late)

@@ -23,10 +23,9 @@ const (
 	// latency is close to the timeout. Further attempts would mostly add load.
 	maxTimedOutAttempts = 3
 
-	// maxUnfinishedAttempts is how often the queue sends a call that times out at a silent endpoint,
-	// or gets 504 from a busy one. It may never finish in time, and the server goes on working on each
-	// attempt. Further attempts are retries, which the budget suppresses if they do not help.
-	maxUnfinishedAttempts = 2
+	// maxProxyTimeouts is how often a call is sent to a busy server if it gets 504. It may never finish
+	// in time, and the server behind the proxy goes on working on each attempt.
+	maxProxyTimeouts = 2
 
 	// latencyMargin is the multiple of the latency that a wait leaves before the deadline, so that
 	// a last attempt can succeed.
@@ -171,9 +170,7 @@ func resendLimit(s *State) int {
 	case s.At.TimedOutWhileSlow(&s.Last):
 		return maxTimedOutAttempts
 	case s.Reason == waitqueue.Limited && s.Last.AtProxy && !s.At.Overloaded:
-		return maxUnfinishedAttempts
-	case s.Reason == waitqueue.Unavailable && s.Latest().TimedOut && !s.Last.AtProxy:
-		return maxUnfinishedAttempts
+		return maxProxyTimeouts
 	}
 	return budget.CreditMaxAttempts
 }

@@ -27,8 +27,6 @@ func TestQueueRequest(t *testing.T) {
 		{"retries off, nothing sent", full, results{refused}, Condition{RetriesOff: true}, patient, 30 * s},
 		{"second slow attempt", full, results{timedOut, timedOut}, Condition{HighBaseline: true}, patient, 30 * s},
 		{"third slow attempt", full, results{timedOut, timedOut, timedOut}, Condition{HighBaseline: true}, patient, 0},
-		{"first timeout", full, results{timedOut}, Condition{Silent: true}, patient, 30 * s},
-		{"second timeout outside an outage", full, results{timedOut, timedOut}, Condition{Silent: true}, patient, 0},
 		{"wait for ready", Limits{WaitForReady: true}, results{open}, Condition{}, patient, Forever},
 		{"await", Limits{Await: 60 * s}, results{refused}, Condition{}, patient, 60 * s},
 		{"no timeout", Limits{Untimed: 30 * s}, results{atLimit}, Condition{ExpectedHang: 7 * s}, patient, 7 * s},
