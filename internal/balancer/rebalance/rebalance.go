@@ -175,7 +175,7 @@ func (r *Rebalancer) controllable() bool {
 		if l.throttled {
 			throttled++
 		}
-		if l.inFlight > maxCallSeconds*l.Share*r.Rate() { // Little's law
+		if l.inFlight > maxCallSeconds*l.Share*r.Rate() { // In-flight calls are the rate times the mean duration.
 			slow++
 		}
 	}
