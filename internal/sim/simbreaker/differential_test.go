@@ -67,9 +67,7 @@ var (
 // twins.run.
 const forever = 1e6 * time.Hour
 
-// follows checks that the stand-in behaves like a subject on random traces. One rare difference
-// is known: in TestFollowsDo with the seed
-// 3494035994109437184, timeouts open the stand-in while the real breaker stays closed.
+// follows checks that the stand-in behaves like a subject on random traces.
 func follows(t *testing.T, s subject) {
 	t.Helper()
 	property.Check(t, func(r *rapid.T) {
@@ -105,6 +103,9 @@ func play(t *testing.T, s subject, tr trace, wrong func(*Breaker) machine) (diff
 		if !tr.Alone {
 			cl := &cluster{upstream.NewService("svc")}
 			c.Cluster, w.cluster, w.advice = cl, cl, cl.endpoint().Advice()
+		} else if s.jitter != jitterNone { // Unlike gobreaker, a Breaker has a concurrency limit even without a cluster.
+			w.advice = &upstream.Standalone
+			tr.Config.Sequential = func(time.Duration) bool { return len(w.flying) == 0 }
 		}
 		for _, a := range tr.Before {
 			w.publish(a)

@@ -33,15 +33,18 @@ const (
 	went      decision = iota
 	refused            // by the local machine
 	throttled          // by advice, before the local machine was asked
+	limited            // by the concurrency limit
 )
 
-func (a decision) String() string { return [...]string{"went", "refused", "dimmed"}[a] }
+func (a decision) String() string { return [...]string{"went", "refused", "throttled", "limited"}[a] }
 
 func decisionOf(err error) decision {
 	var e *breaker.OpenError
 	switch {
 	case !errors.As(err, &e):
 		return went
+	case e.Window > 0:
+		return limited
 	case e.Source == breaker.SourceLocal:
 		return refused
 	}

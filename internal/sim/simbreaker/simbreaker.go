@@ -128,7 +128,8 @@ type Breaker struct {
 
 // New returns the model of a breaker that was created at time 0 under advice a. The jitter of the
 // open time comes from r, which the caller may also use for other things. With a nil r there is no
-// jitter. In all functions of this package, a nil Advice means that the member has no cluster.
+// jitter. In all functions of this package, a nil Advice means that there is neither a cluster nor a
+// concurrency limit.
 //
 // New panics if breaker.New would not accept the Window, OpenTimeout or FailureRatio. Unlike
 // breaker.New, it always allows both rules to be turned off, which gives a breaker that never

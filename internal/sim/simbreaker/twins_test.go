@@ -1,12 +1,15 @@
 package simbreaker
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
+
+var errLimited = errors.New("the concurrency limit has refused an attempt")
 
 // twins are an original and its stand-in while they play the same trace.
 type twins struct {
@@ -15,7 +18,7 @@ type twins struct {
 	standIn  *Breaker // the Breaker inside machine
 	jitter   jitter
 	cluster  *cluster      // nil without a cluster
-	advice   *model.Advice // nil without a cluster
+	advice   *model.Advice // nil for gobreaker
 	began    time.Time
 	born     time.Duration
 	told     uint64 // the life whose open time has been read from the original
@@ -31,7 +34,7 @@ type flight struct {
 func (w *twins) now() time.Duration { return w.born + time.Since(w.began) }
 
 // run returns the first difference, unless the original's concurrency limit, which the stand-in
-// lacks, has closed by then.
+// lacks, has closed or refused an attempt by then.
 func (w *twins) run(tr trace) (difference error) {
 	defer func() { // no attempt may be left waiting after a difference
 		if w.cluster != nil && w.cluster.endpoint().LimiterState(clock.Now()).NoRetry {
@@ -43,6 +46,9 @@ func (w *twins) run(tr trace) (difference error) {
 	}()
 	for i, s := range tr.Steps {
 		err := w.step(s)
+		if errors.Is(err, errLimited) {
+			return nil
+		}
 		if err == nil && tr.Watched {
 			err = w.look()
 		}
@@ -107,6 +113,9 @@ func (w *twins) ask(got decision, retry bool) (Ticket, error) {
 		}
 		return Ticket{}, nil
 	}
+	if got == limited {
+		return Ticket{}, errLimited
+	}
 	allow := w.machine.Allow
 	if retry && w.jitter != jitterNone { // gobreaker has no second probe
 		allow = w.standIn.AllowRetry
@@ -164,6 +173,9 @@ func (w *twins) stateIsLocal() bool {
 func (w *twins) look() error {
 	if !w.stateIsLocal() {
 		return nil
+	}
+	if w.jitter == jitterNone { // Reading gobreaker's state advances its rolling window.
+		w.standIn.grow(w.now())
 	}
 	if ours, theirs := w.machine.State(w.now(), w.advice), w.original.state(); ours != theirs {
 		return fmt.Errorf("the original is %v, the stand-in %v", theirs, ours)
