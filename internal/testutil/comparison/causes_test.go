@@ -165,9 +165,16 @@ func (v *views) needsCause(w world, endpoint string, earlier, now, later sample)
 	if slices.Contains(v.calledAround(w, now), endpoint) {
 		return false // It may have been restored briefly, as after a successful probe or between batches.
 	}
+	if w.topology != pods {
+		return true
+	}
+	if w.fault == flaky {
+		// Load balancing passes over a pod whose last attempt has failed, so the failures that a verdict
+		// needs come slowly. The cause must still follow.
+		return slices.Contains(later.noCauseIn[endpoint], "Status")
+	}
 	// Load balancing passes over a pod with one or two missing responses, which are too few for a verdict.
-	hangs := w.fault == hang || w.fault == stall
-	return w.topology != pods || !hangs
+	return w.fault != hang && w.fault != stall
 }
 
 // hasUnevenLatency reports whether working endpoints can differ in latency for a long time.
