@@ -75,14 +75,16 @@ func TestNoHarm(t *testing.T) {
 		fault
 		timeouts
 		behind float64 // tolerated deficit during the fault; without the rule it is at least twice as large
+		seeds  int     // a server near saturation collapses in some runs with any client, so it needs many
 	}{
-		"a tier is not silent that blames the one below":  {faults[0], timeouts{time.Second, time.Second}, .03},
-		"no tier retries what has timed out for slowness": {faults[1], timeouts{400 * ms, 400 * ms}, .05},
-		"calls without any timeout wait":                  {faults[3], timeouts{}, .15},
+		"a tier is not silent that blames the one below":  {faults[0], timeouts{time.Second, time.Second}, .03, 6},
+		"no tier retries what has timed out for slowness": {faults[1], timeouts{400 * ms, 400 * ms}, .05, 30},
+		"calls without any timeout wait":                  {faults[3], timeouts{}, .15, 6},
 	} {
 		t.Run(rule, func(t *testing.T) {
-			got := compare(t, row.fault, row.timeouts, 6, handler, cluster)
+			got := compare(t, row.fault, row.timeouts, row.seeds, handler, cluster)
 			for c, s := range got {
+				t.Logf("%s: %.3f during the fault", c, s.during)
 				if ours := got[cluster]; ours.during < s.during-row.behind || ours.after < s.after-.05 {
 					t.Errorf("%s: %.2f during the fault and %.2f after it; a cluster: %.2f and %.2f", c, s.during, s.after, ours.during, ours.after)
 				}
