@@ -22,7 +22,7 @@ const (
 	// failures are. A replica that gets a small share of the healthy calls waits many seconds for one.
 	maxRunPeriod = 20 * time.Second
 
-	runMemory = 16  // successes over which the longest run is forgotten
+	runMemory = 32  // successes over which the longest run is forgotten
 	runUnit   = 16  // units of runs.longest in one failure, so that a short run fades as slowly as a long one
 	maxRun    = 1e6 // keeps runs.longest from overflowing
 

@@ -19,7 +19,7 @@ func TestServesOthers(t *testing.T) {
 		{"there has been no success for long", 500 * time.Millisecond, 1, 50, false},
 		{"the first run was an outage", 2 * time.Second, 1, 1, false},
 		{"the second run is far longer", time.Millisecond, 1, 150, false},
-		{"some successes in a row", time.Millisecond, 20, 20, true},
+		{"some successes in a row", time.Millisecond, 40, 20, true},
 		{"many successes in a row", time.Millisecond, 100, 1, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
