@@ -19,7 +19,8 @@ const resentDemandDivisor = 8
 // In the first urgentProbePeriod of fast failures, a service that has no other endpoint left gets
 // additional probes. Most outages are short, and calls are lost for as long as a recovery goes
 // unnoticed. The fleet's rate per second begins at initialUrgentProbeRate, and halves with each
-// urgentProbeHalfLife down to minUrgentProbeRate.
+// urgentProbeHalfLife. It stays at minUrgentProbeRate or more for calls that a late recovery would
+// fail. A call that can go on waiting is only delayed.
 const (
 	urgentProbePeriod      = 4 * time.Second
 	urgentProbeHalfLife    = 500 * time.Millisecond
@@ -53,7 +54,7 @@ type probeGate struct {
 }
 
 // Gate applies the shared circuit breaker to an attempt. It uses only the fields Retry, Diverted,
-// Resent, Renews and Spread of the Request.
+// Queued, Resent, Urgent, Renews and Spread of the Request.
 func (e *Endpoint) Gate(now time.Duration, a *model.Advice, as Request) Admission {
 	if e == nil || !a.Outage.Down() {
 		return Unaffected
@@ -67,7 +68,7 @@ func (e *Endpoint) Gate(now time.Duration, a *model.Advice, as Request) Admissio
 		return Rejected
 	}
 	_, allDown := e.service.Outage()
-	if g.admits(now, a, allDown, as.Resent, e.tally().draw(as.Spread)) {
+	if g.admits(now, a, allDown, &as, e.tally().draw(as.Spread)) {
 		return AsProbe
 	}
 	return Rejected
@@ -93,9 +94,9 @@ func (e *Endpoint) InOutage(now time.Duration, a *model.Advice) bool {
 	return !w.ToleratesMisses || gate.renews.Load()
 }
 
-// admits reports whether an attempt may be a probe. urgent says that all endpoints of the service are
+// admits reports whether an attempt may be a probe. allDown says that all endpoints of the service are
 // down; see urgentProbePeriod.
-func (g *probeGate) admits(now time.Duration, a *model.Advice, urgent, resent bool, random uint32) bool {
+func (g *probeGate) admits(now time.Duration, a *model.Advice, allDown bool, as *Request, random uint32) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	wanted := min(max(now-g.asked, 0), probeTick)
@@ -105,13 +106,14 @@ func (g *probeGate) admits(now time.Duration, a *model.Advice, urgent, resent bo
 	}
 	g.follows.Store(true) // a later burst of calls must not exempt the member; see InOutage
 	g.asked = now
-	if resent {
+	if as.Resent {
 		wanted /= resentDemandDivisor
 	}
 	g.demand.Add(uint64(wanted))
 	rate := a.Outage.ProbeChance.Float() / probeTick.Seconds()
-	if urgent && !resent {
-		rate += g.urgentRate(now, a)
+	if allDown && !as.Resent {
+		canWait := as.Queued && !as.Urgent
+		rate += g.urgentRate(now, a, canWait)
 	}
 	g.credit += rate * wanted.Seconds()
 	if g.credit < 1 {
@@ -122,7 +124,7 @@ func (g *probeGate) admits(now time.Duration, a *model.Advice, urgent, resent bo
 }
 
 // urgentRate returns this member's share of the additional probes per second; see urgentProbePeriod.
-func (g *probeGate) urgentRate(now time.Duration, a *model.Advice) float64 {
+func (g *probeGate) urgentRate(now time.Duration, a *model.Advice, canWait bool) float64 {
 	if a.Outage.State != model.Failing { // an unresponsive endpoint may queue the probes
 		return 0
 	}
@@ -131,7 +133,10 @@ func (g *probeGate) urgentRate(now time.Duration, a *model.Advice) float64 {
 		return 0
 	}
 	rate := initialUrgentProbeRate * math.Exp2(-age.Seconds()/urgentProbeHalfLife.Seconds())
-	return max(rate, minUrgentProbeRate) / float64(max(a.FleetSize, 1))
+	if !canWait {
+		rate = max(rate, minUrgentProbeRate)
+	}
+	return rate / float64(max(a.FleetSize, 1))
 }
 
 // recordProbe records the outcome of an attempt that has ended while the shared breaker was open.
