@@ -26,6 +26,7 @@ type Condition struct {
 	ExpectedHang time.Duration // how long an attempt without any timeout would block, if WouldHang
 	StalledUntil time.Duration // a new call that cannot be repeated is no probe before this
 
+	Serving      bool // something has succeeded in the time that two attempts take to time out
 	Silent       bool // nothing has succeeded for half of an attempt's timeout
 	Unresponsive bool // several responses in a row are missing
 	Hung         bool // the limiter has stopped retries, and not even a late response has come for long
@@ -51,6 +52,7 @@ func (c *Condition) Set(f *evidence.Facts, timeout time.Duration) {
 	c.Latency = f.Latency
 	c.Baseline = f.Limiter.Baseline
 	c.Pushback = a.Pushback(f.Now)
+	c.Serving = f.SucceededWithin(2 * timeout)
 	c.Silent = !f.SucceededWithin(timeout / 2)
 	c.Unresponsive = f.Limiter.Unresponsive
 	c.Hung = f.Limiter.NoRetry && !f.SucceededWithin(max(timeout, 2*f.Latency, hungAfter))

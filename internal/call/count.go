@@ -59,7 +59,10 @@ func (c *Count) Succeeded(b *budget.Budget) {
 // RepeatsTimeout reports whether the current attempt, which has ended with r, was the retry of a
 // timeout and has timed out too, although its endpoint responds to other requests.
 func (c *Count) RepeatsTimeout(r *attempts.Result, at *Condition) bool {
-	if at.Silent || at.Unresponsive {
+	if at.Unresponsive {
+		return false
+	}
+	if at.Silent && !at.Serving { // In a replica with few calls, a healthy endpoint is usually silent too.
 		return false
 	}
 	return c.afterTimeout && (r.TimedOut || r.Late)

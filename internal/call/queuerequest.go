@@ -23,9 +23,10 @@ const (
 	// latency is close to the timeout. Further attempts would mostly add load.
 	maxTimedOutAttempts = 3
 
-	// maxProxyTimeouts is how often a call is sent to a busy server if it gets 504. It may never finish
-	// in time, and the server behind the proxy goes on working on each attempt.
-	maxProxyTimeouts = 2
+	// maxUnfinishedAttempts is how often the queue sends a call that times out at an endpoint that is
+	// not known to hang, or gets 504 from a busy one. It may never finish in time, and the server goes on
+	// working on each attempt. Further attempts are retries, which the budget suppresses if they do not help.
+	maxUnfinishedAttempts = 2
 
 	// latencyMargin is the multiple of the latency that a wait leaves before the deadline, so that
 	// a last attempt can succeed.
@@ -170,9 +171,17 @@ func resendLimit(s *State) int {
 	case s.At.TimedOutWhileSlow(&s.Last):
 		return maxTimedOutAttempts
 	case s.Reason == waitqueue.Limited && s.Last.AtProxy && !s.At.Overloaded:
-		return maxProxyTimeouts
+		return maxUnfinishedAttempts
+	case s.Reason == waitqueue.Unavailable && s.timedOutAlone():
+		return maxUnfinishedAttempts
 	}
 	return budget.CreditMaxAttempts
+}
+
+// timedOutAlone reports whether the attempt has just timed out, and nothing shows that others do.
+func (s *State) timedOutAlone() bool {
+	timedOut := !s.rejected() && s.Last.TimedOut && !s.Last.AtProxy
+	return timedOut && !s.At.Unresponsive
 }
 
 // overloadDelay returns how long a call backs off after a timeout under load, because the server is
