@@ -91,6 +91,9 @@ func (d *Detector) maybeEject(s *sibling, base *baseline, o *poolState) {
 	if base.shortFailureRatio > maxBaselineFailureRatio {
 		return // The siblings fail too.
 	}
+	if s.mayBeQueueing() && d.allNearTimeout() {
+		return // Its calls would queue at the siblings instead, and time out there.
+	}
 	highLatency, throttled := o.highLatency, o.throttled
 	if s.highLatency {
 		highLatency--
@@ -112,6 +115,22 @@ func (d *Detector) maybeEject(s *sibling, base *baseline, o *poolState) {
 	s.fault = fault
 	s.persistent = false
 	d.setAdmitted(s, d.probeShare(s))
+}
+
+// mayBeQueueing reports whether a queue can explain the endpoint's failures: they are timeouts, and
+// slow responses have preceded them. An endpoint that hangs stops responding without that warning.
+func (s *sibling) mayBeQueueing() bool {
+	return s.recent.slowOK >= 1 && s.lastTwoTicks().fastFailed == 0
+}
+
+// allNearTimeout reports whether even a short queue causes timeouts at every endpoint.
+func (d *Detector) allNearTimeout() bool {
+	for _, s := range d.siblings.All() {
+		if !s.nearTimeout {
+			return false
+		}
+	}
+	return true
 }
 
 // findFault compares an endpoint with the baseline of its siblings. If little traffic is redirected

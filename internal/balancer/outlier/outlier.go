@@ -23,7 +23,8 @@
 //     others are healthy. That grows for as long as their latency stays normal.
 //  4. No further endpoint is ejected while the siblings are overloaded, or if about half of the
 //     traffic is already redirected. That case is left to admission control; see package
-//     aggregator.
+//     aggregator. So are timeouts at an endpoint that responds slowly, if the latency of all
+//     siblings is close to the timeout.
 //
 // # Rejected alternatives
 //
@@ -70,6 +71,7 @@ type Endpoint struct {
 	Capacity      float64 // requests per second; 0 if unknown
 	Throttled     bool    // the cluster throttles it because it is overloaded
 	HighLatency   bool    // most successes took longer than they do when it is healthy
+	NearTimeout   bool    // its latency exceeds half the caller timeout; only aggregators set this
 }
 
 // Detector is the outlier detector for one set of siblings. The zero value is ready to use. It is
@@ -97,6 +99,7 @@ type sibling struct {
 	capacity       float64
 	throttled      bool
 	highLatency    bool
+	nearTimeout    bool
 
 	fault      model.Fault
 	admitted   float64       // share of its first attempts that it gets; 1 if it is not ejected
@@ -251,6 +254,7 @@ func (s *sibling) record(e *Endpoint, rate, dt float64) {
 	s.capacity = e.Capacity
 	s.throttled = e.Throttled
 	s.highLatency = e.HighLatency
+	s.nearTimeout = e.NearTimeout
 }
 
 // updateShares updates each endpoint's share of the first attempts. Ejected endpoints keep theirs,

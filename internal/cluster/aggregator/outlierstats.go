@@ -15,6 +15,8 @@ type OutlierStats struct {
 	Slow       float64 // the slow ones among Failed
 	Long       float64 // successes that were slower than is normal for a healthy endpoint
 	InFlight   float64 // in-flight attempts
+
+	NearTimeout bool // the mean latency exceeds half the caller timeout
 }
 
 // failureMemory is how long a member counts as having seen failures.
@@ -24,6 +26,7 @@ const failureMemory = 10 * time.Second
 // are clamped.
 func (agg *Aggregator) outlierStats(t *Pool) (c OutlierStats) {
 	defer func() { c.Slow = min(c.Slow, c.Failed) }()
+	c.NearTimeout = agg.controller.latency > agg.timeout/2
 	var failed, waiting quorum.Largest[float64]
 	for r := range t.all {
 		if !r.present(t.now) {

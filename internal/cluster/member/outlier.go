@@ -21,7 +21,7 @@ func (s *programState) detectOutliers(now time.Duration) {
 		x, c := &d.traffic, &d.traffic.Outlier
 		e := outlier.Endpoint{
 			Name: d.endpoint, OK: c.OK, Failed: c.Failed, SlowFailed: c.Slow, SlowOK: c.Long, InFlight: c.InFlight, Capacity: x.Capacity,
-			Throttled: d.row.State == wire.Throttled, HighLatency: 2*x.SlowOK > x.OK,
+			Throttled: d.row.State == wire.Throttled, HighLatency: 2*x.SlowOK > x.OK, NearTimeout: c.NearTimeout,
 		}
 		first, preferred := "", false
 		for _, z := range x.Zones {
