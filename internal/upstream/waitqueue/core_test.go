@@ -432,3 +432,17 @@ func TestSharedOutageAllowsForTheRecoveryDelay(t *testing.T) {
 		}
 	}
 }
+
+func TestStaleRejectionDoesNotResumeAnOutage(t *testing.T) {
+	for delay, wantDown := range map[time.Duration]bool{0: false, ms: false, DefaultProbeInterval: true} {
+		r := newRig()
+		r.fill(10, Request{Reason: Unavailable})
+		probes := r.advance(5 * time.Second)
+		r.succeed(probes[0], usual)
+		r.now += delay
+		r.add(Request{Reason: Unavailable})
+		if got := r.InShortOutage(r.now); got != wantDown {
+			t.Errorf("rejection %v after the recovery: outage is %v, want %v", delay, got, wantDown)
+		}
+	}
+}
