@@ -62,7 +62,7 @@ func (c *Count) RepeatsTimeout(r *attempts.Result, at *Condition) bool {
 	if at.Unresponsive {
 		return false
 	}
-	if at.Silent && !at.Serving { // In a replica with few calls, a healthy endpoint is usually silent too.
+	if at.Silent && !at.Serving { // With few calls, a healthy endpoint often has no recent response either.
 		return false
 	}
 	return c.afterTimeout && (r.TimedOut || r.Late)

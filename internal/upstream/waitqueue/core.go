@@ -191,9 +191,9 @@ func (q *Core) Failed(now time.Duration, c *Call, f Failure) Diagnosis {
 	}
 }
 
-// justRecovered reports whether an outage has ended so recently that a call which joins now may have
+// racesWithRecovery reports whether an outage has ended so recently that a call which joins now may have
 // been rejected before that. Such a rejection must not resume the outage, which would evict the backlog.
-func (q *Core) justRecovered(now time.Duration) bool {
+func (q *Core) racesWithRecovery(now time.Duration) bool {
 	return !q.down && q.upSince != 0 && now-q.upSince < MinProbeInterval
 }
 
@@ -204,7 +204,7 @@ func (q *Core) Join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 	if rejected {
 		q.ramp = 0
 	}
-	if rejected && r.Reason == Unavailable && !q.justRecovered(now) {
+	if rejected && r.Reason == Unavailable && !q.racesWithRecovery(now) {
 		q.markDown(now, q.MaxOutage)
 	}
 	if r.Gated && r.Reason == Unavailable {
