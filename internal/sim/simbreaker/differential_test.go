@@ -82,6 +82,20 @@ func TestFollowsAllow(t *testing.T)            { follows(t, byAllow) }
 func TestFollowsWithItsOwnJitter(t *testing.T) { follows(t, byDoUntouched) }
 func TestFollowsGobreaker(t *testing.T)        { follows(t, byGobreaker) }
 
+// The concurrency limit does not count a request as in flight once later ones have overtaken it.
+// The process then calls sequentially, so its timeouts open the breaker.
+func TestFollowsWithAnOvertakenRequest(t *testing.T) {
+	tr := trace{Config: Config{OpenTimeout: 12 * time.Second}, Alone: true, Steps: []step{
+		{Do: begin, Attempt: 1},
+		{Do: wait, Wait: 7 * time.Second},
+		{Do: call, Times: 21, Attempt: 1, Result: success},
+		{Do: call, Times: 11, Attempt: 1, Result: timeout},
+	}}
+	if err := play(t, byDo, tr, nil); err != nil {
+		t.Error(err)
+	}
+}
+
 // machine has the methods of a stand-in that the tests use.
 type machine interface {
 	Allow(now time.Duration, a *model.Advice) (Ticket, bool)
@@ -105,7 +119,7 @@ func play(t *testing.T, s subject, tr trace, wrong func(*Breaker) machine) (diff
 			c.Cluster, w.cluster, w.advice = cl, cl, cl.endpoint().Advice()
 		} else if s.jitter != jitterNone { // Unlike gobreaker, a Breaker has a concurrency limit even without a cluster.
 			w.advice = &upstream.Standalone
-			tr.Config.Sequential = func(time.Duration) bool { return len(w.flying) == 0 }
+			tr.Config.Sequential = func(time.Duration) bool { return w.original.status().UnderWay == 0 }
 		}
 		for _, a := range tr.Before {
 			w.publish(a)

@@ -21,6 +21,8 @@ type original interface {
 	call(s step) decision
 	state() State
 	hasten() bool
+	// status is read only for the concurrency limit and its count of in-flight requests.
+	status() breaker.Status
 	// openFor returns how long an open machine stays open, counted from its opening. It is called
 	// only while the machine refuses attempts.
 	openFor() time.Duration
@@ -89,6 +91,8 @@ func (m doer) begin(s step) (decision, func(result)) {
 func (m doer) state() State { return State(m.b.State()) }
 
 func (m doer) hasten() bool { return m.b.Hasten() }
+
+func (m doer) status() breaker.Status { return m.b.Status() }
 
 func (m doer) openFor() time.Duration {
 	var e *breaker.OpenError
@@ -185,5 +189,7 @@ func (m plain) state() State {
 }
 
 func (m plain) openFor() time.Duration { return m.timeout }
+
+func (m plain) status() breaker.Status { return breaker.Status{} }
 
 func (m plain) hasten() bool { panic("gobreaker cannot be hastened") }

@@ -86,9 +86,9 @@ var (
 var (
 	success = result{nil, model.Success}
 	failure = result{errDown, model.Failure}
+	timeout = result{context.DeadlineExceeded, model.Slow}
 	results = []result{
-		success, success, failure, failure, failure, failure,
-		{context.DeadlineExceeded, model.Slow},
+		success, success, failure, failure, failure, failure, timeout,
 		{errPanic, model.Failure},
 		{breaker.Neutral(errDown), model.Neutral},
 	}

@@ -37,7 +37,7 @@ func (w *twins) now() time.Duration { return w.born + time.Since(w.began) }
 // lacks, has closed or refused an attempt by then.
 func (w *twins) run(tr trace) (difference error) {
 	defer func() { // no attempt may be left waiting after a difference
-		if w.cluster != nil && w.cluster.endpoint().LimiterState(clock.Now()).NoRetry {
+		if w.limitClosed() {
 			difference = nil
 		}
 		for _, f := range w.flying {
@@ -46,7 +46,7 @@ func (w *twins) run(tr trace) (difference error) {
 	}()
 	for i, s := range tr.Steps {
 		err := w.step(s)
-		if errors.Is(err, errLimited) {
+		if errors.Is(err, errLimited) || w.limitClosed() {
 			return nil
 		}
 		if err == nil && tr.Watched {
@@ -62,6 +62,14 @@ func (w *twins) run(tr trace) (difference error) {
 		}
 	}
 	return w.look()
+}
+
+// limitClosed reports whether missing responses have closed the original's concurrency limit.
+func (w *twins) limitClosed() bool {
+	if w.cluster == nil {
+		return w.original.status().Window > 0
+	}
+	return w.cluster.endpoint().LimiterState(clock.Now()).NoRetry
 }
 
 func (w *twins) step(s step) error {
