@@ -203,14 +203,15 @@ func (b *Breaker) Done(now time.Duration, t Ticket, o model.Outcome, a *model.Ad
 	if o == model.Success {
 		b.wary = false // even if the success comes too late to be counted
 	}
-	b.grow(now)
 	switch {
 	case t.generation != b.generation:
 	case b.state == HalfOpen:
 		b.probed(now, o)
 	case o == model.Success:
+		b.grow(now)
 		b.rolling.success(t.age)
 	case o != model.Neutral:
+		b.grow(now)
 		b.rolling.failure(t.age)
 		if b.trips(orNoAdvice(a)) {
 			b.setState(now, Open)

@@ -145,6 +145,9 @@ func (w *twins) land(i int, r result) error {
 // done ends an attempt on the stand-in. If that opens the stand-in, done reads the open time from
 // the original.
 func (w *twins) done(ticket Ticket, r result) error {
+	if w.jitter == jitterNone { // In gobreaker itself, even an outcome that does not count advances the window.
+		w.standIn.grow(w.now())
+	}
 	w.machine.Done(w.now(), ticket, r.Outcome, w.advice)
 	b := w.standIn
 	if w.jitter != jitterRead || b.state != Open || b.since != w.now() || !w.stateIsLocal() {
