@@ -79,6 +79,33 @@ func TestCloseNamesStuckGoroutines(t *testing.T) {
 	})
 }
 
+// TestProfilesAreCoalesced checks that requests which arrive during a collection share the next
+// one. They cannot use the current one, which may be older than their member.
+func TestProfilesAreCoalesced(t *testing.T) {
+	var p profiler
+	var collections byte
+	var waiting []func() ([]byte, error)
+	p.collect = func() ([]byte, error) {
+		collections++
+		if collections == 1 {
+			waiting = append(waiting, p.request(), p.request(), p.request())
+		}
+		return []byte{collections}, nil
+	}
+	expect := func(result func() ([]byte, error), want byte) {
+		if got, err := result(); err != nil || got[0] != want {
+			t.Errorf("got profile %v and error %v, want profile %d", got, err, want)
+		}
+	}
+	expect(p.take, 1)
+	var all sync.WaitGroup
+	for _, result := range waiting {
+		all.Go(func() { expect(result, 2) })
+	}
+	all.Wait()
+	expect(p.take, 3)
+}
+
 // starter is a log handler that starts a goroutine with the first line of memberlist, as one does that
 // writes lines in the background or sends them over HTTP.
 type starter struct {
