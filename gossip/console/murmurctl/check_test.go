@@ -23,7 +23,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -73,12 +72,10 @@ func TestCheck(t *testing.T) {
 			if test.key != nil {
 				args = append(args, "-keys", write(t, test.key))
 			}
-			testenv.Timed(t, func(t testing.TB) {
-				status, out, errs := ctl(t, args...)
-				if status != test.status || !strings.Contains(out+errs, test.says) {
-					t.Errorf("status %d, want %d with %q:\n%s%s", status, test.status, test.says, out, errs)
-				}
-			})
+			status, out, errs := ctl(t, args...)
+			if status != test.status || !strings.Contains(out+errs, test.says) {
+				t.Errorf("status %d, want %d with %q:\n%s%s", status, test.status, test.says, out, errs)
+			}
 		})
 	}
 }
@@ -176,10 +173,6 @@ func TestCheckPolicies(t *testing.T) {
 // TestCheckPrograms checks that each program may call a service in its own way.
 func TestCheckPrograms(t *testing.T) {
 	t.Parallel()
-	testenv.Timed(t, checkTwoPrograms)
-}
-
-func checkTwoPrograms(t testing.TB) {
 	var seeds []string
 	for program, timeout := range map[string]time.Duration{"checkout": 300 * time.Millisecond, "nightly": 5 * time.Second} {
 		for _, m := range live.Join(t, 2, gossip.Config{Cluster: "shop", Program: program, Seeds: seeds}) {
