@@ -40,26 +40,29 @@ func TestMembersActAsOne(t *testing.T) {
 		bad = append(bad, svc.Endpoint("eu"))
 		good = append(good, svc.Endpoint("us"))
 	}
-	clustertest.Poll(t, "all members to dim", func() bool {
-		dimmed := 0
+	// The first verdict may rest on one member's report, if the others arrive a tick later.
+	pooled := func(adv *model.Advice) bool {
+		return adv.Source == model.SourceCluster && adv.FreshVerdicts >= 2 && adv.Evidence.Reporters >= 2
+	}
+	clustertest.Poll(t, "all members to throttle on pooled evidence", func() bool {
+		throttled := 0
 		for i := range all {
 			for range 4 {
 				call(bad[i], false)
 				call(good[i], true)
 			}
-			if bad[i].Advice().AdmitRatio < model.AdmitAll {
-				dimmed++
+			if adv := bad[i].Advice(); adv.AdmitRatio < model.AdmitAll && pooled(adv) {
+				throttled++
 			}
 		}
-		return dimmed == len(all)
+		return throttled == len(all)
 	})
-	for i, m := range all {
-		switch adv := bad[i].Advice(); {
-		case adv.Source != model.SourceCluster || adv.FreshVerdicts < 2 || adv.Evidence.Reporters < 2:
-			t.Errorf("advice %+v", adv)
-		case clock.Now()-adv.AsOf > 5*time.Second || adv.AsOf > clock.Now():
+	for _, e := range bad {
+		if adv := e.Advice(); clock.Now()-adv.AsOf > 5*time.Second || adv.AsOf > clock.Now() {
 			t.Errorf("advice is of %v, now is %v", adv.AsOf, clock.Now())
 		}
+	}
+	for i, m := range all {
 		if adv := good[i].Advice(); adv.InForce() {
 			t.Errorf("advice on the other endpoint: %+v", adv)
 		}
