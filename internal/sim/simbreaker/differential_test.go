@@ -96,6 +96,26 @@ func TestFollowsWithAnOvertakenRequest(t *testing.T) {
 	}
 }
 
+// Overlapping calls leave a streak of failures that outlasts a window which advances in steps. A
+// neutral outcome is no such step, so the streak has expired when the last calls fail.
+func TestFollowsWithALateNeutralOutcome(t *testing.T) {
+	tr := trace{Config: Config{Window: time.Second, ConsecutiveFailures: 3}, Alone: true, Steps: []step{
+		{Do: begin, Attempt: 1},
+		{Do: begin, Attempt: 1},
+		{Do: wait, Wait: 200 * time.Millisecond},
+		{Do: call, Times: 1, Attempt: 1, Result: failure},
+		{Do: call, Times: 1, Attempt: 1, Result: success},
+		{Do: land, Result: failure},
+		{Do: wait, Wait: 900 * time.Millisecond},
+		{Do: land, Result: result{breaker.Neutral(errDown), model.Neutral}},
+		{Do: wait, Wait: 900 * time.Millisecond},
+		{Do: call, Times: 4, Attempt: 1, Result: failure},
+	}}
+	if err := play(t, byDo, tr, nil); err != nil {
+		t.Error(err)
+	}
+}
+
 // machine has the methods of a stand-in that the tests use.
 type machine interface {
 	Allow(now time.Duration, a *model.Advice) (Ticket, bool)
