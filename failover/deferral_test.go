@@ -40,7 +40,9 @@ func TestRetriesAreDeferredOnlyIfCallsMayWait(t *testing.T) {
 					return client(ctx, send)
 				}
 			}
-			inVirtualFleet(t, 5, func(t testing.TB, members []*gossip.Cluster) { meanLoss(t, members, newClient, "hang", 2) })
+			inVirtualFleet(t, 5, func(t testing.TB, members []*gossip.Cluster) {
+				meanLoss(t, members, newClient, 2, shortOutageOf("hang"))
+			})
 			if got := deferred.Load(); got != test.defers {
 				t.Errorf("a retry was deferred: %v, want %v", got, test.defers)
 			}

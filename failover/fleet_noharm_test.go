@@ -21,8 +21,8 @@ import (
 // the same replicas without gossip.
 
 const (
-	shortOutage     = 3 * time.Second
-	shortOutageRate = 20 // calls a second of all replicas together
+	shortOutage    = 3 * time.Second
+	quietFleetRate = 20 // calls a second of all replicas together
 )
 
 // replicaClient makes one call, whose attempts run send.
@@ -60,6 +60,14 @@ func breakerClient(t testing.TB, service string, member *gossip.Cluster) replica
 	}
 }
 
+// faultRun makes calls through the clients of a fleet during one fault, and returns how many fail.
+type faultRun func(clients []replicaClient, seed uint64) int64
+
+// shortOutageOf returns the run of a short outage with one of the serverFaults.
+func shortOutageOf(fault string) faultRun {
+	return func(clients []replicaClient, seed uint64) int64 { return lostCalls(clients, serverFaults[fault], seed) }
+}
+
 // lostCalls makes Poisson calls before, during and after a short outage, and returns how many fail.
 func lostCalls(clients []replicaClient, fault func(context.Context) error, seed uint64) int64 {
 	random := rand.New(rand.NewPCG(7, seed))
@@ -71,9 +79,14 @@ func lostCalls(clients []replicaClient, fault func(context.Context) error, seed 
 		}
 		return nil
 	}
+	return countLost(clients, send, random, time.Until(onset)+3*shortOutage)
+}
+
+// countLost makes Poisson calls through random clients for d, and returns how many fail.
+func countLost(clients []replicaClient, send func(context.Context) error, random *rand.Rand, d time.Duration) int64 {
 	var lost atomic.Int64
 	var calls sync.WaitGroup
-	for range arrival.Poisson(context.Background(), random.ExpFloat64, shortOutageRate, time.Until(onset)+3*shortOutage) {
+	for range arrival.Poisson(context.Background(), random.ExpFloat64, quietFleetRate, d) {
 		client := clients[random.IntN(len(clients))]
 		calls.Go(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -87,25 +100,25 @@ func lostCalls(clients []replicaClient, fault func(context.Context) error, seed 
 	return lost.Load()
 }
 
-// meanLoss returns the calls lost per outage. Each outage affects a service of its own.
-func meanLoss(t testing.TB, members []*gossip.Cluster, newClient clientFactory, fault string, outages uint64) float64 {
+// meanLoss returns the calls lost per run. Each run has a service and a seed of its own.
+func meanLoss(t testing.TB, members []*gossip.Cluster, newClient clientFactory, n uint64, run faultRun) float64 {
 	var lost atomic.Int64
 	var runs sync.WaitGroup
-	for seed := range outages {
+	for seed := range n {
 		var clients []replicaClient
 		for _, m := range members {
 			clients = append(clients, newClient(t, fmt.Sprint("service", seed), m))
 		}
-		runs.Go(func() { lost.Add(lostCalls(clients, serverFaults[fault], seed)) })
+		runs.Go(func() { lost.Add(run(clients, seed)) })
 	}
 	runs.Wait()
-	return float64(lost.Load()) / float64(outages)
+	return float64(lost.Load()) / float64(n)
 }
 
 func TestClusterAgainstSeparateReplicas(t *testing.T) {
 	// A call that cannot wait is rejected until the fleet's next probe has succeeded and the verdict
 	// has arrived. That may cost the calls of up to one second.
-	const recoveryCost = shortOutageRate
+	const recoveryCost = quietFleetRate
 	waits, threeAttempts := groupClient(failover.Config{}), groupClient(failover.Config{Retry: retry.Policy{MaxAttempts: 3}})
 	outages := uint64(8)
 	if testenv.Slow() {
@@ -122,7 +135,7 @@ func TestClusterAgainstSeparateReplicas(t *testing.T) {
 		{"group", "error", waits, 0},
 		{"group", "hang", waits, 1},
 		{"retry.Do", "error", retryClient, 2},
-		{"retry.Do", "hang", retryClient, -shortOutageRate},
+		{"retry.Do", "hang", retryClient, -quietFleetRate},
 		{"MaxAttempts", "error", threeAttempts, recoveryCost},
 		{"MaxAttempts", "hang", threeAttempts, recoveryCost},
 		{"breaker", "error", breakerClient, recoveryCost},
@@ -131,8 +144,8 @@ func TestClusterAgainstSeparateReplicas(t *testing.T) {
 		t.Run(test.name+"/"+test.fault, func(t *testing.T) {
 			testenv.QuickSample(t, test.name == "group" && test.fault == "hang" || test.name == "retry.Do" && test.fault == "error")
 			inVirtualFleet(t, 5, func(t testing.TB, members []*gossip.Cluster) {
-				cluster := meanLoss(t, members, test.client, test.fault, outages)
-				separate := meanLoss(t, make([]*gossip.Cluster, len(members)), test.client, test.fault, outages)
+				cluster := meanLoss(t, members, test.client, outages, shortOutageOf(test.fault))
+				separate := meanLoss(t, make([]*gossip.Cluster, len(members)), test.client, outages, shortOutageOf(test.fault))
 				table += fmt.Sprintf("\n| %s | %s | %.1f | %.1f |", test.name, test.fault, cluster, separate)
 				if cluster > separate+test.maxExcess {
 					t.Errorf("the cluster loses %.1f calls per outage, want at most %.1f", cluster, separate+test.maxExcess)

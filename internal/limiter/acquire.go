@@ -102,6 +102,7 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 	if req.Overloaded { // a quiet process would need many seconds to see that itself
 		l.lastSlow = now
 		l.ensureLimit()
+		l.capAtDemand(req.UsualRate)
 	}
 	if !req.Yields {
 		l.spillover = nil
@@ -133,6 +134,19 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 	l.peak = max(l.peak*(1-1/peakDecaySamples), float64(n))
 	l.lastSent = now
 	return l.track(now, n), None
+}
+
+// capAtDemand lowers the limit to the concurrency that this process's demand would have at the target
+// latency, by Little's law. An overloaded endpoint serves less than the demand, so a higher limit only
+// lengthens its queue. Responses alone correct the limits of a fleet too late: each limit starts above
+// its own peak, and each process mistakes the queue that the others cause for the baseline.
+//
+// A process with less demand than meanRate, the mean of the fleet, keeps an equal share. Otherwise it
+// would yield to the processes that cause the overload.
+func (l *Limiter) capAtDemand(meanRate float64) {
+	demand := max(l.rate.current(), meanRate)
+	concurrency := max(demand*l.target().Seconds(), 1)
+	l.limit = min(l.limit, concurrency)
 }
 
 // absorbedLastBurst reports whether requests have paused, and the endpoint has served those before

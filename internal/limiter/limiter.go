@@ -15,6 +15,7 @@
 //  3. If the endpoint is unresponsive, retries stop, and the limit halves down to one request,
 //     which is sent at growing intervals: the endpoint may have to work off all these requests when
 //     it recovers. The first responses within the target raise the limit again.
+//  4. While the cluster reports an overload, the limit is at most the request rate times the target.
 //
 // Latency that load does not explain sets no limit:
 //

@@ -69,3 +69,31 @@ func TestVerySlowResponses(t *testing.T) {
 		}
 	}
 }
+
+// TestClusterOverloadCapsLimit checks the limit of a process whose own responses have all been fast
+// when the cluster reports an overload. Its target latency is about 0.5 s.
+func TestClusterOverloadCapsLimit(t *testing.T) {
+	const burst = 12 // it leaves a peak far above the usual concurrency
+	for _, tc := range []struct {
+		name           string
+		rate, meanRate float64
+		want           int
+	}{
+		{"its own demand", 8, 4, 4},
+		{"an equal share for a quiet process", 8, 16, 8},
+		{"at least one request", 1.5, 1, 1},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			p := newProcess()
+			p.bears = 100
+			p.run(30*time.Second, tc.rate, limiter.Request{})
+			p.run(burst*ms, 1000, limiter.Request{})
+			p.run(10*time.Second, tc.rate, limiter.Request{})
+			p.now += 100 * ms // The next request takes the slow path.
+			p.Acquire(p.now, limiter.Request{Timeout: time.Second, Overloaded: true, UsualRate: tc.meanRate})
+			if got := p.State(p.now).Limit; int(got) != tc.want {
+				t.Errorf("the limit is %.2f, want %d", got, tc.want)
+			}
+		})
+	}
+}

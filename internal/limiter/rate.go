@@ -66,11 +66,14 @@ func (d *Demand) Add(l *Limiter) {
 // IsSpike reports whether the summed rate is several times the usual one.
 func (d Demand) IsSpike() bool { return isSpike(d.recent, d.expected) }
 
+// current returns the short-term requests per second, including a burst in the current interval.
+func (r *requestRate) current() float64 { return max(r.recent, r.count/2) }
+
 // negligible reports whether the rate is too low to load an endpoint, even with occasional bursts.
 func (r *requestRate) negligible() bool {
 	// During rateWarmup, the part of it that is still to come counts as time without requests.
 	known := min(1, (r.intervalStart-r.since).Seconds()/rateWarmup.Seconds())
-	return !r.busyFleet && r.usual*known < negligibleRPS && max(r.recent, r.count/2) < negligibleBurstRPS
+	return !r.busyFleet && r.usual*known < negligibleRPS && r.current() < negligibleBurstRPS
 }
 
 // endInterval updates the averages with an interval of the given length in seconds. It is longer
