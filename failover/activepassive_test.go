@@ -321,6 +321,7 @@ func TestRandomErrorsRarelySwitch(t *testing.T) {
 }
 
 func TestFlappingPrimaryIsLeftOnce(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	for _, after := range []time.Duration{time.Second, 10 * time.Second} {
 		inPairFleet(t, 3, &pairFleet{rate: 10, config: failover.ActivePassive{HealthCheck: withChecks, FailbackAfter: after}}, func(t *testing.T, f *pairFleet) {
 			for range 30 {

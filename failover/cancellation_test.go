@@ -20,6 +20,7 @@ import (
 // requests take a second instead of 30 ms, so that unprotected calls would leave each pod with
 // minutes of backlog.
 func TestEarlyCancellation(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	const waits = 800 * time.Millisecond
 	type call func(ctx context.Context, do func(context.Context) error) error

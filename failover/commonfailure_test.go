@@ -10,9 +10,11 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
 	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 func TestOutageOfAllEntriesDeposesNothing(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	type fault = func(context.Context) error
 	for name, c := range map[string]struct {
 		primary, standby fault
@@ -44,6 +46,7 @@ func TestOutageOfAllEntriesDeposesNothing(t *testing.T) {
 }
 
 func TestActivePassiveDisregardsABrokenCheck(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	type results map[string]error
 	everywhere := func(err error) results { return results{"primary": err, "standby": err} }
 	unsupported := checker.Rejected(healthcheck.ErrCannotRun)

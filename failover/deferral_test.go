@@ -9,6 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -84,6 +85,7 @@ func startDeferredCall(t testing.TB, members []*gossip.Cluster) *deferredCall {
 }
 
 func TestDeferralEndsWhenWaitingCannotHelp(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	override := func(kind gossip.OverrideKind) func(*deferredCall) error {
 		return func(c *deferredCall) error {
 			signed, err := gossip.SignOverride(fleetOperator, "fleet", gossip.Override{

@@ -13,6 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/base/random"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -76,6 +77,7 @@ func TestLongResponsesAfterAnOutage(t *testing.T) {
 
 // TestBehindAProxy has a proxy return 504 after a second, while the server keeps working.
 func TestBehindAProxy(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	proxy := func(ctx context.Context, takes time.Duration) error {
 		if takes > time.Second {

@@ -89,6 +89,7 @@ func (f *standbyFleet) wantsFailback(t testing.TB, after time.Duration) {
 }
 
 func TestStandbyWithVaryingLatencyServesAllCalls(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	for _, zone := range []string{"", "other"} {
 		for _, rate := range []float64{1, 10, 1000} {
 			inBubble(t, func(t *testing.T) {

@@ -173,6 +173,7 @@ func TestRareCallsOnABrokenPathCauseNoSwitch(t *testing.T) {
 }
 
 func TestAnySuccessEndsARunOfRareFailures(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	for successful := range 2 {
 		inPairFleet(t, 2, &pairFleet{rate: -1, blindChecks: true, config: failover.ActivePassive{HealthCheck: withChecks}}, func(_ *testing.T, f *pairFleet) {
 			for range 2 {

@@ -13,6 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
@@ -109,6 +110,7 @@ func TestUnrepeatableCallDoesNotFailOver(t *testing.T) {
 // TestAnyRateFailsOver checks that even a client that calls rarely gets away from an endpoint
 // that is down, whatever the errors are.
 func TestAnyRateFailsOver(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	for _, every := range []time.Duration{time.Hour, time.Minute, 3 * time.Second, time.Second, 300 * time.Millisecond, 20 * time.Millisecond} {
 		for _, priority := range []int{0, 1} {
 			virtualtime.Test(t, func(t *testing.T) {

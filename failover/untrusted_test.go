@@ -102,6 +102,7 @@ func unavailable(err error) error {
 // an operation that takes half a second while all others are instant. Whatever that client's
 // headers claim, other clients still get a retry for one attempt in twenty.
 func TestUntrustedClients(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		serve public
@@ -250,6 +251,7 @@ func besideAStranger(t *testing.T, serve public, s said, timeout, gap time.Durat
 // TestUntrustedClientsAfterAnOutage checks that an untrusted client cannot take over the probes and
 // make them all fail. A service that hung for ten seconds is available to others shortly after.
 func TestUntrustedClientsAfterAnOutage(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	for _, s := range []said{
 		nil,
@@ -310,6 +312,7 @@ func afterAnOutage(t *testing.T, s said) (failed int) {
 // keep its queue. The program gives each request a second. Whatever timeout an untrusted client
 // sends, the concurrency limit falls, so that the queue is gone soon after.
 func TestUntrustedClientsInAnOverload(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	for _, s := range []said{nil, {retryhttp.Timeout: {"200"}}, {retryhttp.Timeout: {"900"}}, {retryhttp.Timeout: {"86400000"}}} {
 		t.Run(fmt.Sprint(s), func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -33,6 +34,7 @@ func keepTryingPolicies(t testing.TB, replicas int, perSecond float64) (policies
 // TestKeepTryingObeysPerSecond makes calls during a fault. They must all succeed after it, although
 // no new call earns tokens then.
 func TestKeepTryingObeysPerSecond(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	nettest.SkipUnderRace(t)
 	const (
 		perSecond = 4

@@ -297,6 +297,7 @@ func onlyTheFirstPasses(_ context.Context, e failover.Endpoint) error {
 }
 
 func TestAWrongCheckDoesNotOverloadTheLastPod(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	for _, c := range []struct {
 		capacity float64 // of one pod, as a share of all calls
 		status   int

@@ -68,6 +68,7 @@ var importable = func() map[string]string {
 // the packages and variables above. Values that a block only shows, or declares for the next one,
 // need not be used. A page that shows other libraries is compiled in a module that requires them.
 func TestBlocksCompile(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	root, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)

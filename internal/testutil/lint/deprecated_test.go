@@ -14,12 +14,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestDeprecatedNamesAreUnused checks that only tests and files named deprecated.go use the module's
 // deprecated names, and that those files declare all of them except fields. staticcheck, which covers
 // the other modules, reports neither a use within a package nor a call through an interface.
 func TestDeprecatedNamesAreUnused(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	set, files, info := typeCheck(t)
 	exempt := func(n ast.Node) bool { return filepath.Base(set.Position(n.Pos()).Filename) == "deprecated.go" }
 	deprecated := map[string][]types.Object{}
