@@ -74,7 +74,7 @@ race_test() {
 }
 
 # These internal packages start no goroutines, and their tests are slow under the race detector.
-sequential='balancer|cluster/(aggregator|member|override|wire)|limiter|testutil/(lint|replay)'
+sequential='balancer|cluster/(aggregator|member|override|switchover|wire)|limiter|testutil/(lint|replay)'
 
 # concurrent_packages prints the library's other packages, without the simulator, the comparison
 # with a simple client, and the real-time fleets, which .ci/soak runs one at a time.
