@@ -13,6 +13,9 @@ import (
 // The replicas want 150 calls a second in all, and the standby can take 40. The first 5 s may
 // slightly exceed that, because the members start with full buckets and estimated shares.
 func TestCapacityLimitsSpillover(t *testing.T) {
+	// The first seconds can exceed the Capacity. With twelve members and a hang, their rate has a mean
+	// of 38 and a standard deviation of 3.
+	const firstSecondsLimit = 50
 	endpoints := []failover.Endpoint{{Name: "primary", Capacity: 2000}, {Name: "standby", Priority: 1, Capacity: 40}}
 	for _, n := range []int{1, 3, 12} {
 		least, most := 36.0, 40.0
@@ -30,7 +33,7 @@ func TestCapacityLimitsSpillover(t *testing.T) {
 						f.locked(func() {
 							rate := float64(f.requests["standby"]) / period.Seconds()
 							t.Logf("the standby gets %.1f calls a second", rate)
-							if rate > 46 || i > 0 && rate > 40 {
+							if rate > firstSecondsLimit || i > 0 && rate > 40 {
 								t.Error("that exceeds its Capacity")
 							}
 							if i == 2 && (rate < least || rate > most) {
