@@ -24,7 +24,7 @@ const (
 )
 
 func TestFailoverToAHealthyStandby(t *testing.T) {
-	testenv.SlowOnly(t, "takes 90 s")
+	testenv.SlowOnly(t, "takes 90 s, or 4 minutes with the race detector")
 	mixed := []string{http.MethodGet, http.MethodPost}
 	var cases sync.WaitGroup // t.Parallel would run only one case for each core
 	for _, fault := range []string{"killed", "hangs", "503"} {
@@ -36,6 +36,11 @@ func TestFailoverToAHealthyStandby(t *testing.T) {
 			cases.Go(func() {
 				t.Run(fault+", "+name, func(t *testing.T) { judge(t, fault, r.Check, runOutage(t, fault, r)) })
 			})
+		}
+		// Under the race detector, all cases together need most of two cores. On a slower machine
+		// they starve each other, and the healthy standbys time out.
+		if testenv.RaceDetector {
+			cases.Wait()
 		}
 	}
 	cases.Wait()
