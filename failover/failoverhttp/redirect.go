@@ -202,6 +202,9 @@ func (x *exchange) translateRef(ref string, e *failover.Endpoint, sent *url.URL,
 		u.Scheme, u.Host = b.scheme, b.name
 	case atCallerOrigin:
 		return ref, true // the endpoint has used the caller's own host
+	case !relative:
+		// Resolving would turn "http:/.//other", which has no host, into "http://other".
+		return ref, false
 	}
 	return u.String(), false
 }

@@ -187,7 +187,8 @@ func TestTranslated(t *testing.T) {
 		{"http://e", "e", "//e/new", "/new"},
 		{"http://e", "e", "http://e//other/new", "https://svc//other/new"},
 		{"http://e", "e", "//other/new", away + "http://other/new"},
-		{"http://e", "e", "https://other/a b", away + "https://other/a%20b"},
+		{"http://e", "e", "https://other/a b", away + "https://other/a b"},
+		{"http://e", "e", "http:/.//other/new", away + "http:/.//other/new"},
 		{"http://e", "e", "http://u:p@e/new", away + "http://u:p@e/new"},
 		{"http://e", "e", "mailto:a@e", away + "mailto:a@e"},
 		{"http://e", "e", "http://%zz", "http://%zz"},
@@ -236,6 +237,7 @@ func FuzzTranslated(f *testing.F) {
 	f.Add("http://e/v1", "/a/b", "../c?x=1")
 	f.Add("https://e", "/", "http://e//other/%2F")
 	f.Add("http://e/v%2F", "/a", "/v%2F/./b")
+	f.Add("http://e", "/a", "http:/.//other")
 	f.Fuzz(func(t *testing.T, base, path, ref string) {
 		x := &exchange{t: new(Transport), req: &http.Request{URL: &url.URL{Scheme: "http", Host: "caller", Path: "/" + path}}}
 		e := failover.Endpoint{URL: base}
