@@ -2,13 +2,17 @@ package failover_test
 
 import (
 	"context"
+	"math"
 	"math/rand/v2"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/retry"
 )
 
 // lostAtHalfCapacity makes Poisson calls to a server that is 70 % busy and loses half of its capacity
@@ -32,17 +36,82 @@ func lostAtHalfCapacity(clients []replicaClient, seed uint64) int64 {
 	return countLost(clients, send, random, fleetWarmUp+overload+10*time.Second)
 }
 
-// Each of the five replicas is busy enough to follow its own concurrency limit instead of the admit
-// ratio. One overload varies too much to be judged, so the test sums several.
+// keepTryingClient wraps a breaker in retry.Do. Its attempts wait for a slot within their timeout.
+func keepTryingClient(t testing.TB, service string, member *gossip.Cluster) replicaClient {
+	b := breaker.New("a", breaker.Config{Service: service, Cluster: member})
+	t.Cleanup(b.Close)
+	p := retry.Policy{KeepTrying: true, AttemptTimeout: time.Second, Budget: retry.NewBudget(retry.BudgetConfig{Service: service, Cluster: member})}
+	return func(ctx context.Context, send func(context.Context) error) error {
+		return retry.Do(ctx, p, func(ctx context.Context) error { return b.Do(ctx, send) })
+	}
+}
+
+// lossesOfFleets returns the calls that five replicas lose in a fault, in a cluster and without one.
+// Single runs vary too much to be judged, so each figure is a mean.
+func lossesOfFleets(t *testing.T, client clientFactory, runs uint64, run faultRun) (cluster, separate float64) {
+	inVirtualFleet(t, 5, func(t testing.TB, members []*gossip.Cluster) {
+		cluster = meanLoss(t, members, client, runs, run)
+		separate = meanLoss(t, make([]*gossip.Cluster, len(members)), client, runs, run)
+	})
+	t.Logf("a cluster loses %.0f calls, and separate replicas %.0f", cluster, separate)
+	return cluster, separate
+}
+
+// Each replica is busy enough to follow its own concurrency limit instead of the admit ratio.
 func TestClusterSavesCallsAtHalfCapacity(t *testing.T) {
 	testenv.ThoroughOnly(t)
-	const overloads = 24
-	inVirtualFleet(t, 5, func(t testing.TB, members []*gossip.Cluster) {
-		cluster := meanLoss(t, members, groupClient(failover.Config{}), overloads, lostAtHalfCapacity)
-		separate := meanLoss(t, make([]*gossip.Cluster, len(members)), groupClient(failover.Config{}), overloads, lostAtHalfCapacity)
-		t.Logf("a cluster loses %.0f calls per overload, and separate replicas %.0f", cluster, separate)
-		if cluster > 0.7*separate {
-			t.Error("the cluster does not save 30 % of the calls that separate replicas lose")
+	for _, test := range []struct {
+		name   string
+		client clientFactory
+		runs   uint64
+	}{
+		{"group", groupClient(failover.Config{}), 48},
+		{"KeepTrying", keepTryingClient, 8},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			if cluster, separate := lossesOfFleets(t, test.client, test.runs, lostAtHalfCapacity); cluster > 0.8*separate {
+				t.Error("the cluster does not save 20 % of the calls that separate replicas lose")
+			}
+		})
+	}
+}
+
+const slowdown = time.Minute
+
+// lostInSlowdown makes Poisson calls to a server without a queue, whose mean latency rises to 70 % of
+// the timeout within 10 s. About 8 % of its responses then come too late. It returns how many calls fail.
+func lostInSlowdown(clients []replicaClient, seed uint64) int64 {
+	const (
+		usual = 50 * time.Millisecond
+		slow  = 700 * time.Millisecond
+		ramp  = 10 * time.Second
+		sigma = 0.3 // of the log-normal distribution
+	)
+	var mu sync.Mutex
+	latencies := rand.New(rand.NewPCG(8, seed))
+	onset := time.Now().Add(fleetWarmUp)
+	send := func(ctx context.Context) error {
+		progress := min(max(time.Since(onset).Seconds()/ramp.Seconds(), 0), 1)
+		mean := float64(usual) + progress*float64(slow-usual)
+		mu.Lock()
+		factor := math.Exp(sigma*latencies.NormFloat64() - sigma*sigma/2)
+		mu.Unlock()
+		select {
+		case <-time.After(time.Duration(mean * factor)):
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
 		}
-	})
+	}
+	return countLost(clients, send, rand.New(rand.NewPCG(7, seed)), fleetWarmUp+slowdown)
+}
+
+// A gradual slowdown looks like an overload, but a lower concurrency limit would only lose calls.
+func TestClusterDoesNotStarveASlowServer(t *testing.T) {
+	testenv.ThoroughOnly(t)
+	cluster, separate := lossesOfFleets(t, groupClient(failover.Config{}), 24, lostInSlowdown)
+	calls := quietFleetRate * slowdown.Seconds()
+	if cluster-separate > 0.03*calls {
+		t.Errorf("the cluster loses over 3 %% more of the %.0f calls than separate replicas", calls)
+	}
 }

@@ -31,6 +31,7 @@ type Request struct {
 	Yields            bool          // it is spillover traffic at an endpoint that has callers of its own
 	UsualConcurrency  float64       // with Yields: other requests that are usually in flight; may be infinite
 	Overloaded        bool          // the cluster throttles calls because responses are slow
+	Fleet             FleetEvidence // with Overloaded: what the members have observed
 	UsualRate         float64       // usual requests per second of similar processes; 0 if unknown
 	Moved             bool          // traffic has only moved here from other endpoints
 	Probe             bool          // the cluster paces it: as a probe, or just after one has succeeded
@@ -99,11 +100,7 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 		l.limit = math.Inf(1)
 	}
 	l.rate.busyFleet = req.UsualRate*float64(req.FleetSize) >= negligibleFleetRPS
-	if req.Overloaded { // a quiet process would need many seconds to see that itself
-		l.lastSlow = now
-		l.ensureLimit()
-		l.capAtDemand(req.UsualRate)
-	}
+	l.followOverload(now, &req)
 	if !req.Yields {
 		l.spillover = nil
 	} else if l.spillover == nil {
@@ -134,19 +131,6 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 	l.peak = max(l.peak*(1-1/peakDecaySamples), float64(n))
 	l.lastSent = now
 	return l.track(now, n), None
-}
-
-// capAtDemand lowers the limit to the concurrency that this process's demand would have at the target
-// latency, by Little's law. An overloaded endpoint serves less than the demand, so a higher limit only
-// lengthens its queue. Responses alone correct the limits of a fleet too late: each limit starts above
-// its own peak, and each process mistakes the queue that the others cause for the baseline.
-//
-// A process with less demand than meanRate, the mean of the fleet, keeps an equal share. Otherwise it
-// would yield to the processes that cause the overload.
-func (l *Limiter) capAtDemand(meanRate float64) {
-	demand := max(l.rate.current(), meanRate)
-	concurrency := max(demand*l.target().Seconds(), 1)
-	l.limit = min(l.limit, concurrency)
 }
 
 // absorbedLastBurst reports whether requests have paused, and the endpoint has served those before

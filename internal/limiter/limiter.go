@@ -15,7 +15,9 @@
 //  3. If the endpoint is unresponsive, retries stop, and the limit halves down to one request,
 //     which is sent at growing intervals: the endpoint may have to work off all these requests when
 //     it recovers. The first responses within the target raise the limit again.
-//  4. While the cluster reports an overload, the limit is at most the request rate times the target.
+//  4. If the cluster reports timeouts from an overload, all processes drain the endpoint's queue
+//     together: they use the cluster's baseline, and limit themselves to their demand at the target
+//     latency. They stop if latency does not fall, because load is then not its cause.
 //
 // Latency that load does not explain sets no limit:
 //
@@ -42,6 +44,7 @@
 //   - acquire.go: admission of a request
 //   - release.go: adjustment of the limit and the baseline after a response
 //   - unresponsive.go: detection of an unresponsive endpoint, and its recovery
+//   - overload.go: the reaction to an overload that the cluster reports
 //   - spillover.go: the rules for spillover traffic
 //   - inflight.go: the queue of in-flight requests, and the lock-free fast path
 //   - rate.go: the request rate, and traffic spikes
@@ -106,6 +109,8 @@ type Limiter struct {
 	lost           int8  // recent requests that timed out although later ones succeeded; see recordLost
 	timeoutStreak  int8  // timeouts in a row, up to unresponsiveAfter
 	unresponsive   bool  // the endpoint is unresponsive
+
+	drain drain // see overload.go
 
 	spillover          *spilloverLimit // nil unless the requests yield to the endpoint's own callers
 	usualConcurrency   atomic.Uint32   // a float32; see UsualConcurrency
@@ -180,7 +185,11 @@ func (l *Limiter) target() time.Duration { return l.targetFor(l.timeout) }
 
 // targetFor returns the target latency for a caller with the given timeout.
 func (l *Limiter) targetFor(timeout time.Duration) time.Duration {
-	return l.baseline + time.Duration(targetFraction*float64(max(timeout-l.baseline, 0)))
+	return targetLatency(l.baseline, timeout)
+}
+
+func targetLatency(baseline, timeout time.Duration) time.Duration {
+	return baseline + time.Duration(targetFraction*float64(max(timeout-baseline, 0)))
 }
 
 // ensureLimit sets a limit just above the recent peak, if there is none yet.

@@ -70,6 +70,9 @@ func TestVerySlowResponses(t *testing.T) {
 	}
 }
 
+// overflowing is the evidence of a queue that is longer than a timeout of 1 s.
+var overflowing = limiter.FleetEvidence{Latency: 900 * ms, Baseline: 10 * ms, Requests: 20, Timeouts: 8}
+
 // TestClusterOverloadCapsLimit checks the limit of a process whose own responses have all been fast
 // when the cluster reports an overload. Its target latency is about 0.5 s.
 func TestClusterOverloadCapsLimit(t *testing.T) {
@@ -90,9 +93,64 @@ func TestClusterOverloadCapsLimit(t *testing.T) {
 			p.run(burst*ms, 1000, limiter.Request{})
 			p.run(10*time.Second, tc.rate, limiter.Request{})
 			p.now += 100 * ms // The next request takes the slow path.
-			p.Acquire(p.now, limiter.Request{Timeout: time.Second, Overloaded: true, UsualRate: tc.meanRate})
+			p.Acquire(p.now, limiter.Request{Timeout: time.Second, Overloaded: true, Fleet: overflowing, UsualRate: tc.meanRate})
 			if got := p.State(p.now).Limit; int(got) != tc.want {
 				t.Errorf("the limit is %.2f, want %d", got, tc.want)
+			}
+		})
+	}
+}
+
+// TestDrainUsesFleetBaseline checks when a process prefers the fleet's baseline to its own, which is
+// higher. The cluster reports an overload throughout.
+func TestDrainUsesFleetBaseline(t *testing.T) {
+	const (
+		s       = time.Second
+		latency = 250 * ms
+	)
+	fewTimeouts := limiter.FleetEvidence{Latency: 900 * ms, Baseline: overflowing.Baseline, Requests: 20, Timeouts: 4}
+	oneTimeout := limiter.FleetEvidence{Latency: 900 * ms, Baseline: overflowing.Baseline, Requests: 2, Timeouts: 1}
+	slowTail := limiter.FleetEvidence{Latency: 700 * ms, Baseline: overflowing.Baseline, Requests: 20, Timeouts: 8}
+	drained := limiter.FleetEvidence{Latency: 400 * ms, Baseline: overflowing.Baseline}
+	type phase struct {
+		lasts    time.Duration
+		evidence limiter.FleetEvidence
+	}
+	for _, tc := range []struct {
+		name   string
+		phases []phase
+		want   bool
+	}{
+		{"timeouts in a queue", []phase{{2 * s, overflowing}}, true},
+		{"few timeouts", []phase{{2 * s, fewTimeouts}}, false},
+		{"one timeout", []phase{{2 * s, oneTimeout}}, false},
+		{"timeouts in the tail", []phase{{2 * s, slowTail}}, false},
+		{"latency on target", []phase{{2 * s, drained}}, false},
+		{"latency does not fall", []phase{{5 * s, overflowing}}, false},
+		{"no second try without success", []phase{{2 * s, overflowing}, {40 * s, slowTail}, {s, overflowing}}, false},
+		{"latency falls", []phase{{2 * s, overflowing}, {20 * s, drained}}, true},
+		{"latency falls late", []phase{{6 * s, overflowing}, {s, drained}}, true},
+		{"latency meets the target once", []phase{{6 * s, overflowing}, {s / 4, drained}, {s, slowTail}}, false},
+		{"latency rises again", []phase{{2 * s, overflowing}, {5 * s, drained}, {5 * s, slowTail}}, false},
+		{"the drain expires", []phase{{2 * s, overflowing}, {30 * s, drained}}, false},
+		{"a second try after success", []phase{{2 * s, overflowing}, {40 * s, drained}, {s, overflowing}}, true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			l, now := limiter.New(), time.Hour
+			var baseline time.Duration
+			for _, phase := range tc.phases {
+				for end := now + phase.lasts; now < end; { // Each request is alone, so its latency becomes the own baseline.
+					permit, refusal := l.Acquire(now, limiter.Request{Timeout: time.Second, Overloaded: true, Fleet: phase.evidence})
+					if refusal != limiter.None {
+						t.Fatalf("the only request was refused: %v", refusal)
+					}
+					baseline = l.State(now).Baseline
+					now += latency
+					l.Release(now, permit, limiter.Result{OK: true, Latency: latency})
+				}
+			}
+			if got := baseline == overflowing.Baseline; got != tc.want {
+				t.Errorf("the baseline is %v; using the fleet's: %v, want %v", baseline, got, tc.want)
 			}
 		})
 	}
