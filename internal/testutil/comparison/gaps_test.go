@@ -28,9 +28,20 @@ var knownGaps = []struct {
 		applies: func(w world) bool { return w.topology == single && w.fault == coldStart && w.traffic == batches },
 		without: func(w *world) { w.fault = refused },
 	},
+	{
+		// The probes then build a backlog, which delays the recovery. A simple client whose breaker stays
+		// open for 10 s sends fewer. Slower probes would delay the recovery from every other hang.
+		name:    "probes alone overload a tiny server",
+		applies: func(w world) bool { return w.fault == overload && w.probeRate() > w.capacity*w.rate },
+		without: func(w *world) { w.dropsBacklog = true },
+	},
 }
 
 // hasHealthyEndpoint reports whether calls have an alternative to waiting.
 func (w world) hasHealthyEndpoint() bool {
 	return w.fault == none || w.topology != single && w.fault != overload
 }
+
+// probeRate returns the requests a second that the replicas send if no endpoint responds: each
+// probes each endpoint every 2 s.
+func (w world) probeRate() float64 { return float64(w.replicas*len(w.hosts())) / 2 }

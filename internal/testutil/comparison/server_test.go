@@ -281,6 +281,9 @@ func (s *server) work(op operation, share float64) time.Duration {
 func (s *server) joinBacklog() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.world.dropsBacklog && s.faultAt(time.Now()) != overload {
+		return 0
+	}
 	wait := max(time.Until(s.backlogUntil), 0)
 	turn, capacity := time.Now().Add(wait), 3.0
 	if s.faultAt(turn) == overload {

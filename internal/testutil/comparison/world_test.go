@@ -171,6 +171,8 @@ type world struct {
 	before, lasts, after time.Duration // the phases of a run: before, during and after the fault
 	capacity             float64       // the share of the calls that can be served in an overload
 
+	dropsBacklog bool // the servers discard their queues when an overload ends; only knownGaps sets it
+
 	// Only drawSignals sets these.
 	retryAfter time.Duration // the longest pause that a throttled server asks for, or zero
 	badChecks  int           // how many endpoints have a wrong, slow or unusable check
