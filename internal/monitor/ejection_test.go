@@ -98,3 +98,29 @@ func TestAttemptsInFlightShowNoRecovery(t *testing.T) {
 		v.wants(`payments has recovered`)
 	})
 }
+
+// TestEjectionAfterEarlyRecoveryIsLogged has load balancing pass over a failing pod, which ends the
+// episode. The pod is ejected only after that, and the log must then give its cause.
+func TestEjectionAfterEarlyRecoveryIsLogged(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		v := newEvening(t, "payments")
+		failing := v.pods[0]
+		callOthers := func(e *monitor.Endpoint) {
+			if e != failing {
+				send(e, 5, model.Success)
+			}
+		}
+		v.run(time.Minute, 5, 0, 0)
+		v.run(2*time.Second, 0, 0, 0, callOthers, func(e *monitor.Endpoint) {
+			if e == failing {
+				send(e, 5, model.Failure)
+			}
+		})
+		v.run(3*time.Second, 0, 0, 0, callOthers)
+		v.wants(`on 1 of 3 pods`, `payments has recovered.* No response yet from 1 of 3 pods`)
+
+		failing.Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(.99), Fault: model.FaultFails})
+		v.run(20*time.Second, 0, 0, 0, callOthers)
+		v.wants(`level=WARN .*look at 10\.0\.0\.1:80.* cause=failing`)
+	})
+}

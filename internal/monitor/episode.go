@@ -56,6 +56,7 @@ type problem struct {
 	gossipChain   []string  // the cause chain that most affected pods publish by gossip
 	awaitingPods  bool      // recovery has been logged, but some pods had not responded yet
 	ended         time.Time // end of the previous logged episode
+	endedEarly    bool      // it ended only because load balancing passed over the few failing pods
 	warned        time.Time // time of the last warning about one of the endpoints
 	ticks         int       // ticks since the episode began; 0 if there is none
 	unlogged      unloggedCalls
@@ -104,6 +105,12 @@ func (s *Service) ensureProblem() *problem {
 // logged, within the last flapPeriod.
 func (p *problem) recentlyReported(now time.Time) bool {
 	return now.Sub(p.ended) < flapPeriod || now.Sub(p.warned) < flapPeriod
+}
+
+// restoringPods reports whether ejections are left over from the previous episode, because pods are
+// restored gradually. They are then no new problem.
+func (p *problem) restoringPods(now time.Time) bool {
+	return now.Sub(p.ended) < flapPeriod && !p.endedEarly
 }
 
 // problemLogged reports whether the start of an episode has been logged, and its end has not.
@@ -156,7 +163,7 @@ func (s *Service) advance(w *Watcher) {
 	ejectionCounts := s.ejected && (s.ticks == 0 || !s.widespread)
 	switch bad := fails || ejectionCounts; {
 	case bad && s.ticks == 0:
-		if !fails && w.at.Sub(s.ended) < flapPeriod { // ejected pods are being restored gradually after an episode
+		if !fails && s.restoringPods(w.at) {
 			return
 		}
 		s.episode = episode{began: w.before, last: w.at}
@@ -222,8 +229,8 @@ func (s *Service) worthLogging(w *Watcher, is *diagnosis) bool {
 	if affectsCallers && s.ticks >= least {
 		return true
 	}
-	if w.at.Sub(s.ended) < flapPeriod {
-		return false // Ejected pods are restored gradually after an episode.
+	if s.restoringPods(w.at) {
+		return false
 	}
 	return s.ejected && s.ticks >= logEjectionAfterTicks
 }
@@ -274,6 +281,7 @@ func (s *Service) endEpisode(w *Watcher) {
 	}
 	text := s.Name() + what + s.began.Format(timeOfDay) + " to " + s.last.Format(timeOfDay) + " " + lostCalls(&s.cost.calls)
 	s.awaitingPods = s.healthyTicks > 0 && !s.diagnosis.downstream && s.down > 0
+	s.endedEarly = s.awaitingPods && !s.widespread
 	if s.awaitingPods {
 		text += fmt.Sprintf(". No response yet from %d of %d %s", s.down, s.all, s.endpointsNoun())
 	}
