@@ -33,6 +33,7 @@ type sample struct {
 	attempts    map[string]int
 	loggedCause map[string]bool
 	noCauseIn   map[string][]string // the views other than the log that gave no cause
+	rebalanced  map[string]bool     // Explain says that the cluster moves calls away because of load
 	summary     string
 	calls       int // first attempts so far
 }
@@ -82,7 +83,9 @@ func (v *views) recordLoggedCause(line slog.Record) {
 // addSample records which views give no cause for each endpoint. The caller holds mu.
 func (v *views) addSample(status failover.Status, explanation failover.Explanation, metrics *metricdata.ResourceMetrics) {
 	noCauseIn := map[string][]string{}
+	rebalanced := map[string]bool{}
 	for _, e := range explanation.Endpoints {
+		rebalanced[e.URL] = e.Part != 0
 		if !statusHasCause(status, e.URL) {
 			noCauseIn[e.URL] = append(noCauseIn[e.URL], "Status")
 		}
@@ -94,7 +97,7 @@ func (v *views) addSample(status failover.Status, explanation failover.Explanati
 		}
 	}
 	v.samples = append(v.samples, sample{
-		attempts: maps.Clone(v.attempts), loggedCause: maps.Clone(v.loggedCause), noCauseIn: noCauseIn,
+		attempts: maps.Clone(v.attempts), loggedCause: maps.Clone(v.loggedCause), noCauseIn: noCauseIn, rebalanced: rebalanced,
 		summary: status.Summary, calls: len(v.called),
 	})
 }
@@ -128,9 +131,12 @@ func (v *views) checkCauses(w world) error {
 	samples := min(len(v.samples), int((w.before+w.lasts+w.after)/viewInterval))
 	for i := avoidanceIntervals; i+avoidanceIntervals < samples; i++ {
 		earlier, now, later := v.samples[i-avoidanceIntervals], v.samples[i], v.samples[i+avoidanceIntervals]
+		sinceFault := time.Duration(i+1)*viewInterval - w.before
 		for n, host := range w.hosts() {
 			endpoint := protocols[w.entry].url(host)
-			if w.checksOverload(n) || !v.needsCause(w, endpoint, earlier, now, later) {
+			byLoadBalancing := now.rebalanced[endpoint] || w.maySeemSlow(n, sinceFault)
+			passedOver := byLoadBalancing && slices.Contains(now.noCauseIn[endpoint], "Status")
+			if passedOver || w.checksOverload(n) || !v.needsCause(w, endpoint, earlier, now, later) {
 				avoidedFor[endpoint] = 0
 				continue
 			}
@@ -144,7 +150,7 @@ func (v *views) checkCauses(w world) error {
 			}
 			if len(missing) > 0 {
 				return fmt.Errorf("%v after the fault began, %s is avoided without a cause in %s; the summary is %q",
-					time.Duration(i+1)*viewInterval-w.before, endpoint, strings.Join(missing, ", "), now.summary)
+					sinceFault, endpoint, strings.Join(missing, ", "), now.summary)
 			}
 		}
 	}
@@ -183,6 +189,13 @@ func (w world) hasUnevenLatency() bool {
 		return true
 	}
 	return w.fault == slower || w.fault == overload
+}
+
+// maySeemSlow reports whether pod n has no fault, but a latency with a long tail. After one slow
+// response, load balancing can keep a quiet replica's attempts from it for half a minute.
+func (w world) maySeemSlow(n int, sinceFault time.Duration) bool {
+	faulty := n == 0 && w.fault != none && sinceFault >= 0
+	return w.topology == pods && w.shape == "lognormal" && !faulty
 }
 
 // checksOverload reports whether pod n is the only one that passes its check, and has too few handlers
