@@ -78,23 +78,26 @@ func TestClusterSavesCallsAtHalfCapacity(t *testing.T) {
 
 const slowdown = time.Minute
 
-// lostInSlowdown makes Poisson calls to a server without a queue, whose mean latency rises to 70 % of
-// the timeout within 10 s. About 8 % of its responses then come too late. It returns how many calls fail.
-func lostInSlowdown(clients []replicaClient, seed uint64) int64 {
+// slowServer has no queue. Its latency is log-normal, and the mean rises within 10 s.
+type slowServer struct {
+	mean  time.Duration // after the rise
+	sigma float64
+}
+
+// lost makes Poisson calls to the server, and returns how many fail.
+func (s slowServer) lost(clients []replicaClient, seed uint64) int64 {
 	const (
 		usual = 50 * time.Millisecond
-		slow  = 700 * time.Millisecond
 		ramp  = 10 * time.Second
-		sigma = 0.3 // of the log-normal distribution
 	)
 	var mu sync.Mutex
 	latencies := rand.New(rand.NewPCG(8, seed))
 	onset := time.Now().Add(fleetWarmUp)
 	send := func(ctx context.Context) error {
 		progress := min(max(time.Since(onset).Seconds()/ramp.Seconds(), 0), 1)
-		mean := float64(usual) + progress*float64(slow-usual)
+		mean := float64(usual) + progress*float64(s.mean-usual)
 		mu.Lock()
-		factor := math.Exp(sigma*latencies.NormFloat64() - sigma*sigma/2)
+		factor := math.Exp(s.sigma*latencies.NormFloat64() - s.sigma*s.sigma/2)
 		mu.Unlock()
 		select {
 		case <-time.After(time.Duration(mean * factor)):
@@ -109,9 +112,19 @@ func lostInSlowdown(clients []replicaClient, seed uint64) int64 {
 // A gradual slowdown looks like an overload, but a lower concurrency limit would only lose calls.
 func TestClusterDoesNotStarveASlowServer(t *testing.T) {
 	testenv.ThoroughOnly(t)
-	cluster, separate := lossesOfFleets(t, groupClient(failover.Config{}), 24, lostInSlowdown)
-	calls := quietFleetRate * slowdown.Seconds()
-	if cluster-separate > 0.03*calls {
-		t.Errorf("the cluster loses over 3 %% more of the %.0f calls than separate replicas", calls)
+	for _, test := range []struct {
+		name   string
+		server slowServer
+	}{
+		{"timeouts in the tail", slowServer{mean: 700 * time.Millisecond, sigma: 0.3}},
+		{"latency near the timeout", slowServer{mean: 900 * time.Millisecond, sigma: 0.1}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			cluster, separate := lossesOfFleets(t, groupClient(failover.Config{}), 24, test.server.lost)
+			calls := quietFleetRate * slowdown.Seconds()
+			if cluster-separate > 0.03*calls {
+				t.Errorf("the cluster loses over 3 %% more of the %.0f calls than separate replicas", calls)
+			}
+		})
 	}
 }

@@ -1,6 +1,9 @@
 package limiter
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // This file has the reaction to an overload that the cluster reports.
 //
@@ -8,7 +11,8 @@ import "time"
 // target latency then rises towards the timeout, and the endpoint wastes its capacity on requests that
 // time out. The cluster knows the latency from before the overload. However, a limit that is based on
 // that latency starves an endpoint that has become slow for another reason. Only a lower load tells
-// the two cases apart, so the processes lower it together, and go on only if latency falls.
+// the two cases apart, so the processes lower it together. If the endpoint recovers, they go on. If it
+// does not, they lift their limits, and accept its latency as the baseline.
 
 const (
 	// overflowFraction is the share of the timeout above which the mean latency shows that requests
@@ -20,14 +24,23 @@ const (
 	overflowTimeoutShare = 0.25
 	minOverflowTimeouts  = 2
 
-	// drainTimeouts is the time, in caller timeouts, within which latency must return to the target.
+	// longQueueTimeoutShare and minLongQueueTimeouts are the timeouts that no tail explains. Such a queue
+	// may take longer to empty than a drain lasts.
+	longQueueTimeoutShare = 0.75
+	minLongQueueTimeouts  = 4
+
+	// drainTimeouts is the time, in caller timeouts, within which the endpoint must recover.
 	drainTimeouts = 3
 
-	// settleDivisor gives the part of the timeout for which latency must stay within the target. A mean
-	// of a few responses often meets the target once by chance.
+	// verdictTimeouts is the time, in caller timeouts, after which a drain without a recovery has failed.
+	// The last requests of the drain need one more timeout to end.
+	verdictTimeouts = drainTimeouts + 1
+
+	// settleDivisor gives the part of the timeout for which a recovery must last. A few responses often
+	// meet the target by chance.
 	settleDivisor = 2
 
-	// maxDrain bounds the harm to an endpoint whose latency without load has risen to about the target.
+	// maxDrain is how long the result of a drain applies. It bounds the harm of a wrong result.
 	maxDrain = 30 * time.Second
 )
 
@@ -39,9 +52,10 @@ type FleetEvidence struct {
 	Timeouts uint64        // those of them that have timed out
 }
 
-// onTarget reports whether the latency is within the target that follows from the fleet's baseline.
+// onTarget reports whether the requests meet the target that follows from the fleet's baseline. The mean
+// alone can meet it at a slow endpoint, because it omits the requests that time out.
 func (e FleetEvidence) onTarget(timeout time.Duration) bool {
-	return e.Latency <= targetLatency(e.Baseline, timeout)
+	return e.Timeouts == 0 && e.Latency <= targetLatency(e.Baseline, timeout)
 }
 
 // overflows reports whether the endpoint's queue appears to be longer than the timeout.
@@ -50,14 +64,21 @@ func (e FleetEvidence) overflows(timeout time.Duration) bool {
 	return manyTimeouts && float64(e.Latency) > overflowFraction*float64(timeout)
 }
 
+// mostlyTimeouts reports whether most requests time out.
+func (e FleetEvidence) mostlyTimeouts() bool {
+	return float64(e.Timeouts) >= max(longQueueTimeoutShare*float64(e.Requests), minLongQueueTimeouts)
+}
+
 // drain is a period in which the processes of a cluster keep an endpoint's queue short. The zero drain
 // is not active.
 type drain struct {
 	baseline  time.Duration // the fleet's
-	end       time.Duration // when it stops, unless latency settles at the target again
-	expiry    time.Duration // when it stops in any case
-	lastAbove time.Duration // when latency was last above the target
-	unproven  bool          // latency has not settled since it began, so no other may begin
+	accepted  time.Duration // the fleet's latency when the drain failed; 0 if it has not failed
+	began     time.Duration // when it began
+	end       time.Duration // when it stops, unless the endpoint recovers again
+	lastAbove time.Duration // when requests last missed the target
+	unproven  bool          // the endpoint has not recovered since it began, so no other may begin
+	longQueue bool          // this overload has shown a long queue, so load is its cause
 }
 
 // update applies the latest evidence. A long queue may empty only after the drain has stopped, which
@@ -65,17 +86,27 @@ type drain struct {
 func (d *drain) update(now time.Duration, e FleetEvidence, timeout time.Duration) {
 	end := now + drainTimeouts*timeout
 	if e.overflows(timeout) && !d.unproven {
-		*d = drain{baseline: e.Baseline, end: end, expiry: now + maxDrain, unproven: true}
+		*d = drain{baseline: e.Baseline, began: now, end: end, unproven: true, longQueue: d.longQueue}
+	}
+	if e.overflows(timeout) && e.mostlyTimeouts() {
+		d.longQueue = true
 	}
 	if !e.onTarget(timeout) {
 		d.lastAbove = now
 	} else if now-d.lastAbove >= timeout/settleDivisor {
 		d.unproven = false
+		d.accepted = 0
 		d.end = end
 	}
 }
 
-func (d *drain) active(now time.Duration) bool { return now < min(d.end, d.expiry) }
+func (d *drain) expired(now time.Duration) bool { return now-d.began >= maxDrain }
+
+// failed reports whether the lower load has not helped, and the process has yet to act on that.
+func (d *drain) failed(now, timeout time.Duration) bool {
+	undecided := d.unproven && !d.longQueue && d.accepted == 0
+	return undecided && now-d.began >= verdictTimeouts*timeout
+}
 
 // followOverload adjusts the limit to an overload that the cluster reports. A quiet process would need
 // many seconds to see it by itself. The caller must hold l.mu.
@@ -87,13 +118,32 @@ func (l *Limiter) followOverload(now time.Duration, req *Request) {
 		l.lastSlow = now
 		l.ensureLimit()
 		l.drain.update(now, req.Fleet, l.timeout)
+		l.judgeDrain(now, req)
 	}
-	if !l.drain.active(now) {
+	if l.drain.expired(now) {
+		return
+	}
+	if now >= l.drain.end {
+		l.baseline = max(l.baseline, l.drain.accepted) // Each fast response lowers it again.
 		return
 	}
 	l.baseline = min(l.baseline, l.drain.baseline)
 	if req.Overloaded {
 		l.capAtDemand(req.UsualRate)
+	}
+}
+
+// judgeDrain accepts the fleet's latency, and lifts the limit, if the drain has failed.
+func (l *Limiter) judgeDrain(now time.Duration, req *Request) {
+	if l.unresponsive { // The latency is out of date, and the limit spaces out the probes.
+		return
+	}
+	if req.Yields { // The endpoint's own callers may keep the queue long.
+		return
+	}
+	if l.drain.failed(now, l.timeout) {
+		l.drain.accepted = req.Fleet.Latency
+		l.limit = math.Inf(1)
 	}
 }
 

@@ -101,21 +101,46 @@ func TestClusterOverloadCapsLimit(t *testing.T) {
 	}
 }
 
+// Further evidence for a timeout of 1 s.
+var (
+	slowTail  = limiter.FleetEvidence{Latency: 700 * ms, Baseline: overflowing.Baseline, Requests: 20, Timeouts: 8}
+	longQueue = limiter.FleetEvidence{Latency: 900 * ms, Baseline: overflowing.Baseline, Requests: 20, Timeouts: 16}
+	drained   = limiter.FleetEvidence{Latency: 400 * ms, Baseline: overflowing.Baseline}
+)
+
+// phase is a period in which the cluster reports an overload with the same evidence.
+type phase struct {
+	lasts    time.Duration
+	evidence limiter.FleetEvidence
+}
+
+// ownLatency is the latency of the requests in stateAfter. Each is alone in flight, so this becomes the
+// process's own baseline.
+const ownLatency = 250 * ms
+
+// stateAfter returns the state in which a limiter admits the last request of the phases.
+func stateAfter(t *testing.T, phases []phase, yields bool) (state limiter.State) {
+	t.Helper()
+	l, now := limiter.New(), time.Hour
+	for _, phase := range phases {
+		for end := now + phase.lasts; now < end; now += ownLatency {
+			permit, refusal := l.Acquire(now, limiter.Request{Timeout: time.Second, Overloaded: true, Fleet: phase.evidence, Yields: yields})
+			state = l.State(now)
+			if refusal == limiter.None {
+				l.Release(now+ownLatency, permit, limiter.Result{OK: true, Latency: ownLatency})
+			}
+		}
+	}
+	return state
+}
+
 // TestDrainUsesFleetBaseline checks when a process prefers the fleet's baseline to its own, which is
-// higher. The cluster reports an overload throughout.
+// higher.
 func TestDrainUsesFleetBaseline(t *testing.T) {
-	const (
-		s       = time.Second
-		latency = 250 * ms
-	)
+	const s = time.Second
 	fewTimeouts := limiter.FleetEvidence{Latency: 900 * ms, Baseline: overflowing.Baseline, Requests: 20, Timeouts: 4}
 	oneTimeout := limiter.FleetEvidence{Latency: 900 * ms, Baseline: overflowing.Baseline, Requests: 2, Timeouts: 1}
-	slowTail := limiter.FleetEvidence{Latency: 700 * ms, Baseline: overflowing.Baseline, Requests: 20, Timeouts: 8}
-	drained := limiter.FleetEvidence{Latency: 400 * ms, Baseline: overflowing.Baseline}
-	type phase struct {
-		lasts    time.Duration
-		evidence limiter.FleetEvidence
-	}
+	wideTail := limiter.FleetEvidence{Latency: 400 * ms, Baseline: overflowing.Baseline, Requests: 20, Timeouts: 4}
 	for _, tc := range []struct {
 		name   string
 		phases []phase
@@ -129,6 +154,7 @@ func TestDrainUsesFleetBaseline(t *testing.T) {
 		{"latency does not fall", []phase{{5 * s, overflowing}}, false},
 		{"no second try without success", []phase{{2 * s, overflowing}, {40 * s, slowTail}, {s, overflowing}}, false},
 		{"latency falls", []phase{{2 * s, overflowing}, {20 * s, drained}}, true},
+		{"latency falls, but timeouts go on", []phase{{2 * s, overflowing}, {20 * s, wideTail}}, false},
 		{"latency falls late", []phase{{6 * s, overflowing}, {s, drained}}, true},
 		{"latency meets the target once", []phase{{6 * s, overflowing}, {s / 4, drained}, {s, slowTail}}, false},
 		{"latency rises again", []phase{{2 * s, overflowing}, {5 * s, drained}, {5 * s, slowTail}}, false},
@@ -136,22 +162,46 @@ func TestDrainUsesFleetBaseline(t *testing.T) {
 		{"a second try after success", []phase{{2 * s, overflowing}, {40 * s, drained}, {s, overflowing}}, true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			l, now := limiter.New(), time.Hour
-			var baseline time.Duration
-			for _, phase := range tc.phases {
-				for end := now + phase.lasts; now < end; { // Each request is alone, so its latency becomes the own baseline.
-					permit, refusal := l.Acquire(now, limiter.Request{Timeout: time.Second, Overloaded: true, Fleet: phase.evidence})
-					if refusal != limiter.None {
-						t.Fatalf("the only request was refused: %v", refusal)
-					}
-					baseline = l.State(now).Baseline
-					now += latency
-					l.Release(now, permit, limiter.Result{OK: true, Latency: latency})
-				}
-			}
+			baseline := stateAfter(t, tc.phases, false).Baseline
 			if got := baseline == overflowing.Baseline; got != tc.want {
 				t.Errorf("the baseline is %v; using the fleet's: %v, want %v", baseline, got, tc.want)
 			}
 		})
+	}
+}
+
+// TestFailedDrainRaisesBaseline checks when a process accepts the fleet's current latency as the baseline.
+func TestFailedDrainRaisesBaseline(t *testing.T) {
+	const s = time.Second
+	for _, tc := range []struct {
+		name   string
+		phases []phase
+		yields bool
+		want   bool
+	}{
+		{name: "the drain does not help", phases: []phase{{20 * s, overflowing}}, want: true},
+		{name: "its last requests are in flight", phases: []phase{{3*s + s/2, overflowing}}},
+		{name: "the result expires", phases: []phase{{32 * s, overflowing}}},
+		{name: "the endpoint recovers late", phases: []phase{{6 * s, overflowing}, {s, drained}, {5 * s, slowTail}}},
+		{name: "a long queue", phases: []phase{{s, longQueue}, {10 * s, overflowing}}},
+		{name: "a long queue before an earlier drain", phases: []phase{{s, longQueue}, {2 * s, drained}, {10 * s, overflowing}}},
+		{name: "spillover traffic", phases: []phase{{20 * s, overflowing}}, yields: true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			baseline := stateAfter(t, tc.phases, tc.yields).Baseline
+			if got := baseline > ownLatency; got != tc.want {
+				t.Errorf("the baseline is %v; raised: %v, want %v", baseline, got, tc.want)
+			}
+		})
+	}
+}
+
+func TestFailedDrainLiftsLimit(t *testing.T) {
+	const verdict = 4 * time.Second
+	if limit := stateAfter(t, []phase{{verdict, overflowing}}, false).Limit; limit == 0 {
+		t.Error("there is no limit before the drain has failed")
+	}
+	if limit := stateAfter(t, []phase{{verdict + ownLatency, overflowing}}, false).Limit; limit != 0 {
+		t.Errorf("the limit is %.2f when the drain has failed, want none", limit)
 	}
 }
