@@ -46,10 +46,10 @@ func keepTryingClient(t testing.TB, service string, member *gossip.Cluster) repl
 	}
 }
 
-// lossesOfFleets returns the calls that five replicas lose in a fault, in a cluster and without one.
+// lossesOfFleets returns the calls that the replicas lose in a fault, in a cluster and without one.
 // Single runs vary too much to be judged, so each figure is a mean.
-func lossesOfFleets(t *testing.T, client clientFactory, runs uint64, run faultRun) (cluster, separate float64) {
-	inVirtualFleet(t, 5, func(t testing.TB, members []*gossip.Cluster) {
+func lossesOfFleets(t *testing.T, replicas int, client clientFactory, runs uint64, run faultRun) (cluster, separate float64) {
+	inVirtualFleet(t, replicas, func(t testing.TB, members []*gossip.Cluster) {
 		cluster = meanLoss(t, members, client, runs, run)
 		separate = meanLoss(t, make([]*gossip.Cluster, len(members)), client, runs, run)
 	})
@@ -69,7 +69,7 @@ func TestClusterSavesCallsAtHalfCapacity(t *testing.T) {
 		{"KeepTrying", keepTryingClient, 8},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if cluster, separate := lossesOfFleets(t, test.client, test.runs, lostAtHalfCapacity); cluster > 0.8*separate {
+			if cluster, separate := lossesOfFleets(t, 5, test.client, test.runs, lostAtHalfCapacity); cluster > 0.8*separate {
 				t.Error("the cluster does not save 20 % of the calls that separate replicas lose")
 			}
 		})
@@ -113,14 +113,16 @@ func (s slowServer) lost(clients []replicaClient, seed uint64) int64 {
 func TestClusterDoesNotStarveASlowServer(t *testing.T) {
 	testenv.ThoroughOnly(t)
 	for _, test := range []struct {
-		name   string
-		server slowServer
+		name     string
+		replicas int
+		server   slowServer
 	}{
-		{"timeouts in the tail", slowServer{mean: 700 * time.Millisecond, sigma: 0.3}},
-		{"latency near the timeout", slowServer{mean: 900 * time.Millisecond, sigma: 0.1}},
+		{"timeouts in the tail", 5, slowServer{mean: 700 * time.Millisecond, sigma: 0.3}},
+		{"latency near the timeout", 5, slowServer{mean: 900 * time.Millisecond, sigma: 0.1}},
+		{"replicas that follow the admit ratio", 15, slowServer{mean: 800 * time.Millisecond, sigma: 0.5}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			cluster, separate := lossesOfFleets(t, groupClient(failover.Config{}), 24, test.server.lost)
+			cluster, separate := lossesOfFleets(t, test.replicas, groupClient(failover.Config{}), 24, test.server.lost)
 			calls := quietFleetRate * slowdown.Seconds()
 			if cluster-separate > 0.03*calls {
 				t.Errorf("the cluster loses over 3 %% more of the %.0f calls than separate replicas", calls)

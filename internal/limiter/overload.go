@@ -73,7 +73,8 @@ func (e FleetEvidence) mostlyTimeouts() bool {
 // is not active.
 type drain struct {
 	baseline  time.Duration // the fleet's
-	accepted  time.Duration // the fleet's latency when the drain failed; 0 if it has not failed
+	latency   time.Duration // the fleet's latest
+	accepted  time.Duration // that latency when the drain failed; 0 if it has not failed
 	began     time.Duration // when it began
 	end       time.Duration // when it stops, unless the endpoint recovers again
 	lastAbove time.Duration // when requests last missed the target
@@ -88,6 +89,7 @@ func (d *drain) update(now time.Duration, e FleetEvidence, timeout time.Duration
 	if e.overflows(timeout) && !d.unproven {
 		*d = drain{baseline: e.Baseline, began: now, end: end, unproven: true, longQueue: d.longQueue}
 	}
+	d.latency = e.Latency
 	if e.overflows(timeout) && e.mostlyTimeouts() {
 		d.longQueue = true
 	}
@@ -118,8 +120,8 @@ func (l *Limiter) followOverload(now time.Duration, req *Request) {
 		l.lastSlow = now
 		l.ensureLimit()
 		l.drain.update(now, req.Fleet, l.timeout)
-		l.judgeDrain(now, req)
 	}
+	l.judgeDrain(now, req) // The cluster may have stopped reporting the overload for the same reason.
 	if l.drain.expired(now) {
 		return
 	}
@@ -142,7 +144,7 @@ func (l *Limiter) judgeDrain(now time.Duration, req *Request) {
 		return
 	}
 	if l.drain.failed(now, l.timeout) {
-		l.drain.accepted = req.Fleet.Latency
+		l.drain.accepted = l.drain.latency
 		l.limit = math.Inf(1)
 	}
 }

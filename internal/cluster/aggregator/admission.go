@@ -90,6 +90,7 @@ type controller struct {
 	admitAllUntil     time.Duration // all calls are admitted until then; see resumesAll
 	probingSince      time.Duration // since when only probes are admitted; 0 if more are
 	shedding          shedDetector
+	slowdown          slowdownDetector
 	inFlight          float32 // in-flight attempts in the previous tick
 	slowTicks         int8    // ticks with too long a queue since the endpoint was healthy, up to pauseTicks
 	soleWitness       bool    // the endpoint is unresponsive according to its only reporter
@@ -152,7 +153,8 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 	if obs.ok > 0 && (c.baseline == 0 || obs.latency < c.baseline) {
 		c.baseline = obs.latency
 	}
-	target := c.baseline + targetFraction*(obs.timeout-c.baseline)
+	c.followSlowdown(now, obs)
+	target := c.target(obs)
 	queueing := c.baseline + queueingFraction*(obs.timeout-c.baseline)
 	if obs.ok > 0 && obs.latency > queueing {
 		c.lastQueued = now
@@ -181,7 +183,8 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 	// A queue counts even within the target latency if calls are already throttled, or if the
 	// in-flight attempts will exceed the target.
 	queued := obs.latency > queueing && (c.admitRatio < 1 || inFlight > target*throughput)
-	late := obs.rebalanced < rebalancingThreshold && (obs.latency > target || queued)
+	throttlingHelps := obs.rebalanced < rebalancingThreshold && !c.slowdown.active()
+	late := throttlingHelps && (obs.latency > target || queued)
 	// The queue may only be due to a pause, and one that drains without timeouts needs no throttling.
 	draining := obs.inFlight < lastInFlight && obs.slow == 0
 	transient := c.slowTicks < pauseTicks || draining
@@ -210,6 +213,10 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 		if now-c.probingSince > rebaselineAfter+time.Duration(obs.latency*float64(time.Second)) {
 			c.baseline = obs.latency
 			reason = Recovering
+			// A quiet fleet reaches the floor before its throughput has fallen far.
+			if c.slowdown.accept(now, obs, obs.latency) {
+				c.stopThrottling(now)
+			}
 		}
 	case late && c.admitRatio == 1 && transient:
 		c.slowTicks = min(c.slowTicks+1, pauseTicks)
@@ -238,6 +245,28 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 	return reason
 }
 
+// target returns the target latency in seconds.
+func (c *controller) target(obs *observation) float64 {
+	return c.baseline + targetFraction*(obs.timeout-c.baseline)
+}
+
+// followSlowdown ends the throttling if load is not the cause of the latency; see slowdownDetector.
+func (c *controller) followSlowdown(now time.Duration, obs *observation) {
+	if c.unresponsiveSince > 0 { // the low throughput of a stall says nothing about the recovery
+		c.slowdown.reset()
+	}
+	if c.slowdown.step(now, obs, c.target(obs)) {
+		c.stopThrottling(now)
+	}
+	c.baseline = max(c.baseline, c.slowdown.latency) // each tick with fast responses lowers it again
+}
+
+// stopThrottling admits all calls for long enough that all aggregators agree.
+func (c *controller) stopThrottling(now time.Duration) {
+	c.capacity = 0 // the throttled throughput was no capacity
+	c.admitAllUntil = now + time.Second
+}
+
 // slowedDown reports whether latency has risen in one step. A queue builds up gradually, and
 // responses keep arriving meanwhile, so throttling would not lower such latency. If the cause is
 // only a pause, the baseline falls again with the next responses.
@@ -256,7 +285,7 @@ func (c *controller) slowedDown(obs *observation) bool {
 
 // stoppedWithQueue reports whether the last successes showed a queue, which would explain timeouts.
 func (c *controller) stoppedWithQueue() bool {
-	return c.lastQueued > 0 && c.lastQueued == c.lastSuccess
+	return c.lastQueued > 0 && c.lastQueued == c.lastSuccess && !c.slowdown.active()
 }
 
 // minRatio returns the floor of the admit ratio. The floor rises as soon as one call succeeds,

@@ -66,6 +66,10 @@ func (agg *Aggregator) stepBacklog(t *Pool, x *observation, outage model.Outage)
 		return roundRate(agg.initialReleaseRate(x, waiting) / expected)
 	}
 	restricted := outage.State == model.Recovering || agg.controller.admitRatio < 1
+	if agg.controller.slowdown.active() && !restricted { // the pacer would take the timeouts for a lack of capacity
+		agg.backlog = nil
+		return 0
+	}
 	if agg.backlog == nil {
 		if !restricted && !agg.findsBacklog(t, x, waiting) {
 			return 0

@@ -41,7 +41,7 @@ type rotationState struct {
 // concurrency limit faster and more accurately than the cluster. It remains self-limiting until the
 // rate falls to selfLimitingExitRPS.
 const (
-	selfLimitingRPS      = 2.5
+	selfLimitingRPS      = aggregator.SelfLimitingRPS
 	selfLimitingExitRPS  = 2.
 	rateAveragingSeconds = 5. // time constant of the average call rate
 )
