@@ -76,6 +76,16 @@ func TestClusterSavesCallsAtHalfCapacity(t *testing.T) {
 	}
 }
 
+// The shared breaker opens and closes repeatedly in this overload. If each replica raised its concurrency
+// limit whenever it closes, their calls would fill the server's queue again.
+func TestQuietClusterIsNoWorseAtHalfCapacity(t *testing.T) {
+	testenv.ThoroughOnly(t)
+	cluster, separate := lossesOfFleets(t, 20, keepTryingClient, 12, lostAtHalfCapacity)
+	if cluster > separate {
+		t.Error("the cluster loses more calls than separate replicas")
+	}
+}
+
 const slowdown = time.Minute
 
 // slowServer has no queue. Its latency is log-normal, and the mean rises within 10 s.

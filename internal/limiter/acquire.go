@@ -34,7 +34,7 @@ type Request struct {
 	Fleet             FleetEvidence // with Overloaded: what the members have observed
 	UsualRate         float64       // usual requests per second of similar processes; 0 if unknown
 	Moved             bool          // traffic has only moved here from other endpoints
-	Probe             bool          // the cluster paces it: as a probe, or just after one has succeeded
+	Probe             bool          // the cluster paces it as a probe
 	OnlyEndpoint      bool          // no other endpoint could take the request
 	AmongSeveral      bool          // the service has other endpoints, whether or not they are available
 	Lenient           bool          // limit only after a streak of timeouts, and in recovery
