@@ -215,7 +215,7 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 			reason = Recovering
 			// A quiet fleet reaches the floor before its throughput has fallen far.
 			if c.slowdown.accept(now, obs, obs.latency) {
-				c.stopThrottling(now)
+				c.forgetCapacity()
 			}
 		}
 	case late && c.admitRatio == 1 && transient:
@@ -256,16 +256,13 @@ func (c *controller) followSlowdown(now time.Duration, obs *observation) {
 		c.slowdown.reset()
 	}
 	if c.slowdown.step(now, obs, c.target(obs)) {
-		c.stopThrottling(now)
+		c.forgetCapacity()
 	}
 	c.baseline = max(c.baseline, c.slowdown.latency) // each tick with fast responses lowers it again
 }
 
-// stopThrottling admits all calls for long enough that all aggregators agree.
-func (c *controller) stopThrottling(now time.Duration) {
-	c.capacity = 0 // the throttled throughput was no capacity
-	c.admitAllUntil = now + time.Second
-}
+// forgetCapacity lets the admit ratio grow quickly. The throughput under needless throttling is no capacity.
+func (c *controller) forgetCapacity() { c.capacity = 0 }
 
 // slowedDown reports whether latency has risen in one step. A queue builds up gradually, and
 // responses keep arriving meanwhile, so throttling would not lower such latency. If the cause is
