@@ -40,8 +40,10 @@ const (
 	// meet the target by chance.
 	settleDivisor = 2
 
-	// maxDrain is how long the result of a drain applies. It bounds the harm of a wrong result.
-	maxDrain = 30 * time.Second
+	// The result of a drain applies for resultTimeouts caller timeouts, and at least for minResultTime.
+	// That bounds the harm of a wrong result.
+	resultTimeouts = 30
+	minResultTime  = 30 * time.Second
 )
 
 // FleetEvidence is what the members of a cluster have together observed at an endpoint.
@@ -56,6 +58,15 @@ type FleetEvidence struct {
 // alone can meet it at a slow endpoint, because it omits the requests that time out.
 func (e FleetEvidence) onTarget(timeout time.Duration) bool {
 	return e.Timeouts == 0 && e.Latency <= targetLatency(e.Baseline, timeout)
+}
+
+// showsQueue reports whether requests time out, or wait for a noticeable part of the timeout. The cluster
+// also throttles when some requests are inherently slow, and the latency of a few fast ones can double
+// by chance.
+func (e FleetEvidence) showsQueue(timeout time.Duration) bool {
+	waited := float64(e.Latency - e.Baseline)
+	allowed := float64(targetLatency(e.Baseline, timeout) - e.Baseline)
+	return e.Timeouts > 0 || waited > queueingFraction*allowed
 }
 
 // overflows reports whether the endpoint's queue appears to be longer than the timeout.
@@ -102,7 +113,9 @@ func (d *drain) update(now time.Duration, e FleetEvidence, timeout time.Duration
 	}
 }
 
-func (d *drain) expired(now time.Duration) bool { return now-d.began >= maxDrain }
+func (d *drain) expired(now, timeout time.Duration) bool {
+	return now-d.began >= max(resultTimeouts*timeout, minResultTime)
+}
 
 // failed reports whether the lower load has not helped, and the process has yet to act on that.
 func (d *drain) failed(now, timeout time.Duration) bool {
@@ -117,16 +130,19 @@ func (l *Limiter) followOverload(now time.Duration, req *Request) {
 		l.drain = drain{}
 	}
 	if req.Overloaded {
-		l.lastSlow = now
-		l.ensureLimit()
 		l.drain.update(now, req.Fleet, l.timeout)
 	}
+	if req.Overloaded && req.Fleet.showsQueue(l.timeout) {
+		l.lastSlow = now
+		l.ensureLimit()
+	}
 	l.judgeDrain(now, req) // The cluster may have stopped reporting the overload for the same reason.
-	if l.drain.expired(now) {
+	if l.drain.expired(now, l.timeout) {
 		return
 	}
 	if now >= l.drain.end {
-		l.baseline = max(l.baseline, l.drain.accepted) // Each fast response lowers it again.
+		// Restore the accepted baseline, which a fast response may have lowered.
+		l.baseline = max(l.baseline, l.drain.accepted)
 		return
 	}
 	l.baseline = min(l.baseline, l.drain.baseline)

@@ -119,12 +119,16 @@ type phase struct {
 const ownLatency = 250 * ms
 
 // stateAfter returns the state in which a limiter admits the last request of the phases.
-func stateAfter(t *testing.T, phases []phase, yields bool) (state limiter.State) {
+func stateAfter(t *testing.T, phases []phase, yields bool) limiter.State {
 	t.Helper()
+	return stateWithTimeout(phases, yields, time.Second)
+}
+
+func stateWithTimeout(phases []phase, yields bool, timeout time.Duration) (state limiter.State) {
 	l, now := limiter.New(), time.Hour
 	for _, phase := range phases {
 		for end := now + phase.lasts; now < end; now += ownLatency {
-			permit, refusal := l.Acquire(now, limiter.Request{Timeout: time.Second, Overloaded: true, Fleet: phase.evidence, Yields: yields})
+			permit, refusal := l.Acquire(now, limiter.Request{Timeout: timeout, Overloaded: true, Fleet: phase.evidence, Yields: yields})
 			state = l.State(now)
 			if refusal == limiter.None {
 				l.Release(now+ownLatency, permit, limiter.Result{OK: true, Latency: ownLatency})
@@ -193,6 +197,32 @@ func TestFailedDrainRaisesBaseline(t *testing.T) {
 				t.Errorf("the baseline is %v; raised: %v, want %v", baseline, got, tc.want)
 			}
 		})
+	}
+}
+
+// With a long timeout, the drain fails only after 40 s.
+func TestFailedDrainWithLongTimeout(t *testing.T) {
+	const timeout = 10 * time.Second
+	slow := limiter.FleetEvidence{Latency: 9 * time.Second, Baseline: 100 * ms, Requests: 20, Timeouts: 8}
+	if got := stateWithTimeout([]phase{{time.Minute, slow}}, false, timeout).Baseline; got != slow.Latency {
+		t.Errorf("the baseline is %v, want the fleet's latency of %v", got, slow.Latency)
+	}
+}
+
+// The cluster can throttle because inherently slow requests are overdue, while the others are fast.
+func TestOverloadWithoutQueueSetsNoLimit(t *testing.T) {
+	for name, tc := range map[string]struct {
+		evidence limiter.FleetEvidence
+		limited  bool
+	}{
+		"twice a short baseline": {limiter.FleetEvidence{Latency: 20 * ms, Baseline: 10 * ms, Requests: 3}, false},
+		"a timeout":              {limiter.FleetEvidence{Latency: 20 * ms, Baseline: 10 * ms, Requests: 3, Timeouts: 1}, true},
+		"a queue":                {drained, true},
+	} {
+		limit := stateAfter(t, []phase{{time.Second, tc.evidence}}, false).Limit
+		if got := limit > 0; got != tc.limited {
+			t.Errorf("%s: the limit is %.2f; limited: %v, want %v", name, limit, got, tc.limited)
+		}
 	}
 }
 
