@@ -73,6 +73,10 @@ const (
 	rebaselineAfter = time.Second
 )
 
+// SelfLimitingRPS is the call rate from which a member follows its own concurrency limit instead of the
+// admit ratio.
+const SelfLimitingRPS = 2.5
+
 // controller is the admission controller, which sets the admit ratio. The package comment has its
 // rules.
 type controller struct {
@@ -121,6 +125,11 @@ type observation struct {
 // throughput. The rest are streams and other long-lived calls.
 func (obs *observation) shortLived(throughput float64) float64 {
 	return min(obs.inFlight, 2*obs.latency*throughput+1)
+}
+
+// selfLimiting reports whether the average member is busy enough to ignore the admit ratio.
+func (obs *observation) selfLimiting() bool {
+	return obs.demand >= SelfLimitingRPS*float64(obs.present)
 }
 
 // strained reports whether latency is clearly above the baseline.
@@ -258,7 +267,8 @@ func (c *controller) followSlowdown(now time.Duration, obs *observation) {
 	if c.slowdown.step(now, obs, c.target(obs)) {
 		c.forgetCapacity()
 	}
-	c.baseline = max(c.baseline, c.slowdown.latency) // each tick with fast responses lowers it again
+	// Restore the accepted baseline, which a tick with fast responses may have lowered.
+	c.baseline = max(c.baseline, c.slowdown.latency)
 }
 
 // forgetCapacity lets the admit ratio grow quickly. The throughput under needless throttling is no capacity.

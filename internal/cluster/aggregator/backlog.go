@@ -71,7 +71,7 @@ func (agg *Aggregator) stepBacklog(t *Pool, x *observation, outage model.Outage)
 		return 0
 	}
 	if agg.backlog == nil {
-		if !restricted && !agg.findsBacklog(t, x, waiting) {
+		if !agg.needsPacing(t, x, outage) {
 			return 0
 		}
 		agg.backlog = &backlogPacer{rate: agg.initialReleaseRate(x, waiting), goodput: x.demand}
@@ -97,9 +97,17 @@ func (agg *Aggregator) stepBacklog(t *Pool, x *observation, outage model.Outage)
 	return roundRate(share)
 }
 
-// findsBacklog reports whether waiting calls need pacing although the aggregator restricts nothing.
-func (agg *Aggregator) findsBacklog(t *Pool, x *observation, waiting float64) bool {
-	if waiting == 0 {
+// needsPacing reports whether pacing should begin.
+func (agg *Aggregator) needsPacing(t *Pool, x *observation, outage model.Outage) bool {
+	if outage.State == model.Recovering {
+		return true
+	}
+	// A busy member's concurrency limit already decides when a waiting call fits. Pacing would also hold
+	// back the calls to an endpoint that has only become slow.
+	if agg.controller.admitRatio < 1 && !x.selfLimiting() {
+		return true
+	}
+	if t.backlog() == 0 {
 		return false
 	}
 	if t.now-agg.createdAt < backlogMemory && x.ok > 0 {

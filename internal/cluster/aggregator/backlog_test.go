@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
@@ -60,6 +61,30 @@ func TestPacingEndsWithTheBacklog(t *testing.T) {
 	b.ticks(16, quiet)
 	if b.d.ReleaseRate != 0 {
 		t.Errorf("the release rate is still %v", b.d.ReleaseRate)
+	}
+}
+
+func TestThrottlingStartsPacingOnlyInAQuietFleet(t *testing.T) {
+	b := throttledBySlowdown(t)
+	b.tickOf(10, 0, slowLatency)
+	if b.d.ReleaseRate == 0 {
+		t.Error("the backlog of quiet members is not paced")
+	}
+
+	b = newBench(t, 10)
+	b.ticks(40, load{ok: 2, latency: healthy})
+	b.setBacklog(3)
+	for latency := healthy; b.d.Phi == model.AdmitAll; latency += 50 * time.Millisecond {
+		if latency > 2*time.Second {
+			t.Fatal("the calls are not throttled")
+		}
+		for _, m := range b.members {
+			m.row.Flow.InFlight = uint64(2 * latency / aggregator.Tick) // by Little's law
+		}
+		b.tick(load{ok: 2, latency: latency})
+	}
+	if b.d.ReleaseRate != 0 {
+		t.Errorf("the release rate of busy members is %v, want none", b.d.ReleaseRate)
 	}
 }
 

@@ -2,10 +2,6 @@ package aggregator
 
 import "time"
 
-// SelfLimitingRPS is the call rate from which a member follows its own concurrency limit instead of the
-// admit ratio.
-const SelfLimitingRPS = 2.5
-
 const (
 	// slowdownWeight is the weight of a tick in the smoothed counts, which cover about 1.5 s.
 	slowdownWeight = 1. / 6
@@ -18,8 +14,10 @@ const (
 	slowdownLatency = 0.9
 	// stallTimeoutsPerSuccess is the ratio above which timeouts show a long queue or a stall.
 	stallTimeoutsPerSuccess = 4
-	// slowdownMemory is how long a slowdown is assumed to last. It bounds the harm of a wrong result.
-	slowdownMemory = 30 * time.Second
+	// A slowdown is assumed to last for slowdownMemoryTimeouts caller timeouts, and at least for
+	// minSlowdownMemory. That bounds the harm of a wrong result.
+	slowdownMemoryTimeouts = 30
+	minSlowdownMemory      = 30 * time.Second
 )
 
 // slowdownDetector recognizes an endpoint that has gradually become slow for another reason than load.
@@ -59,7 +57,8 @@ func (d *slowdownDetector) step(now time.Duration, obs *observation, target floa
 	}
 	if d.active() {
 		recovered := obs.latency < d.latency/2
-		if recovered || now-d.foundAt >= slowdownMemory {
+		memory := max(slowdownMemoryTimeouts*obs.timeout, minSlowdownMemory.Seconds())
+		if recovered || (now-d.foundAt).Seconds() >= memory {
 			d.reset()
 		}
 		return false
@@ -89,8 +88,7 @@ func (d *slowdownDetector) throughputHasFallen(now time.Duration, obs *observati
 
 // accept records a slowdown to a latency that throttling has not lowered, and reports whether it has.
 func (d *slowdownDetector) accept(now time.Duration, obs *observation, latency float64) bool {
-	// Busy members ignore the admit ratio. Their limiters lower the load, and judge the result.
-	if obs.demand >= SelfLimitingRPS*float64(obs.present) {
+	if obs.selfLimiting() { // the members' limiters lower the load, and judge the result
 		return false
 	}
 	if obs.ok == 0 || d.slow >= d.ok { // a long queue may still be draining
