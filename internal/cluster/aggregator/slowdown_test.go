@@ -29,7 +29,8 @@ func (b *bench) tickOf(ok, timeouts int, latency time.Duration) {
 	for _, m := range b.members {
 		m.row.Flow.InFlight = 0
 	}
-	for i := range (ok + timeouts) * int(latency) / int(aggregator.Tick) { // by Little's law
+	inFlight := time.Duration(ok+timeouts) * latency / aggregator.Tick // by Little's law
+	for i := range int(inFlight) {
 		b.members[i%len(b.members)].row.Flow.InFlight++
 	}
 	b.tick(loads...)
