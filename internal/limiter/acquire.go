@@ -9,7 +9,7 @@ import (
 const (
 	retryFraction = 0.5 // share of the limit that retries may use
 
-	probeMinLimit = 3 // the lowest limit while the cluster paces the probes
+	probeMinLimit = 3 // the lowest limit while the cluster paces the probes, or the recovery after them
 
 	idleReset = 20 * time.Second // time without requests after which the limit and the rate are reset
 
@@ -35,6 +35,7 @@ type Request struct {
 	UsualRate         float64       // usual requests per second of similar processes; 0 if unknown
 	Moved             bool          // traffic has only moved here from other endpoints
 	Probe             bool          // the cluster paces it as a probe
+	Recovering        bool          // the shared circuit breaker has just closed
 	OnlyEndpoint      bool          // no other endpoint could take the request
 	AmongSeveral      bool          // the service has other endpoints, whether or not they are available
 	Lenient           bool          // limit only after a streak of timeouts, and in recovery
@@ -118,6 +119,11 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 	}
 	l.checkOverdue(now, req.PeersSucceed)
 	if req.Probe {
+		l.limit = max(l.limit, probeMinLimit)
+	}
+	// A limit of one request would delay the recovery from a hang. In an overload, however, the breaker
+	// closes repeatedly, and the raised limits of many processes would fill the queue each time.
+	if req.Recovering && !l.drain.hasBegun() {
 		l.limit = max(l.limit, probeMinLimit)
 	}
 	if req.Yields && req.Overloaded {

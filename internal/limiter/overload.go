@@ -113,6 +113,9 @@ func (d *drain) update(now time.Duration, e FleetEvidence, timeout time.Duration
 	}
 }
 
+// hasBegun reports whether the endpoint's queue has overflowed since the limit last expired.
+func (d *drain) hasBegun() bool { return d.began != 0 }
+
 func (d *drain) expired(now, timeout time.Duration) bool {
 	return now-d.began >= max(resultTimeouts*timeout, minResultTime)
 }
