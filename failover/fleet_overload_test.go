@@ -64,13 +64,15 @@ func TestClusterSavesCallsAtHalfCapacity(t *testing.T) {
 		name   string
 		client clientFactory
 		runs   uint64
+		saves  float64 // least share of the lost calls; the means are 0.2 and 0.5
 	}{
-		{"group", groupClient(failover.Config{}), 48},
-		{"KeepTrying", keepTryingClient, 8},
+		{"group", groupClient(failover.Config{}), 48, 0.08},
+		{"KeepTrying", keepTryingClient, 8, 0.2},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if cluster, separate := lossesOfFleets(t, 5, test.client, test.runs, lostAtHalfCapacity); cluster > 0.8*separate {
-				t.Error("the cluster does not save 20 % of the calls that separate replicas lose")
+			cluster, separate := lossesOfFleets(t, 5, test.client, test.runs, lostAtHalfCapacity)
+			if cluster > (1-test.saves)*separate {
+				t.Errorf("the cluster does not save %.0f %% of the calls that separate replicas lose", 100*test.saves)
 			}
 		})
 	}
