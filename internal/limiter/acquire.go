@@ -32,6 +32,7 @@ type Request struct {
 	UsualConcurrency  float64       // with Yields: other requests that are usually in flight; may be infinite
 	Overloaded        bool          // the cluster throttles calls because responses are slow
 	Fleet             FleetEvidence // with Overloaded: what the members have observed
+	FleetSlowFrom     time.Duration // the highest latency that is normal for the cluster; 0 unless it decides, and admits all
 	UsualRate         float64       // usual requests per second of similar processes; 0 if unknown
 	Moved             bool          // traffic has only moved here from other endpoints
 	Probe             bool          // the cluster paces it as a probe
@@ -118,13 +119,14 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 		}
 	}
 	l.checkOverdue(now, req.PeersSucceed)
-	if req.Probe {
-		l.limit = max(l.limit, probeMinLimit)
-	}
 	// A limit of one request would delay the recovery from a hang. In an overload, however, the breaker
 	// closes repeatedly, and the raised limits of many processes would fill the queue each time.
-	if req.Recovering && !l.drain.hasBegun() {
+	recoversFromHang := req.Recovering && l.drain == nil
+	if req.Probe || recoversFromHang {
 		l.limit = max(l.limit, probeMinLimit)
+	}
+	if l.fleetAcceptsLatency(now, &req) {
+		l.limit = math.Inf(1)
 	}
 	if req.Yields && req.Overloaded {
 		l.backOffSpillover(now, l.timeout)

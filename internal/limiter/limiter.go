@@ -28,6 +28,8 @@
 //   - If requests are equally slow when few are in flight, their latency becomes the baseline.
 //   - A process with negligible traffic has no limit as long as it gets responses, even slow ones.
 //     In a cluster, the traffic of all members together must be negligible too.
+//   - A process that follows the cluster's admit ratio has no limit at an endpoint whose high latency
+//     the cluster regards as normal.
 //
 // # Priorities
 //
@@ -111,7 +113,7 @@ type Limiter struct {
 	timeoutStreak  int8  // timeouts in a row, up to unresponsiveAfter
 	unresponsive   bool  // the endpoint is unresponsive
 
-	drain drain // see overload.go
+	drain *drain // nil unless the endpoint's queue has overflowed since the limit last expired
 
 	spillover          *spilloverLimit // nil unless the requests yield to the endpoint's own callers
 	usualConcurrency   atomic.Uint32   // a float32; see UsualConcurrency

@@ -40,6 +40,10 @@ const (
 	// meet the target by chance.
 	settleDivisor = 2
 
+	// highLatencyDivisor gives the part of the timeout above which a mean latency implies that many
+	// responses miss the target.
+	highLatencyDivisor = 3
+
 	// The result of a drain applies for resultTimeouts caller timeouts, and at least for minResultTime.
 	// That bounds the harm of a wrong result.
 	resultTimeouts = 30
@@ -80,8 +84,7 @@ func (e FleetEvidence) mostlyTimeouts() bool {
 	return float64(e.Timeouts) >= max(longQueueTimeoutShare*float64(e.Requests), minLongQueueTimeouts)
 }
 
-// drain is a period in which the processes of a cluster keep an endpoint's queue short. The zero drain
-// is not active.
+// drain is a period in which the processes of a cluster keep an endpoint's queue short.
 type drain struct {
 	baseline  time.Duration // the fleet's
 	latency   time.Duration // the fleet's latest
@@ -113,9 +116,6 @@ func (d *drain) update(now time.Duration, e FleetEvidence, timeout time.Duration
 	}
 }
 
-// hasBegun reports whether the endpoint's queue has overflowed since the limit last expired.
-func (d *drain) hasBegun() bool { return d.began != 0 }
-
 func (d *drain) expired(now, timeout time.Duration) bool {
 	return now-d.began >= max(resultTimeouts*timeout, minResultTime)
 }
@@ -130,14 +130,25 @@ func (d *drain) failed(now, timeout time.Duration) bool {
 // many seconds to see it by itself. The caller must hold l.mu.
 func (l *Limiter) followOverload(now time.Duration, req *Request) {
 	if l.limitExpired(now) { // The next overload is a new one.
-		l.drain = drain{}
-	}
-	if req.Overloaded {
-		l.drain.update(now, req.Fleet, l.timeout)
+		l.drain = nil
 	}
 	if req.Overloaded && req.Fleet.showsQueue(l.timeout) {
 		l.lastSlow = now
 		l.ensureLimit()
+	}
+	overflows := req.Overloaded && req.Fleet.overflows(l.timeout)
+	if overflows && l.drain == nil {
+		l.drain = new(drain)
+	}
+	if l.drain != nil {
+		l.followDrain(now, req)
+	}
+}
+
+// followDrain updates the drain, and applies it to the baseline and the limit.
+func (l *Limiter) followDrain(now time.Duration, req *Request) {
+	if req.Overloaded {
+		l.drain.update(now, req.Fleet, l.timeout)
 	}
 	l.judgeDrain(now, req) // The cluster may have stopped reporting the overload for the same reason.
 	if l.drain.expired(now, l.timeout) {
@@ -166,6 +177,17 @@ func (l *Limiter) judgeDrain(now time.Duration, req *Request) {
 		l.drain.accepted = l.drain.latency
 		l.limit = math.Inf(1)
 	}
+}
+
+// fleetAcceptsLatency reports whether the cluster regards a latency as normal at which many responses miss
+// this process's target. The local baseline is the fastest response, so the limit would keep falling
+// although there is no queue.
+func (l *Limiter) fleetAcceptsLatency(now time.Duration, req *Request) bool {
+	if req.FleetSlowFrom <= l.timeout/highLatencyDivisor {
+		return false
+	}
+	hangs := l.unresponsive && now-l.estimator.lastResponse > l.timeout
+	return !hangs
 }
 
 // capAtDemand lowers the limit to the concurrency that this process's demand would have at the target

@@ -254,3 +254,30 @@ func TestFailedDrainLiftsLimit(t *testing.T) {
 		t.Errorf("the limit is %.2f when the drain has failed, want none", limit)
 	}
 }
+
+func TestLatencyThatTheClusterAcceptsLiftsTheLimit(t *testing.T) {
+	for name, tc := range map[string]struct {
+		slowFrom time.Duration
+		hangs    bool
+		limited  bool
+	}{
+		"the cluster does not decide":   {0, false, true},
+		"it expects fast responses":     {150 * ms, false, true},
+		"it expects slow responses":     {700 * ms, false, false},
+		"this process gets no response": {700 * ms, true, true},
+	} {
+		p := newProcess()
+		p.bears = 200
+		p.run(30*time.Second, 100, limiter.Request{})
+		p.bears = 50
+		if tc.hangs {
+			p.free = p.now + time.Hour
+		}
+		p.run(5*time.Second, 100, limiter.Request{})
+		p.Acquire(p.now, limiter.Request{Timeout: time.Second, FleetSlowFrom: tc.slowFrom})
+		limit := p.State(p.now).Limit
+		if got := limit > 0; got != tc.limited {
+			t.Errorf("%s: the limit is %.2f; limited: %v, want %v", name, limit, got, tc.limited)
+		}
+	}
+}

@@ -129,7 +129,20 @@ func (e *Endpoint) limiterRequest(now time.Duration, a *model.Advice, as Request
 		Timeout: as.Timeout, TimeoutFromClient: as.TimeoutFromClient, TimeoutUnset: as.TimeoutUnset, Retry: as.Retry, Queued: as.Queued, Ahead: as.Ahead, Share: part, PeersSucceed: a.PeersSucceed,
 		UsualRate: a.UsualRate, FleetSize: a.FleetSize, OnlyEndpoint: as.OnlyEndpoint, Lenient: as.Lenient, Probe: as.Probe, Recovering: a.Outage.State == model.Recovering,
 		Random: float64(as.Spread*0x9e3779b9>>8) / (1 << 24), PauseEnd: procpause.LastEnd(now),
+		FleetSlowFrom: fleetSlowFrom(a),
 	}
+}
+
+// fleetSlowFrom returns limiter.Request.FleetSlowFrom.
+func fleetSlowFrom(a *model.Advice) time.Duration {
+	if !a.Coordinated() || a.Advisory { // The cluster could not restrict this process in an overload.
+		return 0
+	}
+	restricted := a.AdmitRatio < model.AdmitAll || a.Outage.State != model.NoOutage || a.PacesBacklog()
+	if restricted {
+		return 0
+	}
+	return a.SlowFrom
 }
 
 // ReleaseFast is the fast path of Release for a healthy endpoint. If it returns false, call
