@@ -33,6 +33,7 @@ type Condition struct {
 	Busy         bool // this process has an attempt in flight there
 	Responding   bool // an attempt has just succeeded, if late
 	HighBaseline bool // its latency without load exceeds half of the timeout
+	LongTail     bool // the cluster regards over half of the timeout as normal, so any request can time out
 	Overloaded   bool // the cluster restricts calls, or has just done so
 	Unreached    bool // the last attempt did not reach it
 	Clean        bool // its last attempts have succeeded, or there were none
@@ -45,6 +46,7 @@ type Condition struct {
 // Set reduces the state of an endpoint to what a call with the given attempt timeout needs to
 // know. It leaves ExpectedHang, StalledUntil and MaySwitch to the entry point.
 func (c *Condition) Set(f *evidence.Facts, timeout time.Duration) {
+	c.LongTail = timeout > 0 && f.Advice.SlowFrom > timeout/2
 	if timeout == 0 {
 		timeout = coord.DefaultAttemptTimeout
 	}
