@@ -83,7 +83,6 @@ type controller struct {
 	admitRatio        float64       // share of the calls that are admitted
 	baseline          float64       // latency without queueing, in seconds
 	latency           float64       // current latency, in seconds
-	lastLatency       float64       // of the last tick with successes, without smoothing
 	lastRate          float64       // responses per second in the previous tick
 	throughput        float64       // responses per second, smoothed over more ticks if there are few
 	capacity          float64       // throughput when the endpoint last had a queue, or was healthy
@@ -94,7 +93,9 @@ type controller struct {
 	admitAllUntil     time.Duration // all calls are admitted until then; see resumesAll
 	probingSince      time.Duration // since when only probes are admitted; 0 if more are
 	shedding          shedDetector
-	slowdown          slowdownDetector
+	slowdown          *slowdownDetector // nil unless calls are throttled, or a slowdown is known
+	recent            recentOutcomes
+	lastLatency       float32 // of the last tick with successes, without smoothing
 	inFlight          float32 // in-flight attempts in the previous tick
 	slowTicks         int8    // ticks with too long a queue since the endpoint was healthy, up to pauseTicks
 	soleWitness       bool    // the endpoint is unresponsive according to its only reporter
@@ -119,6 +120,7 @@ type observation struct {
 	timeout        float64 // caller timeout, in seconds
 	rebalanced     float64 // share of the calls moved to siblings; see package rebalance
 	effectiveRatio float64 // admit ratio that members apply; see Aggregator.effectiveRatio
+	paced          bool    // the backlog is paced, after an outage or a full queue
 }
 
 // shortLived returns the in-flight count, capped at twice what Little's law predicts for the
@@ -154,7 +156,7 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 	}
 	if obs.ok > 0 {
 		c.lastSuccess = now
-		c.lastLatency = obs.latency
+		c.lastLatency = float32(obs.latency)
 	}
 	floor := c.minRatio(now, demand)
 	throughput := c.measureThroughput(obs)
@@ -220,12 +222,8 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 	case late && c.probingSince > 0:
 		reason = Overloaded
 		if now-c.probingSince > rebaselineAfter+time.Duration(obs.latency*float64(time.Second)) {
-			c.baseline = obs.latency
+			c.rebaseline(now, obs)
 			reason = Recovering
-			// A quiet fleet reaches the floor before its throughput has fallen far.
-			if c.slowdown.accept(now, obs, obs.latency) {
-				c.forgetCapacity()
-			}
 		}
 	case late && c.admitRatio == 1 && transient:
 		c.slowTicks = min(c.slowTicks+1, pauseTicks)
@@ -259,21 +257,6 @@ func (c *controller) target(obs *observation) float64 {
 	return c.baseline + targetFraction*(obs.timeout-c.baseline)
 }
 
-// followSlowdown ends the throttling if load is not the cause of the latency; see slowdownDetector.
-func (c *controller) followSlowdown(now time.Duration, obs *observation) {
-	if c.unresponsiveSince > 0 { // the low throughput of a stall says nothing about the recovery
-		c.slowdown.reset()
-	}
-	if c.slowdown.step(now, obs, c.target(obs)) {
-		c.forgetCapacity()
-	}
-	// Restore the accepted baseline, which a tick with fast responses may have lowered.
-	c.baseline = max(c.baseline, c.slowdown.latency)
-}
-
-// forgetCapacity lets the admit ratio grow quickly. The throughput under needless throttling is no capacity.
-func (c *controller) forgetCapacity() { c.capacity = 0 }
-
 // slowedDown reports whether latency has risen in one step. A queue builds up gradually, and
 // responses keep arriving meanwhile, so throttling would not lower such latency. If the cause is
 // only a pause, the baseline falls again with the next responses.
@@ -287,7 +270,7 @@ func (c *controller) slowedDown(obs *observation) bool {
 	if c.latency-c.baseline > 2*queueingFraction*obs.timeout { // a queue was building up before
 		return false
 	}
-	return obs.latency-max(c.latency, c.lastLatency) > latencyStepFraction*obs.timeout
+	return obs.latency-max(c.latency, float64(c.lastLatency)) > latencyStepFraction*obs.timeout
 }
 
 // stoppedWithQueue reports whether the last successes showed a queue, which would explain timeouts.

@@ -43,10 +43,9 @@ type Aggregator struct {
 	baseline baseline // mean latency while the endpoint is healthy
 	timeout  float64  // median of the reporters' caller timeouts, in seconds
 
-	spillover spilloverPlan
-
-	breaker *sharedBreaker // nil unless attempts have failed recently
-	backlog *backlogPacer  // nil unless waiting calls are paced
+	spillover *spilloverPlan // nil unless the endpoint has a configured capacity
+	breaker   *sharedBreaker // nil unless attempts have failed recently
+	backlog   *backlogPacer  // nil unless waiting calls are paced
 
 	controller       controller
 	previous         completed         // of the previous tick
@@ -180,6 +179,7 @@ func (agg *Aggregator) observe(t *Pool, rebalanced model.Share) observation {
 	x := observation{
 		rebalanced: rebalanced.Float(), demand: agg.demand.value, timeout: agg.timeout, present: t.present, effectiveRatio: agg.effectiveRatio(now),
 		ok: t.ok, slow: t.slow, fast: t.fast, latency: t.latency.value(), baseline: max(agg.baseline.value, agg.controller.baseline),
+		paced: agg.backlog != nil,
 	}
 	var most quorum.Largest[float64]
 	for r := range t.all {

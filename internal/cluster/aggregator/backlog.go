@@ -7,6 +7,19 @@ import (
 )
 
 const (
+	// overflowFraction is the share of the caller timeout above which the mean latency shows a full queue,
+	// as in package limiter.
+	overflowFraction = 0.8
+	// overflowTimeoutsPerSuccess is the ratio above which timeouts are not only the tail of the latency.
+	overflowTimeoutsPerSuccess = 2
+	// tailTimeoutsPerSuccess is the ratio above which timeouts fill the backlog faster than the lowest
+	// release rate empties it.
+	tailTimeoutsPerSuccess = minReleaseFraction
+	// highBaselineDivisor gives the part of the caller timeout from which a baseline can explain timeouts.
+	highBaselineDivisor = 3
+	// drainMargin is the time, in addition to the caller timeout, until the reports show a drained queue.
+	drainMargin = 2 * time.Second
+
 	// initialLoadFactor is the load with which a recovery begins, as a multiple of the demand. At
 	// twice the demand, busy servers began to time out.
 	initialLoadFactor = 1.5
@@ -54,6 +67,7 @@ type backlogPacer struct {
 	rate       float64       // waiting calls per second
 	goodput    float64       // successes per second, smoothed
 	lastNeeded time.Duration // when calls last waited, or the endpoint was last restricted
+	slowSince  time.Duration // since when the endpoint has been responding with a high baseline
 }
 
 // stepBacklog advances the pacing by one tick, and returns Decision.ReleaseRate.
@@ -66,7 +80,7 @@ func (agg *Aggregator) stepBacklog(t *Pool, x *observation, outage model.Outage)
 		return roundRate(agg.initialReleaseRate(x, waiting) / expected)
 	}
 	restricted := outage.State == model.Recovering || agg.controller.admitRatio < 1
-	if agg.controller.slowdown.active() && !restricted { // the pacer would take the timeouts for a lack of capacity
+	if !restricted && agg.onlySlow(t.now, x) { // the pacer would take the timeouts for a lack of capacity
 		agg.backlog = nil
 		return 0
 	}
@@ -74,7 +88,7 @@ func (agg *Aggregator) stepBacklog(t *Pool, x *observation, outage model.Outage)
 		if !agg.needsPacing(t, x, outage) {
 			return 0
 		}
-		agg.backlog = &backlogPacer{rate: agg.initialReleaseRate(x, waiting), goodput: x.demand}
+		agg.backlog = &backlogPacer{rate: agg.initialReleaseRate(x, waiting), goodput: x.demand, slowSince: t.now}
 	} else {
 		agg.backlog.goodput += goodputWeight * (x.ok/Tick.Seconds() - agg.backlog.goodput)
 		agg.backlog.rate = agg.nextReleaseRate(x, outage)
@@ -83,6 +97,9 @@ func (agg *Aggregator) stepBacklog(t *Pool, x *observation, outage model.Outage)
 	p := agg.backlog
 	if restricted || waiting > 0 {
 		p.lastNeeded = t.now
+	}
+	if outage.State == model.Recovering || !agg.controller.respondsSlowly(x) {
+		p.slowSince = t.now
 	}
 	rate := p.rate
 	if agg.controller.admitRatio < 1 {
@@ -102,9 +119,8 @@ func (agg *Aggregator) needsPacing(t *Pool, x *observation, outage model.Outage)
 	if outage.State == model.Recovering {
 		return true
 	}
-	// A busy member's concurrency limit already decides when a waiting call fits. Pacing would also hold
-	// back the calls to an endpoint that has only become slow.
-	if agg.controller.admitRatio < 1 && !x.selfLimiting() {
+	// Throttling alone is no reason, because pacing would starve an endpoint that has only become slow.
+	if agg.controller.admitRatio < 1 && agg.controller.queueOverflows(x) {
 		return true
 	}
 	if t.backlog() == 0 {
@@ -114,6 +130,36 @@ func (agg *Aggregator) needsPacing(t *Pool, x *observation, outage model.Outage)
 		return true
 	}
 	return x.saturated() && x.rejected >= 2
+}
+
+// queueOverflows reports whether the endpoint's queue appears to be about as long as the caller timeout.
+// The latency alone lags behind a queue that grows quickly, because it omits timeouts.
+func (c *controller) queueOverflows(x *observation) bool {
+	return x.latency > overflowFraction*x.timeout || c.mostlyTimeouts()
+}
+
+// mostlyTimeouts reports whether most attempts get no response.
+func (c *controller) mostlyTimeouts() bool {
+	return c.unresponsiveSince > 0 || c.recent.slow > overflowTimeoutsPerSuccess*c.recent.ok
+}
+
+// respondsSlowly reports whether the endpoint works, but has a high latency even at its best.
+func (c *controller) respondsSlowly(x *observation) bool {
+	return c.baseline >= x.timeout/highBaselineDivisor && !c.mostlyTimeouts()
+}
+
+// onlySlow reports whether timeouts are the tail of a high latency. Pacing would have drained a queue, which
+// lowers the baseline or at least ends the timeouts.
+func (agg *Aggregator) onlySlow(now time.Duration, x *observation) bool {
+	c := &agg.controller
+	if c.slowdown.active() {
+		return true
+	}
+	if agg.backlog == nil {
+		return false
+	}
+	settled := now-agg.backlog.slowSince > seconds(x.timeout)+drainMargin
+	return settled && c.recent.slow > tailTimeoutsPerSuccess*c.recent.ok
 }
 
 // initialReleaseRate returns the release rate, in calls per second, before there is any feedback.

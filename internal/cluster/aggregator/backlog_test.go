@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
@@ -64,27 +63,43 @@ func TestPacingEndsWithTheBacklog(t *testing.T) {
 	}
 }
 
-func TestThrottlingStartsPacingOnlyInAQuietFleet(t *testing.T) {
-	b := throttledBySlowdown(t)
-	b.tickOf(10, 0, slowLatency)
-	if b.d.ReleaseRate == 0 {
-		t.Error("the backlog of quiet members is not paced")
+func TestThrottlingStartsPacingOnlyIfTheQueueOverflows(t *testing.T) {
+	for name, test := range map[string]struct {
+		ok, timeouts int
+		latency      time.Duration
+		paced        bool
+	}{
+		"slow responses":           {10, 0, slowLatency, false},
+		"timeouts in the tail":     {7, 2, slowLatency, false},
+		"latency near the timeout": {10, 0, 900 * time.Millisecond, true},
+		"most attempts time out":   {1, 9, slowLatency, true},
+	} {
+		b := throttledBySlowdown(t)
+		for range 10 {
+			b.tickOf(test.ok, test.timeouts, test.latency)
+		}
+		if paced := b.d.ReleaseRate > 0; paced != test.paced {
+			t.Errorf("%s: the release rate is %v; paced: %v, want %v", name, b.d.ReleaseRate, paced, test.paced)
+		}
 	}
+}
 
-	b = newBench(t, 10)
-	b.ticks(40, load{ok: 2, latency: healthy})
-	b.setBacklog(3)
-	for latency := healthy; b.d.Phi == model.AdmitAll; latency += 50 * time.Millisecond {
-		if latency > 2*time.Second {
-			t.Fatal("the calls are not throttled")
+// At a slow endpoint, timeouts would fill the backlog faster than the pacer releases it.
+func TestPacingEndsIfTimeoutsAreTheTailOfTheLatency(t *testing.T) {
+	for name, test := range map[string]struct {
+		load  load
+		paced bool
+	}{
+		"slow with timeouts":    {load{ok: 4, slow: 1, latency: slowLatency}, false},
+		"slow without timeouts": {load{ok: 4, latency: slowLatency}, true},
+		"fast with timeouts":    {load{ok: 4, slow: 1, latency: healthy}, true},
+	} {
+		b := newBench(t, 10)
+		b.setBacklog(30) // A new aggregator paces the backlog that it finds.
+		b.ticks(24, test.load)
+		if paced := b.d.ReleaseRate > 0; paced != test.paced {
+			t.Errorf("%s: the release rate is %v; paced: %v, want %v", name, b.d.ReleaseRate, paced, test.paced)
 		}
-		for _, m := range b.members {
-			m.row.Flow.InFlight = uint64(2 * latency / aggregator.Tick) // by Little's law
-		}
-		b.tick(load{ok: 2, latency: latency})
-	}
-	if b.d.ReleaseRate != 0 {
-		t.Errorf("the release rate of busy members is %v, want none", b.d.ReleaseRate)
 	}
 }
 

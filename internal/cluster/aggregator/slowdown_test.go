@@ -56,7 +56,7 @@ func TestThrottlingEndsIfItOnlyLowersThroughput(t *testing.T) {
 	for name, test := range map[string]struct {
 		ok, timeouts int
 		latency      time.Duration
-		ends         bool
+		accepted     bool // the latency becomes the baseline
 	}{
 		"throughput falls":       {5, 1, slowLatency, true},
 		"throughput stays":       {9, 0, slowLatency, false},
@@ -67,8 +67,9 @@ func TestThrottlingEndsIfItOnlyLowersThroughput(t *testing.T) {
 		for range 24 {
 			b.tickOf(test.ok, test.timeouts, test.latency)
 		}
-		if ended := b.d.Phi == model.AdmitAll && b.d.ReleaseRate == 0; ended != test.ends {
-			t.Errorf("%s: the admit ratio is %.2f, and the release rate %.2f", name, b.d.Phi.Float(), b.d.ReleaseRate)
+		unrestricted := b.d.Phi == model.AdmitAll && b.d.ReleaseRate == 0
+		if accepted := unrestricted && b.d.SlowFrom > test.latency; accepted != test.accepted {
+			t.Errorf("%s: the admit ratio is %.2f, the release rate %.2f, and up to %v is normal", name, b.d.Phi.Float(), b.d.ReleaseRate, b.d.SlowFrom)
 		}
 	}
 }

@@ -33,7 +33,10 @@ func (agg *Aggregator) Spillover(t *Pool) float64 {
 	if t.Traffic.Capacity == 0 {
 		return 0
 	}
-	p := &agg.spillover
+	if agg.spillover == nil {
+		agg.spillover = new(spilloverPlan)
+	}
+	p := agg.spillover
 	p.busiest *= 1 - preferredLoadWeight
 	var preferred, spilled, spilling float64
 	for r := range t.all {
