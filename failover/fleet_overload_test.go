@@ -64,9 +64,9 @@ func TestClusterSavesCallsAtHalfCapacity(t *testing.T) {
 		name   string
 		client clientFactory
 		runs   uint64
-		saves  float64 // least share of the lost calls; the means are 0.2 and 0.5
+		saves  float64 // least share of the lost calls; the means are 0.28 and 0.5
 	}{
-		{"group", groupClient(failover.Config{}), 48, 0.08},
+		{"group", groupClient(failover.Config{}), 48, 0.15},
 		{"KeepTrying", keepTryingClient, 8, 0.2},
 	} {
 		t.Run(test.name, func(t *testing.T) {
