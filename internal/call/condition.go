@@ -33,7 +33,7 @@ type Condition struct {
 	Busy         bool // this process has an attempt in flight there
 	Responding   bool // an attempt has just succeeded, if late
 	HighBaseline bool // its latency without load exceeds half of the timeout
-	LongTail     bool // the cluster regards over half of the timeout as normal, so any request can time out
+	LongTail     bool // its normal latency is so high that any request can time out
 	Overloaded   bool // the cluster restricts calls, or has just done so
 	Unreached    bool // the last attempt did not reach it
 	Clean        bool // its last attempts have succeeded, or there were none
@@ -46,7 +46,7 @@ type Condition struct {
 // Set reduces the state of an endpoint to what a call with the given attempt timeout needs to
 // know. It leaves ExpectedHang, StalledUntil and MaySwitch to the entry point.
 func (c *Condition) Set(f *evidence.Facts, timeout time.Duration) {
-	c.LongTail = timeout > 0 && f.Advice.SlowFrom > timeout/2
+	c.LongTail = hasLongTail(f, timeout)
 	if timeout == 0 {
 		timeout = coord.DefaultAttemptTimeout
 	}
@@ -67,4 +67,14 @@ func (c *Condition) Set(f *evidence.Facts, timeout time.Duration) {
 	c.Accepts = f.Accepts()
 	c.RetriesOff = a.RetriesOff != nil
 	c.Settled = a.Scripted
+}
+
+// hasLongTail reports whether the endpoint's ordinary requests take a large part of the timeout, which
+// is 0 if there is none.
+func hasLongTail(f *evidence.Facts, timeout time.Duration) bool {
+	if f.Advice.SlowFrom <= timeout/2 { // Unless the cluster accepts the latency, a queue may be its cause.
+		return false
+	}
+	// The cluster's mean includes slow requests that have a longer timeout, so the median must agree.
+	return timeout/4 < f.Latency && f.Latency < timeout
 }
