@@ -103,7 +103,7 @@ func (s *State) Wanted(v *View, nested bool) budget.Retry {
 // returns false unless the retry is paid for, or the fleet may still pay. random is uniform in [0,
 // 1).
 func (s *State) Pay(now time.Duration, b *budget.Budget, want budget.Retry, random float64) bool {
-	if s.Denied == nil && want.AfterTimeout && b.SuppressesTimeouts(now) {
+	if s.Denied == nil && want.AfterTimeout && b.SuppressesTimeouts(now, s.At.LongTail) {
 		s.Denied = errRepeatedTimeouts
 		return false
 	}

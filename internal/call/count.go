@@ -65,9 +65,6 @@ func (c *Count) RepeatsTimeout(r *attempts.Result, at *Condition) bool {
 	if at.Silent && !at.Serving { // With few calls, a healthy endpoint often has no recent response either.
 		return false
 	}
-	if at.LongTail { // Two timeouts are then chance.
-		return false
-	}
 	return c.afterTimeout && (r.TimedOut || r.Late)
 }
 

@@ -11,7 +11,6 @@ func TestRepeatsTimeout(t *testing.T) {
 		{"nothing is known", Condition{}, true},
 		{"another call has succeeded meanwhile", Condition{Silent: true, Serving: true}, true},
 		{"no call has succeeded meanwhile", Condition{Silent: true}, false},
-		{"any request can time out", Condition{Serving: true, LongTail: true}, false},
 		{"the endpoint has begun to hang", Condition{Serving: true, Unresponsive: true}, false},
 	} {
 		retry := Count{afterTimeout: true}

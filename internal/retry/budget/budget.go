@@ -236,9 +236,10 @@ func (b *Budget) NestedFirstAttempt(now time.Duration, mode coord.Mode) {
 func (b *Budget) RepeatedTimeout(now time.Duration) { b.timeouts.recordRepeatedTimeout(now) }
 
 // SuppressesTimeouts reports whether the retry of a timed-out attempt is skipped, because recent ones
-// have timed out too.
-func (b *Budget) SuppressesTimeouts(now time.Duration) bool {
-	return b.CreditsSuccesses() && b.timeouts.suppress(now)
+// have timed out too. longTail says that any request can time out at the endpoint, so more evidence
+// is needed.
+func (b *Budget) SuppressesTimeouts(now time.Duration, longTail bool) bool {
+	return b.CreditsSuccesses() && b.timeouts.suppress(now, longTail)
 }
 
 // Success records a successful attempt. In a cluster it earns tokens, unless the user has set

@@ -64,8 +64,9 @@ func (g *timeoutGuard) recordSuccess(retry bool) {
 	}
 }
 
-// suppress records a timed-out attempt, and reports whether to skip its retry.
-func (g *timeoutGuard) suppress(now time.Duration) bool {
+// suppress records a timed-out attempt, and reports whether to skip its retry. longTail says
+// that any request can time out at the endpoint.
+func (g *timeoutGuard) suppress(now time.Duration, longTail bool) bool {
 	g.timeouts.Add(1)
 	if g.timeouts.Load()+g.successes.Load() > rateSamples {
 		g.timeouts.Store((g.timeouts.Load() + 1) / 2)
@@ -78,6 +79,10 @@ func (g *timeoutGuard) suppress(now time.Duration) bool {
 	// When a path begins to lose many requests, timeouts still look rare. Chance explains the
 	// repetitions only once their rate is known.
 	if !g.repeatsTooOften() {
+		return false
+	}
+	// After a slowdown, the measured rate is too low for as long as it covers earlier attempts.
+	if longTail && g.repeatedTimeouts.Load() < maxRepeated {
 		return false
 	}
 	return g.suppressed.Add(1)%probeEvery != 0
