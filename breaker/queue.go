@@ -32,10 +32,12 @@ func (b *Breaker) waitForSlot(ctx context.Context, t *attempts.Terms, at *health
 	var l call.Loop
 	l.Start(&call.Policy{Settings: slotSettings, Queue: b.slotQueue}, t)
 	l.Limits.TryingSince = t.TryingSince
+	var condition call.Condition // Without a baseline, the wait leaves time for the server's queue.
 	if timeout, _ := t.EnclosingAttempt(); timeout > 0 && (t.KeepTrying || t.Patient()) {
 		// After a longer wait the attempt would time out at the server. The next one has a full timeout
 		// again, and the same rank in the queue.
 		l.Limits.Wait = min(l.Limits.Wait, timeout/4)
+		condition.Baseline = b.record.LimiterState().Baseline // That bound already leaves the time.
 	}
 	defer l.Done()
 	for rejection != nil {
@@ -44,7 +46,8 @@ func (b *Breaker) waitForSlot(ctx context.Context, t *attempts.Terms, at *health
 			return nil, afterWait(&l, rejection)
 		}
 		now := clock.Now()
-		l.Failed(now, new(attempts.Classify(ctx, rejection, false, nil)), &call.Condition{Latency: b.Latency()})
+		condition.Latency = b.Latency()
+		l.Failed(now, new(attempts.Classify(ctx, rejection, false, nil)), &condition)
 		if l.Next(ctx, now, func() { l.View.Endpoints = 1 }, nil) == call.Fail {
 			return nil, afterWait(&l, rejection)
 		}

@@ -139,7 +139,8 @@ func queueRequest(l *Limits, s *State, v *View, r *waitqueue.Request) bool {
 func lastRelease(s *State, v *View, since time.Duration) time.Duration {
 	deadline := v.Now + v.Left
 	last := deadline - latencyMargin*s.At.Latency - deadlineMargin
-	if s.awaitsSlot() { // The median includes the time in the server's queue, which this call spends here.
+	// The median includes the time in the server's queue, which a call that awaits a slot spends here.
+	if s.awaitsSlot() && s.At.Baseline > 0 {
 		last = deadline - s.At.Baseline - deadlineMargin
 	}
 	if last <= v.Now && !s.rejected() { // the last attempt has failed fast, so there is time for a riskier one
