@@ -122,6 +122,11 @@ func (d *drain) expired(now, timeout time.Duration) bool {
 
 // failed reports whether the lower load has not helped, and the process has yet to act on that.
 func (d *drain) failed(now, timeout time.Duration) bool {
+	// The baseline of an endpoint that was always slow needs no correction. Its tail keeps missing the
+	// target even when the queue is gone.
+	if d.baseline > timeout/highLatencyDivisor {
+		return false
+	}
 	undecided := d.unproven && !d.longQueue && d.accepted == 0
 	return undecided && now-d.began >= verdictTimeouts*timeout
 }

@@ -177,6 +177,8 @@ func TestDrainUsesFleetBaseline(t *testing.T) {
 // TestFailedDrainRaisesBaseline checks when a process accepts the fleet's current latency as the baseline.
 func TestFailedDrainRaisesBaseline(t *testing.T) {
 	const s = time.Second
+	alwaysSlow := overflowing
+	alwaysSlow.Baseline = 500 * ms
 	for _, tc := range []struct {
 		name   string
 		phases []phase
@@ -189,6 +191,7 @@ func TestFailedDrainRaisesBaseline(t *testing.T) {
 		{name: "the endpoint recovers late", phases: []phase{{6 * s, overflowing}, {s, drained}, {5 * s, slowTail}}},
 		{name: "a long queue", phases: []phase{{s, longQueue}, {10 * s, overflowing}}},
 		{name: "a long queue before an earlier drain", phases: []phase{{s, longQueue}, {2 * s, drained}, {10 * s, overflowing}}},
+		{name: "the endpoint was always slow", phases: []phase{{20 * s, alwaysSlow}}},
 		{name: "spillover traffic", phases: []phase{{20 * s, overflowing}}, yields: true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
