@@ -25,19 +25,14 @@ func TestMemory(t *testing.T) {
 	if testing.Short() || testenv.RaceDetector {
 		t.Skip("waits for a cluster; the race detector takes memory of its own")
 	}
-	const inCluster, alone, more = 256, 2000, 7
+	const alone, more = 2000, 7
 	var within, without [2]float64
 	for i, endpoints := range []int{1, 1 + more} {
-		c := cluster(t)
-		within[i] = each(t, inCluster, 2*time.Second, func(n int) any { return used(t, failover.Config{Cluster: c}, n, endpoints) })
+		within[i] = eachInCluster(t, 2, endpoints, func() retry.Policy { return retry.Policy{} })
 		without[i] = each(t, alone, 12*time.Second, func(n int) any { return used(t, failover.Config{}, n, endpoints) })
 	}
-	c := cluster(t)
-	localBudget := each(t, inCluster, 2*time.Second, func(n int) any {
-		return used(t, failover.Config{Cluster: c, Retry: retry.Policy{Budget: retry.NewBudget(retry.BudgetConfig{})}}, n, 1)
-	})
-	c = clusterOf(t, 3)
-	third := each(t, inCluster, 2*time.Second, func(n int) any { return used(t, failover.Config{Cluster: c}, n, 1) })
+	localBudget := eachInCluster(t, 2, 1, func() retry.Policy { return retry.Policy{Budget: retry.NewBudget(retry.BudgetConfig{})} })
+	third := eachInCluster(t, 3, 1, func() retry.Policy { return retry.Policy{} })
 	t.Log("| held on the heap | bytes a service with one endpoint | each further endpoint |") // as in README.md
 	t.Log("|---|---|---|")
 	for _, row := range []struct {
@@ -61,6 +56,19 @@ func TestMemory(t *testing.T) {
 	t.Logf("| failsafe-go's retry, budget and breaker | %.0f | |", each(t, alone, 0, func(int) any {
 		return failsafe.With(guarded(retrypolicy.NewBuilder[any](), nil)...)
 	}))
+}
+
+// eachInCluster returns the heap that a service retains in a new cluster. The subtest closes that cluster,
+// whose state would otherwise go on changing during the later measurements.
+func eachInCluster(t *testing.T, members, endpoints int, policy func() retry.Policy) (bytes float64) {
+	const services = 256
+	t.Run(fmt.Sprintf("%d members, %d endpoints", members, endpoints), func(t *testing.T) {
+		c := clusterOf(t, members)
+		bytes = each(t, services, 2*time.Second, func(n int) any {
+			return used(t, failover.Config{Cluster: c, Retry: policy()}, n, endpoints)
+		})
+	})
+	return bytes
 }
 
 // used returns the group of the n-th service, after its first call.
