@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
@@ -29,12 +30,7 @@ func (s *serialServer) taking(work time.Duration) *func(context.Context) error {
 		s.free = time.Now().Add(latency)
 		s.longest = max(s.longest, latency)
 		s.mu.Unlock()
-		select {
-		case <-time.After(latency):
-			return nil
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+		return testbed.Sleep(ctx, latency)
 	})
 }
 

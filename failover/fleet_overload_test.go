@@ -11,6 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -111,12 +112,7 @@ func (s slowServer) lost(clients []replicaClient, seed uint64) int64 {
 		mu.Lock()
 		factor := math.Exp(s.sigma*latencies.NormFloat64() - s.sigma*s.sigma/2)
 		mu.Unlock()
-		select {
-		case <-time.After(time.Duration(mean * factor)):
-			return nil
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+		return testbed.Sleep(ctx, time.Duration(mean*factor))
 	}
 	return countLost(clients, send, rand.New(rand.NewPCG(7, seed)), fleetWarmUp+slowdown)
 }

@@ -11,20 +11,9 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
-
-// respondAfter returns a handler that has no queue and a fixed latency.
-func respondAfter(latency time.Duration) func(context.Context) error {
-	return func(ctx context.Context) error {
-		select {
-		case <-time.After(latency):
-			return nil
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-}
 
 // An endpoint normally takes almost half of the timeout, and some requests never finish in time. The
 // server works on each of their attempts, so retrying them all would overload it.
@@ -35,8 +24,7 @@ func TestClusterSuppressesRepeatedTimeoutsAtASlowEndpoint(t *testing.T) {
 		expensiveShare = 0.15
 		maxAttempts    = 2.0 // per expensive call, on average; without suppression there are over four
 	)
-	ordinary := respondAfter(480 * time.Millisecond)
-	expensive := respondAfter(time.Minute)
+	ordinary := func(ctx context.Context) error { return testbed.Sleep(ctx, 480*time.Millisecond) }
 	var expensiveCalls, attempts atomic.Int64
 	inVirtualFleet(t, 3, func(t testing.TB, members []*gossip.Cluster) {
 		var clients []replicaClient
@@ -53,7 +41,7 @@ func TestClusterSuppressesRepeatedTimeoutsAtASlowEndpoint(t *testing.T) {
 				expensiveCalls.Add(1)
 				send = func(ctx context.Context) error {
 					attempts.Add(1)
-					return expensive(ctx)
+					return testbed.Sleep(ctx, time.Minute)
 				}
 			}
 			calls.Go(func() {
