@@ -140,6 +140,7 @@ func lastRelease(s *State, v *View, since time.Duration) time.Duration {
 	deadline := v.Now + v.Left
 	last := deadline - latencyMargin*s.At.Latency - deadlineMargin
 	// The median includes the time in the server's queue, which a call that awaits a slot spends here.
+	// A baseline of 0 is unknown, so the call then keeps the wider margin.
 	if s.awaitsSlot() && s.At.Baseline > 0 {
 		last = deadline - s.At.Baseline - deadlineMargin
 	}
