@@ -13,7 +13,7 @@ import (
 // The replicas want 150 calls a second in all, and the standby can take 40.
 func TestCapacityLimitsSpillover(t *testing.T) {
 	// The first 5 s can exceed the Capacity, because the members start with full buckets and estimated
-	// shares. With twelve members and a hang, their rate has a mean of 38 and a standard deviation of 3.
+	// shares. With twelve members and a hang, their rate is about 34.
 	const firstSecondsLimit = 50
 	endpoints := []failover.Endpoint{{Name: "primary", Capacity: 2000}, {Name: "standby", Priority: 1, Capacity: 40}}
 	for _, n := range []int{1, 3, 12} {

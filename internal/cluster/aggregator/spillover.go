@@ -11,6 +11,10 @@ const (
 	preferredLoadWeight = 0.125
 	// spilloverExpiry is how long after its last attempt a member counts as spilling over.
 	spilloverExpiry = 2 * time.Second
+	// spilloverOnset is how long, once spillover begins, every member that could spill over counts as
+	// doing so. When a zone fails, the first reports show only a few of its members, but all of them
+	// apply the limit. A longer period would cost calls if only one member has to spill over.
+	spilloverOnset = 2 * Tick
 	// spilloverUtilization is the share of the capacity that all callers together may use. The rest
 	// allows for the delay of the feedback.
 	spilloverUtilization = 0.95
@@ -24,6 +28,8 @@ type spilloverPlan struct {
 	preferredLoad float64 // of the members that prefer the endpoint
 	unused        float64 // the part of their limits that quiet members leave, to hand out again; negative after an excess
 	busiest       float64 // recent peak of the member that spills over most
+
+	age time.Duration // how long members have been spilling over
 }
 
 // Spillover returns how many attempts per second each member may send to the endpoint instead of a
@@ -51,8 +57,13 @@ func (agg *Aggregator) Spillover(t *Pool) float64 {
 	p.preferredLoad += preferredLoadWeight * (preferred - p.preferredLoad)
 	if spilling == 0 {
 		p.unused = 0
+		p.age = 0
 		return 0
 	}
+	if p.age < spilloverOnset {
+		spilling = float64(t.spilloverCandidates())
+	}
+	p.age += Tick
 	available := max(spilloverUtilization*t.Traffic.Capacity-p.preferredLoad, 0)
 	p.unused += redistributionGain * (available - spilled)
 	// A limit far above what any member uses would not hold when the traffic of all rises.
@@ -63,10 +74,15 @@ func (agg *Aggregator) Spillover(t *Pool) float64 {
 	return roundRate((available + p.unused) / spilling)
 }
 
+// spilloverCandidates returns the number of members that could spill over to the endpoint.
+func (t *Pool) spilloverCandidates() int {
+	return t.count(func(r *contribution) bool { return r.spillover })
+}
+
 // OwnCallers returns the number of members that prefer the endpoint and call it, up to 255. It
 // returns 0 if no member could spill over to the endpoint, which keeps most verdicts short.
 func (t *Pool) OwnCallers() uint8 {
-	if t.count(func(r *contribution) bool { return r.spillover }) == 0 {
+	if t.spilloverCandidates() == 0 {
 		return 0
 	}
 	return uint8(min(t.count(func(r *contribution) bool { return r.present(t.now) && !r.spillover }), math.MaxUint8))
