@@ -112,7 +112,8 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 	l.pauseEnd = req.PauseEnd
 	l.onlyEndpoint = req.OnlyEndpoint
 	if !req.Retry && !req.Queued { // only new demand counts towards the rate
-		withinRate := l.rate.admit(now, now-l.lastSlow, &req, uint32(l.untrackedCounts.Load()>>32))
+		l.recordDemand(now)
+		withinRate := l.rate.admit(now, now-l.lastSlow, &req)
 		if !withinRate && !req.Lenient {
 			l.lastSpikeRefusal = now
 			return 0, Spike

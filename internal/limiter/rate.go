@@ -29,15 +29,32 @@ type requestRate struct {
 	expected             float64       // usual, or the rate of similar processes during rateWarmup
 }
 
-// admit counts a request, and reports whether it passes spike throttling. sinceSlow is the time
-// since the last slow response, and untracked is the total of requests on the fast path.
-func (r *requestRate) admit(now, sinceSlow time.Duration, req *Request, untracked uint32) bool {
+// RecordDemand counts a new call that waits before it asks for admission. Its later Request is Queued,
+// and does not count. Without this, a process with a backlog would seem to have negligible traffic.
+func (l *Limiter) RecordDemand(now time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.recordDemand(now)
+}
+
+// recordDemand counts a new call. The caller must hold l.mu.
+func (l *Limiter) recordDemand(now time.Duration) {
+	l.rate.add(now, uint32(l.untrackedCounts.Load()>>32))
+}
+
+// add counts a request. untracked is the total of requests on the fast path.
+func (r *requestRate) add(now time.Duration, untracked uint32) {
 	if elapsed := now - r.intervalStart; elapsed >= time.Second {
 		r.count += float64(untracked - r.untracked)
 		r.untracked = untracked
 		r.endInterval(now, elapsed.Seconds())
 	}
 	r.count++
+}
+
+// admit reports whether a request passes spike throttling. sinceSlow is the time since the last slow
+// response.
+func (r *requestRate) admit(now, sinceSlow time.Duration, req *Request) bool {
 	r.expected = r.usual
 	if now-r.since < rateWarmup {
 		r.expected = req.UsualRate

@@ -106,6 +106,7 @@ func (c *libraryClient) holdNewCall(a *Attempt) progress {
 	if c.plan(a); t.step.Do == call.Queue {
 		if p := c.join(a); t.Since != 0 {
 			ep := c.eps[first.At]
+			ep.RecordDemand(now)
 			ep.YieldAdmission(ep.Advice(), ep.Advice().AdmitRatioOf(a.Class))
 			ep.RefusedByBreaker(a.Class, c.rand.Uint32())
 			return p

@@ -172,6 +172,13 @@ func (e *Endpoint) Release(now time.Duration, s limiter.Permit, o model.Outcome,
 	}
 }
 
+// RecordDemand reports to the limiter a new call that waits before it asks for admission.
+func (e *Endpoint) RecordDemand(now time.Duration) {
+	if e != nil {
+		e.limiter.RecordDemand(now)
+	}
+}
+
 // RecordProxyTimeout reports to the limiter that a proxy timed out an attempt after took.
 func (e *Endpoint) RecordProxyTimeout(now, took time.Duration) {
 	if e != nil {

@@ -260,6 +260,7 @@ func (at *Attempt) acquireSlot() error {
 func (r *Record) Reject(ctx context.Context, t *attempts.Terms, err error) {
 	at := Attempt{record: r, terms: t, n: First, Start: clock.Now()}
 	a := r.Shared.Advice()
+	r.Shared.RecordDemand(at.Start)
 	r.Shared.YieldAdmission(a, a.AdmitRatioOf(at.class()))
 	_ = at.refused(ctx, at.rejectedByBreaker(err))
 }
