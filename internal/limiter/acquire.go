@@ -210,7 +210,7 @@ func (l *Limiter) hasCapacity(now time.Duration, req Request) bool {
 	}
 	// Once the limit is down to one request, the time between probes grows with the outage.
 	from := probeBackoffAfter
-	if req.Queued {
+	if req.Queued && !l.keepsStalling(now) {
 		from = queuedProbeBackoffAfter
 	}
 	if l.unresponsive && limit < 2 && now-l.lastSent < min((now-l.lastOnTarget-from)/2, maxProbeInterval) {

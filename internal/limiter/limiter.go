@@ -27,7 +27,8 @@
 //     overtakes nothing, because it may come from a cache.
 //   - If requests are equally slow when few are in flight, their latency becomes the baseline.
 //   - A process with negligible traffic has no limit as long as it gets responses, even slow ones.
-//     In a cluster, the traffic of all members together must be negligible too.
+//     In a cluster, the traffic of all members together must be negligible too. The exemption
+//     ends while the endpoint keeps becoming unresponsive, because many such processes may overload it.
 //   - A process that follows the cluster's admit ratio has no limit at an endpoint whose high latency
 //     the cluster regards as normal.
 //
@@ -112,6 +113,8 @@ type Limiter struct {
 	lost           int8  // recent requests that timed out although later ones succeeded; see recordLost
 	timeoutStreak  int8  // timeouts in a row, up to unresponsiveAfter
 	unresponsive   bool  // the endpoint is unresponsive
+	onTarget       int8  // responses within the target since lastCut, up to stableAfter
+	relapsed       bool  // the last streak began before the endpoint had recovered from the one before
 
 	drain *drain // nil unless the endpoint's queue has overflowed since the limit last expired
 
@@ -158,6 +161,7 @@ func (l *Limiter) Forget() {
 	l.lastOnTarget = never
 	l.lastSlow = never
 	l.unresponsive = false
+	l.relapsed = false
 	l.estimator = timeoutEstimator{}
 }
 

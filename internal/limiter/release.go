@@ -115,8 +115,8 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 			l.ensureLimit()
 		}
 		l.dropOvertaken(p)
-		l.adjustLimit(p.inFlight(), r.Latency, target)
-	case l.rate.negligible():
+		l.adjustLimit(now, p.inFlight(), r.Latency, target)
+	case l.exempt(now):
 		l.missStreak = 0
 		l.limit = math.Inf(1)
 	case !overtaken: // an overtaken request has not waited in a queue
@@ -125,13 +125,14 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 			l.lastSlow = now
 			l.ensureLimit()
 		}
-		l.adjustLimit(p.inFlight(), r.Latency, target)
+		l.adjustLimit(now, p.inFlight(), r.Latency, target)
 	}
 }
 
 // markResponsive records that the endpoint responds in time. The caller must hold l.mu.
 func (l *Limiter) markResponsive(now time.Duration) {
 	l.lastOnTarget = now
+	l.onTarget = min(l.onTarget+1, stableAfter)
 	l.missStreak = 0
 	l.unresponsive = false
 }
@@ -194,10 +195,15 @@ func (l *Limiter) updateBaseline(n, busy int, latency time.Duration) {
 	}
 }
 
+// exempt reports whether any response lifts the limit, because this process's load does not matter.
+func (l *Limiter) exempt(now time.Duration) bool {
+	return l.rate.negligible() && !l.keepsStalling(now)
+}
+
 // adjustLimit moves the limit towards the in-flight count that would meet the target, given the
 // latency that was observed with n requests in flight.
-func (l *Limiter) adjustLimit(n int, latency, target time.Duration) {
-	if l.rate.negligible() {
+func (l *Limiter) adjustLimit(now time.Duration, n int, latency, target time.Duration) {
+	if l.exempt(now) {
 		l.limit = math.Inf(1)
 	}
 	l.setLimit(stepLimit(l.limit, n, latency-l.baseline, target-l.baseline, limitStep))

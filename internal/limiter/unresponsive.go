@@ -9,6 +9,8 @@ const (
 	unresponsiveAfter = 5 // missed responses in a row; fewer can be chance
 	peerSuccessFactor = 4 // multiplies unresponsiveAfter while other processes get responses
 
+	stableAfter = 10 // responses within the target after which an unresponsive endpoint has recovered
+
 	lostMemory = 8   // responses over which lost requests are forgotten
 	maxLost    = 100 // the longest streak that they excuse
 
@@ -86,10 +88,25 @@ func (l *Limiter) checkUnresponsive(now time.Duration, peersSucceed bool) {
 	}
 	l.ensureLimit()
 	if now-l.lastCut >= half {
-		l.lastSlow = now
-		l.lastCut = now
-		l.setLimit(l.limit / 2)
+		l.halveLimit(now)
 	}
+}
+
+// halveLimit cuts the limit of an unresponsive endpoint.
+func (l *Limiter) halveLimit(now time.Duration) {
+	if l.lastCut < l.lastOnTarget { // This is the first cut of a streak.
+		l.relapsed = now-l.lastCut <= limitExpiry && l.onTarget < stableAfter
+	}
+	l.onTarget = 0
+	l.lastSlow = now
+	l.lastCut = now
+	l.setLimit(l.limit / 2)
+}
+
+// keepsStalling reports whether the endpoint has recently become unresponsive again after only a few
+// responses. That suggests an overload rather than an outage: the queue refills whenever callers return.
+func (l *Limiter) keepsStalling(now time.Duration) bool {
+	return l.relapsed && now-l.lastCut <= limitExpiry
 }
 
 // harmlessMisses returns how many missed responses are tolerated before the limit is cut. It is 0
@@ -114,5 +131,5 @@ func (l *Limiter) RecordDownstreamFailure(now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.markResponsive(now)
-	l.adjustLimit(1, l.baseline, l.target())
+	l.adjustLimit(now, 1, l.baseline, l.target())
 }
