@@ -34,6 +34,7 @@ type Condition struct {
 	Responding   bool // an attempt has just succeeded, if late
 	HighBaseline bool // its latency without load exceeds half of the timeout
 	LongTail     bool // its normal latency is so high that any request can time out
+	SlowIsNormal bool // the cluster regards a latency above half of the timeout as normal
 	Overloaded   bool // the cluster restricts calls, or has just done so
 	Unreached    bool // the last attempt did not reach it
 	Clean        bool // its last attempts have succeeded, or there were none
@@ -61,6 +62,7 @@ func (c *Condition) Set(f *evidence.Facts, timeout time.Duration) {
 	c.Busy = f.Limiter.InFlight > 0
 	c.Responding = f.SucceededWithin(respondingWithin)
 	c.HighBaseline = f.Limiter.HighBaseline
+	c.SlowIsNormal = a.SlowFrom > timeout/2
 	c.Overloaded = a.Coordinated() && a.Degraded()
 	c.Unreached = f.Unreached
 	c.Clean = !f.Failed
@@ -72,6 +74,11 @@ func (c *Condition) Set(f *evidence.Facts, timeout time.Duration) {
 // hasLongTail reports whether the endpoint's ordinary requests take a large part of the timeout, which
 // is 0 if there is none.
 func hasLongTail(f *evidence.Facts, timeout time.Duration) bool {
+	// At a low request rate, the baseline shows a slowdown long before the median does. It is the
+	// latency of the fastest responses, so its threshold is half of the median's.
+	if f.Limiter.SlowedDown && timeout/8 < f.Limiter.Baseline && f.Limiter.Baseline < timeout {
+		return true
+	}
 	if f.Advice.SlowFrom <= timeout/2 { // Unless the cluster accepts the latency, a queue may be its cause.
 		return false
 	}

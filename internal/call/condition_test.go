@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
@@ -24,6 +25,43 @@ func TestHasLongTail(t *testing.T) {
 		f.Latency = tc.median
 		if got := hasLongTail(&f, tc.timeout); got != tc.want {
 			t.Errorf("%s: hasLongTail = %v, want %v", name, got, tc.want)
+		}
+	}
+}
+
+func TestSlowdownShowsALongTailWithoutACluster(t *testing.T) {
+	const ms = time.Millisecond
+	for name, tc := range map[string]struct {
+		baseline, timeout time.Duration
+		slowedDown, want  bool
+	}{
+		"the endpoint has become slow": {600 * ms, time.Second, true, true},
+		"it was always slow":           {600 * ms, time.Second, false, false},
+		"it is still fast":             {100 * ms, time.Second, true, false},
+		"there is no timeout":          {600 * ms, 0, true, false},
+	} {
+		f := evidence.Facts{Advice: &model.Advice{}}
+		f.Limiter.Baseline = tc.baseline
+		f.Limiter.SlowedDown = tc.slowedDown
+		if got := hasLongTail(&f, tc.timeout); got != tc.want {
+			t.Errorf("%s: hasLongTail = %v, want %v", name, got, tc.want)
+		}
+	}
+}
+
+func TestTimeoutAtAHealthySlowEndpointGetsAPromptRetry(t *testing.T) {
+	for name, tc := range map[string]struct {
+		at      Condition
+		delayed bool
+	}{
+		"the cluster accepts the latency": {Condition{SlowIsNormal: true}, false},
+		"there is no cluster":             {Condition{}, true},
+		"the cluster reports an overload": {Condition{SlowIsNormal: true, Overloaded: true}, true},
+		"several responses are missing":   {Condition{SlowIsNormal: true, Unresponsive: true}, true},
+	} {
+		tc.at.HighBaseline = true
+		if got := tc.at.TimedOutWhileSlow(&attempts.Result{TimedOut: true}); got != tc.delayed {
+			t.Errorf("%s: TimedOutWhileSlow = %v, want %v", name, got, tc.delayed)
 		}
 	}
 }

@@ -127,7 +127,7 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 		l.limit = max(l.limit, probeMinLimit)
 	}
 	if l.fleetAcceptsLatency(now, &req) {
-		l.limit = math.Inf(1)
+		l.limit = max(l.limit, l.limitForUsualDemand())
 	}
 	if req.Yields && req.Overloaded {
 		l.backOffSpillover(now, l.timeout)

@@ -29,8 +29,8 @@
 //   - A process with negligible traffic has no limit as long as it gets responses, even slow ones.
 //     In a cluster, the traffic of all members together must be negligible too. The exemption
 //     ends while the endpoint keeps becoming unresponsive, because many such processes may overload it.
-//   - A process that follows the cluster's admit ratio has no limit at an endpoint whose high latency
-//     the cluster regards as normal.
+//   - A process that follows the cluster's admit ratio keeps enough slots for its usual traffic at an
+//     endpoint whose high latency the cluster regards as normal, unless that has just been unresponsive.
 //
 // # Priorities
 //
@@ -104,6 +104,7 @@ type Limiter struct {
 
 	// The baseline; see updateBaseline.
 	baseline         time.Duration // latency without load; 0 before the first response
+	usualBaseline    time.Duration // its moving average
 	soloLatency      time.Duration // latency of the last request that was alone in flight
 	baselineInFlight int32         // in-flight count when the baseline was just raised, or 0
 
@@ -228,6 +229,7 @@ type State struct {
 	NoRetry         bool          // retries are refused because the endpoint is unresponsive
 	Baseline        time.Duration // latency without load
 	HighBaseline    bool          // the baseline exceeds half the timeout: no time to retry
+	SlowedDown      bool          // the baseline is far above its moving average
 }
 
 // State returns a snapshot of the limiter. A nil Limiter has no limit.
@@ -253,6 +255,7 @@ func (l *Limiter) ReadState(now time.Duration, s *State) {
 	s.ToleratesMisses = l.lastCut <= l.lastOnTarget && l.harmlessMisses() > 0
 	s.Baseline = l.baseline
 	s.HighBaseline = l.baseline > l.timeout/2
+	s.SlowedDown = l.baseline > slowdownFactor*l.usualBaseline
 	if !l.unconstrained(now) {
 		s.Limit = max(l.limit, 1)
 	}

@@ -44,6 +44,9 @@ const (
 	// responses miss the target.
 	highLatencyDivisor = 3
 
+	// minAcceptedLimit is the lowest limit at a latency that the cluster accepts. Even rare calls overlap.
+	minAcceptedLimit = 3
+
 	// The result of a drain applies for resultTimeouts caller timeouts, and at least for minResultTime.
 	// That bounds the harm of a wrong result.
 	resultTimeouts = 30
@@ -191,8 +194,14 @@ func (l *Limiter) fleetAcceptsLatency(now time.Duration, req *Request) bool {
 	if req.FleetSlowFrom <= l.timeout/highLatencyDivisor {
 		return false
 	}
-	hangs := l.unresponsive && now-l.estimator.lastResponse > l.timeout
-	return !hangs
+	// A streak of missed responses suggests that there is a queue after all.
+	return now-l.lastCut > limitExpiry
+}
+
+// limitForUsualDemand returns a limit that fits this process's usual traffic at any latency within the
+// timeout. Without a limit, retries and waiting calls could overload an endpoint that is nearly full.
+func (l *Limiter) limitForUsualDemand() float64 {
+	return max(l.rate.usual*l.timeout.Seconds()+1, minAcceptedLimit)
 }
 
 // capAtDemand lowers the limit to the concurrency that this process's demand would have at the target

@@ -258,7 +258,7 @@ func TestFailedDrainLiftsLimit(t *testing.T) {
 	}
 }
 
-func TestLatencyThatTheClusterAcceptsLiftsTheLimit(t *testing.T) {
+func TestLatencyThatTheClusterAcceptsRaisesTheLimit(t *testing.T) {
 	for name, tc := range map[string]struct {
 		slowFrom time.Duration
 		hangs    bool
@@ -279,8 +279,25 @@ func TestLatencyThatTheClusterAcceptsLiftsTheLimit(t *testing.T) {
 		p.run(5*time.Second, 100, limiter.Request{})
 		p.Acquire(p.now, limiter.Request{Timeout: time.Second, FleetSlowFrom: tc.slowFrom})
 		limit := p.State(p.now).Limit
-		if got := limit > 0; got != tc.limited {
+		if limit == 0 {
+			t.Errorf("%s: there is no limit", name)
+		}
+		const usualDemand = 100 // requests within one timeout
+		if got := limit < usualDemand; got != tc.limited {
 			t.Errorf("%s: the limit is %.2f; limited: %v, want %v", name, limit, got, tc.limited)
 		}
+	}
+}
+
+func TestAcceptedLatencyRaisesNoLimitAfterAStall(t *testing.T) {
+	p := newQuietProcess()
+	for range 2 {
+		p.stall()
+		p.succeed(1, usualLatency)
+	}
+	before := p.limiter.State(p.now).Limit
+	p.limiter.Acquire(p.now+usualLatency, limiter.Request{Timeout: time.Second, FleetSlowFrom: 700 * ms})
+	if after := p.limiter.State(p.now).Limit; before == 0 || after != before {
+		t.Errorf("the limit went from %.2f to %.2f, want it to remain", before, after)
 	}
 }

@@ -22,6 +22,9 @@ const (
 	// coldStartMinLimit is the lowest limit before the first response. It is below 1 because all
 	// processes may have started together, and may send more than the endpoint can handle.
 	coldStartMinLimit = 0.02
+
+	baselineSamples = 256 // responses over which the usual baseline is averaged
+	slowdownFactor  = 2   // multiple of the usual baseline from which the endpoint has slowed down
 )
 
 // Result describes how a request has ended.
@@ -193,6 +196,8 @@ func (l *Limiter) updateBaseline(n, busy int, latency time.Duration) {
 	case alone && previous > 0 && latency > previous/10*9: // two requests that ran alone were this slow
 		l.baseline = min(latency, previous)
 	}
+	l.usualBaseline = cmp.Or(l.usualBaseline, l.baseline)
+	l.usualBaseline += (l.baseline - l.usualBaseline) / baselineSamples
 }
 
 // exempt reports whether any response lifts the limit, because this process's load does not matter.
