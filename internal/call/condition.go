@@ -34,7 +34,6 @@ type Condition struct {
 	Responding   bool // an attempt has just succeeded, if late
 	HighBaseline bool // its latency without load exceeds half of the timeout
 	LongTail     bool // its normal latency is so high that any request can time out
-	SlowIsNormal bool // the cluster regards a latency above half of the timeout as normal
 	Overloaded   bool // the cluster restricts calls, or has just done so
 	Unreached    bool // the last attempt did not reach it
 	Clean        bool // its last attempts have succeeded, or there were none
@@ -62,7 +61,6 @@ func (c *Condition) Set(f *evidence.Facts, timeout time.Duration) {
 	c.Busy = f.Limiter.InFlight > 0
 	c.Responding = f.SucceededWithin(respondingWithin)
 	c.HighBaseline = f.Limiter.HighBaseline
-	c.SlowIsNormal = a.SlowFrom > timeout/2
 	c.Overloaded = a.Coordinated() && a.Degraded()
 	c.Unreached = f.Unreached
 	c.Clean = !f.Failed

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
@@ -45,23 +44,6 @@ func TestSlowdownShowsALongTailWithoutACluster(t *testing.T) {
 		f.Limiter.SlowedDown = tc.slowedDown
 		if got := hasLongTail(&f, tc.timeout); got != tc.want {
 			t.Errorf("%s: hasLongTail = %v, want %v", name, got, tc.want)
-		}
-	}
-}
-
-func TestTimeoutAtAHealthySlowEndpointGetsAPromptRetry(t *testing.T) {
-	for name, tc := range map[string]struct {
-		at      Condition
-		delayed bool
-	}{
-		"the cluster accepts the latency": {Condition{SlowIsNormal: true}, false},
-		"there is no cluster":             {Condition{}, true},
-		"the cluster reports an overload": {Condition{SlowIsNormal: true, Overloaded: true}, true},
-		"several responses are missing":   {Condition{SlowIsNormal: true, Unresponsive: true}, true},
-	} {
-		tc.at.HighBaseline = true
-		if got := tc.at.TimedOutWhileSlow(&attempts.Result{TimedOut: true}); got != tc.delayed {
-			t.Errorf("%s: TimedOutWhileSlow = %v, want %v", name, got, tc.delayed)
 		}
 	}
 }

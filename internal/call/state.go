@@ -288,20 +288,9 @@ func (s *State) pause(l *Limits) (time.Duration, bool) {
 }
 
 // TimedOutWhileSlow reports whether r is a timeout, and the endpoint's baseline latency exceeds half
-// of the timeout. A prompt retry there would add load, and probably time out too, unless
-// timesOutByChance shows otherwise.
+// of the timeout. A prompt retry there would add load, and probably time out too.
 func (c *Condition) TimedOutWhileSlow(r *attempts.Result) bool {
-	if c.timesOutByChance() {
-		return false
-	}
 	return r.TimedOut && !r.AtProxy && c.HighBaseline
-}
-
-// timesOutByChance reports whether both the cluster and this process find a slow endpoint healthy. A
-// timeout is then the tail of its latency, and a retry will probably succeed.
-func (c *Condition) timesOutByChance() bool {
-	healthyForCluster := c.SlowIsNormal && !c.Overloaded
-	return healthyForCluster && !c.Unresponsive
 }
 
 // WouldHang reports whether the rejection r has kept an attempt from waiting for a late response.
