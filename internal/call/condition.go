@@ -72,11 +72,19 @@ func (c *Condition) Set(f *evidence.Facts, timeout time.Duration) {
 // hasLongTail reports whether the endpoint's ordinary requests take a large part of the timeout, which
 // is 0 if there is none.
 func hasLongTail(f *evidence.Facts, timeout time.Duration) bool {
-	// At a low request rate, the baseline shows a slowdown long before the median does. It is the
-	// latency of the fastest responses, so its threshold is half of the median's.
-	if f.Limiter.SlowedDown && timeout/8 < f.Limiter.Baseline && f.Limiter.Baseline < timeout {
-		return true
-	}
+	return justSlowedDown(f, timeout) || normallySlow(f, timeout)
+}
+
+// justSlowedDown reports whether even the fastest responses have recently become slow. At a low request
+// rate, the median shows that much later. The threshold is lower than in normallySlow, because the
+// fastest responses of a long-tailed distribution take about half of its median.
+func justSlowedDown(f *evidence.Facts, timeout time.Duration) bool {
+	return f.Limiter.SlowedDown && timeout/8 < f.Limiter.Baseline && f.Limiter.Baseline < timeout
+}
+
+// normallySlow reports whether the cluster regards a high latency as normal. Unlike justSlowedDown, it
+// also covers an endpoint that has always been slow.
+func normallySlow(f *evidence.Facts, timeout time.Duration) bool {
 	if f.Advice.SlowFrom <= timeout/2 { // Unless the cluster accepts the latency, a queue may be its cause.
 		return false
 	}
