@@ -21,7 +21,7 @@ const (
 
 	// maxTimedOutAttempts is how often a call is sent if it times out at an endpoint whose baseline
 	// latency is close to the timeout. Further attempts would mostly add load.
-	maxTimedOutAttempts = 3
+	maxTimedOutAttempts = 4
 
 	// maxUnfinishedAttempts is how often the queue sends a call that times out at an endpoint that is
 	// not known to hang, or gets 504 from a busy one. It may never finish in time, and the server goes on
@@ -190,8 +190,10 @@ func (s *State) timedOutAlone() bool {
 // still working on the abandoned attempt. left is how long the call may wait.
 func overloadDelay(l *Limits, s *State, left time.Duration) time.Duration {
 	switch n := min(s.reached-s.excused, budget.CreditMaxAttempts); {
-	case s.At.TimedOutWhileSlow(&s.Last): // a shorter delay would find the endpoint just as slow
-		return 2 * l.Timeout
+	case s.At.TimedOutWhileSlow(&s.Last):
+		// Two timeouts let a queue drain. A call with less time waits for half of it, but a prompt
+		// retry could overload an endpoint that is nearly full.
+		return min(max(left/2, l.Timeout/2), 2*l.Timeout)
 	case s.Reason == waitqueue.Limited && n > 1: // one timeout, doubled with each further failure
 		return min(min(l.Timeout, left)<<(n-2), left/2)
 	}

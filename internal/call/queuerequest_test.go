@@ -25,8 +25,8 @@ func TestQueueRequest(t *testing.T) {
 		{"no queue", Limits{}, results{refused}, Condition{}, patient, 0},
 		{"retries off", full, results{unavailable}, Condition{RetriesOff: true}, patient, 0},
 		{"retries off, nothing sent", full, results{refused}, Condition{RetriesOff: true}, patient, 30 * s},
-		{"second slow attempt", full, results{timedOut, timedOut}, Condition{HighBaseline: true}, patient, 30 * s},
-		{"third slow attempt", full, results{timedOut, timedOut, timedOut}, Condition{HighBaseline: true}, patient, 0},
+		{"third slow attempt", full, results{timedOut, timedOut, timedOut}, Condition{HighBaseline: true}, patient, 30 * s},
+		{"fourth slow attempt", full, results{timedOut, timedOut, timedOut, timedOut}, Condition{HighBaseline: true}, patient, 0},
 		{"first timeout", full, results{timedOut}, Condition{Silent: true}, patient, 30 * s},
 		{"second timeout at an idle endpoint", full, results{timedOut, timedOut}, Condition{Silent: true}, patient, 0},
 		{"second timeout in a hang", full, results{timedOut, timedOut}, Condition{Silent: true, Unresponsive: true}, patient, 30 * s},
@@ -48,6 +48,21 @@ func TestQueueRequest(t *testing.T) {
 		}
 		if wait != tc.wait {
 			t.Errorf("%s: the call may wait for %v, want %v", tc.name, wait, tc.wait)
+		}
+	}
+}
+
+func TestBackoffAtASlowEndpointFitsTheWait(t *testing.T) {
+	limits := Limits{Queue: true, Full: true, Timeout: time.Second}
+	state := stateAfter(&limits, Condition{HighBaseline: true}, timedOut)
+	for left, want := range map[time.Duration]time.Duration{
+		30 * time.Second:       2 * time.Second,
+		2 * time.Second:        time.Second,
+		100 * time.Millisecond: 500 * time.Millisecond,
+		-time.Second:           500 * time.Millisecond,
+	} {
+		if got := overloadDelay(&limits, state, left); got != want {
+			t.Errorf("with %v left, the backoff is %v, want %v", left, got, want)
 		}
 	}
 }
