@@ -104,3 +104,25 @@ func TestSlowdownLastsUntilTheLatencyIsUsual(t *testing.T) {
 		t.Error("the new latency has not become the usual one")
 	}
 }
+
+// queuedProbes offers probes from a wait queue for 10 s, and returns how many are sent. Each times out.
+func (p *quietProcess) queuedProbes() (sent int) {
+	for range 10 {
+		permit, refusal := p.limiter.Acquire(p.now, limiter.Request{Timeout: time.Second, Queued: true, Random: 0.5})
+		p.now += time.Second
+		if refusal == limiter.None {
+			sent++
+			p.limiter.Release(p.now, permit, limiter.Result{Latency: time.Second, Timeout: time.Second})
+		}
+	}
+	return sent
+}
+
+func TestProbesBackOffSoonerWhileStallsRecur(t *testing.T) {
+	p := newQuietProcess()
+	first := p.queuedProbes()
+	p.succeed(1, usualLatency)
+	if second := p.queuedProbes(); second >= first {
+		t.Errorf("the second stall got %d probes, want fewer than the %d of the first", second, first)
+	}
+}

@@ -18,7 +18,8 @@ const (
 	probeBackoffAfter = 3 * time.Second
 
 	// queuedProbeBackoffAfter replaces probeBackoffAfter for the probes of a wait queue. In a short
-	// outage, each pause would cost the calls whose deadlines pass during it.
+	// outage, each pause would cost the calls whose deadlines pass during it. It does not apply
+	// while stalls recur, because frequent probes would then refill the endpoint's queue.
 	queuedProbeBackoffAfter = 10 * time.Second
 
 	// maxProbeInterval is the longest time between requests to an unresponsive endpoint. It is
