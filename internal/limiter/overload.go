@@ -1,9 +1,6 @@
 package limiter
 
-import (
-	"math"
-	"time"
-)
+import "time"
 
 // This file has the reaction to an overload that the cluster reports.
 //
@@ -12,7 +9,7 @@ import (
 // time out. The cluster knows the latency from before the overload. However, a limit that is based on
 // that latency starves an endpoint that has become slow for another reason. Only a lower load tells
 // the two cases apart, so the processes lower it together. If the endpoint recovers, they go on. If it
-// does not, they lift their limits, and accept its latency as the baseline.
+// does not, they raise their limits, and accept its latency as the baseline.
 
 const (
 	// overflowFraction is the share of the timeout above which the mean latency shows that requests
@@ -173,7 +170,7 @@ func (l *Limiter) followDrain(now time.Duration, req *Request) {
 	}
 }
 
-// judgeDrain accepts the fleet's latency, and lifts the limit, if the drain has failed.
+// judgeDrain accepts the fleet's latency, and raises the limit, if the drain has failed.
 func (l *Limiter) judgeDrain(now time.Duration, req *Request) {
 	if l.unresponsive { // The latency is out of date, and the limit spaces out the probes.
 		return
@@ -183,7 +180,7 @@ func (l *Limiter) judgeDrain(now time.Duration, req *Request) {
 	}
 	if l.drain.failed(now, l.timeout) {
 		l.drain.accepted = l.drain.latency
-		l.limit = math.Inf(1)
+		l.limit = max(l.limit, l.limitForUsualDemand())
 	}
 }
 

@@ -248,13 +248,14 @@ func TestRecoveryRaisesLimitUnlessQueueHasOverflowed(t *testing.T) {
 	}
 }
 
-func TestFailedDrainLiftsLimit(t *testing.T) {
+func TestFailedDrainRaisesLimit(t *testing.T) {
 	const verdict = 4 * time.Second
-	if limit := stateAfter(t, []phase{{verdict, overflowing}}, false).Limit; limit == 0 {
+	before := stateAfter(t, []phase{{verdict, overflowing}}, false).Limit
+	if before == 0 {
 		t.Error("there is no limit before the drain has failed")
 	}
-	if limit := stateAfter(t, []phase{{verdict + ownLatency, overflowing}}, false).Limit; limit != 0 {
-		t.Errorf("the limit is %.2f when the drain has failed, want none", limit)
+	if limit := stateAfter(t, []phase{{verdict + ownLatency, overflowing}}, false).Limit; limit <= before {
+		t.Errorf("the limit is %.2f when the drain has failed, want a limit above %.2f", limit, before)
 	}
 }
 

@@ -42,6 +42,9 @@ const (
 	// queuedTimeouts is how long, in multiples of the caller timeout, a queue at the server
 	// explains a streak of timeouts.
 	queuedTimeouts = 5
+	// slowQueuedTimeouts replaces it at an endpoint whose baseline exceeds half the timeout. Even a
+	// short queue causes timeouts there, so the concurrency limits need longer to end them.
+	slowQueuedTimeouts = 25
 	// distrustFor is how long a reporter that has closed the breaker on its own cannot do so again.
 	distrustFor = time.Minute
 	// minRecovery is the shortest recovery: long enough for every member to learn of it.
@@ -218,7 +221,7 @@ func (b *sharedBreaker) extendStreak(t *Pool, x *observation, stalled bool, r *c
 	// while.
 	busy := kind == model.Failing && x.inFlight >= 1 && t.now-b.streakBegan < busyLatencies*seconds(r.latency)
 	// An overloaded server misses all timeouts until the concurrency limits have drained its queue.
-	queued := kind == model.Unresponsive && r.stoppedWithQueue() && t.now-r.lastQueued < queuedTimeouts*seconds(x.timeout)
+	queued := kind == model.Unresponsive && r.queueExplainsTimeouts(t.now, x)
 	switch {
 	case (model.Outage{State: b.state}).Down():
 		b.state = kind
@@ -228,6 +231,18 @@ func (b *sharedBreaker) extendStreak(t *Pool, x *observation, stalled bool, r *c
 		b.since = t.now
 		b.calls = 0
 	}
+}
+
+// queueExplainsTimeouts reports whether a streak of timeouts may be an overload rather than a hang. An
+// open breaker would leave such an endpoint idle, and overload its siblings with its calls.
+func (c *controller) queueExplainsTimeouts(now time.Duration, x *observation) bool {
+	silence := now - c.lastSuccess
+	// A slow endpoint needs no sign of a queue, because timeouts begin before its latency has risen much.
+	// Only busy members can drain that queue without the breaker.
+	if c.baseline > x.timeout/2 && x.selfLimiting() {
+		return silence < slowQueuedTimeouts*seconds(x.timeout)
+	}
+	return c.stoppedWithQueue() && silence < queuedTimeouts*seconds(x.timeout)
 }
 
 // streakThreshold returns the number of consecutive failures that chance does not explain at the
