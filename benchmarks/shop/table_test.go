@@ -78,7 +78,7 @@ func TestNoHarm(t *testing.T) {
 		seeds  int     // a server near saturation collapses in some runs with any client, so it needs many
 	}{
 		"a tier is not silent that blames the one below":  {faults[0], timeouts{time.Second, time.Second}, .03, 6},
-		"no tier retries what has timed out for slowness": {faults[1], timeouts{400 * ms, 400 * ms}, .05, 30},
+		"no tier retries what has timed out for slowness": {faults[1], timeouts{400 * ms, 400 * ms}, .05, 90},
 		"calls without any timeout wait":                  {faults[3], timeouts{}, .15, 6},
 	} {
 		t.Run(rule, func(t *testing.T) {
