@@ -17,7 +17,7 @@
 //     it recovers. The first responses within the target raise the limit again.
 //  4. If the cluster reports timeouts from an overload, all processes drain the endpoint's queue
 //     together: they use the cluster's baseline, and limit themselves to their demand at the target
-//     latency. If that does not help, load is not the cause, so they lift their limits, and accept
+//     latency. If that does not help, load is not the cause, so they raise their limits, and accept
 //     the cluster's current latency as the baseline.
 //
 // Latency that load does not explain sets no limit:
