@@ -16,8 +16,9 @@ import (
 )
 
 // lostInHealthyZone lets zone a hang while zone b has spare capacity for under half of a's calls.
-// It returns how many calls of b's own members fail. No call may wait.
-func lostInHealthyZone(t testing.TB, members []*gossip.Cluster, seed uint64) int64 {
+// It returns how many calls of b's own members fail. No call may wait. cutOff is the number of a's
+// members that cannot reach it from the start.
+func lostInHealthyZone(t testing.TB, members []*gossip.Cluster, cutOff int, seed uint64) int64 {
 	const (
 		membersInB = 5
 		rate       = 11 // calls per second of each member
@@ -28,9 +29,12 @@ func lostInHealthyZone(t testing.TB, members []*gossip.Cluster, seed uint64) int
 	start := time.Now()
 	b := testbed.Queue{Capacity: capacity, StateAt: func(time.Duration) testbed.State { return testbed.State{Share: 1} }}
 	b.Begin(start)
-	send := func(ctx context.Context, e failover.Endpoint) error {
+	send := func(ctx context.Context, member int, e failover.Endpoint) error {
 		if e.Zone == "b" {
 			return b.Handle(ctx, "")
+		}
+		if member < membersInB+cutOff {
+			return testbed.Sleep(ctx, time.Hour)
 		}
 		if time.Since(start) < onset {
 			return testbed.Sleep(ctx, 10*time.Millisecond)
@@ -56,7 +60,7 @@ func lostInHealthyZone(t testing.TB, members []*gossip.Cluster, seed uint64) int
 		}
 		drivers.Go(func() {
 			testbed.Drive(ctx, start, testbed.Arrivals(seed, i, rate, end), func(int) {
-				err := g.Do(ctx, send)
+				err := g.Do(ctx, func(ctx context.Context, e failover.Endpoint) error { return send(ctx, i, e) })
 				if err != nil && zone == "b" {
 					lost.Add(1)
 				}
@@ -72,19 +76,26 @@ func lostInHealthyZone(t testing.TB, members []*gossip.Cluster, seed uint64) int
 // or two of them. A limit that is meant for those must not let the others flood the healthy zone.
 func TestOnsetOfSpilloverSparesTheHealthyZone(t *testing.T) {
 	testenv.ThoroughOnly(t)
-	const (
-		outages = 16
-		maxLost = 2.0 // calls per outage
-	)
-	inVirtualFleet(t, 16, func(t testing.TB, members []*gossip.Cluster) {
-		var lost int64
-		for seed := range uint64(outages) {
-			lost += lostInHealthyZone(t, members, seed)
-		}
-		mean := float64(lost) / outages
-		t.Logf("the healthy zone's own members lose %.1f calls per outage", mean)
-		if mean > maxLost {
-			t.Errorf("want at most %.1f", maxLost)
-		}
-	})
+	const outages = 16
+	for _, tc := range []struct {
+		cutOff  int
+		maxLost float64 // calls per outage
+	}{
+		{cutOff: 0, maxLost: 2},
+		{cutOff: 3, maxLost: 6}, // Zone b is at 88 % of its capacity before the outage.
+	} {
+		t.Run(fmt.Sprint(tc.cutOff, " members spill over already"), func(t *testing.T) {
+			inVirtualFleet(t, 16, func(t testing.TB, members []*gossip.Cluster) {
+				var lost int64
+				for seed := range uint64(outages) {
+					lost += lostInHealthyZone(t, members, tc.cutOff, seed)
+				}
+				mean := float64(lost) / outages
+				t.Logf("the healthy zone's own members lose %.1f calls per outage", mean)
+				if mean > tc.maxLost {
+					t.Errorf("want at most %.1f", tc.maxLost)
+				}
+			})
+		})
+	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/quantile"
 	"github.com/murmuration-go/murmuration/internal/base/random"
-	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
@@ -54,7 +53,7 @@ type target struct {
 	disabled       bool        // out of use, by Group.Drain or an operator
 	frozenEjection model.Ratio // see endpointTable.freezeEjections
 
-	spillover *tokenbucket.Bucket // nil unless it has a Capacity and is not a preferred endpoint
+	spillover *spilloverLimiter // nil unless it has a Capacity and is not a preferred endpoint
 }
 
 // endpointStats holds the breaker and the statistics of an endpoint. It is carried over from table

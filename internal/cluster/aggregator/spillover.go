@@ -20,6 +20,11 @@ const (
 	spilloverUtilization = 0.95
 	// redistributionGain is the share of the unused capacity that one tick adds to the members' limits.
 	redistributionGain = 0.25
+	// spillingWeight is the weight of a tick in the average number of members that spill over.
+	spillingWeight = 0.25
+	// spillingSurge is the factor by which that number must grow to void the unused capacity. Smaller
+	// changes are normal, because quiet members come and go.
+	spillingSurge = 1.5
 )
 
 // spilloverPlan divides an endpoint's capacity among the members that spill over to it. All rates are
@@ -29,7 +34,18 @@ type spilloverPlan struct {
 	unused        float64 // the part of their limits that quiet members leave, to hand out again; negative after an excess
 	busiest       float64 // recent peak of the member that spills over most
 
-	age time.Duration // how long members have been spilling over
+	spilling float64       // average number of members that spill over
+	age      time.Duration // how long members have been spilling over
+}
+
+// recordSpilling takes the number of members that spill over in this tick. If many have just begun,
+// they need the capacity that was unused so far. The feedback would take seconds to withdraw it.
+func (p *spilloverPlan) recordSpilling(members float64) {
+	if members >= spillingSurge*p.spilling+1 {
+		p.unused = min(p.unused, 0)
+		p.spilling = members
+	}
+	p.spilling += spillingWeight * (members - p.spilling)
 }
 
 // Spillover returns how many attempts per second each member may send to the endpoint instead of a
@@ -55,6 +71,7 @@ func (agg *Aggregator) Spillover(t *Pool) float64 {
 		}
 	}
 	p.preferredLoad += preferredLoadWeight * (preferred - p.preferredLoad)
+	p.recordSpilling(spilling)
 	if spilling == 0 {
 		p.unused = 0
 		p.age = 0
