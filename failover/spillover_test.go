@@ -8,6 +8,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
+	"github.com/murmuration-go/murmuration/retry"
 )
 
 // The replicas want 150 calls a second in all, and the standby can take 40.
@@ -49,4 +51,51 @@ func TestCapacityLimitsSpillover(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The cluster's limit may be meant for a single member. A member that begins to spill over must not
+// use it before the cluster can have counted that member too.
+func TestSpilloverBeginsAtAnEqualShare(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		const (
+			members  = 10
+			capacity = 200 // An equal share of three quarters is 15 calls a second.
+			advised  = 190
+		)
+		c, s := inCluster("primary", "standby")
+		c.Endpoints[1].Capacity = capacity
+		g := group(t, c)
+		// spill makes 100 calls a second for 0.5 s, and returns how many of them succeed.
+		spill := func() (served int) {
+			primary := dimmedOut
+			primary.FleetSize = members
+			advise(s, "primary", primary)
+			standby := allWell
+			standby.Spillover = advised
+			advise(s, "standby", standby)
+			for range 50 {
+				err := g.Do(retry.WithFailFast(t.Context()), func(context.Context, failover.Endpoint) error { return nil })
+				if err == nil {
+					served++
+				}
+				time.Sleep(10 * time.Millisecond)
+			}
+			return served
+		}
+		for _, step := range []struct {
+			name        string
+			pause       time.Duration
+			least, most int
+		}{
+			{name: "the first 0.5 s", least: 13, most: 15}, // a burst of 7, and 7.5 at the equal share
+			{name: "the next 0.5 s", least: 49, most: 50},
+			{name: "the next batch of the outage", pause: 10 * time.Second, least: 50, most: 50},
+			{name: "the next outage", pause: time.Minute, least: 13, most: 15},
+		} {
+			time.Sleep(step.pause)
+			if served := spill(); served < step.least || served > step.most {
+				t.Errorf("%s: %d of 50 calls spill over, want %d to %d", step.name, served, step.least, step.most)
+			}
+		}
+	})
 }
