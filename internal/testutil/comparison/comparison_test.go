@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
@@ -28,17 +29,11 @@ func TestMain(m *testing.M) {
 	testenv.RunCPUBound(m)
 }
 
-func skipWithRaceDetector(t *testing.T) {
-	if testenv.RaceDetector {
-		t.Skip("the race detector copes badly with many timers in one bubble")
-	}
-}
-
 func TestWorlds(t *testing.T) { compareWorlds(t, draw, "worlds", *worlds) }
 
 // compareWorlds compares the clients in count worlds. countFlag is the flag that sets that number.
 func compareWorlds(t *testing.T, draw func(seed uint64) world, countFlag string, count uint64) {
-	skipWithRaceDetector(t)
+	nettest.SkipUnderRace(t)
 	filter, err := regexp.Compile(*only)
 	if err != nil {
 		t.Fatal(err)

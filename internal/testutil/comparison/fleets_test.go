@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
@@ -37,7 +38,7 @@ const (
 
 // TestFleets runs each world with separate replicas, with a cluster, and with one process.
 func TestFleets(t *testing.T) {
-	skipWithRaceDetector(t)
+	nettest.SkipUnderRace(t)
 	filter, err := regexp.Compile(*only)
 	if err != nil {
 		t.Fatal(err)

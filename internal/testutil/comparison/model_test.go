@@ -5,11 +5,13 @@ import (
 	"math"
 	"testing"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
 
 // TestServerModel checks the servers of TestFleets with a client that never retries.
 func TestServerModel(t *testing.T) {
-	skipWithRaceDetector(t)
+	nettest.SkipUnderRace(t)
 	for _, tc := range []struct {
 		fault      fault
 		discipline discipline

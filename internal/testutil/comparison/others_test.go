@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
 
 var others = flag.Uint64("others", 0, "the number of seeds for each case of TestOthers, which is skipped by default")
@@ -89,7 +91,7 @@ func besideBusyRoute(f fault) func(*world) {
 
 // TestOthers measures the cases in which other clients may do better. A loss does not fail it.
 func TestOthers(t *testing.T) {
-	skipWithRaceDetector(t)
+	nettest.SkipUnderRace(t)
 	if *others == 0 {
 		t.Skip("set -others to measure these cases")
 	}

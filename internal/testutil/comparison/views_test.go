@@ -14,6 +14,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/otel"
 )
 
@@ -173,7 +174,7 @@ func (v *views) Handle(_ context.Context, line slog.Record) error {
 // TestViewsOfLostCalls compares the views in worlds that TestWorlds leaves out, because no client
 // could save their calls.
 func TestViewsOfLostCalls(t *testing.T) {
-	skipWithRaceDetector(t)
+	nettest.SkipUnderRace(t)
 	faults := []fault{unavailable, hang, refused, throttled, lossy}
 	for i := range max(*worlds/6, min(*worlds, uint64(len(faults)))) {
 		w := draw(*firstSeed + i)
