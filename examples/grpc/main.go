@@ -51,7 +51,6 @@ func run(w io.Writer, rate float64, phaseLength time.Duration) error {
 			{Name: "two", URL: two.addr, Internal: true},
 		},
 		Retry: retry.Policy{AttemptTimeout: time.Second},
-		Queue: failover.QueueConfig{MaxWait: 10 * time.Second},
 	})
 	if err != nil {
 		return err

@@ -34,7 +34,6 @@ func newGroup(eastURL, westURL string) (*failover.Group, error) {
 			{Name: "west", Zone: "west", URL: westURL, Capacity: 100},
 		},
 		Retry: retry.Policy{AttemptTimeout: time.Second},
-		Queue: failover.QueueConfig{MaxWait: 10 * time.Second},
 	})
 }
 
