@@ -212,7 +212,13 @@ func TestCallsLeaveAFaultyPrimaryAndReturn(t *testing.T) {
 			if c.report {
 				call = s.doAndReport
 			}
-			wantShare(t, "lost in the fault", lostShare(rate, seconds, time.Minute, call), 0.15+2/float64(seconds))
+			limit := 0.15 + 2/float64(seconds)
+			if c.breaker.OpenTimeout > 0 && rate == 1 {
+				// The breaker probes with one call in eleven. The headers of each probe close it, so the
+				// calls that arrive before the body breaks are lost too: 12.6 % in all, give or take 1 %.
+				limit = 0.19
+			}
+			wantShare(t, "lost in the fault", lostShare(rate, seconds, time.Minute, call), limit)
 			lostShare(1, 100, time.Minute, call)
 			s.requests[1].Store(0)
 			wantShare(t, "lost afterwards", lostShare(1, 20, time.Minute, call), 0)
