@@ -3,7 +3,9 @@ package failoverhttp_test
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -13,10 +15,11 @@ import (
 	"time"
 
 	xhttp2 "golang.org/x/net/http2"
+	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -118,49 +121,66 @@ func together(n int, call func()) {
 	calls.Wait()
 }
 
-// muted starts an HTTP/2 server that never responds on the connection from the client address in
-// silent. The response header Conn identifies a request's connection. base trusts its certificate.
-func muted(t testing.TB) (url string, silent *atomic.Pointer[string], base *http.Transport) {
+// muted starts an HTTP/2 server that never responds on the connection whose ID is in silent. The
+// response header Conn has the ID of a request's connection. base dials the server and trusts its
+// certificate.
+//
+// The server is in memory, so that tests can run in virtual time. In real time, a TLS handshake on
+// a busy machine can outlast their attempt timeouts.
+func muted(t *testing.T) (url string, silent *atomic.Pointer[string], base *http.Transport) {
+	type connID struct{}
 	silent = new(atomic.Pointer[string])
-	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if conn := silent.Load(); conn != nil && *conn == r.RemoteAddr {
-			<-r.Context().Done()
-		}
-		w.Header().Set("Conn", r.RemoteAddr)
-		_, _ = io.WriteString(w, r.Proto+" for "+r.TLS.ServerName)
-	}))
-	srv.EnableHTTP2 = true
+	listener := bufconn.Listen(1 << 16)
+	var conns atomic.Int32
+	srv := &httptest.Server{Listener: listener, EnableHTTP2: true, Config: &http.Server{
+		ConnContext: func(ctx context.Context, _ net.Conn) context.Context {
+			return context.WithValue(ctx, connID{}, fmt.Sprint(conns.Add(1)))
+		},
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			time.Sleep(ms) // The transport orders requests by their times, which must differ.
+			id := r.Context().Value(connID{}).(string)
+			if conn := silent.Load(); conn != nil && *conn == id {
+				<-r.Context().Done()
+			}
+			w.Header().Set("Conn", id)
+			_, _ = io.WriteString(w, r.Proto+" for "+r.TLS.ServerName)
+		}),
+	}}
 	srv.StartTLS()
 	t.Cleanup(srv.Close)
-	return srv.URL, silent, srv.Client().Transport.(*http.Transport)
+	base = srv.Client().Transport.(*http.Transport)
+	base.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) { return listener.DialContext(ctx) }
+	return "https://127.0.0.1", silent, base
 }
 
 // TestUnresponsiveConnectionOfAnotherBase checks that an unresponsive HTTP/2 connection is
 // abandoned even if the base is not an *http.Transport, such as an instrumented one. The attempt
 // that asks for a new connection still uses the old one.
 func TestUnresponsiveConnectionOfAnotherBase(t *testing.T) {
-	url, silent, base := muted(t)
-	s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: 200 * ms}}, stub(base.RoundTrip), url)
-	for range 2 {
-		resp, err := s.client.Get("http://svc/")
-		if err != nil {
-			t.Fatal(err)
+	virtualtime.Test(t, func(t *testing.T) {
+		url, silent, base := muted(t)
+		s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: 200 * ms}}, stub(base.RoundTrip), url)
+		for range 2 {
+			resp, err := s.client.Get("http://svc/")
+			if err != nil {
+				t.Fatal(err)
+			}
+			conn := resp.Header.Get("Conn")
+			read(t, resp, nil)
+			silent.Store(&conn)
 		}
-		conn := resp.Header.Get("Conn")
-		read(t, resp, nil)
-		silent.Store(&conn)
-	}
-	s.Want(t, success, failure, failure, success)
+		s.Want(t, success, failure, failure, success)
+	})
 }
 
 // TestConfiguredHTTP2 checks that a base that golang.org/x/net/http2 has configured does not share
 // its connections with its copies. An unresponsive connection is abandoned, and each server name
 // has its own.
-func TestConfiguredHTTP2(t *testing.T) { testenv.Timed(t, configuredHTTP2) }
+func TestConfiguredHTTP2(t *testing.T) { virtualtime.Test(t, configuredHTTP2) }
 
-func configuredHTTP2(t testing.TB) {
+func configuredHTTP2(t *testing.T) {
 	url, silent, known := muted(t)
-	base := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: known.TLSClientConfig.RootCAs}}
+	base := &http.Transport{DialContext: known.DialContext, TLSClientConfig: &tls.Config{RootCAs: known.TLSClientConfig.RootCAs}}
 	if err := xhttp2.ConfigureTransport(base); err != nil {
 		t.Fatal(err)
 	}

@@ -263,14 +263,16 @@ func TestQuotaChargesTheRequestOfAResponseAgain(t *testing.T) {
 }
 
 func TestStackAbandonsAnUnresponsiveConnection(t *testing.T) {
-	url, silent, base := muted(t)
-	inner := perHostLayer(t, twoAttempts())(quotaLayer()(nil))
-	s := newSetup(t, failover.Config{Retry: retry.Policy{MaxAttempts: 2, AttemptTimeout: time.Second}}, inner, url)
-	setDefaultTransport(t, base)
-	t.Cleanup(s.transport.CloseIdleConnections)
-	for range 2 {
-		resp, err := s.client.Get("http://svc/")
-		read(t, resp, err)
-		silent.Store(new(resp.Header.Get("Conn")))
-	}
+	virtualtime.Test(t, func(t *testing.T) {
+		url, silent, base := muted(t)
+		inner := perHostLayer(t, twoAttempts())(quotaLayer()(nil))
+		s := newSetup(t, failover.Config{Retry: retry.Policy{MaxAttempts: 2, AttemptTimeout: time.Second}}, inner, url)
+		setDefaultTransport(t, base)
+		t.Cleanup(s.transport.CloseIdleConnections)
+		for range 2 {
+			resp, err := s.client.Get("http://svc/")
+			read(t, resp, err)
+			silent.Store(new(resp.Header.Get("Conn")))
+		}
+	})
 }
