@@ -48,19 +48,30 @@ func timed(t testing.TB, test func(t testing.TB), watch func() func() time.Durat
 	}
 }
 
+// schedulingLag adds up delays that follow each other closely. A starved process gets the processor
+// often but briefly, so a request can be far behind although no single wake-up is very late.
+type schedulingLag struct{ current, worst time.Duration }
+
+// add records how late a sample was. Each sample also makes up for one sampleInterval, so delays add
+// up only while the process waits for the processor most of the time.
+func (l *schedulingLag) add(late time.Duration) {
+	l.current = max(l.current-sampleInterval, 0) + late
+	l.worst = max(l.worst, l.current)
+}
+
 // watch measures how late an idle goroutine wakes up, until latest is called, which returns the
-// longest delay.
+// worst lag.
 func watch() (latest func() time.Duration) {
 	stop, most := make(chan struct{}), make(chan time.Duration)
 	go func() {
-		var worst time.Duration
+		var lag schedulingLag
 		for {
 			due := time.Now().Add(sampleInterval)
 			select {
 			case <-time.After(sampleInterval):
-				worst = max(worst, time.Since(due))
+				lag.add(time.Since(due))
 			case <-stop:
-				most <- worst
+				most <- lag.worst
 				return
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -70,6 +71,28 @@ func TestTimed(t *testing.T) {
 				t.Errorf("%q after %d runs and %d cleanups; want %q after %d", j.outcome, runs, cleaned, tc.want, tc.runs)
 			}
 		})
+	}
+}
+
+func TestSchedulingLag(t *testing.T) {
+	const ms = time.Millisecond
+	for _, tc := range []struct {
+		name    string
+		pattern []time.Duration // delays of the samples, repeated ten times
+		busy    bool
+	}{
+		{"the timers are imprecise", []time.Duration{ms}, false},
+		{"delays are rare", append(make([]time.Duration, 20), 40*ms), false},
+		{"the process is starved", []time.Duration{0, 40 * ms}, true},
+		{"a delay is long", append(make([]time.Duration, 20), 60*ms), true},
+	} {
+		var lag schedulingLag
+		for _, late := range slices.Repeat(tc.pattern, 10) {
+			lag.add(late)
+		}
+		if busy := lag.worst > maxSchedulingDelay; busy != tc.busy {
+			t.Errorf("%s: the worst lag is %v; want busy: %t", tc.name, lag.worst, tc.busy)
+		}
 	}
 }
 
