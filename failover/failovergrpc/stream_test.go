@@ -87,6 +87,10 @@ func TestAttemptTimeoutOfAStream(t *testing.T) {
 // for the application.
 func TestTimeOfAStream(t *testing.T) {
 	testenv.ParallelTimed(t)
+	testenv.Timed(t, timeOfAStream)
+}
+
+func timeOfAStream(t testing.TB) {
 	const pause = 200 * time.Millisecond
 	a := newServer(t, nil)
 	service := upstream.NewService("svc")

@@ -20,6 +20,10 @@ import (
 // server.
 func TestFullConnection(t *testing.T) {
 	testenv.ParallelTimed(t)
+	testenv.Timed(t, fullConnection)
+}
+
+func fullConnection(t testing.TB) {
 	a := newServer(t, nil, grpc.MaxConcurrentStreams(10))
 	c := failover.Config{Retry: retry.Policy{AttemptTimeout: 300 * time.Millisecond}, Breaker: breaker.Config{ConsecutiveFailures: 3}}
 	s := newSetup(t, c, nil, a.addr)
