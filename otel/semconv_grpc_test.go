@@ -115,7 +115,11 @@ func TestGRPCSpansFollowTheConventions(t *testing.T) {
 			{Code: int32(grpccodes.Unavailable), Message: "once"}, {Code: int32(grpccodes.ResourceExhausted)},
 			{Code: int32(grpccodes.DeadlineExceeded)},
 		} {
-			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+			limit := time.Minute // The call ends by itself, however busy this machine is.
+			if grpccodes.Code(st.GetCode()) == grpccodes.DeadlineExceeded {
+				limit = 100 * time.Millisecond
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			_, _ = c.UnaryCall(ctx, &testpb.SimpleRequest{ResponseStatus: st})
 			cancel()
 		}

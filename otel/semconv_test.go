@@ -166,9 +166,9 @@ func TestHTTPSpansFollowTheConventions(t *testing.T) {
 	for name, trouble := range scenarios {
 		c := h.client(trouble())
 		for _, path := range []string{"/", "/404", "/429", "/500", "/503", "/503/once", "/slow"} {
-			limit := 100 * time.Millisecond
-			if name == "hedged" {
-				limit = time.Minute // the hedge ends the call, however busy this machine is
+			limit := time.Minute // The call ends by itself, however busy this machine is.
+			if path == "/slow" && name != "hedged" {
+				limit = 100 * time.Millisecond
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			if name == "resent" && path == "/500" {
