@@ -15,7 +15,6 @@ import (
 	"time"
 
 	xhttp2 "golang.org/x/net/http2"
-	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
@@ -130,9 +129,8 @@ func together(n int, call func()) {
 func muted(t *testing.T) (url string, silent *atomic.Pointer[string], base *http.Transport) {
 	type connID struct{}
 	silent = new(atomic.Pointer[string])
-	listener := bufconn.Listen(1 << 16)
 	var conns atomic.Int32
-	srv := &httptest.Server{Listener: listener, EnableHTTP2: true, Config: &http.Server{
+	srv, plain := memoryServer(t, &http.Server{
 		ConnContext: func(ctx context.Context, _ net.Conn) context.Context {
 			return context.WithValue(ctx, connID{}, fmt.Sprint(conns.Add(1)))
 		},
@@ -145,11 +143,11 @@ func muted(t *testing.T) (url string, silent *atomic.Pointer[string], base *http
 			w.Header().Set("Conn", id)
 			_, _ = io.WriteString(w, r.Proto+" for "+r.TLS.ServerName)
 		}),
-	}}
+	})
+	srv.EnableHTTP2 = true
 	srv.StartTLS()
-	t.Cleanup(srv.Close)
 	base = srv.Client().Transport.(*http.Transport)
-	base.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) { return listener.DialContext(ctx) }
+	base.DialContext = plain.DialContext
 	return "https://127.0.0.1", silent, base
 }
 

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
@@ -88,6 +90,19 @@ func server(tb testing.TB, fn func(n int, w http.ResponseWriter, r *http.Request
 	}))
 	tb.Cleanup(s.Close)
 	return s
+}
+
+// memoryServer returns an unstarted server on an in-memory listener, for tests in virtual time, and
+// a transport that dials it for every address.
+func memoryServer(t *testing.T, config *http.Server) (*httptest.Server, *http.Transport) {
+	listener := bufconn.Listen(1 << 16)
+	srv := &httptest.Server{Listener: listener, Config: config}
+	t.Cleanup(srv.Close)
+	base := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return listener.DialContext(ctx)
+	}}
+	t.Cleanup(base.CloseIdleConnections)
+	return srv, base
 }
 
 // statuses returns a handler that responds with the given statuses in turn, and then repeats the

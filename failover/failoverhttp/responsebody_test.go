@@ -48,23 +48,35 @@ func counting(t *testing.T, fn func(int, http.ResponseWriter, *http.Request)) (*
 // kept, whatever the response was.
 func TestRetryHasItsOwnConnection(t *testing.T) {
 	for _, size := range []int{0, 100, 64 << 10} {
-		srv, conns := counting(t, func(n int, w http.ResponseWriter, r *http.Request) {
-			if n%4 != 0 {
-				w.WriteHeader(503)
+		// In real time, a busy machine may not drain a large body within the grace period.
+		virtualtime.Test(t, func(t *testing.T) {
+			var conns, requests atomic.Int32
+			srv, base := memoryServer(t, &http.Server{
+				Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+					if requests.Add(1)%4 != 0 {
+						w.WriteHeader(503)
+					}
+					_, _ = w.Write(make([]byte, size))
+				}),
+				ConnState: func(_ net.Conn, st http.ConnState) {
+					if st == http.StateNew {
+						conns.Add(1)
+					}
+				},
+			})
+			srv.Start()
+			c := failover.Config{Retry: retry.Policy{MaxAttempts: 10, AttemptTimeout: time.Minute}, Budget: retry.BudgetConfig{Burst: 10}}
+			s := newSetup(t, c, base, srv.URL)
+			s.transport.DrainBytes = 64 << 10
+			for call := range 3 {
+				if code, _ := read2(s.client.Get("http://svc/"))(t); code != 200 {
+					t.Errorf("got %d", code)
+				}
+				if n := int(conns.Load()); n != 1+3*(call+1) {
+					t.Errorf("%d byte bodies: %d connections for %d calls of 4 attempts", size, n, call+1)
+				}
 			}
-			_, _ = w.Write(make([]byte, size))
 		})
-		c := failover.Config{Retry: retry.Policy{MaxAttempts: 10, AttemptTimeout: time.Minute}, Budget: retry.BudgetConfig{Burst: 10}}
-		s := newSetup(t, c, nil, srv.URL)
-		s.transport.DrainBytes = 64 << 10
-		for call := range 3 {
-			if code, _ := read2(s.client.Get("http://svc/"))(t); code != 200 {
-				t.Errorf("got %d", code)
-			}
-			if n := int(conns.Load()); n != 1+3*(call+1) {
-				t.Errorf("%d byte bodies: %d connections for %d calls of 4 attempts", size, n, call+1)
-			}
-		}
 	}
 }
 
