@@ -23,6 +23,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -72,10 +73,12 @@ func TestCheck(t *testing.T) {
 			if test.key != nil {
 				args = append(args, "-keys", write(t, test.key))
 			}
-			status, out, errs := ctl(t, args...)
-			if status != test.status || !strings.Contains(out+errs, test.says) {
-				t.Errorf("status %d, want %d with %q:\n%s%s", status, test.status, test.says, out, errs)
-			}
+			testenv.Timed(t, func(t testing.TB) {
+				status, out, errs := ctl(t, args...)
+				if status != test.status || !strings.Contains(out+errs, test.says) {
+					t.Errorf("status %d, want %d with %q:\n%s%s", status, test.status, test.says, out, errs)
+				}
+			})
 		})
 	}
 }
@@ -101,6 +104,10 @@ func checkEnvironment(t testing.TB) {
 // TestCheckAsJSON checks that scripts get the members, and an empty list where nothing is wrong.
 func TestCheckAsJSON(t *testing.T) {
 	t.Parallel()
+	testenv.Timed(t, testCheckAsJSON)
+}
+
+func testCheckAsJSON(t testing.TB) {
 	members := live.Join(t, 2, gossip.Config{Cluster: "shop"})
 	status, out, errs := ctl(t, "check", "-cluster", "shop", "-seeds", members[0].Addr(), "-bind", "127.0.0.1:0", "-json")
 	var found checkResult
@@ -153,6 +160,10 @@ func TestCheckTriesKeys(t *testing.T) {
 // TestCheckPolicies checks that a member with another policy is named.
 func TestCheckPolicies(t *testing.T) {
 	t.Parallel()
+	testenv.Timed(t, testCheckPolicies)
+}
+
+func testCheckPolicies(t testing.TB) {
 	members := live.Join(t, 3, gossip.Config{Cluster: "shop"})
 	for i, m := range members {
 		g, err := failover.New("payments", failover.Config{
@@ -173,6 +184,10 @@ func TestCheckPolicies(t *testing.T) {
 // TestCheckPrograms checks that each program may call a service in its own way.
 func TestCheckPrograms(t *testing.T) {
 	t.Parallel()
+	testenv.Timed(t, testCheckPrograms)
+}
+
+func testCheckPrograms(t testing.TB) {
 	var seeds []string
 	for program, timeout := range map[string]time.Duration{"checkout": 300 * time.Millisecond, "nightly": 5 * time.Second} {
 		for _, m := range live.Join(t, 2, gossip.Config{Cluster: "shop", Program: program, Seeds: seeds}) {
