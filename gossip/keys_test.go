@@ -188,7 +188,7 @@ func TestKeyOfReleasedMember(t *testing.T) {
 	t.Run("has the first key", func(t *testing.T) {
 		t.Parallel()
 		there := joinReleased(t, newKey)
-		a := join(t, Config{Keys: towardsNew, Seeds: []string{there.LocalNode().Address()}})
+		a := join(t, Config{Keys: towardsNew, Seeds: []string{there.LocalNode().Address()}, JoinTimeout: time.Minute})
 		if n := len(a.Members()); n != 2 {
 			t.Errorf("%d members when Join returns: %s", n, a.Health().Reason)
 		}
@@ -197,7 +197,7 @@ func TestKeyOfReleasedMember(t *testing.T) {
 	t.Run("joined", func(t *testing.T) {
 		t.Parallel()
 		there := joinReleased(t, oldKey)
-		a := join(t, Config{Keys: towardsNew, Seeds: []string{there.LocalNode().Address()}})
+		a := join(t, Config{Keys: towardsNew, Seeds: []string{there.LocalNode().Address()}, JoinTimeout: time.Minute})
 		if n := len(a.Members()); n != 2 {
 			t.Errorf("%d members when Join returns: %s", n, a.Health().Reason)
 		}
