@@ -365,6 +365,10 @@ func TestSeveralReadyAtLast(t *testing.T) {
 // timeout run normally, and that the stream may then be idle for longer than that too.
 func TestReadyAtLast(t *testing.T) {
 	testenv.ParallelTimed(t)
+	testenv.Timed(t, readyAtLast)
+}
+
+func readyAtLast(t testing.TB) {
 	const timeout = 200 * time.Millisecond
 	a, ready := newServer(t, nil), make(chan struct{})
 	dial := grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {

@@ -55,6 +55,10 @@ func TestStreamWithHeadersIsNotReopened(t *testing.T) {
 // afterwards.
 func TestIdleAfterHeaders(t *testing.T) {
 	testenv.ParallelTimed(t)
+	testenv.Timed(t, idleAfterHeaders)
+}
+
+func idleAfterHeaders(t testing.TB) {
 	a := newServer(t, func(ctx context.Context, _ int) error {
 		_ = grpc.SendHeader(ctx, nil)
 		return hold(ctx, 0)

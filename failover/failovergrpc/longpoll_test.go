@@ -19,6 +19,10 @@ import (
 // failure.
 func TestLongPoll(t *testing.T) {
 	testenv.ParallelTimed(t)
+	testenv.Timed(t, longPoll)
+}
+
+func longPoll(t testing.TB) {
 	a := newServer(t, hold)
 	s := newSetup(t, failover.Config{}, nil, a.addr)
 	unary := func(ctx context.Context) error {
@@ -56,6 +60,10 @@ func TestLongPoll(t *testing.T) {
 // not a failure, even if the interceptors of retrygrpc end it slightly earlier at the server.
 func TestWatchesEndByTheirDeadline(t *testing.T) {
 	testenv.ParallelTimed(t)
+	testenv.Timed(t, watchesEndByTheirDeadline)
+}
+
+func watchesEndByTheirDeadline(t testing.TB) {
 	a := newServer(t, func(ctx context.Context, _ int) error {
 		if err := grpc.SendHeader(ctx, nil); err != nil {
 			return err

@@ -113,7 +113,7 @@ func bounded(tb testing.TB) context.Context {
 	return ctx
 }
 
-func wantCode(t *testing.T, err error, want codes.Code) {
+func wantCode(t testing.TB, err error, want codes.Code) {
 	t.Helper()
 	var e *failovergrpc.StatusError
 	if status.Code(err) != want || want != codes.OK && !errors.As(err, &e) {

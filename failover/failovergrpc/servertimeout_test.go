@@ -20,6 +20,10 @@ import (
 // AttemptTimeout is retried like a timeout, whatever code the server returns.
 func TestServerTimeoutIsRetried(t *testing.T) {
 	testenv.ParallelTimed(t)
+	testenv.Timed(t, serverTimeoutIsRetried)
+}
+
+func serverTimeoutIsRetried(t testing.TB) {
 	for _, code := range []codes.Code{codes.DeadlineExceeded, codes.Internal} {
 		hangs := newServer(t, func(ctx context.Context, _ int) error {
 			<-ctx.Done()

@@ -61,6 +61,10 @@ func TestStreamOpensNowhere(t *testing.T) {
 // stream itself may last as long as it likes.
 func TestAttemptTimeoutOfAStream(t *testing.T) {
 	testenv.ParallelTimed(t)
+	testenv.Timed(t, attemptTimeoutOfAStream)
+}
+
+func attemptTimeoutOfAStream(t testing.TB) {
 	second := newServer(t, nil)
 	const timeout = time.Second // enough to connect on a busy machine
 	c := failover.Config{Retry: retry.Policy{AttemptTimeout: timeout}}

@@ -36,7 +36,7 @@ func (e *Recorder) Seen() []breaker.Outcome {
 }
 
 // Want reports a test error unless exactly these outcomes were recorded, in this order.
-func (e *Recorder) Want(t *testing.T, want ...breaker.Outcome) {
+func (e *Recorder) Want(t testing.TB, want ...breaker.Outcome) {
 	t.Helper()
 	if seen := e.Seen(); !slices.Equal(seen, want) {
 		t.Errorf("evidence is %v, want %v (1 success, 2 failure, 3 neutral); errors %v", seen, want, e.errs)
