@@ -16,6 +16,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/monitor"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 var (
@@ -160,7 +161,7 @@ func (released) GetBroadcasts(int, int) [][]byte { return nil }
 func (released) LocalState(bool) []byte          { return nil }
 func (released) MergeRemoteState([]byte, bool)   {}
 
-func joinReleased(t *testing.T, key []byte) released {
+func joinReleased(t testing.TB, key []byte) released {
 	t.Helper()
 	c := memberlist.DefaultLocalConfig()
 	c.Name, c.Label, c.SecretKey = monitor.NewName(), "test", key
@@ -187,22 +188,26 @@ func TestKeyOfReleasedMember(t *testing.T) {
 	t.Parallel()
 	t.Run("has the first key", func(t *testing.T) {
 		t.Parallel()
-		there := joinReleased(t, newKey)
-		a := join(t, Config{Keys: towardsNew, Seeds: []string{there.LocalNode().Address()}, JoinTimeout: time.Minute})
-		if n := len(a.Members()); n != 2 {
-			t.Errorf("%d members when Join returns: %s", n, a.Health().Reason)
-		}
-		clustertest.Poll(t, "the new key in use", func() bool { return a.Health().Key == hexOf(newKey) })
+		testenv.Timed(t, func(t testing.TB) {
+			there := joinReleased(t, newKey)
+			a := join(t, Config{Keys: towardsNew, Seeds: []string{there.LocalNode().Address()}})
+			if n := len(a.Members()); n != 2 {
+				t.Errorf("%d members when Join returns: %s", n, a.Health().Reason)
+			}
+			clustertest.Poll(t, "the new key in use", func() bool { return a.Health().Key == hexOf(newKey) })
+		})
 	})
 	t.Run("joined", func(t *testing.T) {
 		t.Parallel()
-		there := joinReleased(t, oldKey)
-		a := join(t, Config{Keys: towardsNew, Seeds: []string{there.LocalNode().Address()}, JoinTimeout: time.Minute})
-		if n := len(a.Members()); n != 2 {
-			t.Errorf("%d members when Join returns: %s", n, a.Health().Reason)
-		}
-		b := join(t, Config{Keys: towardsNew, Seeds: []string{a.Addr()}})
-		withReleased(t, there, a, b)
+		testenv.Timed(t, func(t testing.TB) {
+			there := joinReleased(t, oldKey)
+			a := join(t, Config{Keys: towardsNew, Seeds: []string{there.LocalNode().Address()}})
+			if n := len(a.Members()); n != 2 {
+				t.Errorf("%d members when Join returns: %s", n, a.Health().Reason)
+			}
+			b := join(t, Config{Keys: towardsNew, Seeds: []string{a.Addr()}})
+			withReleased(t, there, a, b)
+		})
 	})
 	t.Run("joins", func(t *testing.T) {
 		t.Parallel()
@@ -223,7 +228,7 @@ func TestKeyOfReleasedMember(t *testing.T) {
 
 // withReleased waits until all members see each other with the old key in use, and then, when the
 // released member has gone, until the new key is in use.
-func withReleased(t *testing.T, there released, a, b *hooked) {
+func withReleased(t testing.TB, there released, a, b *hooked) {
 	t.Helper()
 	clustertest.Poll(t, "three members and the old key", func() bool {
 		return there.NumMembers() == 3 && len(a.Members()) == 3 && len(b.Members()) == 3 &&
