@@ -7,7 +7,6 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover/internal/dnslookup"
 	"github.com/murmuration-go/murmuration/internal/monitor/labels"
-	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // entry is an entry of Config.Endpoints, or the single entry for Config.Discover.
@@ -71,15 +70,6 @@ func hashEndpoints(list []Endpoint) uint64 {
 		maphash.WriteComparable(&h, e)
 	}
 	return h.Sum64()
-}
-
-// reportPolicy gives the cluster the hash of the group's configuration. The caller holds g.mu.
-func (g *Group) reportPolicy(endpoints []Endpoint) {
-	list := make([]Endpoint, len(endpoints))
-	for i, e := range endpoints {
-		list[i] = g.entry(e, g.entries).Endpoint
-	}
-	g.shared.Policy().Set(upstream.PartGroup, g.current().policy(list))
 }
 
 // entry returns the entry for a configured endpoint. It reuses the entry in old that already looks

@@ -7,6 +7,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // The defaults of Config and Endpoint.
@@ -68,4 +69,13 @@ func (e Endpoint) weight() float64 {
 		return defaultWeight
 	}
 	return e.Weight
+}
+
+// reportPolicy gives the cluster the hash of the group's configuration. The caller holds g.mu.
+func (g *Group) reportPolicy(endpoints []Endpoint) {
+	list := make([]Endpoint, len(endpoints))
+	for i, e := range endpoints {
+		list[i] = g.entry(e, g.entries).Endpoint
+	}
+	g.shared.Policy().Set(upstream.PartGroup, g.current().policy(list))
 }
