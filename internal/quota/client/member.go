@@ -90,9 +90,13 @@ func NewMember(now time.Duration, c Config) *Member {
 	m.bucket.at = now
 	m.demand = demand{timeConstant: quota.Tick.Seconds(), at: now}
 	m.slowDemand = demand{timeConstant: 2, at: now}
-	m.SetLimit(now, c.Limit)
+	m.learns = !c.Limit.Known()
+	m.adopt(now, c.Limit, limits.Rate(c.Limit))
 	return m
 }
+
+// SetSafe replaces Config.Safe.
+func (m *Member) SetSafe(safe bool) { m.safe = safe }
 
 // SetLimit replaces the limit. The zero Limit is learned from the provider.
 func (m *Member) SetLimit(now time.Duration, l limits.Limit) {
@@ -100,7 +104,14 @@ func (m *Member) SetLimit(now time.Duration, l limits.Limit) {
 	if !l.Held() {
 		m.inFlight = 0 // the end of these calls will no longer be reported
 	}
+	if m.limit.Held() {
+		m.rate = 0 // Slots do not refill the bucket, so it starts afresh and not with their debt.
+	}
+	if l != m.limit {
+		m.spare = 0 // The headers behind it described the old limit.
+	}
 	m.adopt(now, l, limits.Rate(l))
+	m.bucket.rate, _ = m.allowed(now) // Otherwise the old rate would apply until the next call.
 }
 
 func (m *Member) adopt(now time.Duration, l limits.Limit, rate float64) {

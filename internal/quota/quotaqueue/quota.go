@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/owners"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/quota"
 	"github.com/murmuration-go/murmuration/internal/quota/client"
@@ -33,6 +34,7 @@ type Quota struct {
 	configured atomic.Pointer[limits.Limit] // the configured limit
 
 	mu     sync.Mutex
+	owners owners.List[*Owner]
 	member *client.Member
 	queue  []waiter // in the order of their IDs
 	timer  *time.Timer
@@ -121,15 +123,6 @@ func (q *Quota) RecordResponse(now time.Duration, cost float64, s limits.Status)
 	refused = q.member.RecordResponse(now, cost, s)
 	q.serve(now)
 	return refused
-}
-
-// SetLimit replaces the limit.
-func (q *Quota) SetLimit(now time.Duration, l limits.Limit) {
-	q.mu.Lock()
-	defer q.unlock()
-	q.member.SetLimit(now, l)
-	q.configured.Store(&l)
-	q.serve(now)
 }
 
 // Delay returns how long a queued call will wait if nothing changes.
