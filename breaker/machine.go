@@ -28,7 +28,6 @@ func (m *machine) Reconfigure(c Config) {
 	c.Hooks = was.Hooks
 	next := c.resolve(was.InGroup)
 	m.config.Store(next)
-	m.shared.SetPolicy(next.policy())
 	(*Breaker)(m).updateRecord()
 	m.current.Load().refusal.Store(nil) // it has the time of the next probe
 }

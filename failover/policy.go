@@ -7,7 +7,6 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
-	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // The defaults of Config and Endpoint.
@@ -77,5 +76,5 @@ func (g *Group) reportPolicy(endpoints []Endpoint) {
 	for i, e := range endpoints {
 		list[i] = g.entry(e, g.entries).Endpoint
 	}
-	g.shared.Policy().Set(upstream.PartGroup, g.current().policy(list))
+	g.owner.SetPolicy(g.current().policy(list))
 }

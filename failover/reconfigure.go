@@ -8,12 +8,9 @@ import (
 	"reflect"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
-	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // snapshot is one version of a group's configuration. It is immutable once calls can see it, so
@@ -50,7 +47,7 @@ func (g *Group) current() *snapshot { return g.live.Load() }
 // keeps the first.
 //
 // In a cluster, Reconfigure changes only this process. Its groups for the same service share one
-// retry budget, so a new Budget applies to all of them.
+// retry budget, so a new Budget applies to all of them while this group is open.
 //
 // If c is invalid or changes a field that cannot change, Reconfigure changes nothing and returns an
 // error that lists the problems, joined as by errors.Join. After Close it returns ErrClosed. Called
@@ -91,7 +88,7 @@ func (g *Group) reconfigure(c Config, newEndpoints bool) error {
 	}
 	g.install(next)
 	if g.madeBudget {
-		g.updateBudget()
+		g.owner.ReconfigureBudget(budgetRules(&next.Config))
 	}
 	for name, p := range g.children.all() {
 		route := &snapshot{Config: next.ofRoute(name)}
@@ -264,13 +261,6 @@ func (g *Group) updateQueue() {
 		applied = g.current()
 		q.SetConfig(applied.queueLimits())
 	}
-}
-
-// updateBudget gives the current rules to the retry budget that the group has made.
-func (g *Group) updateBudget() {
-	rules := budgetRules(&g.current().Config)
-	g.shared.Attached(budget.Key{}).(*budget.Budget).SetRules(clock.Now(), rules)
-	g.shared.Policy().Set(upstream.PartBudget, rules.Values(coord.ValuesOf("budget")))
 }
 
 func budgetRules(c *Config) budget.Rules {

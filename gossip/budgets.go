@@ -7,7 +7,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/quota"
 	"github.com/murmuration-go/murmuration/internal/quota/retryshare"
-	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
 
 // This file connects the retry budgets of this process to those of the fleet.
@@ -26,7 +25,7 @@ func (d *driver) joinBudget(now time.Duration, s *usedService) {
 	if s.budget != nil {
 		return
 	}
-	if bucket, ok := s.svc.Attached(budget.Key{}).(*budget.Budget); ok {
+	if bucket := s.svc.Bucket(); bucket != nil {
 		s.budget = &budgetShare{retryshare.New(now, bucket, d.c.urgentReport.Notify), member.BudgetName(s.name)}
 		d.setBudgetMembers(now, s)
 	}

@@ -14,15 +14,20 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
+	"github.com/murmuration-go/murmuration/retry"
 )
 
 // use makes a member use services with the given ratio of their budgets.
 func use(c *opened, services int, ratio float64) {
 	for i := range services {
-		upstream.Resolve(c, fmt.Sprintf("a-service-with-a-long-name-%02d", i)).Policy().Set(upstream.PartBudget, coord.ValuesOf("budget").Number("ratio", ratio))
+		name := fmt.Sprintf("a-service-with-a-long-name-%02d", i)
+		owner := upstream.Resolve(c, name).AddGroup(false)
+		retry.NewBudget(retry.BudgetConfig{Service: name, Cluster: owner})
+		owner.ReconfigureBudget(budget.Rules{Ratio: ratio})
 	}
 }
 

@@ -125,6 +125,7 @@ func (d *driver) syncServices(now time.Duration) {
 
 // endpointsOf returns the endpoints of a service, after adding new ones and dropping unused ones.
 func (d *driver) endpointsOf(now time.Duration, s *usedService) []*usedEndpoint {
+	s.svc.FillSlots(now)
 	s.svc.Forget(now - keepIdle)
 	present := s.svc.Endpoints()
 	all := make([]*usedEndpoint, 0, len(present))

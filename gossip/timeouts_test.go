@@ -13,7 +13,7 @@ func TestUnsuitableTimeouts(t *testing.T) {
 	d := bench(t)
 	for service, takes := range map[string]time.Duration{"reports": 900 * time.Millisecond, "payments": 14 * time.Millisecond, "stock": 14 * time.Millisecond} {
 		svc := upstream.Resolve(membership.Of(d.c), service)
-		svc.Endpoint("a")
+		svc.Endpoint("a").Join(nil).Configure(upstream.BreakerSettings{AttemptTimeout: time.Second})
 		wait := 10 * time.Second
 		if service == "payments" {
 			wait = 950 * time.Millisecond

@@ -29,7 +29,8 @@ type Cluster = coord.Cluster
 type BudgetConfig struct {
 	// Service is the name of the service that the calls go to, at most 64 bytes. It is
 	// required only with a Cluster. A process has one budget per service and cluster: the
-	// first BudgetConfig configures it, and later ones share it.
+	// first BudgetConfig configures it, and later ones share it. If the first belongs to a
+	// failover.Group, the next takes effect when that group is closed, unless it sets no number.
 	Service string
 
 	// Cluster makes this a part of one budget for all replicas of the program; see Budget. The
@@ -162,24 +163,37 @@ func NewBudget(c BudgetConfig) *Budget {
 		made = true
 		return newBudget(c, shared)
 	}).(*Budget)
-	b.budget.Shared.Attach(budget.Key{}, func() any { return b.budget.Budget }) // for the cluster's driver
+	if group, ok := c.Cluster.(budget.Sharer); ok {
+		group.ShareBudget(b.budget.Budget, c.rules(), b.tokenHooks(c.Hooks))
+	} else if service, ok := shared.(budget.Sharer); ok {
+		service.ShareBudget(b.budget.Budget, c.rules(), b.tokenHooks(c.Hooks))
+	}
 	if f := c.Hooks.Made; f != nil && made {
 		f(c.Service, b)
 	}
 	return b
 }
 
+func (c BudgetConfig) rules() budget.Rules {
+	return budget.Rules{Ratio: c.Ratio, MaxRatio: c.MaxRatio, Burst: c.Burst, BaseRate: c.Stipend, MaxMembers: c.MaxMembers, PerSecond: max(c.PerSecond, 0)}
+}
+
 func newBudget(c BudgetConfig, shared coord.Service) *Budget {
-	rules := budget.Rules{Ratio: c.Ratio, MaxRatio: c.MaxRatio, Burst: c.Burst, BaseRate: c.Stipend, MaxMembers: c.MaxMembers, PerSecond: max(c.PerSecond, 0)}
 	b := &Budget{service: c.Service, reports: shared != nil}
-	b.budget.Budget = budget.New(clock.Now(), rules, shared)
+	b.budget.Budget = budget.New(clock.Now(), c.rules(), shared)
 	b.budget.Shared = cmp.Or[coord.Service](shared, coord.NoCluster)
 	b.budget.Coordinator = coord.CoordinatorOf(b.budget.Shared)
-	if h := c.Hooks; h.Burned != nil || h.Lent != nil || h.Borrowed != nil {
-		b.budget.Hooks = &budget.Hooks{Burned: b.tokenHook(h.Burned), Lent: b.tokenHook(h.Lent), Borrowed: b.tokenHook(h.Borrowed)}
-	}
-	b.budget.Shared.RegisterBudget(rules.Values(coord.ValuesOf("budget")), b.Stats)
+	b.budget.SetHooks(b.tokenHooks(c.Hooks))
+	b.budget.Shared.RegisterBudget(nil, b.Stats)
 	return b
+}
+
+// tokenHooks returns the hooks of the internal budget, or nil if h observes no tokens.
+func (b *Budget) tokenHooks(h BudgetHooks) *budget.Hooks {
+	if h.Burned == nil && h.Lent == nil && h.Borrowed == nil {
+		return nil
+	}
+	return &budget.Hooks{Burned: b.tokenHook(h.Burned), Lent: b.tokenHook(h.Lent), Borrowed: b.tokenHook(h.Borrowed)}
 }
 
 // tokenHook adapts one of the BudgetHooks, which may be nil, to the internal budget.

@@ -2,13 +2,20 @@ package upstream
 
 import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
 
-// RegisterBudget records the settings of the service's retry budget, and sets the function that returns
-// its state. Only the first such function is kept.
-func (s *Service) RegisterBudget(rules coord.Values, stats func() coord.BudgetStats) {
-	s.policy.Set(PartBudget, rules)
+// RegisterBudget sets the function that returns the state of the service's retry budget. Only the
+// first such function is kept. The budget's settings come from its owners; see ShareBudget.
+func (s *Service) RegisterBudget(_ coord.Values, stats func() coord.BudgetStats) {
 	s.budget.CompareAndSwap(nil, &stats)
+}
+
+// Bucket returns the token bucket of the service's retry budget, or nil if there is none.
+func (s *Service) Bucket() *budget.Budget {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.bucket
 }
 
 // Budget returns the state of the service's retry budget, or false if there is none.

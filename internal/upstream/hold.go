@@ -24,19 +24,27 @@ func (s *Service) Hold(name string) (e *Endpoint, done func()) {
 	if coord.CheckName(name) != nil {
 		return nil, func() {}
 	}
+	s.mu.Lock()
 	u := s.hold(name)
+	s.mu.Unlock()
 	if u == nil {
-		if f := s.full.Load(); f != nil {
-			(*f)(name)
-		}
+		s.reportFull(name)
 		return nil, func() {}
 	}
 	return u.Value, u.DoneOnce(&s.mu)
 }
 
+func (s *Service) reportFull(endpoint string) {
+	if f := s.full.Load(); f != nil {
+		(*f)(endpoint)
+	}
+}
+
+// hold takes a reference to an endpoint, or returns nil if it has no slot. The caller holds mu.
 func (s *Service) hold(name string) *Use[*Endpoint] {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	if s.waitlisted(name) {
+		return nil // A name must not have two endpoints.
+	}
 	var made *Endpoint
 	u, gone := s.inUse.Take(name, func() *Endpoint {
 		made = newEndpoint(s, name)
@@ -49,10 +57,14 @@ func (s *Service) hold(name string) *Use[*Endpoint] {
 	})
 	s.ended(gone)
 	if made != nil {
-		grown := append(slices.Clip(*s.endpoints.Load()), made)
-		s.endpoints.Store(&grown)
+		s.list(made)
 	}
 	return u
+}
+
+// list adds e to the result of Endpoints. The caller holds mu.
+func (s *Service) list(e *Endpoint) {
+	s.endpoints.Store(new(append(slices.Clip(s.Endpoints()), e)))
 }
 
 // Forget removes the endpoints that have had no holder since the given time. Only the cluster's
@@ -60,7 +72,14 @@ func (s *Service) hold(name string) *Use[*Endpoint] {
 func (s *Service) Forget(since time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.ended(s.inUse.Forget(since))
+	gone := s.inUse.Forget(since)
+	if len(gone) == 0 {
+		return
+	}
+	s.ended(gone)
+	if len(s.Endpoints()) == 0 {
+		s.resumeImplicit()
+	}
 }
 
 func (s *Service) ended(gone []*Use[*Endpoint]) {
@@ -71,7 +90,6 @@ func (s *Service) ended(gone []*Use[*Endpoint]) {
 	for _, u := range gone {
 		e := u.Value
 		e.end()
-		s.policy.forget(e.part())
 		left = slices.DeleteFunc(left, func(other *Endpoint) bool { return other == e })
 	}
 	s.endpoints.Store(&left)
@@ -99,6 +117,6 @@ func (s *Service) Release() {
 	}
 }
 
-// WhenFull sets a function that is called with the name of each endpoint that Hold turns down
+// WhenFull sets a function that is called with the name of each endpoint that gets no slot
 // because the table is full.
 func (s *Service) WhenFull(f func(endpoint string)) { s.full.Store(&f) }

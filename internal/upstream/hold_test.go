@@ -87,22 +87,20 @@ func TestUnusedEndpointIsEvicted(t *testing.T) {
 	})
 }
 
-// Callers that still use a forgotten endpoint follow local rules, whatever was in force, and
-// its policy does not count as the process's any more.
+// Callers that still use a forgotten endpoint follow local rules, whatever was in force.
 func TestForgottenEndpointIsLocal(t *testing.T) {
 	s := NewService("svc")
 	e, done := s.Hold("a")
-	e.SetPolicy(coord.ValuesOf("patient"))
 	dim := model.Advice{AdmitRatio: model.RatioOf(.1), Mode: coord.RetryNone, Source: model.SourceCluster}
 	e.Publish(dim)
 	done()
-	if !e.Advice().InForce() || s.Policy().Hash() == 0 {
+	if !e.Advice().InForce() {
 		t.Fatal("forgotten at once")
 	}
 	s.Forget(clock.Now())
 	for range 2 {
-		if a := e.Advice(); a.InForce() || a.Generation != 1 || s.Policy().Hash() != 0 {
-			t.Errorf("in force is %+v, by policy %x", a, s.Policy())
+		if a := e.Advice(); a.InForce() || a.Generation != 1 {
+			t.Errorf("in force is %+v", a)
 		}
 		e.Publish(dim) // by a driver that has not noticed
 	}

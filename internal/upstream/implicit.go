@@ -22,7 +22,14 @@ type implicitEndpoint struct {
 
 // ReportAttempts makes Attempted count attempts. Only a cluster that has aggregators calls it,
 // before the service is used.
-func (s *Service) ReportAttempts() { s.implicit = new(implicitEndpoint) }
+func (s *Service) ReportAttempts() { s.implicit.Store(new(implicitEndpoint)) }
+
+// resumeImplicit lets Attempted count attempts again, after the last endpoint has been forgotten.
+func (s *Service) resumeImplicit() {
+	if s.implicit.Load() != nil {
+		s.implicit.Store(new(implicitEndpoint))
+	}
+}
 
 // Attempted implements coord.Coordinator.
 func (s *Service) Attempted(at coord.Attempt) {
@@ -44,9 +51,9 @@ func (s *Service) GaveUp(sent bool) {
 	}
 }
 
-// implicitEndpoint returns the implicit endpoint, or nil once the service has had another one.
+// implicitEndpoint returns the implicit endpoint, or nil while the service has another one.
 func (s *Service) implicitEndpoint() *Endpoint {
-	x := s.implicit
+	x := s.implicit.Load()
 	if x == nil {
 		return nil
 	}

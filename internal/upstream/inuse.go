@@ -52,6 +52,21 @@ func (t *InUse[V]) Take(name string, create func() V) (u *Use[V], evicted []*Use
 	return t.all[at], evicted
 }
 
+// MoveTo moves an entry with its users to a table that has the same lock and no entry of that name.
+// It makes space there as Take does, and returns false if there is none.
+func (t *InUse[V]) MoveTo(to *InUse[V], u *Use[V]) (evicted []*Use[V], ok bool) {
+	if len(to.all) >= to.limit {
+		evicted = to.evictOldest()
+		if evicted == nil {
+			return nil, false
+		}
+	}
+	t.forget(func(other *Use[V]) bool { return other == u })
+	at, _ := to.find(u.Name)
+	to.all = slices.Insert(to.all, at, u)
+	return evicted, true
+}
+
 // Done releases one user's reference to the entry.
 func (u *Use[V]) Done(now time.Duration) {
 	u.users--

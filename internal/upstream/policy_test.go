@@ -22,18 +22,21 @@ func TestPolicyHashUsesLatestValues(t *testing.T) {
 			parts = append(parts, part)
 		}
 		s, again := NewService("svc"), NewService("svc")
+		set := func(s *Service, endpoint string, v coord.Values) {
+			s.Endpoint(endpoint).Join(nil).Configure(BreakerSettings{Policy: v})
+		}
 		for part, v := range last {
-			s.Policy().Set(part, v)
+			set(s, part, v)
 		}
 		for _, part := range rapid.Permutation(parts).Draw(t, "order") {
-			again.Policy().Set(part, values.Draw(t, "before"))
-			again.Policy().Set(part, last[part])
+			set(again, part, values.Draw(t, "before"))
+			set(again, part, last[part])
 		}
-		again.Policy().Set("one more", last[parts[0]])
+		set(again, "one more", last[parts[0]])
 		if s.Policy().Hash() == 0 || s.Policy().Hash() != again.Policy().Hash() {
 			t.Fatalf("%x, and in another order %x", s.Policy().Hash(), again.Policy().Hash())
 		}
-		s.Policy().Set(parts[0], coord.ValuesOf("something else"))
+		set(s, parts[0], coord.ValuesOf("something else"))
 		if s.Policy().Hash() == again.Policy().Hash() {
 			t.Fatalf("the same %x of other values", s.Policy().Hash())
 		}
@@ -47,18 +50,15 @@ func TestPolicyVector(t *testing.T) {
 	if s.Policy().Hash() != 0 {
 		t.Errorf("of nothing: %x", s.Policy().Hash())
 	}
-	s.Policy().Set("budget", coord.ValuesOf("budget").Number("ratio", .1).Flag("strict", true))
+	s.AddGroup(false).SetPolicy(coord.ValuesOf("budget").Number("ratio", .1).Flag("strict", true))
 	for i := range model.MaxEndpoints + 1 {
-		s.Endpoint(fmt.Sprint(i)).SetPolicy(coord.ValuesOf("breaker").Number("window", 1e10).Text("zone", "eu"))
+		s.Endpoint(fmt.Sprint(i)).Join(nil).Configure(BreakerSettings{Policy: coord.ValuesOf("breaker").Number("window", 1e10).Text("zone", "eu")})
 	}
 	if got, want := s.Policy().Hash(), uint32(0xd0a82509); got != want {
 		t.Errorf("got %#x, want %#x", got, want)
 	}
-	if n := len(s.policy.parts); n != model.MaxEndpoints+1 {
-		t.Errorf("%d parts are kept", n)
-	}
 	none := NewStandalone("svc")
-	none.Policy().Set("budget", coord.ValuesOf("x"))
+	none.AddGroup(false).SetPolicy(coord.ValuesOf("x"))
 	if none.Policy() != nil {
 		t.Error("a process without a cluster keeps hashes of its policy")
 	}

@@ -5,8 +5,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/base/owners"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
 
 // Service is a member's shared state for one upstream service: its endpoints and the advice
@@ -25,7 +27,7 @@ type Service struct {
 	log         Log
 	calls       callCounter
 
-	implicit *implicitEndpoint // nil unless ReportAttempts was called
+	implicit atomic.Pointer[implicitEndpoint] // nil unless ReportAttempts was called
 
 	onRecovery func(*Endpoint) // see OnRecovery; may be nil
 
@@ -38,8 +40,10 @@ type Service struct {
 
 	mu       sync.Mutex // guards the fields below, and writes to endpoints and waitQueues
 	inUse    InUse[*Endpoint]
+	waitlist *InUse[*Endpoint] // nil until an endpoint finds inUse full
+	owners   owners.List[*Owner]
 	attached []attachment
-	watchers []RoutingWatcher
+	bucket   *budget.Budget // the retry budget; nil until an owner shares one
 }
 
 // attachment is a value stored by Attach.

@@ -29,21 +29,29 @@ const (
 	ShadowBySwitch   ShadowBy = 1 << iota // the program's or the environment's switch
 	ShadowByOverride                      // an operator's override
 	ShadowByCluster                       // the configuration of the cluster's member
-	ShadowByService                       // the configuration of the service
+	shadowByGroup                         // the configuration of an open group; see Service.derive
 )
 
 // Shadow turns shadow mode on or off for the service. It takes effect at once.
 func (s *Service) Shadow(by ShadowBy, on bool) {
-	var was uint32
-	if on {
-		was = s.shadow.Or(uint32(by))
-	} else {
-		was = s.shadow.And(^uint32(by))
-	}
+	was := s.markShadow(by, on)
 	if (was != 0) != (s.InShadow() != 0) {
-		for _, e := range s.Endpoints() {
-			e.republish()
-		}
+		s.republish()
+	}
+}
+
+// markShadow records whether a source wants shadow mode, and returns the previous sources.
+func (s *Service) markShadow(by ShadowBy, on bool) ShadowBy {
+	if on {
+		return ShadowBy(s.shadow.Or(uint32(by)))
+	}
+	return ShadowBy(s.shadow.And(^uint32(by)))
+}
+
+// republish applies a change of shadow mode to all endpoints.
+func (s *Service) republish() {
+	for _, e := range s.Endpoints() {
+		e.republish()
 	}
 }
 

@@ -20,7 +20,7 @@ func TestShadow(t *testing.T) {
 		t.Fatalf("in shadow mode by %b", s.InShadow())
 	}
 	var routed reroutes
-	s.WatchRouting(&routed)
+	s.AddGroup(false).WatchRouting(&routed)
 
 	e.Publish(model.Advice{AdmitRatio: model.RatioOf(.25), Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3, RecentlyCoordinated: true, Routing: &model.Override{}})
 	other.Publish(model.Advice{AdmitRatio: model.AdmitAll})

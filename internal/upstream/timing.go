@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -10,9 +11,25 @@ import (
 // Timing tracks a service's latency and its callers' timeouts, to detect an AttemptTimeout that
 // does not fit them. It is safe for concurrent use. A nil Timing records nothing.
 type Timing struct {
-	timeout atomic.Int64
+	configured atomic.Pointer[[]time.Duration] // the timeouts of the open breakers; nil if none
+
+	timeout atomic.Int64    // of the last attempt
 	latency quantile.P95    // of the attempts that succeed
 	wait    quantile.Median // of the time that callers with a deadline leave for an attempt
+}
+
+// setConfigured replaces the timeouts about which Mismatch may warn.
+func (t *Timing) setConfigured(timeouts []time.Duration) {
+	if len(timeouts) == 0 {
+		t.configured.Store(nil)
+		return
+	}
+	t.configured.Store(&timeouts)
+}
+
+func (t *Timing) isConfigured(timeout time.Duration) bool {
+	all := t.configured.Load()
+	return all != nil && slices.Contains(*all, timeout)
 }
 
 // Add records a successful attempt. timeout is the configured one. wait is how long the caller
@@ -41,9 +58,12 @@ type TimeoutMismatch struct {
 const maxTailFraction = .7
 
 // Mismatch returns what is wrong with the AttemptTimeout. It reports nothing until there are enough
-// samples.
+// samples, and nothing about a timeout that no open breaker has.
 func (t *Timing) Mismatch() (m TimeoutMismatch) {
 	timeout := time.Duration(t.timeout.Load())
+	if !t.isConfigured(timeout) {
+		return m
+	}
 	if takes := t.latency.Value(); t.latency.Warm() && takes > time.Duration(maxTailFraction*float64(timeout)) {
 		m = TimeoutMismatch{Timeout: timeout, Latency: takes}
 	}

@@ -20,6 +20,7 @@ func TestTimeoutMismatch(t *testing.T) {
 		"too little is known":        {timeout: time.Second, takes: 900 * ms, wait: 950 * ms, few: true},
 	} {
 		var timing Timing
+		timing.setConfigured([]time.Duration{tc.timeout})
 		n := 500
 		if tc.few {
 			n = 20

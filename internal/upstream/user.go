@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
 // User is a component of this process that uses an endpoint, such as a breaker, with the properties
 // that it reports for the endpoint. For each property, the most recently joined user that reports
-// it wins. When the last user leaves, its properties stay in effect.
+// it wins. When the last user leaves, its properties stay in effect at the endpoint, but no longer
+// count towards the settings of the service; see Service.derive.
 type User struct {
 	endpoint *Endpoint // nil if there is no shared state to report to
 	own      LocalBreaker
@@ -20,6 +22,23 @@ type User struct {
 	ejection atomic.Pointer[func(now time.Duration) model.Avoidance]
 	weight   atomic.Pointer[func() model.Part]
 	tolerant atomic.Bool
+
+	// Service.mu guards the fields below; see BreakerSettings.
+	policy  uint64
+	timeout time.Duration
+}
+
+// BreakerSettings are the settings of a breaker that affect the state that it shares.
+type BreakerSettings struct {
+	// Policy is compared with that of other replicas. It must have its defaults filled in.
+	Policy coord.Values
+
+	// AttemptTimeout is 0 if there is none.
+	AttemptTimeout time.Duration
+
+	// Tolerant says that the breaker stays closed through more failures than by default. The shared
+	// circuit breaker then does not reject its calls because of fast failures.
+	Tolerant bool
 }
 
 // LocalBreaker gives access to the local state of an endpoint's breaker.
@@ -58,10 +77,30 @@ func (e *Endpoint) Join(own LocalBreaker) *User {
 
 // Leave removes the user and, unless it is the last one, withdraws its properties.
 func (u *User) Leave() {
-	e := u.endpoint
+	u.endpoint.changeUsers(func() { u.endpoint.remove(u) })
+}
+
+// Configure replaces the settings of the user's breaker.
+func (u *User) Configure(s BreakerSettings) {
+	u.endpoint.changeUsers(func() {
+		u.policy = s.Policy.Hash()
+		u.timeout = s.AttemptTimeout
+		u.tolerant.Store(s.Tolerant)
+	})
+}
+
+// changeUsers is Service.changeOwners for a change to a user. It does nothing on a nil Endpoint.
+func (e *Endpoint) changeUsers(change func()) {
 	if e == nil {
 		return
 	}
+	e.service.changeOwners(change)
+	if e.tolerant() && e.Advice().Outage.State == model.Failing {
+		e.republish()
+	}
+}
+
+func (e *Endpoint) remove(u *User) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	switch all := e.joined(); {
@@ -104,17 +143,6 @@ func (e *Endpoint) yields(a *model.Advice) bool {
 		return false
 	}
 	return !p.Standby || a.OwnCallers
-}
-
-// Tolerate records whether the program has configured its breaker to stay closed through more failures
-// than the default. The shared circuit breaker then does not reject its calls because of fast failures.
-func (u *User) Tolerate(tolerant bool) {
-	if u.tolerant.Swap(tolerant) == tolerant {
-		return
-	}
-	if e := u.endpoint; e != nil && e.Advice().Outage.State == model.Failing {
-		e.republish()
-	}
 }
 
 func (e *Endpoint) tolerant() bool {

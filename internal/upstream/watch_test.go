@@ -16,7 +16,8 @@ func (n *reroutes) Rerouted() { *n++ }
 func TestWatchRouting(t *testing.T) {
 	s := NewService("svc")
 	var notified reroutes
-	s.WatchRouting(&notified)
+	group := s.AddGroup(false)
+	group.WatchRouting(&notified)
 	e := s.Endpoint("a")
 	drain := &model.Override{Kind: model.Drain}
 	for i, tc := range []struct {
@@ -32,8 +33,8 @@ func TestWatchRouting(t *testing.T) {
 			t.Errorf("%d notifications after advice %d", notified, i)
 		}
 	}
-	s.UnwatchRouting(&notified)
+	group.Close()
 	if e.Publish(model.Advice{AdmitRatio: model.AdmitAll, Routing: drain}); notified != 2 {
-		t.Error("a notification arrived after UnwatchRouting")
+		t.Error("a notification arrived after Close")
 	}
 }

@@ -92,8 +92,7 @@ type Budget struct {
 	lastFreeFailover atomic.Int64 // when a failover retry was last free; see Retry.Failover
 	timeouts         timeoutGuard
 
-	// Hooks may be set before the budget is used.
-	Hooks *Hooks
+	hooks atomic.Pointer[Hooks] // nil if there are none
 }
 
 // Hooks observe the tokens of a Budget. All must be set.
@@ -184,6 +183,12 @@ func (r Rules) withDefaults(noCluster bool) *resolvedRules {
 	}
 	return v
 }
+
+// SetHooks replaces the hooks. Nil means none.
+func (b *Budget) SetHooks(h *Hooks) { b.hooks.Store(h) }
+
+// Rules returns the rules in force, as they were given. The caller must not change them.
+func (b *Budget) Rules() *Rules { return &b.rules.Load().given }
 
 // SetRules replaces the rules. The budget keeps its balance or its debt, except for tokens that no
 // longer fit, which are counted as cut. A larger bucket has to be filled by earning, so changing
@@ -400,8 +405,8 @@ func (b *Budget) applyAdvice(now time.Duration, mode coord.Mode) {
 	if ok || mode == coord.RetryNone {
 		b.bucket.Refill(now, 0, b.limit())
 	}
-	if burned > 0 && b.Hooks != nil {
-		b.Hooks.Burned(burned)
+	if h := b.hooks.Load(); burned > 0 && h != nil {
+		h.Burned(burned)
 	}
 }
 

@@ -30,8 +30,11 @@ type Fleet interface {
 	Stats(now time.Duration) (f coord.FleetBudget, asked, short uint64)
 }
 
-// Key is the key under which a Budget is attached to its service; see coord.Service.
-type Key struct{}
+// Sharer registers the settings of one user of a service's Budget. Package upstream implements it,
+// and decides whose settings are in force.
+type Sharer interface {
+	ShareBudget(*Budget, Rules, *Hooks)
+}
 
 // Join sets the budget's Fleet. The budget follows local rules until Pool is called.
 func (b *Budget) Join(f Fleet) { b.fleet.Store(&f) }
@@ -80,8 +83,8 @@ func (b *Budget) Lend(now time.Duration) {
 	}
 	b.bucket.Refill(now, b.baseRate(now, mode), b.limit())
 	lent := b.bucket.Lend(b.size(), mode != coord.RetryNone && b.Pooled())
-	if lent > 0 && b.Hooks != nil {
-		b.Hooks.Lent(lent)
+	if h := b.hooks.Load(); lent > 0 && h != nil {
+		h.Lent(lent)
 	}
 }
 
@@ -101,8 +104,8 @@ func (b *Budget) takePooled(now time.Duration, t Token) (Token, bool) {
 	case (*b.fleet.Load()).Borrow(now, t.price):
 		b.bucket.Borrow(t.price)
 		t.source = Borrowed
-		if b.Hooks != nil {
-			b.Hooks.Borrowed(t.price)
+		if h := b.hooks.Load(); h != nil {
+			h.Borrowed(t.price)
 		}
 		return t, true
 	}
