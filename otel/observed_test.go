@@ -194,8 +194,8 @@ func TestObservedDrift(t *testing.T) {
 	l := newLab(t)
 	a := join(t, gossip.Config{})
 	b := join(t, gossip.Config{Seeds: []string{a.Addr()}, Hooks: l.Gossip()})
-	upstream.Resolve(a, "svc").Policy().Set("budget", coord.ValuesOf("a"))
-	upstream.Resolve(b, "svc").Policy().Set("budget", coord.ValuesOf("b"))
+	upstream.Resolve(a, "svc").AddGroup(false).SetPolicy(coord.ValuesOf("a"))
+	upstream.Resolve(b, "svc").AddGroup(false).SetPolicy(coord.ValuesOf("b"))
 	got := l.metrics()
 	for tick := time.NewTicker(10 * time.Millisecond); got["policy.drift{service=svc}"] == ""; got = l.metrics() {
 		<-tick.C

@@ -71,7 +71,7 @@ func TestEjectionIsLoggedTwice(t *testing.T) {
 func TestAttemptsInFlightShowNoRecovery(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
-		v.service.CountCalls()
+		v.service.AddGroup(false)
 		flaky := v.pods[0]
 		callOthers := func(e *monitor.Endpoint) {
 			if e != flaky {

@@ -21,7 +21,7 @@ const (
 // callCounter counts the calls to a service by their outcome. A successful call costs nothing here:
 // it is taken from the attempt counters of its endpoint when those are read.
 type callCounter struct {
-	exact                    atomic.Bool   // see Service.CountCalls
+	exact                    atomic.Bool   // a group reports each failed call; see Service.derive
 	retried                  atomic.Bool   // the estimate of failed calls has included a retry
 	failed, rejected, waited atomic.Uint32 // not yet added to total
 	broken                   atomic.Uint32 // likewise; see Service.CallBroke
@@ -48,11 +48,8 @@ type callBucket struct {
 
 func secondOf(now time.Duration) int32 { return int32(now / time.Second) }
 
-// CountCalls promises that CallFailed is called for every call that fails. Without that, as for a
-// breaker by itself, failed calls are estimated as failed and rejected attempts minus retries.
-func (s *Service) CountCalls() { s.calls.exact.Store(true) }
-
 // Overcounts reports whether the count of failed calls may include calls that succeeded in the end.
+// Without a group, failed calls are estimated as failed and rejected attempts minus retries.
 // The estimate takes a failed attempt for a failed call if its retry comes in a later tick.
 func (s *Service) Overcounts() bool { return !s.calls.exact.Load() && s.calls.retried.Load() }
 

@@ -31,7 +31,8 @@ type Service interface {
 	Pushback(now time.Duration) (left time.Duration, failing int)
 	Held(endpoint string)   // counts a retry that was suppressed because none are allowed
 	Denied(endpoint string) // counts a retry that the budget denied
-	// RegisterBudget gives the cluster the retry budget's settings and a source of its statistics.
+	// RegisterBudget gives the cluster a source of the retry budget's statistics. rules is unused,
+	// and remains because Service is part of the released API.
 	RegisterBudget(rules Values, stats func() BudgetStats)
 }
 
