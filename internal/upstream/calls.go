@@ -26,7 +26,7 @@ type callCounter struct {
 	failed, rejected, waited atomic.Uint32 // not yet added to total
 	broken                   atomic.Uint32 // likewise; see Service.CallBroke
 	unproven                 atomic.Uint32 // likewise; see Service.CallSucceeded
-	lackedMaxWait            atomic.Int32  // the second of the last Service.CallLackedMaxWait
+	lackedMaxWait            atomic.Int64  // the second of the last Service.CallLackedMaxWait
 
 	mu       sync.Mutex
 	total    model.CallCounts
@@ -36,17 +36,18 @@ type callCounter struct {
 	// excess is how many successes must not be counted because their calls broke later. It applies
 	// until the end of the second after excessAt, since a long call's success has left the window.
 	excess   uint32
-	excessAt int32
+	excessAt int64
 }
 
 // callBucket holds the calls of one second.
 type callBucket struct {
-	second                              int32
+	second                              int64
 	succeeded, failed, rejected, waited uint32
 	timedOutAttempts, failedAttempts    uint32
 }
 
-func secondOf(now time.Duration) int32 { return int32(now / time.Second) }
+// secondOf needs 64 bits, because clock.Now counts from 1970.
+func secondOf(now time.Duration) int64 { return int64(now / time.Second) }
 
 // Overcounts reports whether the count of failed calls may include calls that succeeded in the end.
 // Without a group, failed calls are estimated as failed and rejected attempts minus retries.
@@ -120,7 +121,7 @@ func (c *callCounter) pending() bool {
 
 // countBroken adds the calls that broke after their success to the failures in d, in place of as
 // many successes. The caller holds mu.
-func (c *callCounter) countBroken(second int32, d *model.CallCounts) {
+func (c *callCounter) countBroken(second int64, d *model.CallCounts) {
 	if second-c.excessAt > 1 {
 		c.excess = 0
 	}
@@ -136,7 +137,7 @@ func (c *callCounter) countBroken(second int32, d *model.CallCounts) {
 
 // bucket returns the bucket of the given second. When it starts a new one, it drops those that have
 // left the rolling window for good. The caller holds mu.
-func (c *callCounter) bucket(second int32) *callBucket {
+func (c *callCounter) bucket(second int64) *callBucket {
 	second = c.notBeforeNewest(second)
 	if n := len(c.seconds); n > 0 && c.seconds[n-1].second == second {
 		return &c.seconds[n-1]
@@ -149,7 +150,7 @@ func (c *callCounter) bucket(second int32) *callBucket {
 // notBeforeNewest returns the second of the newest bucket if the given one is a little earlier,
 // because concurrent callers may have read the clock in a different order. A larger step back is
 // kept: a testing/synctest bubble has its own clock. The caller holds mu.
-func (c *callCounter) notBeforeNewest(second int32) int32 {
+func (c *callCounter) notBeforeNewest(second int64) int64 {
 	if n := len(c.seconds); n > 0 && c.seconds[n-1].second-second < windowSeconds {
 		return max(second, c.seconds[n-1].second)
 	}
@@ -158,7 +159,7 @@ func (c *callCounter) notBeforeNewest(second int32) int32 {
 
 // window returns the buckets in the rolling window that ends with the given second, and the
 // window's length in seconds. The caller holds mu.
-func (c *callCounter) window(second int32) (buckets []callBucket, length int32) {
+func (c *callCounter) window(second int64) (buckets []callBucket, length int64) {
 	second = c.notBeforeNewest(second)
 	first := len(c.seconds)
 	calls := uint32(0)
@@ -202,7 +203,7 @@ func (c *callCounter) recentFailures(now time.Duration) uint64 {
 type recentOutcomes struct {
 	ok, timedOut, failed, rejected, retries, excused uint32
 
-	okAt, failedAt int32 // the seconds of the last success and of the last failure
+	okAt, failedAt int64 // the seconds of the last success and of the last failure
 	streak         uint8 // failures since the last reading with a success, up to failureStreak
 	timeouts       bool  // the latest failures were mostly timeouts
 	everOK         bool

@@ -22,6 +22,9 @@ type overdueCounter struct {
 		n  uint64 // attempts sent so far
 		at time.Duration
 	} // newest first
+
+	lastLatency time.Duration // Totals.OKLatency at the last call of record
+	wraps       int           // how often that sum has wrapped around; see model.LatencyWrap
 }
 
 // record takes a snapshot of the number of attempts sent, and updates the allowed time. That time
@@ -33,8 +36,12 @@ func (l *overdueCounter) record(now time.Duration, s *model.Sample, untimed bool
 	if untimed {
 		l.allowed = coord.DefaultAttemptTimeout / 2
 	}
-	if t := &s.Totals; t.OK > 0 {
-		l.allowed = max(l.allowed, 10*(t.OKLatency/time.Duration(t.OK)))
+	if s.Totals.OKLatency < l.lastLatency {
+		l.wraps++
+	}
+	l.lastLatency = s.Totals.OKLatency
+	if s.Totals.OK > 0 {
+		l.allowed = max(l.allowed, 10*l.meanLatency(&s.Totals))
 	} else if untimed {
 		l.allowed = max(l.allowed, s.Timeout/2)
 	}
@@ -44,6 +51,13 @@ func (l *overdueCounter) record(now time.Duration, s *model.Sample, untimed bool
 		l.sent[0].n = s.Flow.Sent
 		l.sent[0].at = now
 	}
+}
+
+// meanLatency returns the mean latency of all successes, of which there must be at least one.
+func (l *overdueCounter) meanLatency(t *model.Totals) time.Duration {
+	successes := time.Duration(t.OK)
+	perWrap := model.LatencyWrap * time.Microsecond / successes
+	return t.OKLatency/successes + time.Duration(l.wraps)*perWrap
 }
 
 // count returns the number of overdue attempts. waiting is the number now in flight.

@@ -8,13 +8,13 @@ const (
 // recentFailures counts the failed calls of the last half minute. The rolling window of calls is too
 // short for that: at a low failure rate it often holds no failure.
 type recentFailures [failurePeriods]struct {
-	period int32
+	period int64
 	failed uint32
 }
 
-func (r *recentFailures) add(second int32, failed uint64) {
+func (r *recentFailures) add(second int64, failed uint64) {
 	period := second / failurePeriodSeconds
-	b := &r[uint32(period)%failurePeriods]
+	b := &r[uint64(period)%failurePeriods]
 	if b.period != period {
 		b.period = period
 		b.failed = 0
@@ -23,7 +23,7 @@ func (r *recentFailures) add(second int32, failed uint64) {
 }
 
 // sum is valid on a nil receiver.
-func (r *recentFailures) sum(second int32) (failed uint64) {
+func (r *recentFailures) sum(second int64) (failed uint64) {
 	if r == nil {
 		return 0
 	}
