@@ -59,7 +59,8 @@ type Share struct {
 	earned           budget.Tokens
 	tickedAt         time.Duration
 	reported         quota.RetryReport
-	short            uint64 // requests that were not granted in full
+	lent             budget.Tokens // the account's total at the last report
+	short            uint64        // requests that were not granted in full
 }
 
 // received is the latest allocation from one aggregator.
@@ -160,8 +161,11 @@ func (s *Share) report() quota.Report {
 	if !s.account.CreditsSuccesses() { // a hard limit allows each member a debt of one token
 		capacity = min(capacity, float64(s.replicas))
 	}
+	// The total wraps around after years of heavy traffic, but its differences stay right.
+	lent := s.reported.Lent + (books.Lent - s.lent).Float()
+	s.lent = books.Lent
 	s.reported = quota.RetryReport{
-		Lent: books.Lent.Float(), Borrowed: s.borrowed, Spent: max(books.Spent.Float(), s.reported.Spent), Denied: s.denied,
+		Lent: lent, Borrowed: s.borrowed, Spent: max(books.Spent.Float(), s.reported.Spent), Denied: s.denied,
 		Capacity: capacity, Request: s.requests,
 	}
 	return quota.Report{Want: math.Round(s.want), Limit: s.account.PerSecond(), Retries: s.reported}
