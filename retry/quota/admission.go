@@ -107,10 +107,25 @@ func (l *limiter) wait(ctx context.Context, cost float64) (client.WaitID, error)
 	if ended-began >= attempts.MinDownstreamWait {
 		attempts.Of(ctx).Request().Waited(began, ended)
 	}
-	if f := l.config.Hooks.Waited; f != nil {
-		f(ctx, l.Name(), ended-began)
-	}
+	l.reportWait(ctx, cost, ended-began)
 	return id, nil
+}
+
+// reportWait calls the Waited hook for an admitted call. If the hook panics or ends its goroutine,
+// the caller never learns of the admission, so the call's quota is returned here.
+func (l *limiter) reportWait(ctx context.Context, cost float64, waited time.Duration) {
+	hook := l.config.Hooks.Waited
+	if hook == nil {
+		return
+	}
+	returned := false
+	defer func() {
+		if !returned {
+			l.shared.Return(clock.Now(), 0, cost)
+		}
+	}()
+	hook(ctx, l.Name(), waited)
+	returned = true
 }
 
 // forever is the maximum wait of a caller without a deadline.

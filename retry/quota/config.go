@@ -61,7 +61,7 @@ type Config struct {
 }
 
 // Hooks are optional functions that report what a Limiter does. They run on the goroutine of the
-// call, so they should return quickly.
+// call, so they should return quickly. If a hook panics, its call uses no quota.
 //
 //	Made func(l *Limiter) // New calls Made with the Limiter that it is about to return.
 //	// Waited is called when a call is admitted after waiting.
