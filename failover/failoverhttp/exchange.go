@@ -15,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/random"
+	"github.com/murmuration-go/murmuration/internal/quota/httpquota"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
@@ -233,7 +234,7 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 		return resp, false, nil
 	}
 	has := x.t.scanHeaders(resp)
-	err = a.classifyResponse(resp, out.Header, e.Internal, has.reserved)
+	closeOnPanic(resp.Body, func() { err = a.classifyResponse(resp, out.Header, e.Internal, has.reserved) })
 	resp.Request = x.callerRequest(resp)
 	if has.references {
 		x.translate(resp, e, to, host)
@@ -241,7 +242,7 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 	if err != nil {
 		a.quotas.releaseSlots()
 	} else if resp.Body != http.NoBody && access.To(x.group).HasQuotas() {
-		r.body.cancel = limits.Keep(loop)
+		r.body.cancel = httpquota.Keep(limits.TicketOf(loop), x.req, resp)
 	}
 	if a.retryable {
 		resp = a.prefetch(resp)
@@ -261,6 +262,11 @@ func (a *attempt) transmit(out *http.Request, h *handoff, e *failover.Endpoint) 
 		from: a.t, call: a.exchange, pools: a.pools, via: a.via, trace: a.trace,
 		endpoint: e.Name, host: e.Host, routed: e.URL != "", internal: e.Internal,
 	}
+	defer func() {
+		if resp == nil { // A wrapper may have dropped a response, by an error or a panic.
+			a.quotas.releaseSlots()
+		}
+	}()
 	resp, err = h.send(out)
 	a.wanted = h.retryWanted.Load()
 	claimant := h.claimedBy.Load()

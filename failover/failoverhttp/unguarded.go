@@ -38,9 +38,14 @@ func (t *Transport) passOn(h *handoff, r *http.Request) (*http.Response, error) 
 	if err != nil || resp == nil {
 		return resp, err
 	}
-	if !h.from.choosesResponses() && t.wantsRetry(resp) {
-		h.retryWanted.Store(true)
+	if h.from.choosesResponses() {
+		return resp, nil
 	}
+	closeOnPanic(resp.Body, func() {
+		if t.wantsRetry(resp) {
+			h.retryWanted.Store(true)
+		}
+	})
 	return resp, nil
 }
 

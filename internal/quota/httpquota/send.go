@@ -44,7 +44,7 @@ func Send(base http.RoundTripper, req *http.Request, limiters []*limits.Limiter)
 	if resp.Body == nil || resp.Body == http.NoBody { // the caller need not close such a body
 		return resp, nil
 	}
-	if end := call.Keep(); end != nil {
+	if end := Keep(call, req, resp); end != nil {
 		resp.Body = withEnd(resp.Body, end)
 	}
 	return resp, nil

@@ -61,6 +61,19 @@ func Keep(ctx context.Context) (end func()) {
 	return nil
 }
 
+// EndWith arranges for end, a result of Keep, to be called when ctx ends. It returns the function to
+// use in place of end, which is nil if end is nil.
+func EndWith(ctx context.Context, end func()) func() {
+	if end == nil || ctx.Done() == nil {
+		return end
+	}
+	stop := context.AfterFunc(ctx, end)
+	return func() {
+		stop()
+		end()
+	}
+}
+
 type noWaitKey struct{}
 
 // WithoutWait returns a context whose calls do not wait for quota. It is for hedges, which are
