@@ -47,12 +47,13 @@ func (o *streamAttempt) reportToQuotas(err error) {
 	}
 }
 
-// holdSlots keeps the stream's slots in concurrency quotas until it ends.
+// holdSlots keeps the stream's slots in concurrency quotas until it ends. It also watches the
+// context, because a stream that an interceptor has created may never report its end.
 func (o *streamAttempt) holdSlots() {
 	if !access.To(o.stream.group).HasQuotas() {
 		return
 	}
-	if end := limits.Keep(o); end != nil {
+	if end := limits.EndWith(o.stream.ctx, limits.Keep(o)); end != nil {
 		o.slots.Store(&end)
 	}
 }

@@ -122,6 +122,9 @@ func (s *stream) conclude(o *streamAttempt, err error, crash any) {
 	}
 	if err != nil || crash != nil {
 		s.endCall(o, err)
+		if last := s.latest(); last != nil {
+			last.release() // It is still open if a hook has ended the loop.
+		}
 	}
 	s.mu.Lock()
 	s.done = true

@@ -108,7 +108,7 @@ func (o *streamAttempt) linger() {
 	}
 	o.inFlight.Store(access.To(o.stream.group).TrackInFlight(o.endpoint))
 	o.holdSlots()
-	if o.released.Load() { // it has ended meanwhile, perhaps before ended could see the count
+	if o.released.Load() { // it has ended meanwhile, perhaps before release could see the count
 		o.inFlight.Swap(nil).End()
 		o.releaseSlots()
 	}
@@ -266,15 +266,21 @@ func (o *streamAttempt) Outlive() error {
 	return o.err
 }
 
+// release frees what the stream holds. Further calls do nothing.
+func (o *streamAttempt) release() {
+	if o.released.Swap(true) {
+		return
+	}
+	o.life.End()
+	o.link.release()
+	o.inFlight.Swap(nil).End()
+	o.releaseSlots()
+}
+
 // ended records that the stream has ended; a nil err means success. It reports whether the end was
 // the first response, which the retry loop classifies.
 func (o *streamAttempt) ended(err error) (first bool) {
-	if !o.released.Swap(true) {
-		o.life.End()
-		o.link.release()
-		o.inFlight.Swap(nil).End()
-		o.releaseSlots()
-	}
+	o.release()
 	switch {
 	case o.state.CompareAndSwap(stateWaiting, stateEndedEarly):
 		o.err = err
