@@ -68,14 +68,9 @@ func (a transportAccess) Endpoints() []startup.Endpoint {
 	return list
 }
 
-func (a transportAccess) SetCheck(check startup.Check) {
+func (a transportAccess) Register(t checker.Transport) (unregister func()) {
 	root := cmp.Or(a.group.parent, a.group)
-	syncutil.LoadOrInit(&root.watchers).check.Store(&check)
-}
-
-func (a transportAccess) Register(t checker.Transport) {
-	root := cmp.Or(a.group.parent, a.group)
-	syncutil.LoadOrInit(&root.watchers).transports.Add(t)
+	return syncutil.LoadOrInit(&root.watchers).transports.Add(t)
 }
 
 func (a transportAccess) LogError(msg string, err error) {
@@ -101,16 +96,16 @@ func (e *Endpoint) forTransport() startup.Endpoint {
 	return startup.Endpoint{Name: e.Name, URL: e.URL, Host: e.Host}
 }
 
-// checkWithTransport returns an error for each endpoint of a valid list that the group's transport
-// cannot use.
+// checkWithTransport returns an error for each endpoint of a valid list that the group's newest
+// open transport cannot use.
 func (g *Group) checkWithTransport(list []Endpoint) error {
-	check := syncutil.LoadOrInit(&g.watchers).check.Load()
-	if check == nil {
+	transport := syncutil.LoadOrInit(&g.watchers).transports.Newest()
+	if transport == nil {
 		return nil
 	}
 	var faults problems.List
 	for _, e := range list {
-		faults.Add((*check)(g.entry(e, nil).forTransport()))
+		faults.Add(transport.Check(g.entry(e, nil).forTransport()))
 	}
 	return faults.Err()
 }

@@ -3,10 +3,8 @@ package failover
 import (
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
-	"github.com/murmuration-go/murmuration/failover/internal/startup"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 )
 
@@ -15,9 +13,8 @@ type watchers struct {
 	mu   sync.Mutex // held while a watcher runs, so that they run one at a time
 	list []*watcher // given to Group.Watch; guarded by mu
 
-	// These are here so that a group allocates them only on demand. mu does not guard them.
-	check      atomic.Pointer[startup.Check] // nil unless the group has a transport
-	transports checker.Transports            // for ready-made health checks
+	// This is here so that a group allocates it only on demand. mu does not guard it.
+	transports checker.Transports
 }
 
 // watcher gives fn an identity by which stop finds it, since functions cannot be compared.

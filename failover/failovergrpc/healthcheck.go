@@ -46,12 +46,21 @@ var (
 	errNotProto   = errors.New("an interceptor has replaced the message with one that is no protocol buffer")
 )
 
-// sendCheck implements checker.Transport.
+// sendCheck implements checker.Transport.Send.
 func (c *Conn) sendCheck(ctx context.Context, r checker.Request) error {
 	if !r.GRPC || !c.begin() {
 		return checker.ErrNoTransport
 	}
 	defer c.calls.Done()
+	err := c.checkHealth(ctx, r)
+	if err != nil && c.life.Err() != nil {
+		return checker.ErrNoTransport // Close has interrupted the check, so another Conn must repeat it.
+	}
+	return err
+}
+
+// checkHealth checks the endpoint of the request.
+func (c *Conn) checkHealth(ctx context.Context, r checker.Request) error {
 	e := failover.Endpoint{Name: r.Endpoint.Name, URL: r.Endpoint.URL, Host: r.Endpoint.Host}
 	if l := c.links.load()[linkKey{e.Name, e.URL, e.Host}]; l != nil && l.GetState() == connectivity.TransientFailure {
 		c.links.renew(l) // gRPC's reconnect backoff would hide a recovery

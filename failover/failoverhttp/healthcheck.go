@@ -76,7 +76,7 @@ func (t *Transport) noteOrigin(r *http.Request) {
 	})
 }
 
-// sendCheck implements checker.Transport.
+// sendCheck implements checker.Transport.Send.
 func (t *Transport) sendCheck(ctx context.Context, r checker.Request) error {
 	if r.GRPC {
 		return checker.ErrNoTransport

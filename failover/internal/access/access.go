@@ -43,12 +43,9 @@ type Group interface {
 	// watches the group.
 	Endpoints() []startup.Endpoint
 
-	// SetCheck makes Reconfigure reject endpoints for which check returns an error. It replaces the
-	// check of an earlier transport, because HTTP transports are never closed and would accumulate.
-	SetCheck(check startup.Check)
-
-	// Register offers a transport to the group's health checks.
-	Register(t checker.Transport)
+	// Register offers a transport to the group until unregister is called. Health checks use the
+	// newest one for their protocol, and Reconfigure rejects endpoints that the newest one cannot use.
+	Register(t checker.Transport) (unregister func())
 
 	// LogError writes a configuration error to the group's Logger, or else with package log.
 	LogError(msg string, err error)

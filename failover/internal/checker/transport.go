@@ -6,8 +6,9 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strconv"
-	"sync/atomic"
+	"sync"
 
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
 	"github.com/murmuration-go/murmuration/internal/attempts"
@@ -38,31 +39,63 @@ func ParsePath(path string) (*url.URL, error) {
 	return u, nil
 }
 
-// Transport sends a Request. It returns ErrNoTransport if it is closed or has another protocol.
-type Transport func(context.Context, Request) error
+// Transport is what an HTTP or gRPC client offers to its group.
+type Transport struct {
+	// Send sends a Request. It returns ErrNoTransport if the client is closed or has another protocol.
+	Send func(context.Context, Request) error
 
-// maxTransports limits Transports, because HTTP transports are never closed and would accumulate.
-const maxTransports = 4
+	// Check returns an error for an endpoint that the client cannot use.
+	Check startup.Check
 
-// Transports are the latest transports of a group, newest first. The zero value has none.
-type Transports struct{ list atomic.Pointer[[]Transport] }
+	// NeverClosed marks an HTTP transport. Only the newest of these is kept, because they would
+	// otherwise accumulate.
+	NeverClosed bool
+}
 
-// Add adds a transport.
-func (ts *Transports) Add(t Transport) {
-	for {
-		old, list := ts.list.Load(), []Transport{t}
-		if old != nil {
-			list = append(list, (*old)[:min(len(*old), maxTransports-1)]...)
-		}
-		if ts.list.CompareAndSwap(old, &list) {
-			return
+// Transports are the open transports of a group. The zero value has none.
+type Transports struct {
+	mu   sync.Mutex
+	list []*Transport // newest first; the slice is replaced, never modified
+}
+
+// Add adds a transport until remove is called. Further calls of remove do nothing.
+func (ts *Transports) Add(t Transport) (remove func()) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	list := []*Transport{&t}
+	for _, old := range ts.list {
+		replaced := t.NeverClosed && old.NeverClosed
+		if !replaced {
+			list = append(list, old)
 		}
 	}
+	ts.list = list
+	return func() { ts.remove(&t) }
+}
+
+func (ts *Transports) remove(t *Transport) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	ts.list = slices.DeleteFunc(slices.Clone(ts.list), func(other *Transport) bool { return other == t })
+}
+
+func (ts *Transports) all() []*Transport {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	return ts.list
+}
+
+// Newest returns the open transport that was added last, or nil.
+func (ts *Transports) Newest() *Transport {
+	if all := ts.all(); len(all) > 0 {
+		return all[0]
+	}
+	return nil
 }
 
 // route says how a Request is sent.
 type route struct {
-	transports *[]Transport
+	transports []*Transport
 	port       int
 }
 
@@ -71,19 +104,16 @@ type routeKey struct{}
 // Context returns the context of a check. It carries the transports, the value of Request.Port, and
 // pin as attempts.CallOptions.Pin.
 func (ts *Transports) Context(ctx context.Context, port int, pin *attempts.Pin) context.Context {
-	ctx = context.WithValue(ctx, routeKey{}, route{ts.list.Load(), port})
+	ctx = context.WithValue(ctx, routeKey{}, route{ts.all(), port})
 	return attempts.With(ctx, func(t *attempts.Terms) { t.Pin = pin })
 }
 
 // Send sends the request with the newest suitable transport in the context of a check.
 func (r Request) Send(ctx context.Context) error {
 	via, _ := ctx.Value(routeKey{}).(route)
-	if via.transports == nil {
-		return ErrNoTransport
-	}
 	r.Port = via.port
-	for _, send := range *via.transports {
-		if err := send(ctx, r); !errors.Is(err, ErrNoTransport) {
+	for _, t := range via.transports {
+		if err := t.Send(ctx, r); !errors.Is(err, ErrNoTransport) {
 			return err
 		}
 	}

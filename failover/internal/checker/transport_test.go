@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"log/slog"
 	"net"
 	"net/http"
 	"strings"
@@ -282,4 +283,27 @@ func TestInvalidChecksAreRejected(t *testing.T) {
 	if _, err := failoverhttp.NewPerHost(failoverhttp.PerHostConfig{Default: failover.Config{HealthCheck: failoverhttp.HealthCheck("/up")}}); err == nil {
 		t.Error("a check for every host is accepted")
 	}
+}
+
+func TestOpenConnOutlastsLaterTransports(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		status, opts := newServer(t).serveGRPC(t)
+		c := failover.Config{Endpoints: []failover.Endpoint{{URL: "passthrough:///pod", Host: host}}, HealthCheck: failovergrpc.HealthCheck("")}
+		c.Logger = slog.New(slog.DiscardHandler)
+		g := newGroup(t, c)
+		conn := must(failovergrpc.NewClient(g, opts...))
+		defer conn.Close()
+		for range 10 {
+			_ = must(failovergrpc.NewClient(g.Route("jobs"), opts...)).Close()
+		}
+		c.Endpoints = []failover.Endpoint{{URL: "https://pod"}}
+		if g.Reconfigure(c) == nil {
+			t.Fatal("Reconfigure accepts an address that the open Conn cannot use")
+		}
+		for range 10 {
+			failoverhttp.NewTransport(g, nil)
+		}
+		status.Shutdown()
+		wantProblem(t, g, "not SERVING")
+	})
 }
