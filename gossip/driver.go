@@ -365,5 +365,6 @@ func (d *driver) revertToLocal() {
 	}
 	for _, s := range held(d.c, &d.c.services) {
 		s.Release()
+		s.Shadow(upstream.ShadowByOverride, false) // No tick would end it when the override expires.
 	}
 }

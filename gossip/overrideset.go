@@ -32,7 +32,7 @@ type overrideSet struct {
 	loggedAt  [override.NumRefusals]time.Time // when a rejection was last logged, by reason
 	droppedAt time.Time                       // when the rate limit last dropped an override
 
-	inForce atomic.Pointer[[]*model.Override]
+	inForce atomic.Pointer[[]*model.Override] // as of the last refresh; see active
 }
 
 func newOverrideSet(c Config, verdictQueue *memberlist.TransmitLimitedQueue) *overrideSet {
@@ -64,7 +64,22 @@ func (o *overrideSet) setOperators(keys []ed25519.PublicKey) {
 
 // active returns the overrides in force, most recently issued first, including those of kinds that
 // this member does not apply. The caller must not modify them.
-func (o *overrideSet) active() []*model.Override { return *o.inForce.Load() }
+//
+// It checks their expiry itself, because active/passive groups go on reading overrides after Close
+// has stopped the ticks. Ending them at Close instead could send the last writes of a process to a
+// server that an operator has drained.
+func (o *overrideSet) active() []*model.Override {
+	all := *o.inForce.Load()
+	if len(all) == 0 {
+		return nil
+	}
+	now := time.Now()
+	expired := func(x *model.Override) bool { return !now.Before(x.Expires) }
+	if !slices.ContainsFunc(all, expired) {
+		return all
+	}
+	return slices.DeleteFunc(slices.Clone(all), expired)
+}
 
 // on returns the overrides that apply to an endpoint.
 func (o *overrideSet) on(service, endpoint string) model.Overrides {
@@ -176,7 +191,7 @@ func (o *overrideSet) conflictAttrs(accepted *model.Override) (attrs []any) {
 
 // refresh updates the overrides in force, and returns those that have ended.
 func (o *overrideSet) refresh(now time.Time) (ended []*model.Override) {
-	was, is := o.active(), o.store.Active(now)
+	was, is := *o.inForce.Load(), o.store.Active(now)
 	if slices.Equal(was, is) {
 		return nil
 	}
