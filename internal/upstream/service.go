@@ -26,6 +26,7 @@ type Service struct {
 	timing      Timing
 	log         Log
 	calls       callCounter
+	holders     holders
 
 	implicit atomic.Pointer[implicitEndpoint] // nil unless ReportAttempts was called
 
