@@ -65,6 +65,12 @@ func New(l limiter, begin Beginner) *Limiter { return &Limiter{l, begin} }
 // Impl returns the implementation that was passed to New.
 func Impl(l *Limiter) any { return l.limiter }
 
+// Closed reports whether l has been closed. It is no method, to keep it out of the public API.
+func Closed(l *Limiter) bool {
+	impl, ok := l.limiter.(interface{ Closed() bool })
+	return ok && impl.Closed()
+}
+
 // Reservation is a quota.Reservation.
 type Reservation struct{ reservation }
 
