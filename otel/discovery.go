@@ -13,10 +13,10 @@ func (o *observed) discoveryGauge(m *meter) func(metric.Observer) {
 	gauge := m.intGauge("murmuration.discovery.failing", "1" /* by service, endpoint */, "1 if the latest lookup of a DNS name or by Config.Discover failed or found no endpoints, and 0 otherwise.")
 	return func(to metric.Observer) {
 		var lookups []*upstream.Lookup
-		if member, ok := coord.As[lookupLister](o.cluster.Load()); ok {
+		if member, ok := coord.As[lookupLister](o.clusters.current()); ok {
 			lookups = member.CoordLookups()
 		}
-		for g := range o.groups.all() {
+		for g := range o.groups.open() {
 			lookups = append(lookups, upstream.ServiceOf(g).Lookups()...)
 		}
 		failing := map[name]bool{} // several groups may look up the same name for one service

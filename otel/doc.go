@@ -139,6 +139,9 @@
 // in-flight requests are sums, and endpoint.retry_mode and breaker.open are counts. With
 // [WithPods], metrics name each discovered endpoint. Spans always do.
 //
+// Gauges leave out closed groups, with their routes and budgets, and closed limiters. A cluster
+// reports the service and the endpoints of a closed group for another ten seconds.
+//
 // The number of attribute sets is limited. After the first 500 pairs of service and endpoint,
 // further endpoints of a known service are counted as the endpoint _OTHER, and further services as
 // the service _OTHER. Observed metrics cover up to 500 endpoints and 500 budgets in use at the time.

@@ -3,7 +3,6 @@ package otel
 import (
 	"context"
 	"math"
-	"slices"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
@@ -13,19 +12,26 @@ import (
 
 func (o *observed) addQuota(l *limits.Limiter) { o.quotas.add(l, 0) }
 
-// quotaStates returns the state of each quota. Limiters with the same name may use the same share
-// of the quota, so only the first of them is counted.
-func (o *observed) quotaStates() (all []limits.State) {
+// quotaState is the state of a quota, as one of its limiters reports it.
+type quotaState struct {
+	limits.State
+	closed bool
+}
+
+// quotaStates returns the state of each quota, by its name. Limiters with the same name may use the
+// same share of the quota, so only one is counted: the oldest that is open, or else the newest.
+func (o *observed) quotaStates() map[string]quotaState {
 	o.usageMu.Lock()
 	defer o.usageMu.Unlock()
+	all := map[string]quotaState{}
 	for l, used := range o.quotas.all() {
-		if slices.ContainsFunc(all, func(s limits.State) bool { return s.Name == l.Name() }) {
+		if older, known := all[l.Name()]; known && !older.closed {
 			continue
 		}
 		s := l.Explain()
 		*used = max(*used, s.Sums.Used) // a counter must not fall if a call has cost less than expected
 		s.Sums.Used = *used
-		all = append(all, s)
+		all[l.Name()] = quotaState{State: s, closed: limits.Closed(l)}
 	}
 	return all
 }
@@ -42,6 +48,9 @@ func (o *observed) quotaGauges(m *meter) func(metric.Observer) {
 			with := quotaKey.String(s.Name)
 			for outcome, n := range map[string]float64{"used": s.Sums.Used, "refused": s.Sums.Refused, "waited": s.Sums.Waited, "denied": s.Sums.Denied} {
 				usage(to, int64(math.Round(n)), with, outcomeKey.String(outcome))
+			}
+			if s.closed {
+				continue // Only the counter remains, for the last export of a program that is ending.
 			}
 			wanted(to, s.Wanted, with)
 			if s.Rate == 0 { // not known yet
