@@ -2,7 +2,6 @@ package gossip
 
 import (
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
@@ -21,11 +20,8 @@ const keepIdle = 10 * time.Second
 
 func (c *cluster) HoldService(name string) (s *upstream.Service, done func()) {
 	s, done, full := hold(c, &c.services, name, func() *upstream.Service { return c.newService(name) })
-	if s != nil {
-		return s, countHolder(s, done)
-	}
 	if !full {
-		return nil, done
+		return s, done
 	}
 	if c.refusedServices.Add(1) == 1 {
 		c.cfg.Logger.Warn("gossip: too many services are in use, so calls to this one and to any further ones follow local rules only: "+
@@ -33,16 +29,6 @@ func (c *cluster) HoldService(name string) (s *upstream.Service, done func()) {
 			"service", name, "in_use", member.MaxUsed)
 	}
 	return s, done
-}
-
-// countHolder counts a holder of s until the function that it returns is called. That calls done.
-func countHolder(s *upstream.Service, done func()) func() {
-	s.AddHolder()
-	var once sync.Once
-	return func() {
-		once.Do(s.RemoveHolder)
-		done()
-	}
 }
 
 // hold finds or creates a service or a quota, and holds a reference to it until done is called. v

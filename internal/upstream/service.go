@@ -26,7 +26,7 @@ type Service struct {
 	timing      Timing
 	log         Log
 	calls       callCounter
-	holders     holders
+	abandoned   atomic.Bool // see Abandoned
 
 	implicit atomic.Pointer[implicitEndpoint] // nil unless ReportAttempts was called
 

@@ -58,6 +58,7 @@ func (s *Service) derive() {
 		}
 		breakerPolicies = append(breakerPolicies, newest)
 	}
+	s.abandoned.Store(!owned)
 	if owned { // Otherwise only calls of closed owners remain, which end in the mode they began in.
 		s.markShadow(shadowByGroup, shadow)
 		s.calls.exact.Store(hasGroup)
@@ -66,6 +67,10 @@ func (s *Service) derive() {
 	s.policy.set(groupPolicy, budgetPolicy, breakerPolicies)
 	s.timing.setConfigured(timeouts)
 }
+
+// Abandoned reports whether the service has had owners, and all of them are closed. In a cluster, a
+// new group can take it up again.
+func (s *Service) Abandoned() bool { return s.abandoned.Load() }
 
 // deriveBudget is the part of derive for the retry budget. It returns the hash of the rules, or 0
 // if the budget has no owner.

@@ -42,7 +42,6 @@ type Cluster struct {
 // New returns the Cluster for a service. It reports to the listeners until Close.
 func New(service string, a Listeners) *Cluster {
 	s := upstream.NewStandalone(service)
-	s.AddHolder()
 	return &Cluster{service: s, reporter: newReporter(s, a)}
 }
 
@@ -163,9 +162,6 @@ func (c *Cluster) Close() {
 	r := c.reporter
 	defer c.unlockAndNotify(r)
 	c.reporter = nil
-	if !c.closed {
-		c.service.RemoveHolder()
-	}
 	c.closed = true
 	if r != nil {
 		r.end(clock.Now(), c.ticking.Load())
