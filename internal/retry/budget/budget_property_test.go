@@ -1,4 +1,4 @@
-package budget
+package budget_test
 
 import (
 	"math/rand/v2"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	. "github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -200,7 +201,7 @@ func TestBudgetBoundHoldsConcurrently(t *testing.T) {
 					case r.IntN(8) == 0:
 						a.Refund(token)
 					default:
-						sent.Add(int64(w.price()))
+						sent.Add(int64(w.Price()))
 					}
 				}
 				if b := a.Tokens(now); b < -1 || b > saved {

@@ -1,4 +1,4 @@
-package budget
+package budget_test
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	. "github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 

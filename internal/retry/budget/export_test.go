@@ -8,3 +8,6 @@ func NewBucket(now time.Duration, balance Tokens) *Bucket {
 	l.init(now, balance)
 	return l
 }
+
+// Price returns the tokens that the retry costs.
+func (r Retry) Price() Tokens { return r.price() }

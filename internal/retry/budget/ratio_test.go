@@ -1,10 +1,11 @@
-package budget
+package budget_test
 
 import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	. "github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
