@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/murmuration-go/murmuration/internal/base/address"
 )
 
 // maxErrorText is how many bytes of an error's text are kept, and of its root cause.
@@ -31,44 +33,69 @@ func Error(err error) string {
 func line(text string) string {
 	var out strings.Builder
 	out.Grow(min(len(text), maxErrorText) + len(" ..."))
+	previous := ""
 	for word := range strings.FieldsSeq(text) {
-		if out.Len()+len(word) > maxErrorText || introducesSecret(word) {
+		if out.Len()+len(word) > maxErrorText || introducesSecret(previous, word) {
 			out.WriteString("...")
 			break
 		}
-		out.WriteString(redactAddress(word))
+		out.WriteString(shortenAddress(word))
 		out.WriteByte(' ')
+		previous = word
 	}
-	return strings.TrimSpace(out.String())
+	return strings.ToValidUTF8(strings.TrimSpace(out.String()), "?")
 }
 
-// redactAddress removes the user, the password, the query and the fragment from a word that is a URL
-// or a data source name. It removes the path of a URL too, which is the secret of a webhook.
-func redactAddress(word string) string {
+// shortenAddress removes the login, the query, the fragment and any key from a word. It removes the
+// path of a URL too, which belongs to one request.
+func shortenAddress(word string) string {
 	if i := strings.IndexAny(word, "?#"); i >= 0 {
 		if strings.Contains(word[i:], "@") { // either a password or the query has a stray delimiter
 			return "..."
 		}
 		word = word[:i]
 	}
-	rest := word[strings.LastIndexByte(word, '@')+1:]
-	if strings.Contains(word, "://") {
-		if _, after, ok := strings.Cut(rest, "://"); ok {
-			rest = after
-		}
-		rest, _, _ = strings.Cut(rest, "/")
+	rest := word[strings.LastIndexByte(word, '@')+1:] // An address may begin anywhere in a word.
+	if _, after, ok := strings.Cut(rest, "://"); ok {
+		rest = after
+	}
+	a := address.Parse(rest)
+	switch {
+	case strings.Contains(word, "://"):
+		return a.Host
+	case address.IsKey(a.Path + a.Options):
+		return a.Host + "/" + address.Mask
+	case address.IsKey(a.Host) && !strings.Contains(strings.TrimRight(a.Host, "."), "."):
+		return address.Mask
 	}
 	return rest
 }
 
-var secretNames = []string{"authorization", "cookie", "key", "passwd", "password", "pwd", "secret", "signature", "token"}
+// introducesSecret reports whether a credential may begin in a word or follow it, as with
+// "password=" or "Bearer". Where it ends cannot be known, so the text is cut there.
+func introducesSecret(previous, word string) bool {
+	if strings.HasSuffix(strings.ToLower(word), "bearer") {
+		return true
+	}
+	if strings.IndexAny(word, "=:") == 0 {
+		word = previous + word
+	}
+	if before, _, isURL := strings.Cut(word, "://"); isURL && !strings.ContainsAny(word, ",;") {
+		word = before // The URL is shortened instead.
+	}
+	for i, r := range word {
+		if r == '?' {
+			break // So is a query.
+		}
+		if (r == '=' || r == ':') && address.IsSecretName(word[:i]) && !isPort(word[i:]) {
+			return true
+		}
+	}
+	return false
+}
 
-// introducesSecret reports whether a credential may follow, as in "password=" or "Bearer". Where it
-// ends cannot be known, so the text is cut there.
-func introducesSecret(word string) bool {
-	word = strings.ToLower(redactAddress(word))
-	return strings.HasSuffix(word, "bearer") || slices.ContainsFunc(secretNames, func(name string) bool {
-		_, after, _ := strings.Cut(word, name)
-		return strings.IndexAny(strings.TrimLeft(after, `"'\`), "=:") == 0
-	})
+// isPort reports whether text is a colon and a port, which follows a host such as "auth" or "valkey".
+func isPort(text string) bool {
+	_, err := strconv.ParseUint(strings.Trim(text, ":"), 10, 16)
+	return err == nil
 }

@@ -1,0 +1,125 @@
+package address
+
+import (
+	"slices"
+	"strings"
+)
+
+// This file tells secrets from other text.
+
+var (
+	// Names of options are compared in lower case and without punctuation. These are their endings.
+	passwordNames = []string{"pass", "passphrase", "passwd", "password", "pw", "pwd"}
+	keyNames      = []string{"auth", "authorization", "cookie", "credential", "credentials", "jwt", "key", "secret", "sig", "signature", "token"}
+	harmlessNames = []string{"bypass", "partitionkey", "publickey", "routingkey", "shardkey", "sslkey"}
+	userNames     = []string{"login", "uid", "user", "userid", "username"}
+	serverNames   = []string{"addr", "address", "database", "datasource", "dbname", "host", "port", "server"}
+
+	// tokenSchemes take a token or a password in the place of the user name.
+	tokenSchemes = []string{"nats", "redis", "rediss", "tls"}
+	// nameSchemes have the name of a database, a host or a file as their path, and never a key.
+	nameSchemes = slices.Concat(fileSchemes, []string{
+		"amqp", "amqps", "clickhouse", "jdbc", "mongodb", "mysql", "passthrough", "postgres", "postgresql", "sqlserver", "xds",
+	})
+)
+
+// IsSecretName reports whether an option, a header or a field with this name holds a credential.
+func IsSecretName(name string) bool {
+	if endsIn(name, harmlessNames) {
+		return false
+	}
+	return endsIn(name, passwordNames) || endsIn(name, keyNames)
+}
+
+func endsIn(name string, endings []string) bool {
+	name = strings.Join(strings.FieldsFunc(strings.ToLower(name), isPunctuation), "")
+	return slices.ContainsFunc(endings, func(ending string) bool { return strings.HasSuffix(name, ending) })
+}
+
+const (
+	minKeyLength  = 16 // shorter keys cannot be told from the names of pods and databases
+	minKeyChanges = 4  // see classChanges
+	maxWordLength = 31 // a longer run of letters and digits is taken for a key
+	uuidLength    = 36
+)
+
+// IsKey reports whether text contains what seems to be a randomly generated key.
+func IsKey(text string) bool {
+	if len(text) < minKeyLength {
+		return false
+	}
+	for run := range strings.FieldsFuncSeq(text, func(r rune) bool { return !isHex(r) && r != '-' }) {
+		if len(run) >= uuidLength {
+			return true
+		}
+	}
+	for run := range strings.FieldsFuncSeq(text, func(r rune) bool { return !isHex(r) }) {
+		if len(run) >= minKeyLength && !isNumber(run) {
+			return true
+		}
+	}
+	longest, changes := 0, 0
+	for run := range strings.FieldsFuncSeq(text, isPunctuation) {
+		longest = max(longest, len(run))
+		changes += classChanges(run)
+	}
+	if longest > maxWordLength {
+		return true
+	}
+	// Base64 has dashes too, but unlike the name of a pod it has both cases.
+	mixedCase := strings.ContainsFunc(text, isUpper) && strings.ContainsFunc(text, isLower)
+	return changes >= minKeyChanges && (longest >= minKeyLength || mixedCase)
+}
+
+// classChanges counts the changes between digits and letters, and from lower to upper case. It
+// skips those at which a capitalized word begins.
+func classChanges(run string) (n int) {
+	chars := []rune(run + "  ") // The padding lets the loop look ahead.
+	for i := 1; i < len(run); i++ {
+		was, is := chars[i-1], chars[i]
+		switch {
+		case isUpper(is) && isLower(chars[i+1]) && isLower(chars[i+2]):
+		case isDigit(was) != isDigit(is), isLower(was) && isUpper(is):
+			n++
+		}
+	}
+	return n
+}
+
+// IsPlainPath reports whether a path has only short words and versions, as /api/v1 has.
+func IsPlainPath(path string) bool {
+	for segment := range strings.SplitSeq(path, "/") {
+		isWord := len(segment) < minKeyLength && consistsOf(segment, isLower)
+		if !isWord && !isVersion(segment) {
+			return false
+		}
+	}
+	return true
+}
+
+// isVariable reports whether text is a placeholder that was not expanded, such as ${HOST}.
+func isVariable(text string) bool {
+	return strings.IndexAny(text, "${") == 0 && strings.ContainsAny(text, "})") && isName(strings.Trim(text, "${}()."))
+}
+
+func isVersion(text string) bool {
+	number := strings.TrimPrefix(text, "v")
+	return len(number) <= len("1.10") && isNumber(strings.ReplaceAll(number, ".", ""))
+}
+
+// isName reports whether text has only letters, digits, dashes and underscores.
+func isName(text string) bool {
+	return text != "" && consistsOf(text, func(r rune) bool { return !isPunctuation(r) || r == '-' || r == '_' })
+}
+
+func isNumber(text string) bool { return text != "" && consistsOf(text, isDigit) }
+
+func consistsOf(text string, class func(rune) bool) bool {
+	return strings.TrimLeftFunc(text, class) == ""
+}
+
+func isDigit(r rune) bool       { return '0' <= r && r <= '9' }
+func isLower(r rune) bool       { return 'a' <= r && r <= 'z' }
+func isUpper(r rune) bool       { return 'A' <= r && r <= 'Z' }
+func isHex(r rune) bool         { return strings.ContainsRune("0123456789abcdefABCDEF", r) }
+func isPunctuation(r rune) bool { return !isDigit(r) && !isLower(r) && !isUpper(r) }
