@@ -96,10 +96,11 @@ func (m *Machine) pollNeedsCheck(now time.Duration) bool {
 	return false
 }
 
-// Checked records the result of a health check.
+// Checked records the result of a health check. Only the Name and the Address of e count.
 func (m *Machine) Checked(now time.Duration, e Entry, h Health) {
 	failed := h == Failing || h == Rejected
-	switch i := slices.Index(m.entries, e); {
+	i := slices.IndexFunc(m.entries, func(own Entry) bool { return own.Name == e.Name && own.Address == e.Address })
+	switch {
 	case i < 0 || !m.shouldCheck(now):
 	case failed && i == m.active && m.config.CheckStandbysOnly:
 		delete(m.checks, m.ids[i])

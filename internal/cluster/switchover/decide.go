@@ -313,7 +313,7 @@ func (m *Machine) confirmsUndo(now time.Duration, p *poll) bool {
 
 // unlisted reports whether no member is known to list the chosen server (rule 4).
 func (m *Machine) unlisted(now time.Duration) bool {
-	return now >= m.listedUntil && !m.choice.listedIn(m.ids)
+	return now >= m.listedUntil && !m.withOwnLogin(m.choice.id()).listedIn(m.ids)
 }
 
 // replaceUnlisted replaces a Choice whose server has left all lists.
@@ -405,7 +405,7 @@ func decision(p *poll, reason model.SwitchReason) Choice {
 // switchTo completes c as the Choice of an entry, adopts it, and announces it to all peers.
 func (m *Machine) switchTo(now time.Duration, to int, c Choice) {
 	c.Epoch = m.choice.Epoch + 1
-	c.Active = m.endpoints[to]
+	c.Active = m.nameInChoice(to)
 	c.Server = m.ids[to].Server
 	c.Previous, c.PreviousServer = m.choice.Active, m.choice.Server
 	m.inherit(&c)

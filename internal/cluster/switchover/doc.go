@@ -27,7 +27,7 @@
 //     returns to it only by an override, or after its check has reported Standby.
 //  4. A Choice means a server, and its name only for members without that address. Its removal from
 //     all lists is a switch. Other programs with other servers have their own Choice, unless only
-//     the ports differ.
+//     the ports differ. A login is not part of a server.
 //  5. A member makes no call before it knows the Choice, or that there is none. The Choice of a
 //     minority is vetoed by as many members whose endpoint works.
 //  6. An outage of all endpoints is no evidence against the active one. Another one must pass its

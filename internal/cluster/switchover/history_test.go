@@ -43,14 +43,16 @@ type node struct {
 	epoch       uint64
 	unreachable string // another server that it cannot reach
 	port        string // by which its program reaches all servers, with the colon
+	login       string // in its addresses and names, with the @
+	user        string // of its program
 }
 
-func (n *node) server() string { return withoutPort(n.entries[n.active].Address) }
+func (n *node) server() string { return withoutPort(n.entries[n.active].server()) }
 
 // addressed returns a list as the node's program has it.
 func (n *node) addressed(list []Entry) (own []Entry) {
 	for _, e := range list {
-		own = append(own, Entry{e.Name, e.Address + n.port})
+		own = append(own, Entry{Name: n.login + e.Name, PublicName: e.Name, Address: n.login + e.Address + n.port, Server: e.Address + n.port})
 	}
 	return own
 }
@@ -63,7 +65,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	}
 	w.seed, w.standby = seed, map[string]bool{}
 	for _, name := range w.endpoints {
-		w.list = append(w.list, Entry{name, name})
+		w.list = append(w.list, Entry{Name: name, Address: name})
 	}
 	size := 1 + r.IntN(15)
 	if w.checks && r.IntN(2) == 0 {
@@ -83,7 +85,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 
 func (w *world) start(n *node) {
 	c := w.config
-	c.Self, c.Program = n.name, n.port
+	c.Self, c.Program = n.name, n.user+n.port
 	n.Machine, n.epoch = New(w.now, c, n.addressed(w.list)), 0
 	w.updatePeers(n)
 }
@@ -163,7 +165,7 @@ func (w *world) step(n *node) {
 	if w.checks && w.now%time.Second == 0 {
 		entries, _ := n.ToCheck(w.now, time.Second)
 		for _, e := range entries {
-			n.Checked(w.now, e, w.health(n, withoutPort(e.Address)))
+			n.Checked(w.now, e, w.health(n, withoutPort(e.server())))
 		}
 	}
 	w.inFlight = append(w.inFlight, n.TakeOutbox()...)

@@ -58,9 +58,10 @@ func (in *Message) entryAliases() (aliases []Alias) {
 
 // choiceAliases returns the value of Message.Aliases.
 func (m *Machine) choiceAliases() (aliases []Alias) {
-	c := &m.choice
-	for _, id := range append([]ID{c.id(), c.Origin}, c.Deposed...) {
-		if host, known := m.aliases[id.Server]; known {
+	for _, id := range m.choice.servers() {
+		if i := m.entryOfLogin(id); i >= 0 && len(m.hosts) > 0 {
+			aliases = append(aliases, Alias{id.Server, m.hosts[i]}) // Release 394cf8eb does not read Logins.
+		} else if host, known := m.aliases[id.Server]; known {
 			aliases = append(aliases, Alias{id.Server, host})
 		}
 	}
@@ -83,6 +84,7 @@ func (m *Machine) learnAliases(aliases []Alias) {
 
 // local replaces another program's address in id by this member's address of the same server.
 func (m *Machine) local(id ID) ID {
+	id = m.withOwnLogin(id)
 	if i := slices.Index(m.hosts, m.aliases[id.Server]); i >= 0 {
 		id.Server = m.ids[i].Server
 	}

@@ -1,6 +1,7 @@
 package switchover
 
 import (
+	"cmp"
 	"hash/fnv"
 	"slices"
 	"time"
@@ -13,16 +14,21 @@ import (
 // Entry is an endpoint in this member's list.
 type Entry struct {
 	Name    string
-	Address string // identifies its server; empty if only the name does
+	Address string // identifies its server in all releases; empty if only the name does
+
+	// Name and Address may contain a login. These are their forms without one, if they differ.
+	PublicName, Server string
 }
 
 // ID identifies an entry in messages. The zero ID means none.
 type ID struct {
-	Name   uint32 // the hash of its name
+	Name   uint32 // the hash of its public name
 	Server uint32 // the hash of its address; 0 if unknown
 }
 
-func (e Entry) id() ID { return ID{hash(e.Name), hash(e.Address)} }
+func (e Entry) publicName() string { return cmp.Or(e.PublicName, e.Name) }
+
+func (e Entry) id() ID { return ID{hash(e.publicName()), hash(e.Address)} }
 
 func hash(s string) uint32 {
 	if s == "" {
@@ -38,7 +44,8 @@ func (id ID) sameServer(other ID) bool { return id.Server != 0 && id.Server == o
 // find returns the index of the entry with the server of id, or else with its name, or else -1. The
 // name serves members that reach a server by another address, such as a local proxy.
 func (m *Machine) find(id ID) int {
-	if i := slices.IndexFunc(m.ids, m.local(id).sameServer); i >= 0 {
+	id = m.local(id)
+	if i := slices.IndexFunc(m.ids, id.sameServer); i >= 0 {
 		return i
 	}
 	return slices.IndexFunc(m.ids, func(own ID) bool { return own.Name == id.Name })
@@ -62,16 +69,16 @@ func (m *Machine) resolve(c *Choice) int {
 // evidence is then about a different endpoint than its peers' evidence.
 func (m *Machine) choiceUnknown() bool { return m.resolve(&m.choice) < 0 }
 
-// listedIn reports whether a list has the very server of c, or its name if c has no address.
-func (c *Choice) listedIn(ids []ID) bool {
-	return slices.Contains(ids, c.id()) || slices.ContainsFunc(ids, c.id().sameServer)
+// listedIn reports whether a list has the very server of id, or its name if id has no address.
+func (id ID) listedIn(ids []ID) bool {
+	return slices.Contains(ids, id) || slices.ContainsFunc(ids, id.sameServer)
 }
 
 // listsChoice reports whether the sender lists the server of its Choice. Release 614807e9 sends no
 // list, but reports evidence only if it has the entry.
 func (in *Message) listsChoice() bool {
 	if len(in.Entries) > 0 {
-		return in.Choice.listedIn(in.Entries)
+		return in.Choice.id().listedIn(in.Entries)
 	}
 	r := &in.Report
 	return r.Succeeded || r.Failures > 0 || len(r.Checks) > 0
@@ -98,8 +105,7 @@ func (m *Machine) deposedBy(c *Choice, i int) bool {
 // without returns a copy of the deposed entries in which none means the given entry. If that has
 // only taken over the name of a server which is no longer listed, the server stays deposed.
 func (m *Machine) without(deposed []ID, entry int) (rest []ID) {
-	choice := m.choice
-	choice.Server = m.local(choice.id()).Server
+	choice := m.local(m.choice.id())
 	for _, id := range deposed {
 		switch {
 		case entry < 0 || m.find(id) != entry:
@@ -133,7 +139,7 @@ func (m *Machine) relates(in *Message) bool {
 	if !slices.ContainsFunc(in.Entries, addressed) || !slices.ContainsFunc(m.ids, addressed) {
 		return true
 	}
-	return slices.ContainsFunc(in.Entries, func(id ID) bool { return slices.ContainsFunc(m.ids, id.sameServer) })
+	return slices.ContainsFunc(in.Entries, func(id ID) bool { return slices.ContainsFunc(m.ids, m.withOwnLogin(id).sameServer) })
 }
 
 // identify records whether the sender of a message shares this member's Choice.
@@ -150,7 +156,7 @@ func (m *Machine) identify(now time.Duration, in *Message) (related bool) {
 		m.warn(SeparateProgram, in.From)
 	}
 	was := m.heard[in.From]
-	m.heard[in.From] = member{unrelated: !related, starting: in.starting(), at: now}
+	m.heard[in.From] = member{unrelated: !related, starting: in.starting(), needsFullNames: m.needsFullNames(in), at: now}
 	if was.unrelated == related { // The relation has changed.
 		m.selectPeers()
 	}
@@ -160,6 +166,7 @@ func (m *Machine) identify(now time.Duration, in *Message) (related bool) {
 // member is what the last message of another member has shown.
 type member struct {
 	unrelated, starting bool
+	needsFullNames      bool
 	at                  time.Duration
 }
 

@@ -60,6 +60,8 @@ type Machine struct {
 
 	hosts   []uint32          // see Message.Hosts
 	aliases map[uint32]uint32 // the hosts of servers that other programs reach by other ports
+	servers []uint32          // the hash of each entry's address without its login; 0 if entries share it
+	logins  map[uint32]uint32 // the servers of addresses with a login, including those of peers and of earlier lists
 
 	members  *Peers
 	heard    map[string]member
@@ -100,7 +102,7 @@ type Machine struct {
 func New(now time.Duration, c Config, entries []Entry) *Machine {
 	m := &Machine{
 		config: c, started: now, since: now, adopted: now - announceFor, ids: []ID{{}},
-		checks: map[ID]checkState{}, heard: map[string]member{}, aliases: map[uint32]uint32{}, warned: map[Problem]bool{},
+		checks: map[ID]checkState{}, heard: map[string]member{}, aliases: map[uint32]uint32{}, logins: map[uint32]uint32{}, warned: map[Problem]bool{},
 	}
 	m.SetEntries(entries)
 	m.SetPeers(new(Peers), false)
@@ -122,11 +124,12 @@ func (m *Machine) SetEntries(entries []Entry) {
 		m.ids = append(m.ids, e.id())
 	}
 	m.hosts = hostsOf(entries)
+	m.setServers(entries)
 	if len(entries) > MaxEntries && m.config.Self != "" {
 		m.warn(TooManyEntries, "")
 	}
 	if !m.joined {
-		m.choice.Active = entries[0].Name
+		m.choice.Active = entries[0].publicName()
 	}
 	m.selectActive(was)
 }
@@ -218,6 +221,7 @@ func (m *Machine) Deliver(now time.Duration, in *Message) {
 	if in.Kind < Join || in.Kind > Recheck { // a kind from a later release
 		return
 	}
+	m.learnLogins(in)
 	related := m.identify(now, in)
 	if in.Kind == Join && m.joined {
 		m.send(now, Announce, in.From)
@@ -282,7 +286,7 @@ func (m *Machine) merge(now time.Duration, in *Message) {
 // complete fills in the fields that a Choice from release 614807e9 lacks.
 func (m *Machine) complete(c *Choice) {
 	server := func(name string) uint32 {
-		if i := slices.Index(m.endpoints, name); i >= 0 {
+		if i := m.find(ID{Name: hash(name)}); i >= 0 {
 			return m.ids[i].Server
 		}
 		return 0
@@ -364,6 +368,7 @@ func (m *Machine) send(now time.Duration, kind Kind, to string) {
 	} else {
 		out.Hosts = m.hosts
 		out.Aliases = m.choiceAliases()
+		out.Logins = m.loginsInUse()
 	}
 	m.outbox = append(m.outbox, Send{to, out})
 }

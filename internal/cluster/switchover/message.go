@@ -36,6 +36,9 @@ const MaxEntries = 20
 
 func (c *Choice) id() ID { return ID{hash(c.Active), c.Server} }
 
+// servers returns the entries that decide where calls may go.
+func (c *Choice) servers() []ID { return append([]ID{c.id(), c.Origin}, c.Deposed...) }
+
 func (id ID) compare(other ID) int {
 	return cmp.Or(cmp.Compare(id.Name, other.Name), cmp.Compare(id.Server, other.Server))
 }
@@ -87,7 +90,14 @@ type Message struct {
 	// Aliases explains other programs' addresses in the Choice to a member that has not heard from
 	// these programs yet. It is sent only with Hosts.
 	Aliases []Alias
+
+	// Logins explains the addresses in Entries and in the Choice that contain a login. A Reply has
+	// no room for it, and releases up to 394cf8eb do not send it.
+	Logins []Login
 }
+
+// Login holds the hashes of an address with and without its login.
+type Login struct{ Address, Server uint32 }
 
 // Alias holds the hashes of an address with and without its port.
 type Alias struct{ Server, Host uint32 }

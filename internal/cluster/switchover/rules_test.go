@@ -78,10 +78,17 @@ func (l *lifetime) rollOut(list []Entry) {
 	restart := len(l.nodes) > 1 && l.random.IntN(2) == 0
 	l.list = list
 	for _, n := range l.nodes {
+		l.rotatePassword(n)
 		if n.SetEntries(n.addressed(list)); restart {
 			l.start(n)
 		}
 		l.run(2 * time.Second)
+	}
+}
+
+func (l *lifetime) rotatePassword(n *node) {
+	if n.user != "" {
+		n.login = fmt.Sprintf("%s:%d@", n.user, l.now)
 	}
 }
 
@@ -91,7 +98,7 @@ func (l *lifetime) changeLists() {
 	l.rollOut(slices.DeleteFunc(slices.Clone(l.list), func(e Entry) bool { return e.Address == removed }))
 	var list []Entry
 	for i, k := range l.random.Perm(len(l.endpoints)) {
-		list = append(list, Entry{l.endpoints[i], l.endpoints[k]})
+		list = append(list, Entry{Name: l.endpoints[i], Address: l.endpoints[k]})
 	}
 	l.rollOut(list)
 }
@@ -106,6 +113,10 @@ func newLifetime(t *testing.T, seed uint64) *lifetime {
 	for i, n := range l.nodes {
 		if seed%3 == 0 { // two programs, one of which uses a connection pooler
 			n.port = []string{":5432", ":6432"}[i%2]
+		}
+		if seed%3 == 1 { // two programs with their own logins
+			n.user = []string{"shop", "billing"}[i%2]
+			l.rotatePassword(n)
 		}
 		l.start(n)
 	}
@@ -163,10 +174,10 @@ func TestOnlyRelatedMembersShareAChoice(t *testing.T) {
 		{"billing", "b:6432", "b:6433", "primary"},
 		{"billing", "a:6432/billing", "b:6432/billing", "primary"},
 	} {
-		sender := New(0, Config{Self: "m0", Program: "shop"}, []Entry{{"primary", "a"}, {"standby", "b"}})
+		sender := New(0, Config{Self: "m0", Program: "shop"}, []Entry{{Name: "primary", Address: "a"}, {Name: "standby", Address: "b"}})
 		sender.Step(0, View{Prefer: "standby"})
 		sender.send(0, Announce, "m1")
-		m := New(0, Config{Self: "m1", Program: c.program}, []Entry{{"primary", c.primary}, {"standby", c.standby}})
+		m := New(0, Config{Self: "m1", Program: c.program}, []Entry{{Name: "primary", Address: c.primary}, {Name: "standby", Address: c.standby}})
 		m.SetPeers(&Peers{Live: []string{"m0"}}, false)
 		m.Deliver(0, &sender.TakeOutbox()[0].Message)
 		if m.Step(0, View{}); !m.Ready() || m.Active() != c.want {
@@ -176,7 +187,7 @@ func TestOnlyRelatedMembersShareAChoice(t *testing.T) {
 }
 
 func TestSwitchByAReleasedMemberDeposes(t *testing.T) {
-	m := New(0, Config{Self: "m0", OneWay: true}, []Entry{{"primary", "a"}, {"standby", "b"}})
+	m := New(0, Config{Self: "m0", OneWay: true}, []Entry{{Name: "primary", Address: "a"}, {Name: "standby", Address: "b"}})
 	m.Step(0, View{})
 	in := &Message{Kind: Announce, From: "m1", Choice: Choice{Epoch: 1, Active: "standby", Previous: "primary", Reason: model.SwitchFailure}}
 	m.Deliver(Tick, in)
@@ -227,12 +238,12 @@ func TestHurryEndsOnlyTheWaitForAMajority(t *testing.T) {
 
 func TestOtherProgramsAreReportedOnce(t *testing.T) {
 	for entry, want := range map[Entry][]Warning{
-		{"primary", "[::1]:5432/shop"}: nil,
-		{"primary", "[::1]:6432/shop"}: {{OtherPorts, "m0"}},
-		{"primary", "other:5432/shop"}: {{SeparateProgram, "m0"}},
-		{"main", "[::1]:6432/shop"}:    nil,
+		{Name: "primary", Address: "[::1]:5432/shop"}: nil,
+		{Name: "primary", Address: "[::1]:6432/shop"}: {{OtherPorts, "m0"}},
+		{Name: "primary", Address: "other:5432/shop"}: {{SeparateProgram, "m0"}},
+		{Name: "main", Address: "[::1]:6432/shop"}:    nil,
 	} {
-		sender := New(0, Config{Self: "m0", Program: "shop"}, []Entry{{"primary", "[::1]:5432/shop"}})
+		sender := New(0, Config{Self: "m0", Program: "shop"}, []Entry{{Name: "primary", Address: "[::1]:5432/shop"}})
 		sender.send(0, Join, "m1")
 		sender.send(0, Join, "m1")
 		m := New(0, Config{Self: "m1", Program: "billing"}, []Entry{entry})

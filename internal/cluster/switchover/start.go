@@ -78,7 +78,7 @@ func (m *Machine) start(now time.Duration) {
 		m.warn(StartedInMinority, m.endpoints[to])
 	}
 	m.joined = true
-	m.adopt(now, Choice{Active: m.endpoints[0], Server: m.ids[0].Server, Revision: 1, Backers: 1}, m.started)
+	m.adopt(now, Choice{Active: m.nameInChoice(0), Server: m.ids[0].Server, Revision: 1, Backers: 1}, m.started)
 	if to > 0 {
 		m.warnOfCheck(0)
 		m.switchTo(now, to, Choice{Reason: model.SwitchFailure, By: model.SourceLocal, Backers: 1})

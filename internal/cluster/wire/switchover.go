@@ -24,6 +24,11 @@ func AppendSwitchover(dst []byte, m *switchover.Message) ([]byte, error) {
 			short.Hosts = nil
 			return AppendSwitchover(dst, &short)
 		}
+		if len(m.Logins) > 0 {
+			short := *m
+			short.Logins = nil
+			return AppendSwitchover(dst, &short)
+		}
 		if len(m.Entries) > 0 { // see switchover.MaxEntries
 			short := *m
 			short.Entries = nil
@@ -108,6 +113,7 @@ func serverFields(c *codec, m *switchover.Message) {
 		c.flags("failing check", &check.Persistent, &check.Served)
 	}
 	hostFields(c, m)
+	loginFields(c, m)
 }
 
 // hostFields are the fields after those of release 33f80cc8: a host for each entry and the aliases,
@@ -117,12 +123,12 @@ func hostFields(c *codec, m *switchover.Message) {
 	if c.reads && len(c.b) == 0 {
 		return
 	}
-	if !c.reads && n == 0 {
+	if !c.reads && n == 0 && len(m.Logins) == 0 {
 		return
 	}
 	upTo(c, "hosts", &n, model.MaxEndpoints)
 	if n == 0 {
-		return // A later release has appended fields to a message without hosts.
+		return // The message has later fields, but no hosts.
 	}
 	if n != len(m.Entries) {
 		c.fail(BadValue, "%d hosts for %d entries", n, len(m.Entries))
@@ -142,6 +148,25 @@ func hostFields(c *codec, m *switchover.Message) {
 	for i := range m.Aliases {
 		upTo(c, "aliased server", &m.Aliases[i].Server, math.MaxUint32)
 		upTo(c, "aliased host", &m.Aliases[i].Host, math.MaxUint32)
+	}
+}
+
+// loginFields are the fields after those of release 394cf8eb.
+func loginFields(c *codec, m *switchover.Message) {
+	n := len(m.Logins)
+	if c.reads && len(c.b) == 0 {
+		return
+	}
+	if !c.reads && n == 0 {
+		return
+	}
+	upTo(c, "logins", &n, 2*model.MaxEndpoints)
+	if c.reads && n > 0 {
+		m.Logins = make([]switchover.Login, n)
+	}
+	for i := range m.Logins {
+		upTo(c, "address with a login", &m.Logins[i].Address, math.MaxUint32)
+		upTo(c, "server of a login", &m.Logins[i].Server, math.MaxUint32)
 	}
 }
 

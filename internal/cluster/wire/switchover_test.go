@@ -44,7 +44,7 @@ func TestSwitchoverRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, appended := range []string{"", "\x00a field of a later release"} {
+	for _, appended := range []string{"", "\x00\x00a field of a later release"} {
 		if got, _ := DecodeSwitchover(append(b, appended...)); !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v; want %+v", got, want)
 		}
@@ -126,13 +126,14 @@ func goldenSwitchovers() map[string]*switchover.Message {
 	all["reply-servers"] = replyWithServers()
 	all["reply-served"] = replyWithServers()
 	all["reply-served"].Report.Checks[1].Served = true
-	for name, kind := range map[string]switchover.Kind{"recheck": switchover.Recheck, "announce-hosts": switchover.Announce} {
+	for name, kind := range map[string]switchover.Kind{"recheck": switchover.Recheck, "announce-hosts": switchover.Announce, "announce-logins": switchover.Announce} {
 		m := replyWithServers()
 		m.Kind, m.Report = kind, switchover.Report{}
 		all[name] = m
 	}
 	all["announce-hosts"].Hosts = []uint32{17, math.MaxUint32}
 	all["announce-hosts"].Aliases = []switchover.Alias{{Server: 9, Host: 17}}
+	all["announce-logins"].Logins = []switchover.Login{{Address: 5, Server: math.MaxUint32}}
 	return all
 }
 
