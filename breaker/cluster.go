@@ -5,6 +5,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
 // ownPath reports whether only this member's network path to the endpoint is broken. That is the
@@ -31,7 +32,7 @@ func (b *Breaker) logChange(c change) {
 	if c.to == Open {
 		phi = 0
 	}
-	b.log.Add(model.Decision{At: time.Now(), Endpoint: b.endpoint, Source: SourceLocal, State: c.to.String(), Phi: phi, Retries: RetryAll, Evidence: c.evidence})
+	b.log.Add(model.Decision{At: time.Now(), Endpoint: publicname.Of(b.config.Load().Service, b.endpoint), Source: SourceLocal, State: c.to.String(), Phi: phi, Retries: RetryAll, Evidence: c.evidence})
 }
 
 // Pushback returns how long all members pause their retries at the endpoint's request, or 0 if

@@ -9,6 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
@@ -227,7 +228,7 @@ func (e *OpenError) decision() string {
 	if e.Source == SourceOperator {
 		by = "an operator"
 	}
-	s := fmt.Sprintf("breaker: %s to %s refused", what, target(e.Service, e.Endpoint))
+	s := fmt.Sprintf("breaker: %s to %s refused", what, target(e.Service, publicname.Of(e.Service, e.Endpoint)))
 	switch {
 	case e.Surge:
 		return s + fmt.Sprintf(": local traffic spike while the service is overloaded, so only %.3g%% of calls are admitted%s", 100*e.Phi, e.ofClass())

@@ -1,13 +1,13 @@
 package breaker
 
 import (
-	"cmp"
 	"context"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
 )
 
@@ -187,4 +187,12 @@ func (b *Breaker) install(old, l *local) *local {
 	return l
 }
 
-func (m *machine) Owner() string { return cmp.Or(m.config.Load().Service, m.endpoint) }
+func (m *machine) Owner() string {
+	if service := m.config.Load().Service; service != "" {
+		return service
+	}
+	return publicname.Of("", m.endpoint)
+}
+
+// GivenName serves upstream.Endpoint.GivenName.
+func (m *machine) GivenName() string { return m.endpoint }

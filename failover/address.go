@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/murmuration-go/murmuration/internal/base/address"
 )
 
 // checkURL rejects addresses that are clearly mistyped. It accepts unknown schemes and strings that
@@ -21,12 +22,8 @@ func checkURL(s string) error {
 	if !strings.Contains(s, "://") {
 		return checkWithoutScheme(s)
 	}
-	u, err := url.Parse(s)
+	u, err := address.ParseURL(s)
 	if err != nil {
-		var e *url.Error
-		if errors.As(err, &e) {
-			err = e.Err
-		}
 		return err
 	}
 	switch {

@@ -22,7 +22,12 @@ func (g *Group) rebuildTable(old *endpointTable, keepDrains bool) *endpointTable
 	targets := make([]*target, len(g.members))
 	for i, m := range g.members {
 		t := &target{member: m}
-		if was := old.find(m.Name); was != nil {
+		was := old.find(m.Name)
+		if was != nil && was.renumbered() {
+			was.breaker.Close()
+			was = nil
+		}
+		if was != nil {
 			t.endpointStats = was.endpointStats
 			t.inFlight = was.inFlight
 			t.outcomes = was.outcomes
@@ -266,7 +271,7 @@ func (g *Group) Drain(endpoint string) error {
 	r := g.table.Load()
 	switch t := r.find(endpoint); {
 	case t == nil:
-		return fmt.Errorf("failover: service %q has no endpoint %q to drain; Group.Explain lists those it has", g.service, endpoint)
+		return fmt.Errorf("failover: service %q has no endpoint %q to drain; Group.Explain lists those it has", g.service, toPublic(g.service, endpoint))
 	case t.drained:
 		return nil
 	}
@@ -281,7 +286,7 @@ func (g *Group) Drain(endpoint string) error {
 		targets[i] = &c
 	}
 	if inUse == 0 {
-		return fmt.Errorf("failover: cannot drain endpoint %q: it is the only one of service %q that is not drained; Group.Update ends all drains and can add endpoints", endpoint, g.service)
+		return fmt.Errorf("failover: cannot drain endpoint %q: it is the only one of service %q that is not drained; Group.Update ends all drains and can add endpoints", toPublic(g.service, endpoint), g.service)
 	}
 	if p := r.find(endpoint).pod; p != nil {
 		if p.source.drained == nil {

@@ -86,6 +86,9 @@ func (g *Group) Explain() Explanation {
 		BudgetEarns:  g.current().Retry.Budget.Stats().Earns,
 		Decisions:    g.shared.Log().Decisions(),
 	}
+	for i := range x.Decisions {
+		x.Decisions[i].Endpoint = g.givenName(g.service, x.Decisions[i].Endpoint)
+	}
 	queue := g.queue.Load().Status()
 	x.Waiting = queue.Waiting
 	x.WaitReason = queue.Reason()
@@ -99,7 +102,7 @@ func (g *Group) Explain() Explanation {
 		st.Avoided = model.CombineEjections(st.Avoided, t.outcomes.Ejection(clock.Now()))
 		state := EndpointState{Endpoint: t.Endpoint, Status: st, Drained: t.disabled, Part: t.outcomes.TrafficShare()}
 		for _, e := range g.shared.Endpoints() {
-			if e.Name() == t.Name {
+			if e == t.Shared {
 				state.Would, state.Because = describeShadow(e.Advice().Shadow), model.MostBlamed(e.Causes(clock.Now()))
 			}
 		}
@@ -133,6 +136,7 @@ func describeShadow(a *model.Advice) string {
 // String returns the explanation as text: first what callers experience, and then a line for each
 // endpoint and each decision.
 func (x Explanation) String() string {
+	x = x.public()
 	var b strings.Builder
 	if x.Status.Summary != "" {
 		b.WriteString(x.Status.Summary + "\n")

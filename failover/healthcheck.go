@@ -53,7 +53,7 @@ type HealthCheck struct {
 // FailingCheck describes an endpoint that fails its health check.
 type FailingCheck struct {
 	Endpoint string // its name; in an active/passive group, that of the entry
-	Problem  string // the last error, in at most 256 characters; empty if other replicas run the check
+	Problem  string // the last error without credentials, in at most 256 characters; empty if other replicas run the check
 }
 
 func (f FailingCheck) String() string { return checker.Failure(f).String() }

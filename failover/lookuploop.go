@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/problems"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/random"
+	"github.com/murmuration-go/murmuration/internal/base/redact"
 )
 
 // This file has the goroutine of a source, which runs its lookups and applies their results.
@@ -82,8 +83,9 @@ func (s *source) lookUp(ctx context.Context, began time.Duration, again bool) ([
 }
 
 var (
-	errNoEndpoints = errors.New("the lookup found no endpoints")
-	errOverdue     = errors.New("the lookup has not returned, although its context has expired")
+	errNoEndpoints      = errors.New("the lookup found no endpoints")
+	errNoValidEndpoints = errors.New("the lookup found no endpoints that are valid")
+	errOverdue          = errors.New("the lookup has not returned, although its context has expired")
 )
 
 // handleLookup applies the result of a lookup that started at began. It returns the same as
@@ -102,7 +104,7 @@ func (g *Group) handleLookup(s *source, began time.Duration, list []Endpoint, er
 	if err == nil && len(list) == 0 {
 		err = errNoEndpoints
 		if unusable != nil {
-			err = fmt.Errorf("the lookup found no endpoints that are valid: %w", unusable)
+			err = fmt.Errorf("%w: %w", errNoValidEndpoints, unusable)
 		} else if s.pods.Authoritative {
 			// All endpoints were removed. A group needs at least one, so Config.Endpoints apply again.
 			s.pods.Clear()
@@ -220,6 +222,14 @@ func (g *Group) advance(s *source, unreachable string) time.Duration {
 		return 0
 	}
 	return max(next-now, time.Millisecond)
+}
+
+// lookupProblem describes a failed lookup. A resolver's error may quote the token of a registry.
+func lookupProblem(err error) string {
+	if errors.Is(err, errNoValidEndpoints) {
+		return errorSummary(err) // Its addresses are masked already.
+	}
+	return errorSummary(errors.New(redact.Error(err)))
 }
 
 // errorSummary returns the text of err on one line, in at most 256 bytes. It is empty for nil.

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/base/address"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/monitor"
@@ -58,7 +59,7 @@ func (r *lookupReporter) write(s *source, now time.Duration, level slog.Level, m
 	}
 	attrs := []slog.Attr{
 		slog.String("service", r.status.Service),
-		slog.String("lookup", s.displayName),
+		slog.String("lookup", address.Quote(s.displayName)),
 		slog.Duration("failed_for", (now - r.since).Round(time.Second)),
 	}
 	r.log.LogAttrs(context.Background(), level, msg, append(attrs, more...)...)

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover/internal/dnslookup"
-	"github.com/murmuration-go/murmuration/internal/monitor/labels"
 )
 
 // entry is an entry of Config.Endpoints, or the single entry for Config.Discover.
@@ -54,6 +53,7 @@ func (g *Group) configure(list []Endpoint) {
 		}
 	}
 	if g.switcher != nil {
+		g.declareNames(nil) // The switcher needs them to select the members.
 		g.switcher.configure(g.entries)
 	}
 	g.reportPolicy(list)
@@ -92,7 +92,7 @@ func (g *Group) entry(e Endpoint, old []entry) entry {
 }
 
 // selectMembers returns the endpoints that should be in use now: the static ones, and this
-// process's subset of the discovered ones. It records their entries in package labels.
+// process's subset of the discovered ones. It records their names and URLs.
 func (g *Group) selectMembers(now time.Duration) []*member {
 	var list, found []*member
 	taken := map[string]bool{}
@@ -120,15 +120,9 @@ func (g *Group) selectMembers(now time.Duration) []*member {
 			}
 		}
 	}
-	entries := map[string]string{}
-	for _, m := range list {
-		entries[m.Name] = m.Name
-	}
-	for _, m := range g.chooseSubset(found, MaxEndpoints-len(list)) {
-		entries[m.Name] = m.pod.source.name
-		list = append(list, m)
-	}
-	labels.Register(now, g.service, entries)
+	list = append(list, g.chooseSubset(found, MaxEndpoints-len(list))...)
+	g.declareNames(list)
+	g.rememberURLs(list)
 	return list
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/murmuration-go/murmuration/failover/internal/problems"
+	"github.com/murmuration-go/murmuration/internal/base/address"
 )
 
 // checkExpanded keeps a reload from replacing working endpoints with a template that was not
@@ -19,7 +20,7 @@ func (g *Group) checkExpanded(list []Endpoint) error {
 	for i, e := range list {
 		for _, f := range []struct{ name, value string }{{"URL", e.URL}, {"Host", e.Host}} {
 			if hasVariable(f.value) {
-				faults.Add(&ConfigError{fmt.Sprintf("Endpoints[%d].%s", i, f.name), fmt.Sprintf("%q has a variable that was not expanded", redact(f.value))})
+				faults.Add(&ConfigError{fmt.Sprintf("Endpoints[%d].%s", i, f.name), fmt.Sprintf("%q has a variable that was not expanded", address.Quote(f.value))})
 			}
 		}
 	}
@@ -28,15 +29,15 @@ func (g *Group) checkExpanded(list []Endpoint) error {
 
 // hasVariable reports whether an address has ${NAME}, $(NAME) or {{NAME}} after any password, or a
 // host that begins with $. Elsewhere a dollar sign is common, as in /odata/$batch.
-func hasVariable(address string) bool {
-	address = address[strings.LastIndexByte(address, '@')+1:]
+func hasVariable(text string) bool {
+	text = text[strings.LastIndexByte(text, '@')+1:]
 	for _, marks := range [][2]string{{"${", "}"}, {"$(", ")"}, {"{{", "}}"}} {
-		if _, rest, _ := strings.Cut(address, marks[0]); strings.Contains(rest, marks[1]) {
+		if _, rest, _ := strings.Cut(text, marks[0]); strings.Contains(rest, marks[1]) {
 			return true
 		}
 	}
-	if _, rest, ok := strings.Cut(address, "://"); ok {
-		address = strings.TrimPrefix(rest, "/") // as in dns:///host
+	if _, rest, ok := strings.Cut(text, "://"); ok {
+		text = strings.TrimPrefix(rest, "/") // as in dns:///host
 	}
-	return strings.HasPrefix(address, "$")
+	return strings.HasPrefix(text, "$")
 }

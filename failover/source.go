@@ -9,6 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/discovery"
 	"github.com/murmuration-go/murmuration/failover/internal/dnslookup"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/address"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
@@ -17,7 +18,7 @@ import (
 // used.
 type source struct {
 	entry       Endpoint                                                  // the configured entry; empty for Config.Discover
-	displayName string                                                    // what is looked up, for logs and errors
+	displayName string                                                    // what is looked up; see Lookup.Source
 	name        string                                                    // the name of the entry, for metrics
 	resolve     func(ctx context.Context, again bool) ([]Endpoint, error) // see runLookups for again
 	timeout     time.Duration                                             // for one call of resolve
@@ -61,7 +62,7 @@ func (st *lookupState) fail(began time.Duration, err error) {
 	if st.problem == "" {
 		st.since = began
 	}
-	st.problem = errorSummary(err)
+	st.problem = lookupProblem(err)
 }
 
 // pod is a discovered endpoint, or a placeholder that is in use until the first result.
@@ -138,7 +139,7 @@ func newDNSSource(e Endpoint, n *dnslookup.Name, dns *net.Resolver) *source {
 	if dns == nil {
 		dns = net.DefaultResolver
 	}
-	s := &source{entry: e, displayName: redact(e.URL), name: e.unresolvedEndpoint(n).Name, timeout: dnsTimeout, needsSRV: n.NeedsSRV, firstLookup: make(chan struct{})}
+	s := &source{entry: e, displayName: address.WithoutPassword(e.URL), name: e.unresolvedEndpoint(n).Name, timeout: dnsTimeout, needsSRV: n.NeedsSRV, firstLookup: make(chan struct{})}
 	s.resolve = func(ctx context.Context, again bool) ([]Endpoint, error) {
 		if again && !s.reached.Load() {
 			n.Unreached() // The lookup then prefers the other IP family.

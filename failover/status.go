@@ -89,7 +89,9 @@ const (
 
 // Status returns what the callers of the service experience. It suits a status page or a periodic
 // check, but is too slow to call for every request. Explain adds the evidence and the history.
-func (g *Group) Status() Status { return g.shared.Status(clock.Now()) }
+func (g *Group) Status() Status {
+	return model.Renamer(g.givenName).Status(g.shared.Status(clock.Now()))
+}
 
 // countFailure counts a failed call for Status and Hooks.Failed. Every error counts, except for the
 // cases below.

@@ -4,13 +4,12 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"net/url"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/base/address"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
@@ -18,6 +17,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/switchover/peerlink"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
 // maxPendingSwitches is how many switches may be queued for a slow Hooks.Switched. Later ones
@@ -77,7 +77,10 @@ func (s *switcher) configure(entries []entry) {
 	slices.SortStableFunc(ranked, func(a, b entry) int { return cmp.Compare(a.Priority, b.Priority) })
 	list := make([]switchover.Entry, len(ranked))
 	for i, e := range ranked {
-		list[i] = switchover.Entry{Name: e.Name, Address: serverAddress(e.URL)}
+		list[i] = switchover.Entry{
+			Name: e.Name, PublicName: publicname.Of(s.group.service, e.Name),
+			Address: switchover.AddressOf(e.URL), Server: address.Server(e.URL),
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -92,15 +95,6 @@ func (s *switcher) configure(entries []entry) {
 	}
 	s.machine.SetEntries(list)
 	s.useChoice()
-}
-
-// serverAddress returns the part of a URL that identifies its server. Credentials and options
-// differ between programs, and change over time.
-func serverAddress(raw string) string {
-	if u, err := url.Parse(raw); err == nil && u.Host != "" {
-		return strings.ToLower(u.Host) + strings.TrimSuffix(u.Path, "/")
-	}
-	return raw
 }
 
 // useChoice selects the entry for the group's next refresh, and holds calls if the machine cannot
@@ -328,6 +322,7 @@ func (s *switcher) publish(is, was *Active) {
 
 func (s *switcher) write(level slog.Level, a *Active) {
 	if s.log != nil {
+		a := toPublic.Active(*a)
 		s.log.LogAttrs(context.Background(), level, "failover: "+a.Service+": "+a.String(),
 			slog.String("service", a.Service), slog.String("active", a.Endpoint), slog.String("previous", a.Previous),
 			slog.String("reason", a.Reason.String()), slog.String("decided_by", a.Source.String()), slog.Uint64("epoch", a.Epoch),

@@ -7,11 +7,13 @@ import (
 	"log/slog"
 
 	"github.com/murmuration-go/murmuration/internal/cluster/switchover"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
 // warn logs a problem of an active/passive group. Calls may be going to the wrong server, so it uses
 // the standard logger if the group has none.
 func (s *switcher) warn(w switchover.Warning) {
+	w.About = publicname.Of(s.group.service, w.About)
 	text := "failover: " + s.group.service + ": " + describeSwitchWarning(w)
 	if s.log == nil {
 		log.Print(text)

@@ -68,6 +68,10 @@ func (a transportAccess) Endpoints() []startup.Endpoint {
 	return list
 }
 
+func (a transportAccess) KnownURLs() *[]startup.Endpoint {
+	return cmp.Or(a.group.parent, a.group).knownURLs.Load()
+}
+
 func (a transportAccess) Register(t checker.Transport) (unregister func()) {
 	root := cmp.Or(a.group.parent, a.group)
 	return syncutil.LoadOrInit(&root.watchers).transports.Add(t)

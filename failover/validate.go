@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover/internal/dnslookup"
 	"github.com/murmuration-go/murmuration/failover/internal/problems"
+	"github.com/murmuration-go/murmuration/internal/base/address"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
@@ -75,7 +76,7 @@ func checkEach(list []Endpoint, allowDNS bool) error {
 }
 
 func duplicateNameError(i, j int, name string) error {
-	return &ConfigError{fmt.Sprintf("Endpoints[%d].Name", i), fmt.Sprintf("%q is also the name of Endpoints[%d]; names must differ (the URL is the name if none is set)", redact(name), j)}
+	return &ConfigError{fmt.Sprintf("Endpoints[%d].Name", i), fmt.Sprintf("%q is also the name of Endpoints[%d]; names must differ (the URL is the name if none is set)", address.Quote(name), j)}
 }
 
 // check checks the endpoint at index i of a list, and returns its name.
@@ -88,30 +89,30 @@ func (e Endpoint) check(i int, allowDNS bool) (string, error) {
 		n, err := dnslookup.Parse(e.URL)
 		switch {
 		case !allowDNS:
-			bad("URL", "%q is looked up in DNS only if Discover is not set; with Discover, give URLs without dns+ or dnssrv+", redact(e.URL))
+			bad("URL", "%q is looked up in DNS only if Discover is not set; with Discover, give URLs without dns+ or dnssrv+", address.Quote(e.URL))
 			return "", faults.Err()
 		case err != nil:
-			bad("URL", "%q %v", redact(e.URL), err)
+			bad("URL", "%q %v", address.Quote(e.URL), err)
 			return "", faults.Err()
 		}
 		e = e.unresolvedEndpoint(n)
 	}
 	name := e.name()
-	switch err := coord.CheckName(name); {
+	switch err := coord.CheckPrivateName(name); {
 	case e.Name == "" && e.URL == "":
 		bad("Name", "is empty, and so is URL; an endpoint needs at least one of them")
 	case e.Name == "" && hasPassword(e.URL):
 		bad("Name", "is empty, and the URL, which would be the name, seems to contain a password; remove that or set a Name, since names are sent to other members")
 	case e.Name == "" && err != nil:
-		bad("Name", "must be set, since the URL cannot be used as the name: %v", err)
+		bad("Name", "must be set, since the URL cannot be used as the name: %q %v", address.Quote(name), err)
 	case err != nil:
-		bad("Name", "%v", err)
+		bad("Name", "%q %v", address.Public(name), err)
 	}
 	if err := checkURL(e.URL); err != nil {
-		bad("URL", "%q: %v", redact(e.URL), err)
+		bad("URL", "%q: %v", address.Quote(e.URL), err)
 	}
 	if err := checkHost(e); err != nil {
-		bad("Host", "%q %v", e.Host, err)
+		bad("Host", "%q %v", address.Quote(e.Host), err)
 	}
 	if len(e.Zone) > coord.MaxName {
 		bad("Zone", "is %d bytes long; the limit is %d", len(e.Zone), coord.MaxName)
@@ -130,25 +131,8 @@ func (e Endpoint) check(i int, allowDNS bool) (string, error) {
 
 func finiteNonNegative(f float64) bool { return f >= 0 && !math.IsInf(f, 1) }
 
-// redact hides the password in s, even if s is not a valid URL.
-func redact(s string) string {
-	scheme, rest, ok := strings.Cut(s, "://")
-	if !ok {
-		return s
-	}
-	end := strings.LastIndexByte(rest, '@') // The user name and the password may contain one too.
-	if end < 0 {
-		return s
-	}
-	name, _, ok := strings.Cut(rest[:end], ":")
-	if !ok {
-		return s
-	}
-	return scheme + "://" + name + ":xxxxx" + rest[end:]
-}
-
-// hasPassword reports whether the URL s has a colon between its scheme and its first @. This is
-// narrower than what redact hides, because a wrong guess here rejects a valid configuration.
+// hasPassword reports whether the URL s has a colon between its scheme and its first @. It must
+// not recognize more, because that would reject configurations which earlier releases accept.
 func hasPassword(s string) bool {
 	_, rest, _ := strings.Cut(s, "://")
 	user, _, ok := strings.Cut(rest, "@")
@@ -156,7 +140,7 @@ func hasPassword(s string) bool {
 		return false
 	}
 	_, password, ok := strings.Cut(user, ":")
-	return ok && password != "xxxxx" // A redacted URL reveals nothing.
+	return ok && password != address.Mask // A redacted URL reveals nothing.
 }
 
 func checkHost(e Endpoint) error {

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
+	"github.com/murmuration-go/murmuration/internal/base/address"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 )
@@ -371,7 +372,7 @@ func parseAdvertise(s string) (a netip.AddrPort, err error) {
 func parsePort(s string, least uint16) (uint16, error) {
 	p, err := strconv.ParseUint(s, 10, 16)
 	if err != nil || uint16(p) < least {
-		return 0, fmt.Errorf("port %q is not a number from %d to 65535", s, least)
+		return 0, fmt.Errorf("port %q is not a number from %d to 65535", address.Quote(s), least)
 	}
 	return uint16(p), nil
 }

@@ -27,10 +27,14 @@ func (c *cluster) Endpoints() []Endpoint {
 			all = append(all, describeEndpoint(now, s.Name(), ep))
 		}
 	}
+	sortEndpoints(all)
+	return all
+}
+
+func sortEndpoints(all []Endpoint) {
 	slices.SortFunc(all, func(a, b Endpoint) int {
 		return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Name, b.Name))
 	})
-	return all
 }
 
 // describeEndpoint takes the state, the admit ratio, the retry mode and their sources from the

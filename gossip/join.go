@@ -66,7 +66,7 @@ func Join(ctx context.Context, c Config) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	joined := membership.Of(cl)
+	joined := membership.Of(programView{cl})
 	if f := c.Hooks.Joined; f != nil {
 		f(joined)
 	}

@@ -163,7 +163,7 @@ func (o *overrideSet) shouldLogRejection(now time.Time, err error) bool {
 // logger is user code.
 func (o *overrideSet) logOverride(what string, x *model.Override, more ...any) {
 	o.log.Warn(what, append([]any{
-		"override", x.Kind.String(), "service", x.Service, "endpoint", x.Endpoint,
+		"override", x.Kind.String(), "service", x.Service, "endpoint", toPublic(x.Service, x.Endpoint),
 		"author", x.Author, "key", x.Key, "reason", x.Reason, "issued", x.Issued, "expires", x.Expires, "id", x.ID,
 	}, more...)...)
 }

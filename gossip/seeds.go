@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/base/address"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
@@ -52,7 +53,7 @@ type seed struct {
 
 func parseSeed(s string) (seed, error) {
 	fail := func(why string) (seed, error) {
-		return seed{}, fmt.Errorf("%q %s; use host:port, dns+name:port or dnssrv+name", s, why)
+		return seed{}, fmt.Errorf("%q %s; use host:port, dns+name:port or dnssrv+name", address.Quote(s), why)
 	}
 	if why := commonMistake(s); why != "" {
 		return fail(why)

@@ -6,6 +6,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/murmuration-go/murmuration/gossip/membership"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
 func activeGauges(m *meter) func(metric.Observer, []membership.Active) {
@@ -17,8 +18,9 @@ func activeGauges(m *meter) func(metric.Observer, []membership.Active) {
 		for i := range all[:min(len(all), maxTargets)] {
 			a := &all[i]
 			for _, name := range a.Endpoints {
-				active(to, boolToInt(name == a.Endpoint), observationAttrs(a.Service, name, switchReasonKey.String(a.Reason.String()))...)
-				deposed(to, boolToInt(slices.Contains(a.Deposed, name)), observationAttrs(a.Service, name)...)
+				label := publicname.Label(a.Service, name)
+				active(to, boolToInt(name == a.Endpoint), observationAttrs(a.Service, label, switchReasonKey.String(a.Reason.String()))...)
+				deposed(to, boolToInt(slices.Contains(a.Deposed, name)), observationAttrs(a.Service, label)...)
 			}
 			since(to, float64(a.Since.UnixMilli())/1000, observationAttrs(a.Service, "")...)
 			epoch(to, toInt64(a.Epoch), observationAttrs(a.Service, "")...)

@@ -11,6 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip/membership"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -46,7 +47,7 @@ func (t *Telemetry) decided(ctx context.Context, d retry.Decision) {
 	}
 	attrs := []attribute.KeyValue{decisionKey.String(string(d.Kind)), decidedByKey.String(by.String()), evidenceAgeKey.Float64(d.Age.Seconds())}
 	if d.Endpoint != "" {
-		attrs = append(attrs, endpointKey.String(endpointName(d.Endpoint)))
+		attrs = append(attrs, endpointKey.String(publicname.Label(d.Service, d.Endpoint)))
 	}
 	if d.Wait > 0 {
 		attrs = append(attrs, waitKey.Float64(d.Wait.Seconds()))
@@ -72,9 +73,9 @@ func (t *Telemetry) stateChange(service, endpoint string, from, to breaker.State
 }
 
 // routed is called with the endpoint that an attempt goes to.
-func (t *Telemetry) routed(ctx context.Context, _, endpoint string, _ int) {
+func (t *Telemetry) routed(ctx context.Context, service, endpoint string, _ int) {
 	if c := t.call(ctx); c != nil {
-		c.span.SetAttributes(endpointKey.String(endpointName(endpoint)))
+		c.span.SetAttributes(endpointKey.String(publicname.Label(service, endpoint)))
 		if why := c.diversion.Load(); why != nil && why.To != endpoint {
 			c.diversion.Store(nil)
 		}
@@ -96,7 +97,7 @@ func (s *scope) recordDiversion() {
 	if why == nil {
 		return
 	}
-	s.span.SetAttributes(divertedFromKey.String(endpointName(why.From)))
+	s.span.SetAttributes(divertedFromKey.String(publicname.Label(why.Service, why.From)))
 	if !s.refused.Swap(true) {
 		s.span.SetAttributes(decisionAttributes(why.Source, why.Age, why.Phi, &why.Evidence, why.Override)...)
 	}

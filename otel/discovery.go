@@ -4,6 +4,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -21,7 +22,7 @@ func (o *observed) discoveryGauge(m *meter) func(metric.Observer) {
 		}
 		failing := map[name]bool{} // several groups may look up the same name for one service
 		for _, l := range lookups {
-			n := name{l.Service, l.Entry}
+			n := name{l.Service, publicname.Label(l.Service, l.Entry)}
 			if was, known := failing[n]; known || len(failing) < maxTargets {
 				failing[n] = was || l.Failing.Load()
 			}

@@ -143,7 +143,7 @@
 // reports the service and the endpoints of a closed group for another ten seconds.
 //
 // The number of attribute sets is limited. After the first 500 pairs of service and endpoint,
-// further endpoints of a known service are counted as the endpoint _OTHER, and further services as
+// further endpoints are counted as the endpoint _OTHER, and services beyond the first 250 as
 // the service _OTHER. Observed metrics cover up to 500 endpoints and 500 budgets in use at the time.
 // If an endpoint is named by its URL, only the host is recorded.
 //

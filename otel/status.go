@@ -34,7 +34,7 @@ func statusGauges(m *meter, metricName func(service, endpoint string) string) fu
 				worst[s.Service] = max(was, slices.Index(impacts, s.Impact))
 			}
 			for _, e := range s.Endpoints {
-				n := name{s.Service, endpointName(metricName(s.Service, e.Name))}
+				n := name{s.Service, metricName(s.Service, e.Name)}
 				if _, known := healthy[n]; !known && len(healthy) >= maxTargets {
 					continue
 				}

@@ -10,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 	"github.com/murmuration-go/murmuration/internal/monitor/labels"
 )
 
@@ -17,6 +18,7 @@ import (
 // maxTargets keeps an instrument roughly within the SDK's default limit of 2000 attribute sets.
 const (
 	maxTargets  = 500 // pairs of service and endpoint
+	maxServices = 250 // services that get their own label even after that
 	maxStatuses = 40  // a target with this many labels counts new HTTP statuses as _OTHER
 )
 
@@ -30,28 +32,35 @@ type targets struct {
 	services         syncutil.CopyOnWriteMap[string, struct{}] // those that have a target
 }
 
+// name identifies a series. Its endpoint is a label; see publicname.Label.
 type name struct{ service, endpoint string }
 
 // metricName returns the name under which metrics record an endpoint. For a discovered endpoint
 // that is the name of its configuration entry, unless WithPods is set.
 func (ts *targets) metricName(service, endpoint string) string {
-	if ts.pods || endpoint == "" {
-		return endpoint
+	if endpoint == "" {
+		return ""
 	}
-	return labels.Entry(service, endpoint)
+	if !ts.pods {
+		endpoint = labels.Entry(service, publicname.Of(service, endpoint))
+	}
+	return publicname.Label(service, endpoint)
 }
 
 // get returns the target for a service and an endpoint; an empty endpoint means the service as a
-// whole. Once there are maxTargets, all new endpoints of a known service share one target, and so
-// do all new services. A long-lived process can reach the limit as pods are replaced.
+// whole. Once there are maxTargets, all new endpoints of a service share one target. A
+// long-lived process can reach that limit as pods are replaced, so it does not exclude new services.
+// Those share one target after maxServices.
 func (ts *targets) get(service, endpoint string) *target {
 	n := name{service, ts.metricName(service, endpoint)}
 	all := ts.all.All()
 	if all[n] == nil && len(all) >= maxTargets {
-		if _, known := ts.services.All()[service]; !known {
+		if _, known := ts.services.All()[service]; !known && len(ts.services.All()) >= maxServices {
 			return ts.overflow
 		}
-		n.endpoint = other // adds at most one target for each known service
+		if n.endpoint != "" {
+			n.endpoint = other
+		}
 	}
 	if t := all[n]; t != nil {
 		return t
@@ -69,7 +78,7 @@ func (ts *targets) get(service, endpoint string) *target {
 // incidentSpan. Spans are not aggregated, so their attributes have the actual service and endpoint,
 // even for discovered endpoints and beyond the limit.
 func (ts *targets) span(kind, service, endpoint string) (spanName string, opts []trace.SpanStartOption) {
-	n := name{service, endpoint}
+	n := name{service, publicname.Label(service, endpoint)}
 	t := ts.get(service, endpoint)
 	spanName = kind
 	opts = t.start
@@ -115,7 +124,7 @@ func newTarget(n name) *target {
 	attrs := attributes(n)
 	subject := strings.ToValidUTF8(n.service, "?")
 	if n.endpoint != "" && n.endpoint != n.service {
-		subject = strings.TrimPrefix(subject+"/"+endpointName(n.endpoint), "/")
+		subject = strings.TrimPrefix(subject+"/"+n.endpoint, "/")
 	}
 	names := map[string]string{}
 	for _, kind := range []string{callSpan, attemptSpan, incidentSpan} {
@@ -129,7 +138,7 @@ func attributes(n name) (attrs []attribute.KeyValue) {
 		attrs = append(attrs, serviceKey.String(strings.ToValidUTF8(n.service, "?")))
 	}
 	if n.endpoint != "" {
-		attrs = append(attrs, endpointKey.String(endpointName(n.endpoint)))
+		attrs = append(attrs, endpointKey.String(n.endpoint))
 	}
 	return attrs
 }
@@ -137,9 +146,6 @@ func attributes(n name) (attrs []attribute.KeyValue) {
 func startOptions(attrs []attribute.KeyValue) []trace.SpanStartOption {
 	return []trace.SpanStartOption{trace.WithAttributes(attrs...)}
 }
-
-// endpointName returns the name to record for an endpoint.
-func endpointName(s string) string { return labels.Short(s) }
 
 // and returns the attributes of the target together with more. The result is not cached, so
 // it is meant for rare events.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/address"
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model/causechain"
 )
@@ -65,9 +66,9 @@ func (e *Error) Error() string {
 	switch {
 	case e.Endpoint == "":
 	case e.Attempts == 1:
-		times += " at " + e.Endpoint
+		times += " at " + address.Public(e.Endpoint)
 	default:
-		times += ", the last one at " + e.Endpoint
+		times += ", the last one at " + address.Public(e.Endpoint)
 	}
 	text := fmt.Sprintf("%v (failed after %s)", e.Err, times)
 	if e.Earlier != nil {

@@ -23,16 +23,22 @@ import (
 // built is one version of the replica program and of murmurctl.
 type built struct{ name, program, murmurctl string }
 
-func TestReleasesTogether(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds three programs and takes half a minute")
-	}
+// unpackReleased returns a folder with the source of the latest release.
+func unpackReleased(t *testing.T) string {
+	t.Helper()
 	tree := t.TempDir()
 	if out, err := exec.CommandContext(t.Context(), "../../.ci/unpack-released", tree).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+	return tree
+}
+
+func TestReleasesTogether(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds three programs and takes half a minute")
+	}
 	checkout := absolute(t, "../..")
-	released := build(t, "released", tree, nil)
+	released := build(t, "released", unpackReleased(t), nil)
 	present := build(t, "present", checkout, nil)
 	next := build(t, "next", checkout, nextRelease)
 	for _, c := range []struct {

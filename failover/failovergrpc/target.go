@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
+	"github.com/murmuration-go/murmuration/internal/base/address"
 )
 
 // open returns an idle connection for an endpoint, or a *TargetError.
@@ -20,7 +21,7 @@ func (ls *links) open(p linkKey, opts []grpc.DialOption) (*grpc.ClientConn, erro
 		return nil, &TargetError{ls.service, p.name, p.target, errNoTarget}
 	}
 	if u, err := url.Parse(p.target); err == nil && (u.Scheme == "http" || u.Scheme == "https") {
-		return nil, &TargetError{ls.service, p.name, u.Redacted(), errHTTP}
+		return nil, &TargetError{ls.service, p.name, address.WithoutPassword(p.target), errHTTP}
 	}
 	cc, err := p.dial(opts)
 	if err != nil {
@@ -28,11 +29,7 @@ func (ls *links) open(p linkKey, opts []grpc.DialOption) (*grpc.ClientConn, erro
 	}
 	if err := checkTarget(cc); err != nil {
 		_ = cc.Close()
-		shown := p.target
-		if u, bad := url.Parse(shown); bad == nil && u.User != nil {
-			shown = u.Redacted()
-		}
-		return nil, &TargetError{ls.service, p.name, shown, err}
+		return nil, &TargetError{ls.service, p.name, address.WithoutPassword(p.target), err}
 	}
 	return cc, nil
 }

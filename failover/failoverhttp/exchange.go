@@ -186,6 +186,7 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 	out.Host = host
 	out.Body = body
 	out.Header = x.header(loop, e.Internal, n == 1 && (bare || x.noHeaders))
+	x.t.removeForeignHeaders(x.req, out)
 	if watched != nil {
 		out.GetBody = x.getBody(watched)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
+	"github.com/murmuration-go/murmuration/internal/base/address"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/httpstack"
 	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck"
@@ -116,7 +117,7 @@ func (t *Transport) checkRequest(e *failover.Endpoint, path string) (*http.Reque
 	case e.URL == "" || base.secure != nil: // a guess might send credentials without TLS
 		err = healthcheck.ErrCannotRun
 	case base.problem != "":
-		err = t.urlError(e.Name, base)
+		err = t.urlError(e.Name, e.URL, base.problem)
 	default: // the program may still be setting the fields of t, which target reads
 		req.URL, req.Host = base.join(ref, new(url.URL)), base.header
 	}
@@ -215,16 +216,25 @@ func (c *addressCheck) get(ctx context.Context, pool http.RoundTripper, closeCon
 		_, _ = io.CopyN(io.Discard, resp.Body, maxCheckBody)
 		_ = resp.Body.Close()
 	}
-	return reused.Load(), checkResult(c.req.URL, resp.StatusCode)
+	return reused.Load(), checkResult(c.publicPath(), resp.StatusCode)
+}
+
+// publicPath returns the path of the check for a message. The endpoint's prefix may have a key.
+func (c *addressCheck) publicPath() string {
+	path, prefix := c.req.URL.EscapedPath(), c.transport.parsed(c.endpoint).escaped
+	if rest, below := cutPathPrefix(path, prefix); below {
+		return address.Quote(prefix) + rest
+	}
+	return path
 }
 
 // checkResult interprets the status of the response to a check. A status that objects to the check
 // itself, such as to its path or credentials, is marked as rejected.
-func checkResult(u *url.URL, status int) error {
+func checkResult(path string, status int) error {
 	if status/100 == 2 {
 		return nil
 	}
-	err := fmt.Errorf("GET %s returned status %d", u.EscapedPath(), status)
+	err := fmt.Errorf("GET %s returned status %d", path, status)
 	switch status {
 	case http.StatusMovedPermanently, http.StatusFound, http.StatusPermanentRedirect,
 		http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound,

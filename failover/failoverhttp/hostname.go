@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+
+	"github.com/murmuration-go/murmuration/internal/base/address"
 )
 
 // origin is the host and port in a request's URL. The name is in lower case, without a trailing
@@ -41,7 +43,7 @@ func parseHostPattern(pattern string) (origin, error) {
 	onlyHost := err == nil && u.Host == pattern && u.Hostname() != ""
 	unbracketedIPv6 := strings.Count(pattern, ":") > 1 && pattern[0] != '['
 	if !onlyHost || unbracketedIPv6 || strings.Contains(pattern, "*") {
-		return origin{}, fmt.Errorf("%q is not a host; write a name with an optional port, such as api.example.com or api.example.com:8443", redacted(pattern))
+		return origin{}, fmt.Errorf("%q is not a host; write a name with an optional port, such as api.example.com or api.example.com:8443", address.Quote(pattern))
 	}
 	if _, err := strconv.ParseUint(u.Port(), 10, 16); err != nil && u.Port() != "" {
 		return origin{}, fmt.Errorf("the port of %q is above 65535", pattern)

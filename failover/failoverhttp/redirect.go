@@ -68,6 +68,7 @@ func (t *Transport) sendOutside(req *http.Request) (*http.Response, error) {
 	x := exchange{t: t, req: req}
 	out := t.markOutside(req)
 	out.Header = x.header(req.Context(), false, false) // without the number of earlier attempts
+	t.removeForeignHeaders(req, out)
 	resp, err := t.base.RoundTrip(out)
 	if err != nil {
 		awaitCancel(req)

@@ -25,7 +25,7 @@ type baseURL struct {
 	slash           string      // the trailing slash, if there is one
 	addr            string      // host and port, as net/http reports them to httptrace
 	direct          atomic.Bool // a response has come from addr directly, and not through a proxy
-	problem, shown  string      // why the URL is unusable, if it is, and the redacted URL for the error
+	problem         string      // why the URL is unusable, if it is
 
 	secure *baseURL // the https variant, if the endpoint's URL has no scheme
 
@@ -76,7 +76,7 @@ func (t *Transport) parsed(e *failover.Endpoint) *baseURL {
 	return b
 }
 
-// parseBase parses an endpoint's URL. If that is unusable, the result has only problem and shown.
+// parseBase parses an endpoint's URL. If that is unusable, the result has only a problem.
 func parseBase(raw string) *baseURL {
 	if isHost(raw) {
 		secure := parseBase("https://" + raw)
@@ -91,17 +91,17 @@ func parseBase(raw string) *baseURL {
 	scheme, _, _ := strings.Cut(strings.ToLower(raw), ":")
 	switch {
 	case scheme != "http" && scheme != "https": // also where the rest cannot be parsed
-		return &baseURL{shown: redacted(raw), problem: "does not begin with http:// or https://"}
+		return &baseURL{problem: "does not begin with http:// or https://"}
 	case err != nil:
-		return &baseURL{shown: redacted(raw), problem: "cannot be parsed"}
+		return &baseURL{problem: "cannot be parsed"}
 	case u.Hostname() == "":
-		return &baseURL{shown: u.Redacted(), problem: "has no host"}
+		return &baseURL{problem: "has no host"}
 	case isPortTooHigh(u.Port()):
-		return &baseURL{shown: u.Redacted(), problem: "has a port above 65535"}
+		return &baseURL{problem: "has a port above 65535"}
 	case u.User != nil:
-		return &baseURL{shown: u.Redacted(), problem: "contains a user name, which would not be sent; remove it, and set the Authorization header of the requests"}
+		return &baseURL{problem: "contains a user name, which would not be sent; remove it, and set the Authorization header of the requests"}
 	case u.RawQuery != "" || u.ForceQuery || u.Fragment != "":
-		return &baseURL{shown: u.Redacted(), problem: "has a query or a fragment, which a base URL cannot have"}
+		return &baseURL{problem: "has a query or a fragment, which a base URL cannot have"}
 	}
 	b := &baseURL{scheme: u.Scheme, host: u.Host, header: u.Host, name: u.Host, prefix: u.Path, escaped: u.EscapedPath()}
 	port := u.Port()
@@ -141,10 +141,15 @@ func isPortTooHigh(port string) bool {
 func (b *baseURL) setHost(host string) {
 	b.endpointHost = host
 	b.header = host
-	b.name = host
-	if port := (&url.URL{Host: b.host}).Port(); port != "" && (&url.URL{Host: host}).Port() == "" {
-		b.name = host + ":" + port
+	b.name = withPortOf(host, b.host)
+}
+
+// withPortOf adds the port of another host to one that has none.
+func withPortOf(host, other string) string {
+	if port := (&url.URL{Host: other}).Port(); port != "" && (&url.URL{Host: host}).Port() == "" {
+		return host + ":" + port
 	}
+	return host
 }
 
 func (b *baseURL) hostname() string { return (&url.URL{Host: b.name}).Hostname() }
@@ -160,7 +165,7 @@ func (t *Transport) target(r *http.Request, e *failover.Endpoint, b *baseURL, st
 	}
 	b = b.forRequest(r.URL)
 	if b.problem != "" {
-		return nil, "", t.urlError(e.Name, b)
+		return nil, "", t.urlError(e.Name, e.URL, b.problem)
 	}
 	host := r.Host
 	if host == "" {
@@ -169,7 +174,7 @@ func (t *Transport) target(r *http.Request, e *failover.Endpoint, b *baseURL, st
 	if !t.PreserveHost && host == r.URL.Host {
 		host = b.header
 	}
-	return b.join(r.URL, storage), host, nil
+	return t.urlAt(b, r.URL, storage), host, nil
 }
 
 // join sets u to the URL at the endpoint for a request to from, and returns u. It does not clean
@@ -185,7 +190,7 @@ func (b *baseURL) join(from, u *url.URL) *url.URL {
 	if u.Opaque != "" || u.Path == "*" {
 		return u // There is no path that could take a prefix.
 	}
-	if b.escaped == "" || b.isResolved(from) {
+	if b.escaped == "" {
 		return u
 	}
 	slash := ""
@@ -202,31 +207,8 @@ func (b *baseURL) join(from, u *url.URL) *url.URL {
 	return u
 }
 
-// isResolved reports whether a URL already has the host and the path prefix of the endpoint.
-// Callers get such URLs from response bodies.
-func (b *baseURL) isResolved(u *url.URL) bool {
-	if u.Scheme != b.scheme || !sameHost(u, b.scheme, b.host) && !sameHost(u, b.scheme, b.name) {
-		return false
-	}
-	_, below := cutPathPrefix(u.EscapedPath(), b.escaped)
-	return below
-}
-
 // cutPathPrefix is strings.CutPrefix for whole path segments: /v1 is no prefix of /v10.
 func cutPathPrefix(path, prefix string) (rest string, found bool) {
 	rest, found = strings.CutPrefix(path, prefix)
 	return rest, found && (rest == "" || rest[0] == '/')
-}
-
-// redacted hides everything before the @ in raw, which may not be a valid URL.
-func redacted(raw string) string {
-	i := strings.LastIndexByte(raw, '@')
-	if i < 0 {
-		return raw
-	}
-	scheme, _, ok := strings.Cut(raw[:i], "://")
-	if !ok {
-		return "xxxxx" + raw[i:]
-	}
-	return scheme + "://xxxxx" + raw[i:]
 }

@@ -45,7 +45,7 @@ func TestJoin(t *testing.T) {
 			t.Fatal(tc.base, b.problem)
 		}
 		before := *from
-		got := b.join(from, new(url.URL))
+		got, _, _ := direct(new(Transport), &http.Request{URL: from}, &failover.Endpoint{URL: tc.base})
 		if got.String() != tc.want {
 			t.Errorf("%s + %s = %s, want %s", tc.base, tc.from, got, tc.want)
 		}
@@ -133,14 +133,18 @@ func TestUnfitURL(t *testing.T) {
 		"u:secret@h%zz":         "http://",
 	} {
 		b := parseBase(raw)
-		if !strings.Contains(b.problem, want) || strings.Contains(b.shown, "secret") {
-			t.Errorf("%s: %q, shown as %q", raw, b.problem, b.shown)
+		if !strings.Contains(b.problem, want) || strings.Contains(b.problem, "secret") {
+			t.Errorf("%s: %q", raw, b.problem)
 		}
 	}
 }
 
 // direct returns where a request to an endpoint goes.
 func direct(t *Transport, r *http.Request, e *failover.Endpoint) (*url.URL, string, error) {
+	if t.group == nil {
+		t.group, _ = failover.New("svc", failover.Config{Endpoints: []failover.Endpoint{{Name: "e"}}})
+		_ = t.group.Update([]failover.Endpoint{{Name: "e", URL: e.URL, Host: e.Host}}) // Some tests have invalid URLs.
+	}
 	return t.target(r, e, t.parsed(e), new(url.URL))
 }
 

@@ -7,6 +7,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/access"
 	"github.com/murmuration-go/murmuration/failover/internal/problems"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
+	"github.com/murmuration-go/murmuration/internal/base/address"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
 // Validate returns an error that lists the current endpoints whose URLs cannot be used for HTTP, as
@@ -27,20 +29,21 @@ func (t *Transport) checkEndpoint(e startup.Endpoint) error {
 	}
 	b := parseBase(e.URL)
 	if b.problem != "" {
-		return t.urlError(e.Name, b)
+		return t.urlError(e.Name, e.URL, b.problem)
 	}
 	if err := startup.CheckHost(b.hostname()); err != nil {
-		return t.urlError(e.Name, &baseURL{shown: redacted(e.URL), problem: err.Error()})
+		return t.urlError(e.Name, e.URL, err.Error())
 	}
 	for _, second := range []string{";http://", ";https://", ",http://", ",https://"} {
 		if strings.Contains(b.escaped, second) {
-			return t.urlError(e.Name, &baseURL{shown: redacted(e.URL), problem: "is a list; give each endpoint one address"})
+			return t.urlError(e.Name, e.URL, "is a list; give each endpoint one address")
 		}
 	}
 	return nil
 }
 
 // urlError describes why the URL of an endpoint cannot be used.
-func (t *Transport) urlError(endpoint string, b *baseURL) error {
-	return fmt.Errorf("failoverhttp: endpoint %q of service %q: URL %q %s", endpoint, t.group.Service(), b.shown, b.problem)
+func (t *Transport) urlError(endpoint, url, problem string) error {
+	service := t.group.Service()
+	return fmt.Errorf("failoverhttp: endpoint %q of service %q: URL %q %s", publicname.Of(service, endpoint), service, address.Quote(url), problem)
 }

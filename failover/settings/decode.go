@@ -11,13 +11,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/murmuration-go/murmuration/failover/internal/problems"
+	"github.com/murmuration-go/murmuration/internal/base/address"
 )
 
 // Error describes one problem in the settings. Decoding joins the problems as
 // failover.Config.Validate does.
 type Error struct {
 	Key     string // as it was written: a path such as retry.max_attempts, or an environment variable
-	Value   string // as it was written, shortened if long; empty if it is not shown
+	Value   string // as it was written, but shortened and with secrets masked; empty if it is not shown
 	Problem string // what is wrong, and what would be right
 }
 
@@ -113,16 +114,23 @@ func (d *decoder) fail(key string, tree any, format string, args ...any) {
 	d.faults.Add(&Error{Key: key, Value: show(tree), Problem: fmt.Sprintf(format, args...)})
 }
 
-// unknown reports an unknown key. It shows the value only if that is a number, a duration or a
-// Boolean, because any other may be a secret that was meant for a different part of the program.
 func (d *decoder) unknown(key string, tree any, known []string) {
+	d.doubt(key, ifHarmless(key, tree), "unknown key; use one of %s", strings.Join(known, ", "))
+}
+
+// ifHarmless returns a misplaced value if it is a number, a duration or a Boolean, and otherwise
+// nil, because it may be a secret that was meant for a different part of the program.
+func ifHarmless(key string, tree any) any {
+	if address.IsSecretName(key) {
+		return nil
+	}
 	text := scalarText(tree)
 	_, notNumber := strconv.ParseFloat(text, 64)
 	_, notBool := strconv.ParseBool(text)
 	if notNumber != nil && notBool != nil && new(Duration).UnmarshalText([]byte(text)) != nil {
-		tree = nil
+		return nil
 	}
-	d.doubt(key, tree, "unknown key; use one of %s", strings.Join(known, ", "))
+	return tree
 }
 
 // value stores tree in to. limits is the "range" tag of the field.
@@ -373,6 +381,9 @@ const byteOrderMark = "\ufeff"
 
 // join appends a key to a path, in quotes if it would otherwise be invisible or hard to read.
 func join(path, key string) string {
+	if strings.ContainsAny(key, "@=") || strings.Contains(key, "://") {
+		key = address.Quote(key) // An address becomes a key if its line in a YAML list ends with a colon.
+	}
 	if quoted := strconv.Quote(shorten(key)); key == "" || quoted != `"`+key+`"` || strings.Contains(key, " ") {
 		key = quoted
 	}
@@ -399,7 +410,7 @@ func show(tree any) string {
 	case nil:
 		return ""
 	case string:
-		return strconv.Quote(shorten(v))
+		return strconv.Quote(shorten(withoutSecrets(v)))
 	}
 	if list, ok := asList(tree); ok {
 		if len(list) == 0 {
@@ -411,6 +422,14 @@ func show(tree any) string {
 		return "an object"
 	}
 	return shorten(fmt.Sprint(tree))
+}
+
+// withoutSecrets masks a value that is an address or a key, and not a mistyped number or word.
+func withoutSecrets(value string) string {
+	if strings.ContainsAny(value, address.Delimiters) || address.IsKey(value) {
+		return address.Quote(value)
+	}
+	return value
 }
 
 func shorten(s string) string {

@@ -29,7 +29,7 @@ func (d *Duration) UnmarshalText(text []byte) error {
 	}
 	parsed, err := time.ParseDuration(s)
 	if err != nil || parsed < 0 {
-		return fmt.Errorf("settings: %q is not a duration; %s", shorten(string(text)), durationHint)
+		return fmt.Errorf("settings: %q is not a duration; %s", shorten(withoutSecrets(string(text))), durationHint)
 	}
 	*d = Duration(parsed)
 	return nil

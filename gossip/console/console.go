@@ -19,6 +19,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // Options configure a Handler. The zero value gives a read-only console.
@@ -101,6 +102,9 @@ func Handler(c *gossip.Cluster, o Options) http.Handler {
 	if err := o.Validate(); err != nil {
 		panic(err)
 	}
+	if member, ok := coord.As[maskingMember](c); ok {
+		c = member.CoordPublic()
+	}
 	h := &handler{
 		c: c, log: o.Logger, snapshots: snapshotCache{c: c, writable: o.Authorize != nil, signs: o.Signer != nil}, shutdowns: map[*http.Server]chan struct{}{}, senders: map[string]string{},
 		authorize: o.Authorize, signer: o.Signer, origins: http.NewCrossOriginProtection(),
@@ -124,6 +128,12 @@ func Handler(c *gossip.Cluster, o Options) http.Handler {
 		h.routes[at] = static(p.file, p.kind)
 	}
 	return h
+}
+
+// maskingMember is a member with a view in which the names of endpoints have no secrets.
+type maskingMember interface {
+	coord.Member
+	CoordPublic() *gossip.Cluster
 }
 
 // ServeHTTP implements http.Handler.

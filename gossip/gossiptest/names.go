@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -43,7 +44,7 @@ func (c *Cluster) unusedTargets() (problems []string) {
 		switch {
 		case !c.used[x.service]:
 			problems = append(problems, fmt.Sprintf("the test refers to the service %q, which nothing uses; in use: %s", x.service, quoted(slices.Sorted(maps.Keys(c.used)))))
-		case x.endpoint != "" && !slices.Contains(endpoints, x.endpoint):
+		case x.endpoint != "" && !slices.Contains(endpoints, publicname.Of(x.service, x.endpoint)):
 			problems = append(problems, fmt.Sprintf("the test refers to the endpoint %q of %s, which nothing uses; in use: %s", x.endpoint, x.service, quoted(endpoints)))
 		case len(routes) > 0 && !called(c.services[x.service]):
 			problems = append(problems, fmt.Sprintf("the test refers to the service %q, but all calls took a route, which is a service of its own: %s", x.service, quoted(routes)))

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
 // Active describes which endpoint of an active/passive group is in use, since when, and why.
@@ -106,6 +108,7 @@ func (b SwitchBlock) Explain() string {
 
 // String describes the state in one or two sentences, without the time.
 func (a Active) String() string {
+	a = Renamer(publicname.Of).Active(a)
 	why := a.Reason.String()
 	if int(a.Reason) < len(switchReasons) {
 		why = switchReasons[a.Reason].sentence

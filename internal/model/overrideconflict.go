@@ -12,7 +12,7 @@ func (o *Override) Overrules(p *Override) bool {
 // endpoint that receives calls. If so, it returns the overrides in force that stop the other
 // endpoints. It returns nil if an endpoint remains, or if o has that effect by itself.
 func (o *Override) LeavesNothing(inForce []*Override, endpoints []string) (with []*Override) {
-	if o.Endpoint == "" || !slices.Contains(endpoints, o.Endpoint) || !o.stops() {
+	if o.Endpoint == "" || !slices.ContainsFunc(endpoints, o.names) || !o.stops() {
 		return nil
 	}
 	all := append(slices.Clone(inForce), o)

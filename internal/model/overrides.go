@@ -1,6 +1,10 @@
 package model
 
-import "time"
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
+)
 
 // Overrides holds the overrides in force for one endpoint, at most one per category.
 type Overrides struct {
@@ -16,7 +20,7 @@ const AllServices = "*"
 func Scope(o *Override) string {
 	switch {
 	case o.Endpoint != "":
-		return o.Service + "/" + o.Endpoint
+		return o.Service + "/" + publicname.Of(o.Service, o.Endpoint)
 	case o.Service == AllServices:
 		return "all services"
 	}
@@ -60,7 +64,7 @@ func Overlap(o, p *Override) bool {
 	}
 	all := func(x *Override) bool { return x.Kind == LocalRules && x.Service == AllServices }
 	commonService := o.Service == p.Service || all(o) || all(p)
-	commonEndpoint := o.Endpoint == "" || p.Endpoint == "" || o.Endpoint == p.Endpoint
+	commonEndpoint := o.Endpoint == "" || p.Endpoint == "" || o.names(p.Endpoint)
 	return commonService && commonEndpoint
 }
 
@@ -75,7 +79,13 @@ func sameCategory(o, p *Override) bool {
 
 // covers reports whether o names the endpoint or its whole service.
 func (o *Override) covers(service, endpoint string) bool {
-	return o.Service == service && (o.Endpoint == "" || o.Endpoint == endpoint)
+	return o.Service == service && (o.Endpoint == "" || o.names(endpoint))
+}
+
+// names reports whether o is for an endpoint of its service. Either name may be a whole address
+// with its secret, as in the overrides of earlier releases.
+func (o *Override) names(endpoint string) bool {
+	return publicname.Of(o.Service, o.Endpoint) == publicname.Of(o.Service, endpoint)
 }
 
 func (o *Override) outranks(p *Override) bool {

@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -46,7 +47,21 @@ func newEndpoint(s *Service, name string) *Endpoint {
 	return e
 }
 
-// Name returns the endpoint's name.
+// GivenName returns the name that the program has given to the endpoint's newest breaker. It may have
+// a secret.
+func (e *Endpoint) GivenName() string {
+	if e == nil {
+		return ""
+	}
+	for _, u := range slices.Backward(e.joined()) {
+		if named, ok := u.own.(interface{ GivenName() string }); ok {
+			return named.GivenName()
+		}
+	}
+	return e.name
+}
+
+// Name returns the endpoint's public name.
 func (e *Endpoint) Name() string {
 	if e == nil {
 		return ""

@@ -6,6 +6,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
 // Endpoint is Hold for callers that never stop using the endpoint.
@@ -15,12 +16,13 @@ func (s *Service) Endpoint(name string) *Endpoint {
 }
 
 // Hold returns the endpoint with the given name, and takes a reference to it. While the endpoint
-// has a holder, the same name gives the same pointer. A holder that stops using the endpoint calls
+// has a holder, one public name gives the same pointer. A holder that stops using the endpoint calls
 // done; further calls of done do nothing. An endpoint without holders is removed by Forget, or at
 // once if a new endpoint needs its slot.
 //
 // Hold returns nil, which counts nothing, for a bad name, and when MaxEndpoints others are held.
 func (s *Service) Hold(name string) (e *Endpoint, done func()) {
+	name = publicname.Of(s.name, name)
 	if coord.CheckName(name) != nil {
 		return nil, func() {}
 	}

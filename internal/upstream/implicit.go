@@ -7,6 +7,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
 // A service that is called only through retry.Do has no breaker to report its attempts. They are
@@ -79,6 +80,7 @@ func (s *Service) implicitEndpoint() *Endpoint {
 
 // Explain implements coord.Coordinator.
 func (s *Service) Explain(endpoint string) (d coord.Decision) {
+	endpoint = publicname.Of(s.name, endpoint)
 	now := clock.Now()
 	for _, e := range s.Endpoints() {
 		if endpoint != "" && e.name != endpoint {
@@ -88,7 +90,7 @@ func (s *Service) Explain(endpoint string) (d coord.Decision) {
 		if a.AllowsRetries() && a.Pushback(now) == 0 { // there is no restriction to explain
 			continue
 		}
-		d = coord.Decision{Endpoint: e.name, Operator: a.Source == model.SourceOperator || a.RetriesOff != nil, Reporters: a.FailingMembers}
+		d = coord.Decision{Endpoint: e.GivenName(), Operator: a.Source == model.SourceOperator || a.RetriesOff != nil, Reporters: a.FailingMembers}
 		if why := &a.Evidence; a.InForce() {
 			d.Age = max(now-a.AsOf, 0)
 			d.Reporters = why.Reporters

@@ -7,6 +7,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
 // tally holds the counters that a healthy endpoint never needs. It is allocated on first use.
@@ -110,6 +111,7 @@ func (e *Endpoint) Diverted() {
 
 // Held counts a retry to the named endpoint that was not made because none are allowed.
 func (s *Service) Held(endpoint string) {
+	endpoint = publicname.Of(s.name, endpoint)
 	for _, e := range s.Endpoints() {
 		if e.name == endpoint {
 			e.RetryRefused()
@@ -127,6 +129,7 @@ func (e *Endpoint) Denied() {
 // Denied counts a retry to the named endpoint that the retry budget denied. An empty name means
 // that the retry could have gone to any endpoint, so it counts at all of them.
 func (s *Service) Denied(endpoint string) {
+	endpoint = publicname.Of(s.name, endpoint)
 	for _, e := range s.Endpoints() {
 		if endpoint == "" || e.name == endpoint {
 			e.Denied()

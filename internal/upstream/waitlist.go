@@ -6,6 +6,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
 // An endpoint that finds its service's table full waits for a slot, as the pods of a new group do
@@ -20,6 +21,7 @@ const maxWaitlisted = 4 * model.MaxEndpoints
 // HoldOrWaitlist is like Hold, but if the table is full it returns an endpoint that waits for a
 // slot. It returns nil only for a bad name, and if the waitlist is full too.
 func (s *Service) HoldOrWaitlist(name string) (e *Endpoint, done func()) {
+	name = publicname.Of(s.name, name)
 	if coord.CheckName(name) != nil {
 		return nil, func() {}
 	}

@@ -43,6 +43,10 @@ type Group interface {
 	// watches the group.
 	Endpoints() []startup.Endpoint
 
+	// KnownURLs returns the URLs of current and former endpoints that have more than a host, or nil if
+	// there are none. The list is replaced when it changes.
+	KnownURLs() *[]startup.Endpoint
+
 	// Register offers a transport to the group until unregister is called. Health checks use the
 	// newest one for their protocol, and Reconfigure rejects endpoints that the newest one cannot use.
 	Register(t checker.Transport) (unregister func())

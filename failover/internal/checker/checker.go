@@ -11,9 +11,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/base/address"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/redact"
 	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck"
 	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck/checklink"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 	"github.com/murmuration-go/murmuration/internal/monitor"
 )
 
@@ -214,7 +217,8 @@ func (c *Checker) warnCannotRun(r healthcheck.Result) {
 	switch {
 	case errors.Is(r.Err, healthcheck.ErrRejected) && !c.warned.unsupported:
 		c.warned.unsupported = true
-		c.config.Misconfigured(slog.LevelWarn, "failover: "+c.config.Service+": "+c.target(r.Endpoint).Name+" does not support the health check", r.Err)
+		name := publicname.Of(c.config.Service, c.target(r.Endpoint).Name)
+		c.config.Misconfigured(slog.LevelWarn, "failover: "+c.config.Service+": "+name+" does not support the health check", errors.New(redact.Error(r.Err)))
 	case clock.Now()-c.started < setupTime: // The program may yet create its transport.
 	case errors.Is(r.Err, ErrNoTransport) && !c.warned.noTransport:
 		c.warned.noTransport = true
@@ -242,7 +246,7 @@ func (c *Checker) describe(failing []healthcheck.Result) (list []Failure) {
 	for _, r := range failing {
 		f := Failure{Endpoint: c.target(r.Endpoint).Name}
 		if r.Err != nil {
-			f.Problem = fmt.Sprintf("%.256v", r.Err)
+			f.Problem = fmt.Sprintf("%.256s", redact.Error(r.Err))
 		}
 		list = append(list, f)
 	}
@@ -251,9 +255,9 @@ func (c *Checker) describe(failing []healthcheck.Result) (list []Failure) {
 
 func (f Failure) String() string {
 	if f.Problem == "" {
-		return f.Endpoint + " fails its health check at other replicas"
+		return address.Public(f.Endpoint) + " fails its health check at other replicas"
 	}
-	return f.Endpoint + " fails its health check: " + f.Problem
+	return address.Public(f.Endpoint) + " fails its health check: " + f.Problem
 }
 
 func (c *Checker) logChanges(ctx context.Context, was, is []Failure) {
@@ -262,7 +266,7 @@ func (c *Checker) logChanges(ctx context.Context, was, is []Failure) {
 	}
 	write := func(level slog.Level, endpoint, status, text string) {
 		c.config.Log.LogAttrs(ctx, level, "failover: "+c.config.Service+": "+text,
-			slog.String("service", c.config.Service), slog.String("endpoint", endpoint), slog.String("health_check", status))
+			slog.String("service", c.config.Service), slog.String("endpoint", publicname.Of(c.config.Service, endpoint)), slog.String("health_check", status))
 	}
 	for _, f := range is {
 		if !Fails(was, f.Endpoint) {
@@ -271,7 +275,7 @@ func (c *Checker) logChanges(ctx context.Context, was, is []Failure) {
 	}
 	for _, f := range was {
 		if !Fails(is, f.Endpoint) && slices.ContainsFunc(c.targets, func(t Target) bool { return t.Name == f.Endpoint }) {
-			write(slog.LevelInfo, f.Endpoint, "passing", f.Endpoint+" no longer fails its health check")
+			write(slog.LevelInfo, f.Endpoint, "passing", address.Public(f.Endpoint)+" no longer fails its health check")
 		}
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/address"
 )
 
 // Server is one way to reach a service.
@@ -97,9 +99,9 @@ func Parse(s string) (*Name, error) {
 	n := &Name{srv: srv}
 	host, port := rest, ""
 	if strings.Contains(rest, "://") {
-		u, err := url.Parse(rest)
+		u, err := address.ParseURL(rest)
 		if err != nil {
-			return nil, withoutURL(err)
+			return nil, err
 		}
 		if u.Scheme == "dns" {
 			if u.Host != "" {
@@ -117,6 +119,9 @@ func Parse(s string) (*Name, error) {
 		host, port = h, p
 	} else {
 		host = strings.Trim(host, "[]")
+	}
+	if strings.ContainsAny(port, "@/?") { // The error about the port would quote a password or a key.
+		return nil, errors.New("has a login, a path or a query, which needs a scheme such as https:// before it")
 	}
 	if err := n.setPort(port); err != nil {
 		return nil, err
@@ -211,13 +216,4 @@ func checkHost(host string) error {
 		return errors.New("has a name with a space, a control character or one of /:+[]%@,?#; a URL with a path needs http:// or https:// before the name")
 	}
 	return nil
-}
-
-// withoutURL returns err without the URL, which may contain a password.
-func withoutURL(err error) error {
-	var e *url.Error
-	if errors.As(err, &e) {
-		return e.Err
-	}
-	return err
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console/internal/scope"
+	"github.com/murmuration-go/murmuration/internal/base/address"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/cluster/override"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
@@ -206,11 +207,11 @@ const (
 func (r *remote) do(ctx context.Context, method, path string, body, result any) error {
 	at := textutil.TrimSpace(r.at)
 	if strings.Count(at, "://") > 1 && strings.ContainsAny(at, " ,;|") {
-		return fmt.Errorf("-console %q has several URLs: list, incidents and report take them with commas between, and other commands take one", at)
+		return fmt.Errorf("-console %q has several URLs: list, incidents and report take them with commas between, and other commands take one", address.Public(at))
 	}
 	base, err := url.Parse(strings.TrimSuffix(at, "/") + "/")
 	if err != nil || base.Host == "" {
-		return fmt.Errorf("-console %q is not a URL like http://10.0.0.7:6060/debug/murmuration/", r.at)
+		return fmt.Errorf("-console %q is not a URL like http://10.0.0.7:6060/debug/murmuration/", address.Public(r.at))
 	}
 	var b bytes.Buffer
 	if body != nil {
@@ -235,7 +236,7 @@ func (r *remote) do(ctx context.Context, method, path string, body, result any) 
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("%s did not respond within %v; check the address, and whether firewalls let this host reach it", base.Redacted(), requestTimeout)
+		return fmt.Errorf("%s did not respond within %v; check the address, and whether firewalls let this host reach it", address.Public(base.String()), requestTimeout)
 	}
 	if err != nil {
 		return err
@@ -243,11 +244,11 @@ func (r *remote) do(ctx context.Context, method, path string, body, result any) 
 	defer func() { _ = resp.Body.Close() }()
 	r.ahead = clockOffset(resp.Header.Get("Date"), time.Now())
 	if resp.Request.Method != method { // a redirect turned the POST into a GET
-		return fmt.Errorf("%s redirects to %s, so nothing was placed or revoked; give -console the latter URL, without api/v1/overrides at its end", base.Redacted(), resp.Request.URL.Redacted())
+		return fmt.Errorf("%s redirects to %s, so nothing was placed or revoked; give -console the latter URL, without api/v1/overrides at its end", address.Public(base.String()), address.Public(resp.Request.URL.String()))
 	}
 	data, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err != nil {
-		return fmt.Errorf("the response of %s was cut off: %w", base.Redacted(), err)
+		return fmt.Errorf("the response of %s was cut off: %w", address.Public(base.String()), err)
 	}
 	if resp.StatusCode/100 != 2 {
 		var fault struct {
@@ -256,10 +257,10 @@ func (r *remote) do(ctx context.Context, method, path string, body, result any) 
 		if json.Unmarshal(data, &fault) != nil || fault.Error == "" {
 			fault.Error = fmt.Sprintf("%.*s", maxQuoted, strings.TrimSpace(string(data)))
 		}
-		return errors.Join(fmt.Errorf("%s responded with %s: %s", base.Redacted(), resp.Status, fault.Error), hint(resp.StatusCode))
+		return errors.Join(fmt.Errorf("%s responded with %s: %s", address.Public(base.String()), resp.Status, fault.Error), hint(resp.StatusCode))
 	}
 	if err := json.Unmarshal(data, result); err != nil {
-		return fmt.Errorf("the response of %s is not that of a console; check -console, and whether a login page responds instead: %w", base.Redacted(), err)
+		return fmt.Errorf("the response of %s is not that of a console; check -console, and whether a login page responds instead: %w", address.Public(base.String()), err)
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func check(o *model.Override, known bool) error {
 	case o.Endpoint != "" && o.Kind.NoEndpoint():
 		fault("Endpoint must be empty; an override of kind %s covers a whole service, or all of them if Service is %q", o.Kind, model.AllServices)
 	case o.Endpoint != "":
-		if err := coord.CheckName(o.Endpoint); err != nil {
+		if err := coord.CheckPrivateName(o.Endpoint); err != nil {
 			fault("Endpoint %w", err)
 		}
 	case o.Kind.OneEndpoint():

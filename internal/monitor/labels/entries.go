@@ -1,4 +1,5 @@
-// Package labels maps endpoints to the names used for them in metrics and logs.
+// Package labels maps discovered endpoints to the names used for them in metrics and logs. It
+// deals only in public names; see package publicname.
 //
 // Its main job is to map a discovered endpoint to the configuration entry that it came from, since
 // a metric for each of hundreds of short-lived pods would have too high a cardinality. Package

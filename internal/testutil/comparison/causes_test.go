@@ -12,7 +12,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/monitor/labels"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
 // This file checks that an endpoint which routing avoids has a cause in every view. It infers the
@@ -110,7 +110,7 @@ func metricsHaveCause(metrics *metricdata.ResourceMetrics, endpoint string) bool
 	for _, point := range seriesOf(metrics, "murmuration.endpoint.unhealthy") {
 		name, _ := point.Attributes.Value("murmuration.endpoint")
 		cause, _ := point.Attributes.Value("murmuration.cause")
-		if name.AsString() == labels.Short(endpoint) && point.Value > 0 {
+		if name.AsString() == publicname.Label(serviceName, endpoint) && point.Value > 0 {
 			return cause.AsString() != ""
 		}
 	}

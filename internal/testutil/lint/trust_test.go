@@ -15,7 +15,7 @@ func TestTrustIsTested(t *testing.T) {
 	const page = "docs/trust.md"
 	rows := 0
 	for line := range strings.Lines(read(t, page)) {
-		if !strings.HasPrefix(line, "| ") || strings.HasPrefix(line, "| who |") {
+		if !strings.HasPrefix(line, "| ") || strings.HasSuffix(line, "| test |\n") {
 			continue
 		}
 		rows++

@@ -14,7 +14,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/monitor/labels"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
 // Confirmed is the word in an override's list of confirmations ("over") that accepts its scope as
@@ -85,7 +85,7 @@ func Resolve(kind model.OverrideKind, typed Scope, known []Endpoint) Resolution 
 	switch {
 	case len(found) == 0:
 		asTyped.Unknown = fmt.Sprintf("this member knows no endpoint %q of %s; it knows %s",
-			s.Endpoint, s.Service, list(endpoints, func(e Endpoint) string { return e.Name }))
+			publicname.Of(s.Service, s.Endpoint), s.Service, list(endpoints, func(e Endpoint) string { return e.Name }))
 		return asTyped
 	case r.Scopes[0] == typed:
 	case len(found) == 1 && !matchesEntry(s, found[0]):
@@ -123,6 +123,12 @@ func findService(typed Scope, known []Endpoint) Scope {
 // findEndpoints returns the endpoints that match in the most exact way in which any matches.
 func findEndpoints(s Scope, endpoints []Endpoint) []Endpoint {
 	names := spellings(s)
+	for _, name := range names {
+		public := publicname.Of(s.Service, name)
+		if public != name && slices.ContainsFunc(endpoints, func(e Endpoint) bool { return e.Name == public }) {
+			return []Endpoint{{Service: s.Service, Name: name}} // Members of earlier releases know only the whole address.
+		}
+	}
 	for _, matches := range []func(e Endpoint, name string) bool{
 		func(e Endpoint, name string) bool { return e.Name == name },
 		func(e Endpoint, name string) bool {
@@ -130,10 +136,10 @@ func findEndpoints(s Scope, endpoints []Endpoint) []Endpoint {
 		},
 		func(e Endpoint, name string) bool { return e.Entry == name || e.Pod == name },
 		func(e Endpoint, name string) bool {
-			return labels.Short(e.Name) == name || labels.Short(e.Entry) == name
+			return publicname.Label(s.Service, e.Name) == name || publicname.Label(s.Service, e.Entry) == name
 		},
 		// A span of the HTTP client has the URL of a request, while pods are named by address.
-		func(e Endpoint, name string) bool { return e.Name == labels.Short(name) },
+		func(e Endpoint, name string) bool { return e.Name == publicname.Label(s.Service, name) },
 	} {
 		for _, name := range names {
 			found := slices.DeleteFunc(slices.Clone(endpoints), func(e Endpoint) bool { return !matches(e, name) })
@@ -148,7 +154,7 @@ func findEndpoints(s Scope, endpoints []Endpoint) []Endpoint {
 // matchesEntry reports whether s names the configuration entry of e rather than e itself.
 func matchesEntry(s Scope, e Endpoint) bool {
 	return e.Entry != "" && e.Entry != e.Name && slices.ContainsFunc(spellings(s), func(name string) bool {
-		return name == e.Entry || name == labels.Short(e.Entry)
+		return name == e.Entry || name == publicname.Label(s.Service, e.Entry)
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
@@ -81,5 +82,20 @@ func Read(b []byte, now time.Time) *incident.Record {
 			return nil
 		}
 	}
+	maskNames(&r)
 	return &r
+}
+
+// maskNames removes the secrets from a record of an earlier release, which names an endpoint by its
+// whole address.
+func maskNames(r *incident.Record) {
+	mask := func(name *string) {
+		public := publicname.Of(r.Service, *name)
+		r.Summary = strings.ReplaceAll(r.Summary, *name, public)
+		*name = public
+	}
+	mask(&r.Endpoint)
+	for i := range r.Callers.ServedBy {
+		mask(&r.Callers.ServedBy[i])
+	}
 }

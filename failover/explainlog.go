@@ -1,0 +1,54 @@
+package failover
+
+import (
+	"log/slog"
+	"slices"
+
+	"github.com/murmuration-go/murmuration/internal/base/address"
+)
+
+// LogValue implements slog.LogValuer. The value has the same fields and the same text as x, with
+// the secrets in its addresses masked.
+func (x Explanation) LogValue() slog.Value { return slog.AnyValue(loggedExplanation(x.public())) }
+
+// loggedExplanation lacks the method LogValue, which slog would call again.
+type loggedExplanation Explanation
+
+func (x loggedExplanation) String() string { return Explanation(x).String() }
+
+// public returns a copy of x without secrets.
+func (x Explanation) public() Explanation {
+	x.Status = toPublic.Status(x.Status)
+	if x.Active != nil {
+		x.Active = new(toPublic.Active(*x.Active))
+	}
+	x.FailingChecks = slices.Clone(x.FailingChecks)
+	for i, f := range x.FailingChecks {
+		x.FailingChecks[i].Endpoint = toPublic(x.Service, f.Endpoint)
+	}
+	x.Endpoints = slices.Clone(x.Endpoints)
+	for i := range x.Endpoints {
+		e := &x.Endpoints[i]
+		e.Name = toPublic(x.Service, e.name())
+		if e.URL != e.Name {
+			e.URL = address.Quote(e.URL)
+		}
+		e.Override = toPublic.Override(e.Override)
+		e.RetriesOff = toPublic.Override(e.RetriesOff)
+		e.Routing = toPublic.Override(e.Routing)
+	}
+	x.Decisions = slices.Clone(x.Decisions)
+	for i := range x.Decisions {
+		x.Decisions[i] = toPublic.Decision(x.Service, x.Decisions[i])
+	}
+	x.Lookups = slices.Clone(x.Lookups)
+	for i := range x.Lookups {
+		l := &x.Lookups[i]
+		l.Source = address.Quote(l.Source)
+		if l.Failing != nil {
+			l.Failing = new(*l.Failing)
+			l.Failing.Source = l.Source
+		}
+	}
+	return x
+}

@@ -1,0 +1,160 @@
+package failoverhttp
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/murmuration-go/murmuration/failover/internal/access"
+	"github.com/murmuration-go/murmuration/failover/internal/startup"
+	"github.com/murmuration-go/murmuration/internal/base/address"
+)
+
+// A client may be given the whole URL of one endpoint, with a key in it. This file removes the parts
+// of that URL from a request before it goes to another endpoint.
+
+// ownURL is the URL of a current or former endpoint of the group.
+type ownURL struct {
+	*url.URL
+	prefix string // the escaped path without a trailing slash
+	plain  bool   // the prefix is one such as /api/v1, which has no secret
+}
+
+// ownURLs is an index of access.Group.KnownURLs.
+type ownURLs struct {
+	source *[]startup.Endpoint
+	byHost map[string][]*ownURL // by host name in lower case
+}
+
+func indexURLs(source *[]startup.Endpoint) *ownURLs {
+	index := &ownURLs{source: source, byHost: map[string][]*ownURL{}}
+	for _, e := range *source {
+		text := e.URL
+		if isHost(text) {
+			text = "//" + text
+		}
+		u, err := url.Parse(text)
+		if err != nil {
+			continue
+		}
+		index.add(u)
+		if e.Host != "" {
+			named := *u
+			named.Host = withPortOf(e.Host, u.Host)
+			index.add(&named)
+		}
+	}
+	return index
+}
+
+func (index *ownURLs) add(u *url.URL) {
+	host := strings.ToLower(u.Hostname())
+	own := &ownURL{URL: u, prefix: strings.TrimSuffix(u.EscapedPath(), "/"), plain: address.IsPlainPath(u.Path)}
+	same := func(o *ownURL) bool { return o.String() == u.String() } // The pods of a DNS name share their Host.
+	if !slices.ContainsFunc(index.byHost[host], same) {
+		index.byHost[host] = append(index.byHost[host], own)
+	}
+}
+
+// ownerOf returns the longest URL of an endpoint with which u begins, or nil.
+func (t *Transport) ownerOf(u *url.URL) (owner *ownURL) {
+	source := access.To(t.group).KnownURLs()
+	if source == nil || u == nil {
+		return nil
+	}
+	index := t.ownURLs.Load()
+	if index == nil || index.source != source {
+		index = indexURLs(source)
+		t.ownURLs.Store(index)
+	}
+	for _, o := range index.byHost[strings.ToLower(u.Hostname())] {
+		if o.covers(u) && (owner == nil || len(o.prefix) > len(owner.prefix)) {
+			owner = o
+		}
+	}
+	return owner
+}
+
+func (o *ownURL) covers(u *url.URL) bool {
+	if !sameHost(u, cmp.Or(o.Scheme, u.Scheme), o.Host) {
+		return false
+	}
+	_, below := cutPathPrefix(requestPath(u), o.prefix)
+	return below
+}
+
+// requestPath returns the escaped path of u, which some clients put into Opaque.
+func requestPath(u *url.URL) string {
+	if u.Opaque == "" {
+		return u.EscapedPath()
+	}
+	return strings.TrimPrefix(u.Opaque, "//"+u.Host)
+}
+
+// urlAt is b.join for a URL that may begin with that of another endpoint.
+func (t *Transport) urlAt(b *baseURL, from, storage *url.URL) *url.URL {
+	owner := t.ownerOf(from)
+	if owner == nil {
+		return b.join(from, storage)
+	}
+	u := storage
+	*u = *from
+	if u.Opaque != "" {
+		u.Opaque = requestPath(from)
+	}
+	u.Scheme, u.Host = b.scheme, b.host
+	owner.removeCredentials(u)
+	if owner.prefix == b.escaped {
+		return u
+	}
+	if owner.plain && b.escaped == "" {
+		return u // Programs rely on a bare host getting the whole path.
+	}
+	path := b.escaped + cmp.Or(requestPath(from)[len(owner.prefix):], b.slash)
+	if u.Opaque != "" {
+		u.Opaque = cmp.Or(path, "/")
+		return u
+	}
+	u.RawPath = path
+	u.Path, _ = url.PathUnescape(path) // Both parts come from EscapedPath.
+	return u
+}
+
+// removeCredentials removes the login and the query parameters that u has from o. An endpoint with
+// either is unusable, but the group may choose another one.
+func (o *ownURL) removeCredentials(u *url.URL) {
+	if o.User != nil {
+		u.User = nil
+	}
+	if o.RawQuery == "" {
+		return
+	}
+	own := strings.Split(o.RawQuery, "&")
+	kept := slices.DeleteFunc(strings.Split(u.RawQuery, "&"), func(pair string) bool { return slices.Contains(own, pair) })
+	u.RawQuery = strings.Join(kept, "&")
+}
+
+// removeForeignHeaders removes the headers of out that an http.Client has derived from the URL of
+// another endpoint: Authorization from its login, and Referer after a redirect.
+func (t *Transport) removeForeignHeaders(from, out *http.Request) {
+	remove := func(name string) {
+		out.Header = out.Header.Clone() // It may be the caller's.
+		out.Header.Del(name)
+	}
+	if from.URL.User != nil && out.URL.User == nil {
+		remove("Authorization")
+	}
+	if from.Response == nil {
+		return
+	}
+	referer, _ := url.Parse(from.Referer())
+	owner := t.ownerOf(referer)
+	if owner == nil || owner.covers(out.URL) {
+		return
+	}
+	if !owner.plain || owner.RawQuery != "" {
+		remove("Referer")
+	}
+}

@@ -1,0 +1,55 @@
+package failover
+
+import (
+	"slices"
+
+	"github.com/murmuration-go/murmuration/failover/internal/startup"
+	"github.com/murmuration-go/murmuration/internal/base/address"
+)
+
+// maxKnownURLs limits Group.knownURLs.
+const maxKnownURLs = 8 * MaxEndpoints
+
+// rememberURLs adds the URLs of the entries and of the given endpoints to g.knownURLs, if they have
+// more than a host. Removed ones stay, because a client may go on using the URL that it was created
+// with. The caller holds g.mu.
+func (g *Group) rememberURLs(members []*member) {
+	var known []startup.Endpoint
+	if list := g.knownURLs.Load(); list != nil {
+		known = *list
+	}
+	var current []startup.Endpoint
+	changed := false
+	add := func(e *Endpoint) {
+		a := address.Parse(e.URL)
+		if a.Login == "" && len(a.Path) <= len("/") && a.Options == "" {
+			return
+		}
+		u := startup.Endpoint{URL: e.URL, Host: e.Host}
+		current = append(current, u)
+		changed = changed || !slices.Contains(known, u)
+	}
+	for _, e := range g.entries {
+		if e.member != nil {
+			add(&e.Endpoint)
+			continue
+		}
+		for _, p := range e.source.placeholders {
+			add(&p.Endpoint)
+		}
+	}
+	for _, m := range members {
+		if m.pod != nil {
+			add(&m.Endpoint)
+		}
+	}
+	if !changed {
+		return
+	}
+	for _, u := range known {
+		if len(current) < maxKnownURLs && !slices.Contains(current, u) {
+			current = append(current, u)
+		}
+	}
+	g.knownURLs.Store(&current)
+}

@@ -1,0 +1,71 @@
+package failover
+
+import (
+	"cmp"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
+	"github.com/murmuration-go/murmuration/internal/monitor/labels"
+)
+
+// This file tells the rest of the library how to name a group's endpoints outside the process.
+
+var toPublic = model.Renamer(publicname.Of)
+
+// declareNames declares the public names of the configured entries and of the given endpoints, for
+// the group and its routes. The caller holds the mu of the group, or of a route's parent.
+func (g *Group) declareNames(members []*member) {
+	var list []publicname.Endpoint
+	add := func(m *member) {
+		list = append(list, publicname.Endpoint{Name: m.Name, IsAddress: m.URL == "" || m.URL == m.Name})
+	}
+	for _, e := range cmp.Or(g.parent, g).entries {
+		if e.member != nil {
+			add(e.member)
+		}
+	}
+	for _, m := range members {
+		add(m)
+	}
+	g.names.Set(g.service, list)
+
+	entries := map[string]string{}
+	for _, m := range members {
+		entries[publicname.Of(g.service, m.Name)] = publicname.Of(g.service, m.entryName())
+	}
+	labels.Register(clock.Now(), g.service, entries)
+	for _, route := range g.children.all() {
+		route.declareNames(members)
+	}
+}
+
+// entryName returns the name of the configured entry that the endpoint comes from.
+func (m *member) entryName() string {
+	if m.pod == nil || m.placeholder {
+		return m.Name
+	}
+	return m.pod.source.name
+}
+
+// renumbered reports whether the public name has changed since the endpoint got its breaker. That
+// happens when an address that differs only in its password is added or removed.
+func (t *target) renumbered() bool {
+	return t.Shared != nil && t.Shared.Name() != publicname.Of(t.group.service, t.Name)
+}
+
+// givenName translates a public name back to the one that the program uses. It is a model.Renamer.
+func (g *Group) givenName(service, public string) string {
+	for _, t := range g.table.Load().targets {
+		if t.Shared.Name() == public {
+			return t.Name
+		}
+	}
+	active, _ := g.Active()
+	for _, name := range active.Endpoints {
+		if publicname.Of(service, name) == public {
+			return name
+		}
+	}
+	return public
+}
