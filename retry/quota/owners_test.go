@@ -1,6 +1,7 @@
 package quota_test
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"testing"
@@ -35,17 +36,20 @@ func admittedAtOnce(l *quota.Limiter) (n int) {
 var kindsOfLimit = []quota.Limit{{}, {Count: 10, Per: time.Second}, {Count: 500, Per: time.Second}, {Count: 5}, {Count: 300}}
 
 // After any sequence of New, SetLimit and Close, the limit is that of the open limiter that has
-// called SetLimit last, or else that of the oldest one.
+// called SetLimit last, or else that of the oldest one. An unset limit is inherited.
 func TestLimitFollowsTheOpenLimiters(t *testing.T) {
 	live.InFleet(t, 1, gossip.Config{Cluster: "shop"}, func(t testing.TB, members []*gossip.Cluster) {
 		var open []*quota.Limiter // in the order of precedence
 		limits := map[*quota.Limiter]quota.Limit{}
+		var inForce quota.Limit
 		for step := range 2000 {
 			limit := kindsOfLimit[random.N(len(kindsOfLimit))]
 			switch i := random.N(len(open) + 1); {
 			case i == len(open):
 				open = append(open, openLimiter(t, members[0], "api", limit))
-				limits[open[i]] = limit
+				if limit != (quota.Limit{}) {
+					limits[open[i]] = limit
+				}
 			case random.N(2) == 0:
 				l := open[i]
 				if err := l.SetLimit(limit); err != nil {
@@ -58,6 +62,10 @@ func TestLimitFollowsTheOpenLimiters(t *testing.T) {
 				open = slices.Delete(open, i, i+1)
 			}
 			for _, l := range open {
+				if _, set := limits[open[0]]; !set {
+					limits[open[0]] = inForce
+				}
+				inForce = limits[open[0]]
 				if got, want := l.Explain().Limit, limits[open[0]]; got != want {
 					t.Fatalf("after step %d the limit is %v, want %v", step, got, want)
 				}
@@ -75,7 +83,7 @@ func TestAReplacementAdmitsWhatAFreshLimiterDoes(t *testing.T) {
 				for range 10 {
 					admittedAtOnce(old)
 				}
-				next, fresh := openLimiter(t, members[0], name, is), openLimiter(t, nil, name, is)
+				next, fresh := openLimiter(t, members[0], name, is), openLimiter(t, nil, name, cmp.Or(is, was))
 				old.Close()
 				time.Sleep(time.Second)
 				if got, want := admittedAtOnce(next), admittedAtOnce(fresh); got != want {

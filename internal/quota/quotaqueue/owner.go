@@ -11,11 +11,12 @@ type Owner struct {
 	quota *Quota
 	safe  bool
 	limit limits.Limit // guarded by Quota.mu
+	unset bool         // it has neither set nor inherited a limit; guarded likewise
 }
 
 // AddOwner registers the settings of a limiter until Owner.Close.
 func (q *Quota) AddOwner(now time.Duration, limit limits.Limit, safe bool) *Owner {
-	o := &Owner{quota: q, safe: safe, limit: limit}
+	o := &Owner{quota: q, safe: safe, limit: limit, unset: !limit.Known()}
 	q.mu.Lock()
 	defer q.unlock()
 	q.owners.Add(o)
@@ -30,6 +31,7 @@ func (o *Owner) SetLimit(now time.Duration, limit limits.Limit) {
 	q.mu.Lock()
 	defer q.unlock()
 	o.limit = limit
+	o.unset = false
 	q.owners.Promote(o)
 	q.derive(now, o)
 }
@@ -57,6 +59,10 @@ func (q *Quota) derive(now time.Duration, setter *Owner) {
 	}
 	if deciding == nil {
 		return
+	}
+	if deciding.unset { // A replacement must not lift a limit by omission.
+		deciding.limit = q.Limit()
+		deciding.unset = false
 	}
 	if deciding != setter && deciding.limit == q.Limit() {
 		return // Setting the zero Limit again would discard the learned one.
