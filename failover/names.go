@@ -18,7 +18,7 @@ var toPublic = model.Renamer(publicname.Of)
 func (g *Group) declareNames(members []*member) {
 	var list []publicname.Endpoint
 	add := func(m *member) {
-		list = append(list, publicname.Endpoint{Name: m.Name, IsAddress: m.URL == "" || m.URL == m.Name})
+		list = append(list, publicname.Endpoint{Name: m.Name, URL: m.URL})
 	}
 	for _, e := range cmp.Or(g.parent, g).entries {
 		if e.member != nil {

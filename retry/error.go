@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/base/address"
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model/causechain"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
 // ErrBudgetExhausted is among the causes of an Error if the call wanted to retry but the budget had
@@ -66,9 +66,9 @@ func (e *Error) Error() string {
 	switch {
 	case e.Endpoint == "":
 	case e.Attempts == 1:
-		times += " at " + address.Public(e.Endpoint)
+		times += " at " + publicname.Of("", e.Endpoint)
 	default:
-		times += ", the last one at " + address.Public(e.Endpoint)
+		times += ", the last one at " + publicname.Of("", e.Endpoint)
 	}
 	text := fmt.Sprintf("%v (failed after %s)", e.Err, times)
 	if e.Earlier != nil {

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/murmuration-go/murmuration/failover/internal/access"
-	"github.com/murmuration-go/murmuration/internal/base/address"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
 // identity holds the arguments of grpc.WithAuthority and grpc.WithUserAgent, or empty strings.
@@ -88,5 +88,5 @@ func (ls *links) options(name serverName) []grpc.DialOption {
 // logRename reports that an endpoint has rejected the authority of a client.
 func (c *Conn) logRename(endpoint string, cause error) {
 	access.To(c.group).LogError("failovergrpc: an endpoint of "+c.group.Service()+" rejects a client's WithAuthority",
-		fmt.Errorf("%q is dialed with its own name instead; to forbid that, pass WithAuthority to failovergrpc.NewClient: %w", address.Public(endpoint), cause))
+		fmt.Errorf("%q is dialed with its own name instead; to forbid that, pass WithAuthority to failovergrpc.NewClient: %w", publicname.Of("", endpoint), cause))
 }

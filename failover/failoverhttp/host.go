@@ -11,7 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/base/address"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
 // forHost returns the pools for endpoints with the given Host, or c itself if host is empty.
@@ -84,5 +84,5 @@ func (c *connPools) explainHost(err error, e *failover.Endpoint) error {
 	}
 	return &attempts.UnsentError{Err: fmt.Errorf("failoverhttp: the base %T checks the certificate of endpoint %q for %q and not for its Host %q: "+
 		"use a *http.Transport without DialTLSContext as base, and add wrappers with failoverhttp.Wrap; or, if all endpoints have the same Host, set it as ServerName in the TLS configuration that the base uses: %w",
-		c.base, address.Public(e.Name), wrong.Host, e.Host, err)}
+		c.base, publicname.Of("", e.Name), wrong.Host, e.Host, err)}
 }

@@ -25,7 +25,7 @@ type ownURL struct {
 // ownURLs is an index of access.Group.KnownURLs.
 type ownURLs struct {
 	source *[]startup.Endpoint
-	byHost map[string][]*ownURL // by host name in lower case
+	byHost map[string][]*ownURL // by canonical host name
 }
 
 func indexURLs(source *[]startup.Endpoint) *ownURLs {
@@ -50,7 +50,7 @@ func indexURLs(source *[]startup.Endpoint) *ownURLs {
 }
 
 func (index *ownURLs) add(u *url.URL) {
-	host := strings.ToLower(u.Hostname())
+	host := canonicalName(u.Hostname())
 	own := &ownURL{URL: u, prefix: strings.TrimSuffix(u.EscapedPath(), "/"), plain: address.IsPlainPath(u.Path)}
 	same := func(o *ownURL) bool { return o.String() == u.String() } // The pods of a DNS name share their Host.
 	if !slices.ContainsFunc(index.byHost[host], same) {
@@ -69,7 +69,7 @@ func (t *Transport) ownerOf(u *url.URL) (owner *ownURL) {
 		index = indexURLs(source)
 		t.ownURLs.Store(index)
 	}
-	for _, o := range index.byHost[strings.ToLower(u.Hostname())] {
+	for _, o := range index.byHost[canonicalName(u.Hostname())] {
 		if o.covers(u) && (owner == nil || len(o.prefix) > len(owner.prefix)) {
 			owner = o
 		}
@@ -78,11 +78,35 @@ func (t *Transport) ownerOf(u *url.URL) (owner *ownURL) {
 }
 
 func (o *ownURL) covers(u *url.URL) bool {
-	if !sameHost(u, cmp.Or(o.Scheme, u.Scheme), o.Host) {
+	own := url.URL{Scheme: cmp.Or(o.Scheme, u.Scheme), Host: o.Host}
+	if canonicalName(own.Hostname()) != canonicalName(u.Hostname()) || explicitPort(&own) != explicitPort(u) {
 		return false
 	}
-	_, below := cutPathPrefix(requestPath(u), o.prefix)
+	_, below := cutSegments(requestPath(u), o.prefix)
 	return below
+}
+
+// explicitPort returns the port of u, unless it is the default of the scheme.
+func explicitPort(u *url.URL) string {
+	return (&url.URL{Host: withoutPort(u.Scheme, u.Host)}).Port()
+}
+
+// cutSegments is cutPathPrefix for two paths that may be escaped differently.
+func cutSegments(path, prefix string) (rest string, found bool) {
+	end, slashes := len(path), strings.Count(prefix, "/")
+	for i := range len(path) {
+		if path[i] != '/' {
+			continue
+		}
+		if slashes == 0 {
+			end = i
+			break
+		}
+		slashes--
+	}
+	has, _ := url.PathUnescape(path[:end])
+	wanted, _ := url.PathUnescape(prefix)
+	return path[end:], has == wanted
 }
 
 // requestPath returns the escaped path of u, which some clients put into Opaque.
@@ -109,10 +133,11 @@ func (t *Transport) urlAt(b *baseURL, from, storage *url.URL) *url.URL {
 	if owner.prefix == b.escaped {
 		return u
 	}
-	if owner.plain && b.escaped == "" {
-		return u // Programs rely on a bare host getting the whole path.
+	if owner.plain && b.takesWholePath(from) {
+		return u
 	}
-	path := b.escaped + cmp.Or(requestPath(from)[len(owner.prefix):], b.slash)
+	rest, _ := cutSegments(requestPath(from), owner.prefix)
+	path := b.escaped + cmp.Or(rest, b.slash)
 	if u.Opaque != "" {
 		u.Opaque = cmp.Or(path, "/")
 		return u
@@ -120,6 +145,16 @@ func (t *Transport) urlAt(b *baseURL, from, storage *url.URL) *url.URL {
 	u.RawPath = path
 	u.Path, _ = url.PathUnescape(path) // Both parts come from EscapedPath.
 	return u
+}
+
+// takesWholePath reports whether programs rely on the endpoint getting the path of u as it is: the
+// endpoint has no path, or u is below its own URL too.
+func (b *baseURL) takesWholePath(u *url.URL) bool {
+	if b.escaped == "" {
+		return true
+	}
+	_, below := cutPathPrefix(requestPath(u), b.escaped)
+	return below && (sameHost(u, b.scheme, b.host) || sameHost(u, b.scheme, b.name))
 }
 
 // removeCredentials removes the login and the query parameters that u has from o. An endpoint with

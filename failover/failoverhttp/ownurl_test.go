@@ -30,18 +30,19 @@ func (s *standbyOnly) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestStandbyGetsNothingOfThePrimarysURL(t *testing.T) {
 	const a, b = "https://a.test/v3/key-a", "https://b.test/rpc/key-b"
 	for name, c := range map[string]struct{ primary, standby, request, want string }{
-		"the URL itself":       {a, b, a, b},
-		"an escaped path":      {a + "/", b, a + "/x%2Fy?page=2", b + "/x%2Fy?page=2"},
-		"another spelling":     {"a.test/v3/key-a", b, "https://A.test:443/v3/key-a/x", b + "/x"},
-		"a bare standby":       {a, "https://b.test", a + "/x", "https://b.test/x"},
-		"a bare standby's /v1": {"https://a.test/v1", "https://b.test", "https://a.test/v1/x", "https://b.test/v1/x"},
-		"equal prefixes":       {"https://a.test/v1", "https://b.test/v1", "https://a.test/v1/x", "https://b.test/v1/x"},
-		"a longer segment":     {"https://a.test/v1", b, "https://a.test/v10", b + "/v10"},
-		"an alias":             {"https://a.test/v1", b, "https://api/v1/x", b + "/v1/x"},
-		"a redirect":           {a, b, a + "/x?to=y", b + "/x?to=y " + b + "/y"},
-		"a redirect outside":   {a, b, a + "?to=/y", b + "?to=/y https://b.test/y"},
-		"a query":              {"https://a.test/?key=a", b, "https://a.test/x?key=a&page=2", b + "/x?page=2"},
-		"a login":              {"https://app:a@a.test", b, "https://app:a@a.test/x", b + "/x"},
+		"the URL itself":        {a, b, a, b},
+		"an escaped path":       {a + "/", b, a + "/x%2Fy?page=2", b + "/x%2Fy?page=2"},
+		"another spelling":      {"a.test/v3/key-a", b, "https://A.test.:443/v3/key%2Da/x", b + "/x"},
+		"a bare standby":        {a, "https://b.test", a + "/x", "https://b.test/x"},
+		"a bare standby's /v1":  {"https://a.test/v1", "https://b.test", "https://a.test/v1/x", "https://b.test/v1/x"},
+		"a longer plain prefix": {"https://a.test/order-api/v1beta", "https://b.test", "https://a.test/order-api/v1beta", "https://b.test/order-api/v1beta"},
+		"equal prefixes":        {"https://a.test/v1", "https://b.test/v1", "https://a.test/v1/x", "https://b.test/v1/x"},
+		"a longer segment":      {"https://a.test/v1", b, "https://a.test/v10", b + "/v10"},
+		"an alias":              {"https://a.test/v1", b, "https://api/v1/x", b + "/v1/x"},
+		"a redirect":            {a, b, a + "/x?to=y", b + "/x?to=y " + b + "/y"},
+		"a redirect outside":    {a, b, a + "?to=/y", b + "?to=/y https://b.test/y"},
+		"a query":               {"https://a.test/?key=a", b, "https://a.test/x?key=a&page=2", b + "/x?page=2"},
+		"a login":               {"https://app:a@a.test", b, "https://app:a@a.test/x", b + "/x"},
 	} {
 		for _, mode := range []string{"priorities", "active/passive", "removed"} {
 			if strings.ContainsAny(c.primary, "?@") && mode != "removed" {

@@ -426,7 +426,7 @@ func show(tree any) string {
 
 // withoutSecrets masks a value that is an address or a key, and not a mistyped number or word.
 func withoutSecrets(value string) string {
-	if strings.ContainsAny(value, address.Delimiters) || address.IsKey(value) {
+	if strings.ContainsAny(value, address.Delimiters+":") || address.IsKey(value) || strings.HasPrefix(value, "Bearer ") {
 		return address.Quote(value)
 	}
 	return value

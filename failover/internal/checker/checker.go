@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/base/address"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/redact"
 	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck"
@@ -255,9 +254,9 @@ func (c *Checker) describe(failing []healthcheck.Result) (list []Failure) {
 
 func (f Failure) String() string {
 	if f.Problem == "" {
-		return address.Public(f.Endpoint) + " fails its health check at other replicas"
+		return publicname.Of("", f.Endpoint) + " fails its health check at other replicas"
 	}
-	return address.Public(f.Endpoint) + " fails its health check: " + f.Problem
+	return publicname.Of("", f.Endpoint) + " fails its health check: " + f.Problem
 }
 
 func (c *Checker) logChanges(ctx context.Context, was, is []Failure) {
@@ -275,7 +274,7 @@ func (c *Checker) logChanges(ctx context.Context, was, is []Failure) {
 	}
 	for _, f := range was {
 		if !Fails(is, f.Endpoint) && slices.ContainsFunc(c.targets, func(t Target) bool { return t.Name == f.Endpoint }) {
-			write(slog.LevelInfo, f.Endpoint, "passing", address.Public(f.Endpoint)+" no longer fails its health check")
+			write(slog.LevelInfo, f.Endpoint, "passing", publicname.Of("", f.Endpoint)+" no longer fails its health check")
 		}
 	}
 }

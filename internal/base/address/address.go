@@ -45,6 +45,24 @@ func Parse(text string) Address {
 	return a
 }
 
+// IsEvident reports whether a name that the user has chosen is in fact an address. Names such as
+// model:70b@gpu-1 or prod/orders@eu merely look like a login.
+func IsEvident(name string) bool {
+	a := Parse(name)
+	if a.Scheme != "" {
+		return true
+	}
+	if a.Login != "" {
+		return strings.ContainsAny(a.Host+a.Path, ".:/(")
+	}
+	for o := range options(a.Options) {
+		if endsIn(o.name, passwordNames) {
+			return true
+		}
+	}
+	return a.Host != "" && a.Options != ""
+}
+
 // ParseURL is url.Parse with an error that quotes no secret of the text. A password with a slash, for
 // example, would appear there as an invalid port.
 func ParseURL(text string) (*url.URL, error) {
@@ -121,7 +139,7 @@ func credentialsStart(text string) int {
 func isLogin(text string, inURL bool) bool {
 	user, password, hasPassword := strings.Cut(text, ":")
 	if before, _, hasSlash := strings.Cut(user, "/"); hasSlash {
-		return !inURL && isName(before) // Oracle has user/password@host.
+		return !inURL && before != "" && !strings.ContainsAny(before, "?;=[(") // Oracle has user/password@host.
 	}
 	if strings.ContainsAny(strings.TrimRight(user, "="), "?;=[(") { // Base64 ends with padding.
 		return false
@@ -139,10 +157,16 @@ func isLogin(text string, inURL bool) bool {
 // optionsStart returns where the host and the path end.
 func optionsStart(text string) int {
 	end := indexAny(text, "?#; \t\r\n")
-	if equals := strings.IndexByte(text[:end], '='); equals >= 0 {
-		return max(strings.LastIndexAny(text[:equals], "/,&:("), 0)
+	equals := strings.IndexByte(text[:end], '=')
+	if equals < 0 {
+		return end
 	}
-	return end
+	start := max(strings.LastIndexAny(text[:equals], "/,&:("), 0)
+	hasValue := indexAny(strings.TrimLeft(text[equals:end], "="), "/") > 0
+	if text[start] == '/' && !hasValue {
+		return end // It is the padding of Base64 in a path.
+	}
+	return start
 }
 
 // hostEnd returns where the path begins. A host such as unix(/run/mysql.sock) has slashes too.

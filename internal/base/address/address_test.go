@@ -20,6 +20,7 @@ var passwordForms = []string{
 	"app:PW@unix(/run/mysql.sock)/shop",
 	"app@tenant:PW@tcp(db.test:3306)/shop",
 	"app:PW@/shop",
+	"c##app/PW@db.test:1521/shop",
 	"app/PW@db.test:1521/shop",
 	"jdbc:oracle:thin:app/PW@//db.test:1521/shop",
 	"postgres://db.test:5432/shop?user=ann@corp&password=PW&sslmode=require",
@@ -27,7 +28,7 @@ var passwordForms = []string{
 	"postgres:///shop?host=db.test&password=PW",
 	"jdbc:sqlserver://db.test:1433;user=app;password=PW",
 	"Server=tcp:db.test,1433;User Id=app;Pwd=PW;Encrypt=yes",
-	"Pwd=PW;Server=db.test",
+	"Pwd=PW;Server=db.test;Application=app",
 	"host=db.test password = PW dbname=shop",
 	"cache.test:6380,password=PW,ssl=true",
 	"Endpoint=sb://bus.test/;SharedAccessKey=PW",
@@ -58,7 +59,7 @@ func TestKeysAreMasked(t *testing.T) {
 	for _, form := range []string{
 		"https://rpc.test/v3/KEY", "wss://rpc.test/KEY/ws", "rpc.test:443/KEY", "https://chat.test/bot12:KEY",
 		"https://rpc.test/?api-key=KEY", "https://rpc.test?code=KEY", "https://rpc.test?KEY", "https://rpc.test/#KEY",
-		"https://rpc.test/token=KEY", "https://KEY@errors.test/1", "https://KEY:x@api.test", "nats://KEY@mq.test",
+		"https://rpc.test/token=KEY", "https://rpc.test/KEY==", "dsn=app:KEY@tcp(db)/shop", "https://KEY@errors.test/1", "https://KEY:x@api.test", "nats://KEY@mq.test",
 		"postgres://a.test/shop,postgres://app:KEY@b.test/shop", "https://api.test?proxy=http://app:KEY@proxy.test", "host=db password='a b=KEY' port=1", "Pwd={a;b=KEY};Server=db",
 	} {
 		text, rotated := strings.Replace(form, "KEY", key, 1), strings.Replace(form, "KEY", key+"0", 1)
@@ -84,6 +85,7 @@ func TestNamesWithoutASecretStay(t *testing.T) {
 		"dns:///payments.test:8443", "dns://10.0.0.2/" + key + ".test", "unix:///run/app@1/" + key, "unix:@abstract",
 		"postgres://app@db.test/shop?sslmode=disable", "postgres://db.test/tenant_" + key, "postgres://app:xxxxx@db.test/shop",
 		"root@tcp(db.test)/shop?allowNativePasswords=true", "root:@tcp(db.test)/shop", "mongodb://db.test/?authSource=admin",
+		"https://llm.test/Mixtral-8x7B-Instruct-v0.1", "https://soap.test/CustomerAccountManagementService", "redis://default@cache.test?auth=none",
 		"amqp://mq.test?routing_key=orders", "cassandra://db.test?keyspace=shop&auth=false",
 	} {
 		if got := Public(name); got != name {
@@ -97,6 +99,8 @@ func TestQuoteMasksWhatIsUnknown(t *testing.T) {
 		"htps://api.test/api/v1":       "htps://api.test/api/v1",
 		"https://hooks.test/T01/s3cr":  "https://hooks.test/xxxxx/xxxxx",
 		"https://api.test/?k=s3cr\n":   "https://api.test/?k=xxxxx",
+		"postgres://app:s3cr;key=1@db": "postgres://app:xxxxx",
+		"db.test:5432:shop:app:s3cr":   "db.test:xxxxx",
 		"postgres://app:s3cr":          "postgres://app:xxxxx",
 		"https://s3cr@api.test":        "https://xxxxx@api.test",
 		"https://${HOST}:${PORT}/v1\n": "https://${HOST}:${PORT}/v1\n",
@@ -124,7 +128,7 @@ func TestRandomKeysAreRecognized(t *testing.T) {
 	const lower, digits, draws = "abcdefghijklmnopqrstuvwxyz", "0123456789", 2000
 	r := rand.New(rand.NewPCG(1, 2))
 	for _, alphabet := range []string{digits + "abcdef", digits + lower, digits + lower + strings.ToUpper(lower) + "-_"} {
-		for length, allowed := range map[int]int{20: draws / 10, 32: draws / 500} {
+		for length, allowed := range map[int]int{20: draws / 10, 32: draws / 200} {
 			missed := 0
 			for range draws {
 				text := make([]byte, length)

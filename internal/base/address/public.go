@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -45,7 +46,14 @@ func public(text, number string) string {
 // segments that are not known to be harmless, since a short secret cannot be recognized.
 func Quote(text string) string {
 	trimmed := strings.TrimLeft(text, " \t\r\n\"'")
-	return text[:len(text)-len(trimmed)] + masker{mask: Mask, strict: true}.address(Parse(trimmed))
+	lead, a := text[:len(text)-len(trimmed)], Parse(trimmed)
+	if strings.HasPrefix(trimmed, `{"`) {
+		return lead + Mask // It is a JSON object, such as a secret manager returns.
+	}
+	if name, _, found := strings.Cut(a.Host, ":"); found && a.Login == "" && strings.Contains(a.Path+a.Options, "@") {
+		return lead + a.Scheme + name + ":" + Mask // What seems to be a port may begin a password.
+	}
+	return lead + masker{mask: Mask, strict: true}.address(a)
 }
 
 // WithoutPassword masks only the password of a URL. It is for the fields that programs read.
@@ -69,14 +77,20 @@ func Server(text string) string {
 	if strings.HasSuffix(a.Scheme, "://") && a.Host != "" {
 		return strings.ToLower(a.Host) + strings.TrimSuffix(m.path(a), "/")
 	}
-	parts := []string{a.Scheme + a.Host + m.path(a)}
-	optionsLocate := a.Login == "" || a.Host == "" // as in postgres:///shop?host=db
+	var locating, others []string
 	for o := range options(a.Options) {
-		if optionsLocate && !o.isCredential() {
-			parts = append(parts, o.name+"="+strings.TrimSuffix(m.value(o), ";"))
+		pair := o.name + "=" + strings.TrimSuffix(m.value(o), ";")
+		if endsIn(o.name, serverNames) { // as in postgres:///shop?host=db
+			locating = append(locating, pair)
+		} else if !o.isCredential() {
+			others = append(others, pair)
 		}
 	}
-	return strings.Join(parts, ";")
+	if a.Host == "" && len(locating) == 0 {
+		locating = others // Only the program knows what they mean.
+	}
+	slices.Sort(locating)
+	return strings.Join(append([]string{a.Scheme + a.Host + m.path(a)}, locating...), ";")
 }
 
 // masker replaces the secret parts of an address.
@@ -101,23 +115,35 @@ func (m masker) login(a Address) string {
 	}
 	user, password := splitAt(login, indexAny(login, ":/"))
 	separator, password := splitAt(password, min(len(password), 1))
-	mayBeToken := password == "" && (m.strict || separator != "" && a.Scheme != "" || a.hasScheme(tokenSchemes))
-	if mayBeToken || IsKey(user) {
+	isList := strings.Contains(user, "@") && strings.Contains(user, ",") // as in nats://token@a,nats://b
+	if isList || IsKey(user) || password == "" && m.mayBeToken(a, user) {
 		user = m.hide(user)
 	}
 	return user + separator + m.hide(password) + "@"
 }
 
-// host masks a secret that has ended up in the place of the host, because the rest is missing.
+// mayBeToken reports whether a user name without a password may be a secret itself.
+func (m masker) mayBeToken(a Address, user string) bool {
+	switch {
+	case m.strict:
+		return true
+	case a.hasScheme(tokenSchemes):
+		return user != "default"
+	}
+	return a.hasScheme(webSchemes) && !IsPlainPath(user)
+}
+
+// host masks a secret that has ended up in the place of the host or the port.
 func (m masker) host(a Address) string {
-	if !m.strict || strings.ContainsAny(a.Host, ".([${") {
+	if !m.strict || strings.ContainsAny(a.Host, "([${,") || strings.Contains(a.Host, "::") {
 		return a.Host
 	}
-	if IsKey(a.Host) {
+	name, port, found := strings.Cut(a.Host, ":")
+	if !found && !strings.Contains(name, ".") && IsKey(name) {
 		return m.mask
 	}
-	if name, port, found := strings.Cut(a.Host, ":"); found && !isNumber(port) && !IsPlainPath(port) {
-		return name + ":" + m.hide(port)
+	if number := strings.Trim(port, `"'-`); !consistsOf(number, isDigit) && !slices.Contains(webSchemes, number) {
+		return name + ":" + m.mask
 	}
 	return a.Host
 }
@@ -130,7 +156,8 @@ func (m masker) path(a Address) string {
 	if a.hasScheme(nameSchemes) || a.Scheme == "dns://" || strings.HasSuffix(a.Host, ")") {
 		return a.Path
 	}
-	if !m.strict && a.Scheme == "" && !strings.ContainsAny(a.Host, ".:") {
+	hasHost := a.Scheme != "" || a.Host == "localhost" || strings.ContainsAny(a.Host, ".:")
+	if !m.strict && !hasHost {
 		return a.Path // It is a name such as namespace/pod.
 	}
 	segments := strings.Split(a.Path, "/")
@@ -146,11 +173,13 @@ func (m masker) value(o option) string {
 	switch {
 	case o.value == "true", o.value == "false":
 		return o.value
+	case o.name == "auth" && slices.Contains(authMethods, strings.ToLower(o.value)):
+		return o.value
 	case IsSecretName(o.name) && endsIn(o.name, passwordNames):
 		return m.hide(o.value)
 	case IsSecretName(o.name):
 		return m.hideKey(o.value)
-	case strings.Contains(o.value, "://"): // the address of a proxy, for example
+	case strings.Contains(o.value, "://"), o.name != "" && strings.Contains(o.value, "@"): // the address of a proxy, for example
 		return m.nested(Parse(o.value))
 	case endsIn(o.name, serverNames):
 		return o.value

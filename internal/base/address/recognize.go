@@ -13,10 +13,15 @@ var (
 	keyNames      = []string{"auth", "authorization", "cookie", "credential", "credentials", "jwt", "key", "secret", "sig", "signature", "token"}
 	harmlessNames = []string{"bypass", "partitionkey", "publickey", "routingkey", "shardkey", "sslkey"}
 	userNames     = []string{"login", "uid", "user", "userid", "username"}
-	serverNames   = []string{"addr", "address", "database", "datasource", "dbname", "host", "port", "server"}
+	serverNames   = []string{"addr", "address", "catalog", "database", "datasource", "db", "dbname", "dsn", "host", "hostname", "instance", "port", "server", "service", "socket"}
+
+	// authMethods are the values of an option "auth" that are no credential.
+	authMethods = []string{"basic", "external", "iam", "kerberos", "ldap", "none", "plain"}
 
 	// tokenSchemes take a token or a password in the place of the user name.
 	tokenSchemes = []string{"nats", "redis", "rediss", "tls"}
+	// webSchemes may do so.
+	webSchemes = []string{"http", "https", "ws", "wss"}
 	// nameSchemes have the name of a database, a host or a file as their path, and never a key.
 	nameSchemes = slices.Concat(fileSchemes, []string{
 		"amqp", "amqps", "clickhouse", "jdbc", "mongodb", "mysql", "passthrough", "postgres", "postgresql", "sqlserver", "xds",
@@ -28,18 +33,23 @@ func IsSecretName(name string) bool {
 	if endsIn(name, harmlessNames) {
 		return false
 	}
+	if strings.HasPrefix(strings.ToLower(name), "secret") {
+		return true
+	}
 	return endsIn(name, passwordNames) || endsIn(name, keyNames)
 }
 
 func endsIn(name string, endings []string) bool {
 	name = strings.Join(strings.FieldsFunc(strings.ToLower(name), isPunctuation), "")
+	name = strings.TrimRightFunc(name, isDigit)
 	return slices.ContainsFunc(endings, func(ending string) bool { return strings.HasSuffix(name, ending) })
 }
 
 const (
 	minKeyLength  = 16 // shorter keys cannot be told from the names of pods and databases
 	minKeyChanges = 4  // see classChanges
-	maxWordLength = 31 // a longer run of letters and digits is taken for a key
+	maxWordLength = 31 // a longer run in one case is taken for a key
+	minBase64Run  = 10 // names such as Model-8x7B-FP8 have only shorter runs
 	uuidLength    = 36
 )
 
@@ -63,12 +73,15 @@ func IsKey(text string) bool {
 		longest = max(longest, len(run))
 		changes += classChanges(run)
 	}
-	if longest > maxWordLength {
+	mixedCase := strings.ContainsFunc(text, isUpper) && strings.ContainsFunc(text, isLower)
+	switch {
+	case !mixedCase && longest > maxWordLength, mixedCase && changes >= 2*minKeyChanges:
 		return true
+	case changes < minKeyChanges:
+		return false
 	}
 	// Base64 has dashes too, but unlike the name of a pod it has both cases.
-	mixedCase := strings.ContainsFunc(text, isUpper) && strings.ContainsFunc(text, isLower)
-	return changes >= minKeyChanges && (longest >= minKeyLength || mixedCase)
+	return longest >= minKeyLength || mixedCase && longest >= minBase64Run
 }
 
 // classChanges counts the changes between digits and letters, and from lower to upper case. It
@@ -86,11 +99,14 @@ func classChanges(run string) (n int) {
 	return n
 }
 
-// IsPlainPath reports whether a path has only short words and versions, as /api/v1 has.
+// IsPlainPath reports whether a path has only short words, dates and versions, as /order-api/v1 has.
 func IsPlainPath(path string) bool {
-	for segment := range strings.SplitSeq(path, "/") {
-		isWord := len(segment) < minKeyLength && consistsOf(segment, isLower)
-		if !isWord && !isVersion(segment) {
+	for part := range strings.FieldsFuncSeq(path, func(r rune) bool { return strings.ContainsRune("/-_.", r) }) {
+		isWord := len(part) < minKeyLength && consistsOf(part, isLower)
+		if !isWord && !isVersion(part) {
+			return false
+		}
+		if part == "key" || part == "secret" || part == "token" {
 			return false
 		}
 	}
@@ -102,9 +118,13 @@ func isVariable(text string) bool {
 	return strings.IndexAny(text, "${") == 0 && strings.ContainsAny(text, "})") && isName(strings.Trim(text, "${}()."))
 }
 
+// isVersion reports whether text is one such as v2 or v1beta1, or a part of a date.
 func isVersion(text string) bool {
 	number := strings.TrimPrefix(text, "v")
-	return len(number) <= len("1.10") && isNumber(strings.ReplaceAll(number, ".", ""))
+	for _, stage := range []string{"alpha", "beta"} {
+		number = strings.Replace(number, stage, "", 1)
+	}
+	return len(number) <= len("2010") && isNumber(number)
 }
 
 // isName reports whether text has only letters, digits, dashes and underscores.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"strconv"
+	"slices"
 	"strings"
 
 	"github.com/murmuration-go/murmuration/internal/base/address"
@@ -65,37 +65,49 @@ func shortenAddress(word string) string {
 		return a.Host
 	case address.IsKey(a.Path + a.Options):
 		return a.Host + "/" + address.Mask
-	case address.IsKey(a.Host) && !strings.Contains(strings.TrimRight(a.Host, "."), "."):
+	case address.IsKey(a.Host) && !isHostName(a.Host):
 		return address.Mask
 	}
 	return rest
 }
 
+// isHostName tells a generated host name from a key with dots, such as a JWT.
+func isHostName(word string) bool {
+	return strings.Contains(strings.TrimRight(word, "."), ".") && word == strings.ToLower(word)
+}
+
+// secretWords introduce a credential even before a colon. Other names do not, because Go's errors have
+// a colon after any word, as in "auth: connection refused".
+var secretWords = []string{"authorization", "cookie", "key", "passwd", "password", "pwd", "secret", "signature", "token"}
+
 // introducesSecret reports whether a credential may begin in a word or follow it, as with
 // "password=" or "Bearer". Where it ends cannot be known, so the text is cut there.
 func introducesSecret(previous, word string) bool {
-	if strings.HasSuffix(strings.ToLower(word), "bearer") {
+	if strings.HasSuffix(strings.ToLower(word), "bearer") || word == "Basic" {
 		return true
+	}
+	if previous == "lookup" || previous == "tcp" || previous == "open" {
+		word = strings.TrimRight(word, ":0123456789") // It is a host or a file, such as valkey or /run/token.
 	}
 	if strings.IndexAny(word, "=:") == 0 {
 		word = previous + word
 	}
-	if before, _, isURL := strings.Cut(word, "://"); isURL && !strings.ContainsAny(word, ",;") {
-		word = before // The URL is shortened instead.
+	if !strings.ContainsAny(word, ",;") { // shortenAddress removes the rest of a URL.
+		word, _, _ = strings.Cut(word, "://")
+		word, _, _ = strings.Cut(word, "?")
 	}
 	for i, r := range word {
-		if r == '?' {
-			break // So is a query.
+		if r != '=' && r != ':' {
+			continue
 		}
-		if (r == '=' || r == ':') && address.IsSecretName(word[:i]) && !isPort(word[i:]) {
+		name := strings.ToLower(strings.TrimRight(word[:i], `"'\`))
+		if slices.ContainsFunc(secretWords, func(secret string) bool { return strings.HasSuffix(name, secret) }) {
+			return true
+		}
+		isQuoted := strings.HasSuffix(word[:i], `"`)
+		if (r == '=' || isQuoted) && address.IsSecretName(name) {
 			return true
 		}
 	}
 	return false
-}
-
-// isPort reports whether text is a colon and a port, which follows a host such as "auth" or "valkey".
-func isPort(text string) bool {
-	_, err := strconv.ParseUint(strings.Trim(text, ":"), 10, 16)
-	return err == nil
 }

@@ -53,5 +53,8 @@ func (n names) host() string {
 	if n.public == n.label {
 		return n.label
 	}
+	if u, err := url.Parse(n.public); err == nil && u.Query().Get("host") != "" {
+		return u.Query().Get("host")
+	}
 	return cmp.Or(address.Parse(n.public).Host, n.label)
 }

@@ -8,17 +8,17 @@ package publicname
 
 import (
 	"maps"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/murmuration-go/murmuration/internal/base/address"
-	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 )
 
 // Of returns the name of an endpoint in errors, logs, gossip, incident records and the console. It
-// also accepts a name that is public already.
+// also accepts a name that is public already. service is empty if it is unknown.
 func Of(service, endpoint string) string { return lookUp(service, endpoint).public }
 
 // Label is like Of, but returns the shorter name for metrics, alerts and spans.
@@ -35,10 +35,22 @@ type exception struct {
 	groups int // open groups that have declared it
 }
 
-var exceptions syncutil.CopyOnWriteMap[key, exception]
+var exceptions struct {
+	sync.Map            // from key to exception
+	writing  sync.Mutex // serializes changes
+}
+
+func exceptionFor(k key) (exception, bool) {
+	stored, _ := exceptions.Load(k)
+	e, found := stored.(exception)
+	return e, found
+}
 
 func lookUp(service, endpoint string) names {
-	if e, found := exceptions.All()[key{service, endpoint}]; found {
+	if !strings.ContainsAny(endpoint, address.Delimiters) {
+		return namesFor(endpoint)
+	}
+	if e, found := exceptionFor(key{service, endpoint}); found {
 		return e.names
 	}
 	return defaultNames(endpoint)
@@ -68,9 +80,14 @@ func defaultNames(endpoint string) names {
 }
 
 // Endpoint is an endpoint of a group.
-type Endpoint struct {
-	Name      string
-	IsAddress bool // otherwise the user has chosen the name, and it is public as it is
+type Endpoint struct{ Name, URL string }
+
+// namedByAddress is false if the user has chosen the name, which is then public as it is.
+func (e Endpoint) namedByAddress() bool {
+	if e.URL == "" {
+		return address.IsEvident(e.Name)
+	}
+	return e.Name == e.URL
 }
 
 // Declaration holds the exceptions of one group. The zero value has none. It is not safe for
@@ -84,21 +101,36 @@ func (d *Declaration) Set(service string, list []Endpoint) {
 		return
 	}
 	d.declared = is
-	exceptions.Update(func(all map[key]exception) {
-		for k, n := range is {
-			all[k] = exception{n, all[k].groups + 1}
+	exceptions.writing.Lock()
+	defer exceptions.writing.Unlock()
+	for k, n := range is {
+		e, _ := exceptionFor(k)
+		exceptions.Store(k, exception{n, e.groups + 1})
+	}
+	for k := range was {
+		if e, _ := exceptionFor(k); e.groups > 1 {
+			exceptions.Store(k, exception{e.names, e.groups - 1})
+		} else {
+			exceptions.Delete(k)
 		}
-		for k := range was {
-			all[k] = exception{all[k].names, all[k].groups - 1}
-		}
-		maps.DeleteFunc(all, func(_ key, e exception) bool { return e.groups == 0 })
-	})
+	}
+}
+
+// DeclareName declares the name of an endpoint outside a group, until its owner is garbage collected.
+// Programs need not close such an owner.
+func DeclareName[T any](owner *T, service, name string) {
+	if address.Public(name) == name || address.IsEvident(name) {
+		return
+	}
+	d := new(Declaration)
+	d.Set(service, []Endpoint{{Name: name}})
+	runtime.AddCleanup(owner, func(d *Declaration) { d.Set(service, nil) }, d)
 }
 
 func exceptionsOf(service string, list []Endpoint) map[key]names {
 	all := map[string]names{}
 	for _, e := range list {
-		if e.IsAddress {
+		if e.namedByAddress() {
 			all[e.Name] = defaultNames(e.Name)
 		} else {
 			all[e.Name] = namesFor(e.Name)
@@ -111,6 +143,9 @@ func exceptionsOf(service string, list []Endpoint) map[key]names {
 		if n != defaultNames(name) {
 			found[key{service, name}] = n
 			found[key{service, n.public}] = n
+		}
+		if n.public != defaultNames(name).public {
+			found[key{"", name}] = n
 		}
 	}
 	return found

@@ -25,7 +25,7 @@ func TestNamesInAGroup(t *testing.T) {
 	} {
 		var list []Endpoint
 		for name := range want {
-			list = append(list, Endpoint{Name: name, IsAddress: true})
+			list = append(list, Endpoint{Name: name, URL: name})
 		}
 		var d Declaration
 		d.Set("shop", list)
@@ -50,7 +50,7 @@ func TestChosenNameStaysWhileAnyGroupHasIt(t *testing.T) {
 		t.Errorf("the name became %q", got)
 	}
 	second.Set("shop", nil)
-	if left := exceptions.All(); len(left) > 0 {
+	for left := range exceptions.Range {
 		t.Errorf("closed groups have left %v", left)
 	}
 }

@@ -197,3 +197,14 @@ func TestNoSecretIsInAnErrorAboutAMistake(t *testing.T) {
 		o.search("errors", "log")
 	})
 }
+
+func TestNamesThatResembleALoginStayApart(t *testing.T) {
+	live.InFleet(t, 1, gossip.Config{Cluster: "shop"}, func(t testing.TB, members []*gossip.Cluster) {
+		for _, name := range []string{"model:70b@gpu-1", "model:8b@gpu-1"} {
+			defer breaker.New(name, breaker.Config{Cluster: members[0], Service: "llm"}).Close()
+		}
+		if all := members[0].Endpoints(); len(all) != 2 {
+			t.Errorf("the endpoints are %+v", all)
+		}
+	})
+}
