@@ -40,6 +40,17 @@ func (c Cause) String() string {
 	}
 }
 
+// CauseOfPhrase undoes Cause.String, and returns any other text as it is. The text logs of earlier
+// releases have these phrases in place of the causes.
+func CauseOfPhrase(text string) Cause {
+	for _, c := range []Cause{CauseTrafficSpike, CauseHealthCheck, CauseThrottling, CauseOverride} {
+		if c.String() == text {
+			return c
+		}
+	}
+	return Cause(text)
+}
+
 // Impact is what the callers of a service experience.
 type Impact string
 

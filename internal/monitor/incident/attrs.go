@@ -19,6 +19,8 @@ func attrs(v reflect.Value) (all []slog.Attr) {
 		case name == "course", option != "" && x.IsZero():
 		case x.Kind() == reflect.Struct && x.Type() != reflect.TypeFor[time.Time]():
 			all = append(all, slog.GroupAttrs(name, attrs(x)...))
+		case x.Kind() == reflect.String: // A text handler would call the String method of a Cause.
+			all = append(all, slog.String(name, x.String()))
 		default:
 			all = append(all, slog.Any(name, x.Interface()))
 		}

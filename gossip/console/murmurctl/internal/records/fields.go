@@ -234,6 +234,9 @@ func (x *filler) set(to reflect.Value, text string) (err error) {
 	case *time.Duration:
 		*v, err = x.duration(text)
 		return err
+	case *model.Cause:
+		*v = model.CauseOfPhrase(text)
+		return nil
 	case encoding.TextUnmarshaler:
 		return v.UnmarshalText([]byte(text))
 	}

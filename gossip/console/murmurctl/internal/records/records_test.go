@@ -105,6 +105,25 @@ func TestOddNames(t *testing.T) {
 	}
 }
 
+// Some releases wrote the phrase of a cause to text logs, instead of its name.
+func TestCauseInATextLog(t *testing.T) {
+	r := record(1)
+	r.Cause = "health_check"
+	line := slogDefault(t, r)
+	if !strings.Contains(line, "cause=health_check") {
+		t.Fatalf("the name of the cause is missing from %s", line)
+	}
+	for _, cause := range []string{"health_check", `"failing the health check"`} {
+		var s Set
+		if err := s.Read("log", strings.NewReader(strings.Replace(line, "health_check", cause, 1))); err != nil {
+			t.Fatal(err)
+		}
+		if all := s.All(); len(all) != 1 || all[0].Cause != r.Cause {
+			t.Errorf("%s is read as %+v", cause, all)
+		}
+	}
+}
+
 // slogDefault returns the line that a program writes which has never configured slog.
 func slogDefault(t *testing.T, r gossip.Incident) string {
 	var b strings.Builder
