@@ -36,6 +36,11 @@ const (
 	// error and not the context's.
 	deadlineMargin = 25 * time.Millisecond
 
+	// If the program has limited the attempts of a call, its wait for a slot leaves this part of its
+	// time for a fallback, up to maxFallbackTime.
+	fallbackDivisor = 4
+	maxFallbackTime = 500 * time.Millisecond
+
 	// firstProbeDelay is the base of a call's exponential backoff as a probe, unless the program has
 	// set a longer one.
 	firstProbeDelay = 500 * time.Millisecond
@@ -112,6 +117,9 @@ func queueRequest(l *Limits, s *State, v *View, r *waitqueue.Request) bool {
 	}
 	if v.Left != Forever {
 		last := lastRelease(s, v, since)
+		if !l.Full && s.awaitsSlot() {
+			last -= min((now+v.Left-s.began)/fallbackDivisor, maxFallbackTime)
+		}
 		r.LastChance = last <= r.Until
 		r.Until = min(r.Until, last)
 		r.Deadline = now + v.Left
