@@ -17,11 +17,12 @@ import (
 // Default then keeps the transport that it began with. It finds such a loop in one of three ways:
 //
 //  1. The wrappers reveal their bases, and these lead to the Default.
-//  2. The first opaque wrapper is among the callers of a request.
+//  2. The first opaque wrapper is among the callers of a request, and its fields do not show that
+//     it wraps another transport.
 //  3. A request comes back, for example from a wrapper that sends on another goroutine.
 //
-// Reading the fields of a wrapper would race with its own writes. A probe request would be counted
-// by mocks, and would block in a wrapper that holds a lock.
+// Fields are read only in that case, because that could race with the wrapper's own writes. A probe
+// request would be counted by mocks, and would block in a wrapper that holds a lock.
 type Default struct {
 	origin  *Default // the Default that this one is adapted from, or itself
 	adapt   Adapter
@@ -82,6 +83,11 @@ func (d *Default) choose() *choice {
 	}
 	if c.suspect == "" || !isCaller(c.suspect) {
 		return c
+	}
+	if leadsPast(reflect.ValueOf(global), d.initial.global, maxFieldDepth) {
+		cleared := &choice{global: global, use: c.use, mayLoop: true} // The caller is another value of that type.
+		d.latest.CompareAndSwap(c, cleared)
+		return cleared
 	}
 	looped := &choice{global: global, use: d.initial.use}
 	previous := d.latest.Swap(looped)
