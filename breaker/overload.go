@@ -28,7 +28,7 @@ func (b *Breaker) localOutcome(o model.Outcome, result *attempts.Result, now tim
 			return model.Neutral
 		}
 	case o == model.Failure && !c.OwnThresholds:
-		if b.servesOthers(result, now) && !b.hasAlternative() {
+		if b.servesOthers(result, now) && !b.record.HasAlternative() {
 			return model.Neutral
 		}
 	}
@@ -49,11 +49,6 @@ func (b *Breaker) servesOthers(result *attempts.Result, now time.Duration) bool 
 	}
 	closed := State(b.current.Load().state.Load()) == Closed
 	return closed && result.Mark.Unavailable && record.MayBeFull(now, b.shared.LimiterState(now).InFlight)
-}
-
-// hasAlternative reports whether another endpoint of the breaker's group can take its calls.
-func (b *Breaker) hasAlternative() bool {
-	return b.record.Group != nil && b.record.Group.HasAlternative()
 }
 
 // bypassedForTimeouts reports whether the endpoint is unresponsive, and its group has recently sent

@@ -137,8 +137,11 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 // publishAttempt publishes the outcome of the current attempt of a call.
 func (t *target) publishAttempt(ctx context.Context, terms *attempts.Terms, at *health.Attempt, c *call.Count, r *attempts.Result, released *waitqueue.Call) {
 	o := outcome{Outcome: at.Outcome, began: at.Start, ended: at.Ended, took: at.Took, kind: t.kindOf(terms), retry: c.Sent > 0}
-	if r.Err != nil && ctx.Err() == nil {
-		o.goesOn = c.MayMove(r, t.group.singleAttempt(terms))
+	o.longPoll = terms.LongPoll
+	o.callerTimeout = at.CallerTimeout()
+	if r.Err != nil {
+		o.callerLeft = ctx.Err()
+		o.goesOn = o.callerLeft == nil && c.MayMove(r, t.group.singleAttempt(terms))
 	}
 	t.publish(&o, r, released)
 }

@@ -45,6 +45,8 @@ func (c *snapshot) explainPolicy() string {
 func explainSlotWait(l *call.Limits) string {
 	byDefault := ", or " + clock.Format(call.DefaultMaxWait) + " without a deadline"
 	switch {
+	case l.Timeout <= 0 && !l.Full:
+		return "until shortly before the deadline" + byDefault
 	case l.Timeout <= 0:
 		return "until the deadline" + byDefault
 	case l.SlotWait > call.DefaultMaxWait:

@@ -2,6 +2,7 @@ package failover
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
@@ -9,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/balancer/probing"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
@@ -20,9 +22,13 @@ type outcome struct {
 	began, ended time.Duration
 	took         time.Duration // the part of that time which is the endpoint's latency
 	kind         probing.Kind
-	retry        bool // its call has been sent before
-	goesOn       bool // its call may go on at another endpoint
-	broke        bool // its response has failed after the call returned
+	retry        bool  // its call has been sent before
+	goesOn       bool  // its call may go on at another endpoint
+	broke        bool  // its response has failed after the call returned
+	callerLeft   error // why the context of its call has ended, if it has and the attempt has failed
+	longPoll     bool
+
+	callerTimeout time.Duration // how long its caller would have waited; 0 if there is no limit
 }
 
 // needsSuccesses reports whether publish would do anything for the endpoint with a success.
@@ -42,14 +48,10 @@ func (t *target) publish(o *outcome, r *attempts.Result, released *waitqueue.Cal
 			Kind: o.kind, EndsCall: !o.goesOn, Broke: o.broke,
 			Opened: o.Failed() && t.State() != model.StateClosed, OwnRule: g.current().ownBreakerRule(),
 		})
-		if o.Outcome == model.Success {
-			t.Evidence.SuspectQueue(o.ended, o.took)
-		} else if suggestsOverload(o.Outcome, r) {
-			t.Evidence.SuspectOverload(o.ended)
-		}
+		t.addLoadEvidence(o, r)
 	}
 	if g.switcher != nil {
-		g.switcher.observe(t, o)
+		g.switcher.observe(t, o, r)
 	}
 	if t.outcomes != nil && g.detectsOutliers() { // nil until the table with t's siblings is published
 		t.outcomes.Add(o.Outcome, o.took)
@@ -72,12 +74,18 @@ func (t *target) publish(o *outcome, r *attempts.Result, released *waitqueue.Cal
 	}
 }
 
-// suggestsOverload reports whether an attempt has timed out or was shed.
-func suggestsOverload(o model.Outcome, r *attempts.Result) bool {
-	if o == model.Failure {
-		return r.Mark.Unavailable
+// addLoadEvidence records whether t can carry the calls of endpoints that fail their health check.
+func (t *target) addLoadEvidence(o *outcome, r *attempts.Result) {
+	gaveUpEarly := errors.Is(o.callerLeft, context.Canceled) || o.callerLeft != nil && o.took < coord.DefaultAttemptTimeout
+	switch {
+	case o.longPoll, gaveUpEarly:
+	case o.Outcome == model.Success:
+		t.Evidence.SuspectQueue(o.ended, o.took)
+	case o.Outcome == model.Paused && !o.retry:
+		t.Evidence.CallThrottled(o.ended)
+	case o.Outcome == model.Slow, o.Failed() && (r.Mark.Unavailable || r.Unreached):
+		t.Evidence.SuspectOverload(o.ended)
 	}
-	return o == model.Slow || o == model.Paused
 }
 
 // releasesCalls reports whether an outcome shows that waiting calls can be sent.

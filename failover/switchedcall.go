@@ -8,27 +8,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/cluster/switchover"
-	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// This file has the part of active/passive failover that runs in calls: they report their outcomes,
+// This file has the part of active/passive failover that runs in calls: they wait for the choice,
 // and follow a switch.
-
-// observe records how an attempt at t has ended, unless t has become passive meanwhile.
-func (s *switcher) observe(t *target, o *outcome) {
-	if t.group.hasLeft(t) {
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case s.inUse != s.machine.Active(): // The machine has switched, and the group has yet to follow.
-	case o.Proper():
-		s.machine.Succeeded(o.ended)
-	case o.Failed():
-		s.machine.Failed(o.ended, o.Outcome == model.Slow, o.retry)
-	}
-}
 
 // hold keeps calls from being sent while the replica does not know the active entry.
 type hold struct {

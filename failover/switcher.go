@@ -39,13 +39,16 @@ type switcher struct {
 	epoch   time.Time       // the wall time at which clock.Now was 0
 
 	// Only the goroutine of run uses these.
-	peers    *switchover.Peers
-	siblings bool // this process has another group for the service
+	peers        *switchover.Peers
+	siblings     bool          // this process has another group for the service
+	notHangingAt time.Duration // when no attempt was last overdue; see hangingCalls
 
 	mu      sync.Mutex // if both are held, Group.mu is locked first
 	machine *switchover.Machine
 	inUse   string // the entry whose endpoints the group has; written with Group.mu held too
 	current Active // the state that was last published
+
+	callerTimeout time.Duration // the longest that a successful attempt has had; guarded by mu
 
 	tenure atomic.Pointer[tenure] // of the entry in use
 	hold   atomic.Pointer[hold]   // nil while calls may be sent; written with Group.mu held
@@ -169,10 +172,7 @@ func (s *switcher) run(joined chan<- struct{}) {
 func (s *switcher) step() {
 	now := clock.Now()
 	view := s.view()
-	hanging := s.group.hangingCalls()
-	for _, route := range s.group.children.all() {
-		hanging += route.hangingCalls()
-	}
+	hanging := s.hangingCalls(now)
 	s.mu.Lock()
 	if hanging > 0 && s.inUse == s.machine.Active() {
 		s.machine.Hanging(now, hanging)
@@ -185,24 +185,6 @@ func (s *switcher) step() {
 	}
 	s.machine.Step(now, view)
 	s.mu.Unlock()
-}
-
-// hangingCalls returns how many attempts without a timeout are in flight, if all endpoints are
-// unresponsive. These attempts would fail only at the deadlines of their calls, when it is too late
-// to fail over.
-func (g *Group) hangingCalls() (n int) {
-	if g.current().Retry.AttemptTimeout > 0 {
-		return 0
-	}
-	for _, t := range g.table.Load().targets {
-		w := t.LimiterState()
-		unresponsive := w.NoRetry || t.Advice().Advised().Outage.Down()
-		if w.InFlight == 0 || !unresponsive {
-			return 0
-		}
-		n += w.InFlight
-	}
-	return n
 }
 
 // view returns the state of the breakers, and the overrides that are in force.

@@ -13,6 +13,9 @@ import (
 // warn logs a problem of an active/passive group. Calls may be going to the wrong server, so it uses
 // the standard logger if the group has none.
 func (s *switcher) warn(w switchover.Warning) {
+	if w.Problem == switchover.OtherPorts {
+		s.link.ReportOtherPorts()
+	}
 	w.About = publicname.Of(s.group.service, w.About)
 	text := "failover: " + s.group.service + ": " + describeSwitchWarning(w)
 	if s.log == nil {

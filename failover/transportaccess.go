@@ -37,6 +37,10 @@ func (a transportAccess) QuotasAt(match func(name, url string) bool) []*limits.L
 	return g.current().Quotas
 }
 
+func (a transportAccess) AllQuotas() []*limits.Limiter {
+	return a.group.allQuotas()
+}
+
 func (a transportAccess) TrackInFlight(endpoint string) *upstream.Open {
 	if t := a.group.table.Load().find(endpoint); t != nil {
 		return t.inFlight.Open()

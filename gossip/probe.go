@@ -61,6 +61,12 @@ func (c *cluster) Probe(ctx context.Context) (p Probed) {
 	})
 	slices.Sort(p.FirstRelease)
 	p.PolicyDrift = comparePolicies(policies, others)
+	for _, m := range c.roster.Members() {
+		if m.OtherPorts != "" && !slices.Contains(p.OtherPorts, m.OtherPorts) {
+			p.OtherPorts = append(p.OtherPorts, m.OtherPorts)
+		}
+	}
+	slices.Sort(p.OtherPorts)
 	return p
 }
 

@@ -43,7 +43,8 @@ type switchoverLink struct {
 	alone   atomic.Bool                  // peers dates from a time when the cluster had no other member
 	active  atomic.Pointer[model.Active] // nil until the group has published it
 
-	known map[string]switchoverPeer // guarded by switchovers.mu
+	known      map[string]switchoverPeer // guarded by switchovers.mu
+	otherPorts bool                      // likewise; see ReportOtherPorts
 }
 
 type switchoverPeer struct {
@@ -72,14 +73,18 @@ func (c *cluster) CoordSwitchover(service string) (peerlink.Link, error) {
 // if there are too many.
 func (c *cluster) announceSwitchovers(links []*switchoverLink) bool {
 	services := make([]string, len(links))
+	otherPorts := ""
 	for i, l := range links {
 		services[i] = l.service
+		if l.otherPorts {
+			otherPorts = l.service
+		}
 	}
 	marks := roster.UsesOf(services)
 	if marks == "" && len(links) > 0 {
 		return false
 	}
-	if c.delegate.updateMeta(func(m *roster.Meta) { m.Switchovers = marks }) {
+	if c.delegate.updateMeta(func(m *roster.Meta) { m.Switchovers, m.OtherPorts = marks, otherPorts }) {
 		c.metadataChanged()
 	}
 	return true
@@ -170,6 +175,14 @@ func (l *switchoverLink) Logger() monitor.Logger            { return l.cluster.c
 
 func (l *switchoverLink) Orders(endpoint string) model.Overrides {
 	return l.cluster.overrides.on(l.service, endpoint)
+}
+
+func (l *switchoverLink) ReportOtherPorts() {
+	s := &l.cluster.switchovers
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l.otherPorts = true
+	l.cluster.announceSwitchovers(s.links)
 }
 
 func (l *switchoverLink) Searching() bool {

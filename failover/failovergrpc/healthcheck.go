@@ -27,8 +27,8 @@ import (
 //
 // The check uses the connections of the group's newest open Conn, with its credentials and
 // interceptors, so it begins after NewClient. It always uses protocol buffers. A server without the
-// health service counts as unchecked, and not as failing. Set Port in the result to check another
-// port; each check then makes a new connection.
+// health service counts as unchecked, unless it has passed before. Set Port in the result to check
+// another port; each check then makes a new connection.
 func HealthCheck(service string) failover.HealthCheck {
 	return failover.HealthCheck{Check: func(ctx context.Context, e failover.Endpoint) error {
 		return checker.Request{Endpoint: startup.Endpoint{Name: e.Name, URL: e.URL, Host: e.Host}, GRPC: true, Resource: service}.Send(ctx)
@@ -142,7 +142,10 @@ func (l *link) askHealth(ctx context.Context, service string) error {
 	if lacksHealthService(status.Convert(err)) {
 		return checker.Rejected(fmt.Errorf("%w: the server has no standard health service: %w", healthcheck.ErrCannotRun, err))
 	}
-	if code := status.Code(err); code == codes.Unauthenticated || code == codes.PermissionDenied || code == codes.NotFound {
+	if status.Code(err) == codes.Unauthenticated {
+		return checker.Rejected(fmt.Errorf("%w: %w", healthcheck.ErrUnauthenticated, err))
+	}
+	if code := status.Code(err); code == codes.PermissionDenied || code == codes.NotFound {
 		return checker.Rejected(err)
 	}
 	if err == nil && reply.GetValue() != healthServing {

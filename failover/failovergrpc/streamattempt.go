@@ -303,7 +303,7 @@ func (s *stream) endAfterResponse(o *streamAttempt, err error) error {
 	}
 	e := s.streamError(o, err)
 	if code := e.status.Code(); !ending(s.ctx) && isFailure(code) {
-		m := attempts.Mark{Cause: o.causeChain(code), LostConnAt: o.opened, NoFault: !o.brokenByEndpoint(e.status)}
+		m := attempts.Mark{Cause: o.causeChain(code), LostConnAt: o.opened, Watch: true, NoFault: !o.brokenByEndpoint(e.status)}
 		if o.internal && retrygrpc.FaultBelow(o.trailer) {
 			m.NoFault, m.Downstream = true, true
 		}

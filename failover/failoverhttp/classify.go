@@ -212,6 +212,7 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 	case held:
 		err, kind = timeoutError(context.Cause(a.loop), err), errorRewritten
 		m.NoFault = true
+		m.InWrapper = true
 	case a.loop.Err() != nil:
 		err, kind = timeoutError(context.Cause(a.loop), err), errorRewritten
 		m.Unreached = a.trace.dialTimedOut(a.loop)

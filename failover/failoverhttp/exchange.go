@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/access"
 	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/quota/httpquota"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
@@ -364,6 +365,10 @@ func (x *exchange) watchBody(resp *http.Response, b *responseBody, life *lifetim
 	if !isFailure(resp.StatusCode) && !upgraded {
 		b.call, b.endpoint = x, endpoint
 		b.endless = isEventStream(resp)
+	}
+	if resp.ContentLength < 0 || b.endless {
+		b.began = clock.Now()
+		b.watch = x.req.Method == http.MethodGet || isGRPC(resp)
 	}
 	resp.Body = b.withWriter()
 	return b

@@ -6,7 +6,10 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
 // Clients such as connect-go send gRPC calls through a Transport. Their responses have HTTP status
@@ -54,7 +57,13 @@ func (a *attempt) statusOfGRPC(resp *http.Response) string {
 		return b.status()
 	}
 	x, endpoint := a.exchange, a.endpoint
-	b.failed = func(err error) { x.reportBrokenBody(endpoint, err) }
+	began := clock.Now()
+	b.failed = func(err error) {
+		if clock.Now()-began >= evidence.RoutineCutAfter { // Earlier statuses count one by one.
+			err = attempts.Mark{LostConnAt: began, Watch: true}.On(err)
+		}
+		x.reportBrokenBody(endpoint, err)
+	}
 	return ""
 }
 

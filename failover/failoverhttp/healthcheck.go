@@ -32,8 +32,9 @@ import (
 //
 // The check uses the base of the group's newest Transport, with its TLS settings and credentials,
 // so it begins after NewTransport. An endpoint whose URL is empty or has no scheme is checked only
-// after the first request, which supplies what is missing. PreserveHost also applies from then on,
-// unless that request has a Host other than that of its URL, as in a reverse proxy.
+// after the first request, which supplies what is missing. PreserveHost also applies from then on.
+// If that request has a Host other than that of its URL, as in a reverse proxy, the check names the
+// endpoint itself, or the host of the URL if the servers accept only that.
 func HealthCheck(path string) failover.HealthCheck {
 	return failover.HealthCheck{Check: func(ctx context.Context, e failover.Endpoint) error {
 		return checker.Request{Endpoint: startup.Endpoint{Name: e.Name, URL: e.URL, Host: e.Host}, Resource: path}.Send(ctx)
@@ -63,7 +64,8 @@ type checkHistory struct {
 // requestOrigin is the scheme and the host of a request's URL.
 type requestOrigin struct {
 	scheme, host string
-	isAlias      bool // the request had another Host, so the servers need not know this one
+	isAlias      bool        // the request had another Host, so the servers need not know this one
+	accepted     atomic.Bool // the servers accept the alias, and reject their own names
 }
 
 // noteOrigin remembers the origin of the first request.
@@ -82,8 +84,27 @@ func (t *Transport) sendCheck(ctx context.Context, r checker.Request) error {
 	if r.GRPC {
 		return checker.ErrNoTransport
 	}
+	first := t.firstOrigin.Load()
+	if first == nil || !first.isAlias || !t.PreserveHost {
+		return t.sendCheckAs(ctx, r, false)
+	}
+	// The request's own Host is no option, because a proxy's first visitor could break the check.
+	asAlias := first.accepted.Load()
+	err := t.sendCheckAs(ctx, r, asAlias)
+	if !errors.Is(err, healthcheck.ErrRejected) {
+		return err
+	}
+	if otherErr := t.sendCheckAs(ctx, r, !asAlias); otherErr != nil {
+		return err
+	}
+	first.accepted.Store(!asAlias)
+	return nil
+}
+
+// sendCheckAs sends a check. asAlias matters only if requestOrigin.isAlias is set.
+func (t *Transport) sendCheckAs(ctx context.Context, r checker.Request, asAlias bool) error {
 	e := &failover.Endpoint{Name: r.Endpoint.Name, URL: r.Endpoint.URL, Host: r.Endpoint.Host}
-	req, err := t.checkRequest(e, r.Resource)
+	req, err := t.checkRequest(e, r.Resource, asAlias)
 	if err != nil {
 		return err
 	}
@@ -101,7 +122,7 @@ func (t *Transport) sendCheck(ctx context.Context, r checker.Request) error {
 }
 
 // checkRequest returns the request that checks a path at an endpoint.
-func (t *Transport) checkRequest(e *failover.Endpoint, path string) (*http.Request, error) {
+func (t *Transport) checkRequest(e *failover.Endpoint, path string, asAlias bool) (*http.Request, error) {
 	ref, err := checker.ParsePath(path)
 	if err != nil {
 		return nil, checker.Rejected(fmt.Errorf("failoverhttp: the path of the health check is invalid: %w", err))
@@ -111,8 +132,8 @@ func (t *Transport) checkRequest(e *failover.Endpoint, path string) (*http.Reque
 	case first != nil:
 		req.URL.Scheme, req.URL.Host = first.scheme, first.host
 		req.URL, req.Host, err = t.target(req, e, base, new(url.URL))
-		if first.isAlias {
-			req.Host = base.header // The request's Host would let a proxy's first visitor break the check.
+		if first.isAlias && !asAlias {
+			req.Host = base.header
 		}
 	case e.URL == "" || base.secure != nil: // a guess might send credentials without TLS
 		err = healthcheck.ErrCannotRun
@@ -236,8 +257,10 @@ func checkResult(path string, status int) error {
 	}
 	err := fmt.Errorf("GET %s returned status %d", path, status)
 	switch status {
+	case http.StatusUnauthorized:
+		return checker.Rejected(fmt.Errorf("%w: %w", err, healthcheck.ErrUnauthenticated))
 	case http.StatusMovedPermanently, http.StatusFound, http.StatusPermanentRedirect,
-		http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound,
+		http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound,
 		http.StatusMethodNotAllowed, http.StatusMisdirectedRequest, http.StatusNotImplemented:
 		return checker.Rejected(err)
 	}

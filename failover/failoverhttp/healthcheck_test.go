@@ -20,7 +20,7 @@ func TestCheckReportsNilResponse(t *testing.T) {
 	}
 	defer g.Close()
 	transport := NewTransport(g, nilResponder{})
-	req, err := transport.checkRequest(&e, "/healthz")
+	req, err := transport.checkRequest(&e, "/healthz", false)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,11 +31,11 @@ func adaptDefault(global, initial http.RoundTripper) http.RoundTripper {
 // failed handshake do the requests for that Host therefore use the initial transport.
 type nameFallback struct {
 	current, initial http.RoundTripper
-	works            sync.Map // whether current can reach a Host; no entry while that is unknown
+	stages           sync.Map // the fallbackStage of each Host
 	warning          sync.Once
 }
 
-// errNoServerName asks the sender to repeat a request, which the initial transport will then get.
+// errNoServerName asks the sender to repeat a request, which the initial transport may then get.
 var errNoServerName = errors.New("the wrapper in http.DefaultTransport hides the TLS server name; add it with failoverhttp.Wrap")
 
 func (f *nameFallback) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -43,39 +43,76 @@ func (f *nameFallback) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !same || !needsServerName(r, h.host) {
 		return f.current.RoundTrip(r)
 	}
-	switch works, _ := f.works.Load(h.host); works {
-	case true:
+	stored, _ := f.stages.LoadOrStore(h.host, untried)
+	was := stored.(fallbackStage)
+	if was == currentWorks {
 		return f.current.RoundTrip(r)
-	case false:
+	}
+	if was == testingInitial || was == fellBack {
 		resp, err := f.initial.RoundTrip(r)
-		if lacksServerName(err, h.host) || errors.As(err, new(x509.UnknownAuthorityError)) {
-			f.works.Delete(h.host) // The initial transport does no better.
-		}
+		f.stages.CompareAndSwap(h.host, was, was.afterInitial(err, h.host))
 		return resp, err
 	}
-	// Nothing is known of this Host yet, so this request finds out.
 	resp, err := f.current.RoundTrip(r)
-	if err == nil {
-		f.works.Store(h.host, true)
-	}
-	if !lacksServerName(err, h.host) {
+	is := was.afterCurrent(err, h.host)
+	f.stages.CompareAndSwap(h.host, was, is)
+	if is == was || is == currentWorks {
 		return resp, err
 	}
-	f.works.Store(h.host, false)
 	err = fmt.Errorf("%w: %w", errNoServerName, err)
-	f.warning.Do(func() {
-		access.To(h.from.group).LogWarning("failoverhttp: HTTPS endpoints with a Host use the previous http.DefaultTransport", err)
-	})
+	if is == fellBack {
+		f.warning.Do(func() {
+			access.To(h.from.group).LogWarning("failoverhttp: HTTPS endpoints with a Host use the previous http.DefaultTransport", err)
+		})
+	}
 	return nil, err
+}
+
+// fallbackStage is what a nameFallback has found out about a Host. A server may send any TLS alert
+// for a missing name, but also while it starts. The initial transport lacks the wrapper and its
+// credentials, so it takes over only if it succeeds between two alerts of the current one.
+type fallbackStage uint8
+
+const (
+	untried fallbackStage = iota
+	alertedOnce
+	testingInitial
+	retestingCurrent
+	fellBack
+	currentWorks
+)
+
+func (s fallbackStage) afterCurrent(err error, host string) fallbackStage {
+	switch {
+	case err == nil:
+		return currentWorks
+	case lacksServerName(err, host):
+		return fellBack
+	case isAlert(err):
+		return s + 1
+	}
+	return s
+}
+
+func (s fallbackStage) afterInitial(err error, host string) fallbackStage {
+	switch {
+	case lacksServerName(err, host), isAlert(err), errors.As(err, new(x509.UnknownAuthorityError)):
+		return untried // The initial transport does no better.
+	case err == nil && s == testingInitial:
+		return retestingCurrent
+	}
+	return s
 }
 
 func (f *nameFallback) CloseIdleConnections() { httpstack.CloseIdle(f.current) }
 
-// lacksServerName reports whether a handshake may have failed because it did not name host.
+// lacksServerName reports whether a certificate was verified for another name than host.
 func lacksServerName(err error, host string) bool {
-	if wrong, ok := errors.AsType[x509.HostnameError](err); ok {
-		return wrong.Host != (&url.URL{Host: host}).Hostname()
-	}
-	alert, ok := errors.AsType[*net.OpError](err) // A server may reject names that it does not know.
-	return ok && alert.Op == "remote error"
+	wrong, ok := errors.AsType[x509.HostnameError](err)
+	return ok && wrong.Host != (&url.URL{Host: host}).Hostname()
+}
+
+func isAlert(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "remote error"
 }

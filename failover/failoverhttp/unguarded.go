@@ -91,12 +91,28 @@ func (t *Transport) wouldAddRetries(h *handoff, r *http.Request) bool {
 	switch {
 	case h.call == nil, h.from.group == t.group:
 		return false
+	case isBehindDefault(h.from.base): // The program has not chosen t for these requests.
+		return false
 	case h.call.idempotent && !h.isOnlyAttempt():
 		return false
 	case access.To(t.groupFor(r)).SingleAttempt(r.Context()):
 		return false
 	}
 	return t.mayRepeat(r)
+}
+
+// isBehindDefault reports whether requests reach the next transport in a base only by way of
+// http.DefaultTransport.
+func isBehindDefault(base http.RoundTripper) bool {
+	for rt := range layers(base) {
+		switch rt.(type) {
+		case *httpstack.Default:
+			return true
+		case *Transport, *PerHost:
+			return false
+		}
+	}
+	return false
 }
 
 var errInnerRetries = errors.New("the transport above it does not retry them; to send a request only once, use retry.WithMaxAttempts")
@@ -140,7 +156,7 @@ func (t *Transport) quotasBeyond(inner *Transport, r *http.Request) []*limits.Li
 	if len(quotas) == 0 {
 		return nil
 	}
-	return without(quotas, inner.quotasFor(r))
+	return without(quotas, access.To(inner.group).AllQuotas()) // It has yet to choose an endpoint.
 }
 
 // unpaid returns those of the quotas that the groups above have not acquired for the attempt h.

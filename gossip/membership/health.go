@@ -263,4 +263,8 @@ type Probed struct {
 	// FirstRelease lists the members that run the first release, which reports neither policies nor
 	// clocks.
 	FirstRelease []string
+
+	// OtherPorts lists active/passive services for which programs switch together although they use
+	// different ports of the same hosts. Each member reports at most one.
+	OtherPorts []string
 }

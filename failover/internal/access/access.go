@@ -23,6 +23,9 @@ type Group interface {
 	// is none, it returns those that all endpoints share. The caller must not change the result.
 	QuotasAt(match func(name, url string) bool) []*limits.Limiter
 
+	// AllQuotas returns the quotas of all endpoints. The caller must not change the result.
+	AllQuotas() []*limits.Limiter
+
 	// TrackInFlight keeps a request counted as in flight while its response body or stream is open.
 	// Call End on the result when that ends.
 	TrackInFlight(endpoint string) *upstream.Open

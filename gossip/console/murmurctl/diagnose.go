@@ -69,6 +69,9 @@ func (r *checkResult) diagnose(h gossip.Health, p gossip.Probed) {
 	if h.LabelMismatches > 0 {
 		r.addProblem("give each environment seeds of its own, and all its replicas the same gossip.Config.Cluster; send no health checks to the gossip port", "%d packets or connections came from another cluster, or from programs that are not replicas", h.LabelMismatches)
 	}
+	for _, service := range p.OtherPorts {
+		r.Notes = append(r.Notes, fmt.Sprintf("warning: programs use different ports of the same hosts for %q, and switch together; if these are different servers, give the services different names", service))
+	}
 	r.notePrograms()
 	r.noteVersions(p.FirstRelease)
 	r.noteUnchecked(p)

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/murmuration-go/murmuration/internal/model/causechain"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // The longest names of a zone and of a program, in bytes.
@@ -33,6 +34,7 @@ type Meta struct {
 
 	CanSwitch   bool   // its release has active/passive groups
 	Switchovers string // marks of the services for which it has such a group
+	OtherPorts  string // one of them whose choice it shares with a program that uses other ports
 
 	Checks ServiceFilter // the services whose health checks it shares
 }
@@ -47,18 +49,19 @@ func IsProgram(s string) bool {
 }
 
 const (
-	metaVersion   = 1
-	metaZone      = 1 // this and the following are tags
-	metaLeaving   = 2
-	metaKeys      = 3
-	metaVersionOf = 4
-	metaProgram   = 5
-	metaShares    = 6
-	metaUses      = 7
-	metaBelow     = 8
-	metaPools     = 9
-	metaSwitches  = 10
-	metaChecks    = 11
+	metaVersion    = 1
+	metaZone       = 1 // this and the following are tags
+	metaLeaving    = 2
+	metaKeys       = 3
+	metaVersionOf  = 4
+	metaProgram    = 5
+	metaShares     = 6
+	metaUses       = 7
+	metaBelow      = 8
+	metaPools      = 9
+	metaSwitches   = 10
+	metaChecks     = 11
+	metaOtherPorts = 12
 
 	maxMeta = 512 // bytes, as memberlist allows
 
@@ -82,10 +85,11 @@ func (m Meta) Encode() []byte {
 	section(metaShares, m.Shares, "")
 	section(metaUses, m.Uses != "", m.Uses)
 	section(metaChecks, m.Checks != ServiceFilter{}, string(m.Checks[:]))
-	const headers = 6 // bytes for the last three sections, of which only Below may be omitted
+	const headers = 6 // bytes for the next three sections, of which only Below may be omitted
 	section(metaBelow, m.Below != "" && len(m.Below) <= min(maxBelow, maxMeta-len(b)-len(m.Switchovers)-headers), m.Below)
 	section(metaPools, m.Pools, "")
 	section(metaSwitches, m.CanSwitch, m.Switchovers)
+	section(metaOtherPorts, m.OtherPorts != "" && len(b)+2+len(m.OtherPorts) <= maxMeta, m.OtherPorts)
 	return b
 }
 
@@ -114,6 +118,10 @@ func decodeMeta(b []byte) (m Meta) {
 			m.CanSwitch = true
 			if n <= MaxSwitchovers*markSize && n%markSize == 0 {
 				m.Switchovers = string(b[2 : 2+n])
+			}
+		case metaOtherPorts:
+			if service := string(b[2 : 2+n]); coord.CheckName(service) == nil {
+				m.OtherPorts = service
 			}
 		case metaChecks:
 			copy(m.Checks[:], b[2:2+n])

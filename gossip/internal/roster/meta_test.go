@@ -55,7 +55,7 @@ func TestMetaSkipsWhatItDoesNotKnow(t *testing.T) {
 			t.Errorf("%v: %q, want %q", test.meta, got, test.want)
 		}
 	}
-	if n := len(Meta{strings.Repeat("z", MaxZone), true, strings.Repeat("k", MaxKeys*fingerprintSize), strings.Repeat("v", maxVersion), strings.Repeat("p", MaxProgram), true, true, strings.Repeat("b", maxBelow), strings.Repeat("u", maxMarks*markSize), true, strings.Repeat("s", MaxSwitchovers*markSize), ServiceFilter{1}}.Encode()); n > memberlist.MetaMaxSize {
+	if n := len(Meta{strings.Repeat("z", MaxZone), true, strings.Repeat("k", MaxKeys*fingerprintSize), strings.Repeat("v", maxVersion), strings.Repeat("p", MaxProgram), true, true, strings.Repeat("b", maxBelow), strings.Repeat("u", maxMarks*markSize), true, strings.Repeat("s", MaxSwitchovers*markSize), strings.Repeat("o", 64), ServiceFilter{1}}.Encode()); n > memberlist.MetaMaxSize {
 		t.Errorf("%d bytes of metadata", n)
 	}
 }
@@ -78,6 +78,7 @@ func TestMetaGolden(t *testing.T) {
 	m := Meta{
 		Zone: "eu", Leaving: true, Keys: "key1key2", Version: "v1.2.3", Program: "shop", Shares: true, Pools: true,
 		Below: "payments ledger", Uses: UsesOf([]string{"payments", "db"}), CanSwitch: true, Switchovers: UsesOf([]string{"db"}),
+		OtherPorts: "db",
 	}
 	m.Checks.Add("payments")
 	golden, err := os.ReadFile("testdata/meta.hex")

@@ -2,6 +2,7 @@ package healthcheck
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -29,8 +30,12 @@ var (
 	// ErrRejected marks a result that objects to the check itself, such as status 401. It is a
 	// failure unless it is also ErrCannotRun.
 	ErrRejected = errors.New("the check is not accepted")
+	// ErrUnauthenticated marks a result that is ErrRejected because of the credentials of the check.
+	ErrUnauthenticated = errors.New("the check is not authenticated")
 	// ErrTimeout is the result of a check that has not returned in time.
 	ErrTimeout = errors.New("the check has not returned within its timeout")
+
+	errNoLongerSupported = fmt.Errorf("%w any more: the server has lost its health service, or a proxy its route", ErrRejected)
 )
 
 // Input is what a Machine needs to know for a step. All of it may change at any time.
@@ -79,6 +84,7 @@ type endpoint struct {
 	deadline time.Duration // when the running check counts as failed
 	running  bool
 	overdue  bool // the running check has been counted as failed
+	passed   bool // a check of this member has passed at some time
 	own      findings
 }
 
@@ -194,6 +200,12 @@ func (m *Machine) Returned(r Result) {
 
 // record applies rule 2.
 func (m *Machine) record(e *endpoint, err error) {
+	if err == nil {
+		e.passed = true
+	}
+	if e.passed && errors.Is(err, ErrCannotRun) && errors.Is(err, ErrRejected) {
+		err = errNoLongerSupported // A proxy that has lost its route rejects the calls in the same way.
+	}
 	m.results = append(m.results, Result{e.key, err})
 	if errors.Is(err, ErrCannotRun) {
 		// No result of its own will end the last decision, so only the votes can uphold it.

@@ -124,7 +124,9 @@ func (m *Machine) failureIsMeaningless(i int) bool {
 	if i == m.active || c.conclusive {
 		return false
 	}
-	if !c.rejected && !m.checkRefuted {
+	// A 404 or a redirect at this entry alone may be how a standby says that it is not the leader.
+	rejectedByBoth := c.rejected && m.checks[m.ids[m.active]].wasRejected
+	if !rejectedByBoth && !c.unauthenticated && !m.checkRefuted {
 		return false
 	}
 	_, allFail := m.allFailingSince()

@@ -241,12 +241,13 @@ func (m *Machine) enoughFailed(now time.Duration, f *findings) bool {
 	lasted := f.lastFailure - m.evidence.streak.first
 	passingSince := now - f.passingFor
 	recovered := f.passes && passingSince > m.evidence.streak.first
+	doubtful := f.passes || m.evidence.streak.weak && f.failedChecks == 0
 	switch {
 	case recovered && f.lastFailure-passingSince < longGrace:
 		return false // The failures belong to an outage that is over.
 	case m.evidence.chronic():
 		return true
-	case f.passes && (f.calls < manyCalls || lasted < longGrace):
+	case doubtful && (f.calls < manyCalls || lasted < longGrace):
 		return false
 	case f.failedChecks > 0 && f.failedChecks+f.calls < minFailures:
 		return false

@@ -44,6 +44,7 @@ type streak struct {
 	first, last time.Duration
 	calls       uint64 // different calls among them; the rest are retries and health checks
 	refuted     bool   // a poll since the last failure has shown that the endpoint works
+	weak        bool   // it has only attempts that were Suspected
 }
 
 // Succeeded records a call that has succeeded at the active endpoint.
@@ -79,6 +80,19 @@ func (m *Machine) Failed(now time.Duration, timedOut, retry bool) {
 	}
 }
 
+// Suspected is Failed for an attempt that began at the given time, and whose timeout need not be the
+// fault of the endpoint. A streak of only such attempts weighs as if the endpoint passed a check.
+func (m *Machine) Suspected(now, began time.Duration, retry bool) {
+	r := &m.evidence.streak
+	isNew := !r.current(now)
+	weak := isNew || r.weak
+	m.Failed(now, true, retry)
+	r.weak = weak
+	if isNew {
+		r.first = max(began, m.evidence.lastSuccess)
+	}
+}
+
 // Hanging records that calls without a timeout get no response from the active endpoint.
 func (m *Machine) Hanging(now time.Duration, calls int) {
 	e := &m.evidence
@@ -99,6 +113,7 @@ func (e *evidence) add(now time.Duration, weight uint64) {
 	r.weight += weight
 	r.last = now
 	r.refuted = false
+	r.weak = false
 }
 
 func (r *streak) current(now time.Duration) bool { return r.weight > 0 && now-r.last < streakExpiry }

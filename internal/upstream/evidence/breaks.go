@@ -18,6 +18,10 @@ const (
 	// cut streams that are older.
 	provenAfter = 30 * time.Second
 
+	// RoutineCutAfter replaces provenAfter if a cut is no reason to prefer another endpoint. Proxies
+	// have timeouts down to 5 s, whereas a broken endpoint usually cuts a response at once.
+	RoutineCutAfter = 4 * time.Second
+
 	// simultaneous is the time within which broken responses are one event.
 	simultaneous = 250 * time.Millisecond
 
@@ -114,6 +118,13 @@ func (r *Record) Broke(now, began time.Duration, stalled bool) (o model.Outcome,
 	}
 	b.counted = now
 	return model.Failure, retested
+}
+
+// BeganWithin reports whether any response has begun less than d before now.
+func (r *Record) BeganWithin(d, now time.Duration) bool {
+	t := r.lockTrouble()
+	defer r.unlockTrouble(t, now)
+	return r.SucceededWithin(d, now) || within(d, t.breaks.lastBegun, now)
 }
 
 // proofAfter returns how long a response must last after one has broken. began is when the attempt

@@ -12,6 +12,10 @@ const (
 	pauseConfirmPeriod = 2 * time.Second
 	minPausedAttempts  = 5
 
+	// minThrottledCalls is how many different calls it takes to show that the endpoint has no room for
+	// the calls of one that fails its health check. The retries of one call can amount to a pause.
+	minThrottledCalls = 12
+
 	// pauseMemory is how long after a pause the next 429 still belongs to the same run.
 	pauseMemory = time.Minute
 )
@@ -29,6 +33,7 @@ const (
 // pause is a run of requests for a pause, with no proper response in between.
 type pause struct {
 	attempts    int
+	calls       int // different calls among them; see Record.CallThrottled
 	first, last time.Duration
 	requested   time.Duration // when the longest requested pause ends
 	shared      time.Duration // the value of requested that the fleet has been told
@@ -74,6 +79,14 @@ func (r *Record) updatePause(now time.Duration, o model.Outcome, requested time.
 	p.last = now
 	p.probed = 0
 	p.requested = max(p.requested, now+min(requested, model.MaxPushback))
+}
+
+// CallThrottled records that the request for a pause which Add has just recorded was the response to
+// the first attempt of a call.
+func (r *Record) CallThrottled(now time.Duration) {
+	t := r.lockTrouble()
+	defer r.unlockTrouble(t, now)
+	t.pause.calls = min(t.pause.calls+1, minThrottledCalls)
 }
 
 // TakeSharedPause returns the rest of a requested pause that concerns all callers, or 0 if there is

@@ -189,6 +189,6 @@ func (r *Record) Summarize(now time.Duration, s *Summary) {
 	defer t.mu.Unlock()
 	s.Pause = t.pause.state(now)
 	s.Unwell = !t.probes.Healthy(now)
-	s.Strained = now < t.strain.until
+	s.Strained = now < t.strain.until || s.Pause == InPause && t.pause.calls >= minThrottledCalls
 	s.Bypassed = t.probes.BypassCause(now, r.BypassedAt())
 }

@@ -57,15 +57,21 @@ func TestBrokenResponses(t *testing.T) {
 	}
 }
 
-// addOutcomes adds an outcome for each letter, at intervals of 100 ms. O is a suspected overload.
+// addOutcomes adds an outcome for each letter, at intervals of 100 ms. F suggests an overload, and E
+// is another error. O is a timeout at an endpoint that carries most others.
 func addOutcomes(r *Record, from int, letters string, requested time.Duration) {
-	outcomes := map[rune]model.Outcome{'s': model.Success, 'r': model.Responded, 'n': model.Neutral, 'F': model.Failure, 'P': model.Paused, 'O': model.Slow}
+	outcomes := map[rune]model.Outcome{'s': model.Success, 'r': model.Responded, 'n': model.Neutral, 'F': model.Failure, 'E': model.Failure, 'P': model.Paused, 'O': model.Slow}
 	for i, letter := range letters {
 		now := at(from + 100*i)
 		r.Add(now, outcomes[letter], requested)
 		r.AddForRouting(now, now, outcomes[letter], probing.Failure{})
 		if letter == 'O' {
 			r.SetCarriesMost(now, true)
+		}
+		if letter == 'P' {
+			r.CallThrottled(now)
+		}
+		if letter == 'O' || letter == 'F' {
 			r.SuspectOverload(now)
 		}
 	}
@@ -117,7 +123,9 @@ func TestStrain(t *testing.T) {
 	}{
 		{first: "FFFFn", ms: 500},
 		{first: "FFFFsF", ms: 500},
-		{first: "PPPPP", ms: 500, want: true},
+		{first: "EEEEEEEE", ms: 1000},
+		{first: "PPPPPPPPPPsPPPPPPPPPP", ms: 2100},
+		{first: "PPPPPPPPPPPPPPPPPPPPP", ms: 2100, want: true},
 		{first: "FFFFFssss", ms: 3399, want: true},
 		{first: "FFFFF", ms: 3400},
 		{first: "FFFFF", after5s: "F", ms: 10_999, want: true},

@@ -14,7 +14,9 @@ import (
 func (r *Record) AddForRouting(began, now time.Duration, o model.Outcome, f probing.Failure) {
 	t := r.lockTrouble()
 	defer r.unlockTrouble(t, now)
-	t.strain.add(now, o, r.Latency())
+	if o.Proper() {
+		t.strain.served()
+	}
 	switch {
 	case o == model.Success:
 		t.probes.Succeeded(began, f.Kind)
@@ -34,14 +36,11 @@ func (r *Record) SetCarriesMost(now time.Duration, carries bool) {
 	}
 }
 
-// SuspectOverload gives more weight to the loss that AddForRouting has just recorded, if the calls of
-// other endpoints are its likely cause.
+// SuspectOverload records an attempt that has timed out or was shed.
 func (r *Record) SuspectOverload(now time.Duration) {
 	t := r.lockTrouble()
 	defer r.unlockTrouble(t, now)
-	if t.strain.carriesMost {
-		t.strain.raise(now, overloadScore, r.Latency())
-	}
+	t.strain.lost(now, r.Latency())
 }
 
 // SuspectQueue checks the latency of a success for a queue that the calls of other endpoints cause.

@@ -55,8 +55,8 @@ func Assess(f *Facts) State {
 	s.Cause = cause(f, &s.Restriction)
 	if s.Accepts && s.Use != Pausing {
 		s.Healthy = !f.Unwell && !f.RecentlyUnreached
-		s.Carries = carries(f)
 	}
+	s.Carries = s.Accepts && carries(f)
 	return s
 }
 

@@ -2,8 +2,6 @@ package evidence
 
 import (
 	"time"
-
-	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 const (
@@ -12,8 +10,9 @@ const (
 	lostScore     = 9
 	strainedScore = 5 * lostScore
 
-	// overloadScore is added for a loss that suggests an overload. Two in short succession are enough.
-	overloadScore = 3 * lostScore
+	// overloadScore replaces lostScore if the endpoint carries most others. Two losses in short
+	// succession are then enough.
+	overloadScore = 4 * lostScore
 
 	// A strain lasts for minStrain, and twice as long each time that the endpoint fails again soon.
 	minStrain = 3 * time.Second
@@ -57,6 +56,7 @@ type queueDetector struct {
 	usual     time.Duration
 	slow      int // responses in a row
 	slowSince time.Duration
+	fastBegan time.Duration // when the last attempt with a usual latency began
 }
 
 // add records the latency of a response, and reports whether there is a queue.
@@ -68,7 +68,11 @@ func (d *queueDetector) add(now, took time.Duration) bool {
 	}
 	if took <= queuedFactor*d.usual+latencyNoise {
 		d.slow = 0
+		d.fastBegan = now - took
 		return false
+	}
+	if now-took < d.fastBegan {
+		return false // A later request has overtaken it, so it has not queued.
 	}
 	if d.slow == 0 {
 		d.slowSince = now
@@ -85,13 +89,16 @@ func (s *strain) idle(now time.Duration) bool {
 // recent reports whether a new strain would count as a repetition of the last one.
 func (s *strain) recent(now time.Duration) bool { return now < s.until+2*s.length }
 
-func (s *strain) add(now time.Duration, o model.Outcome, latency time.Duration) {
-	switch {
-	case o.Proper():
-		s.score = max(s.score-1, 0)
-	case o.Failed(), o == model.Paused:
-		s.raise(now, lostScore, latency)
+func (s *strain) served() { s.score = max(s.score-1, 0) }
+
+// lost records an attempt that has timed out or was shed. Other errors, such as 429 and 500, may
+// concern one customer or route, and do not show a lack of capacity.
+func (s *strain) lost(now, latency time.Duration) {
+	points := lostScore
+	if s.carriesMost {
+		points = overloadScore
 	}
+	s.raise(now, points, latency)
 }
 
 func (s *strain) raise(now time.Duration, points int, latency time.Duration) {

@@ -20,6 +20,10 @@ func (at *Attempt) release() {
 	at.Calls = nil
 }
 
+// CallerTimeout returns how long the caller of the attempt would wait for it, or 0 if it has no
+// deadline.
+func (at *Attempt) CallerTimeout() time.Duration { return at.limit.CallerTimeout }
+
 // End counts how the attempt has ended. ctx is the context of its caller.
 func (at *Attempt) End(ctx context.Context, result *attempts.Result) {
 	err := result.Err
@@ -43,7 +47,7 @@ func (at *Attempt) End(ctx context.Context, result *attempts.Result) {
 		at.release()
 	}
 	if r.Evidence.Troubled() && (err == nil || at.Outcome.Failed()) {
-		at.Outcome = r.Evidence.Settle(at.Ended, at.Outcome)
+		at.settle()
 	}
 	if at.Outcome != model.Success {
 		at.count(result)
@@ -65,6 +69,17 @@ func (at *Attempt) End(ctx context.Context, result *attempts.Result) {
 	if r.Evidence.InWarmup(at.Start) || Spread(at.Start)&15 == 0 { // one success in 16 is a sample
 		at.recordLatency(ctx, took)
 	}
+}
+
+// settle offsets the outcome against responses that have broken. A probe is exempt if calls have no
+// other endpoint, because they are rejected until it has closed the breaker.
+func (at *Attempt) settle() {
+	r := at.record
+	o := r.Evidence.Settle(at.Ended, at.Outcome)
+	if at.Probe && !r.HasAlternative() {
+		return
+	}
+	at.Outcome = o
 }
 
 // judge classifies an attempt that is not a plain, fast success, and reports the result to the

@@ -146,6 +146,9 @@ func (r *Record) Assess(now time.Duration) evidence.State {
 // asked the breaker to stay open nevertheless.
 func (r *Record) Indispensable() bool { return r.OnlyEndpoint.Load() && r.MinOpen() == 0 }
 
+// HasAlternative reports whether another endpoint of the group can take the calls.
+func (r *Record) HasAlternative() bool { return r.Group != nil && r.Group.HasAlternative() }
+
 // Advice returns the advice in force.
 func (r *Record) Advice() *model.Advice { return r.Shared.Advice() }
 

@@ -30,6 +30,7 @@ type Link interface {
 	Send(switchover.Send)
 	Orders(endpoint string) model.Overrides
 	Publish(model.Active) // for the console and the metrics
+	ReportOtherPorts()    // makes switchover.OtherPorts visible to murmurctl check
 	Logger() monitor.Logger
 	Close()
 }

@@ -1,0 +1,94 @@
+package ordinary
+
+import (
+	"crypto/tls"
+	"errors"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/retry/quota"
+)
+
+func setDefaultTransport(t *testing.T, to http.RoundTripper) {
+	was := http.DefaultTransport
+	t.Cleanup(func() { http.DefaultTransport = was })
+	http.DefaultTransport = to
+}
+
+// counting is a wrapper that counts the responses that pass it.
+type counting struct {
+	next      http.RoundTripper
+	responses int
+}
+
+func (c *counting) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := c.next.RoundTrip(r)
+	if err == nil {
+		c.responses++
+	}
+	return resp, err
+}
+
+func TestWrapperOfTheSameTypeIsNoLoop(t *testing.T) {
+	setDefaultTransport(t, respond(func(*http.Request) int { return 200 }))
+	outer := &counting{next: failoverhttp.NewTransport(newGroup(t, failover.Config{}), nil)}
+	global := &counting{next: http.DefaultTransport}
+	setDefaultTransport(t, global)
+	if err := request(outer, "GET")(t.Context()); err != nil || global.responses != 1 {
+		t.Errorf("%d responses pass the global wrapper; error %v", global.responses, err)
+	}
+}
+
+func TestWhichTLSAlertsBypassAWrapper(t *testing.T) {
+	for name, c := range map[string]struct {
+		alerts    int64
+		needsName bool
+		want      int
+	}{"one alert": {1, false, 5}, "three alerts": {3, false, 5}, "a missing name": {0, true, 0}} {
+		t.Run(name, func(t *testing.T) {
+			var handshakes atomic.Int64
+			s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+			s.Config.ErrorLog = log.New(io.Discard, "", 0)
+			s.TLS = &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+				if handshakes.Add(1) <= c.alerts || c.needsName && hello.ServerName == "" {
+					return nil, errors.New("no certificate")
+				}
+				return nil, nil
+			}}
+			s.StartTLS()
+			defer s.Close()
+			setDefaultTransport(t, s.Client().Transport)
+			via := failoverhttp.NewTransport(newGroup(t, failover.Config{Endpoints: []failover.Endpoint{{URL: s.URL, Host: "example.com"}}}), nil)
+			global := &counting{next: http.DefaultTransport}
+			setDefaultTransport(t, global)
+			for range 5 {
+				if err := request(via, "GET")(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if global.responses != c.want {
+				t.Errorf("%d responses pass the wrapper, want %d", global.responses, c.want)
+			}
+		})
+	}
+}
+
+func TestQuotaOfAnInnerEndpointIsNotChargedAbove(t *testing.T) {
+	inVirtualTime(t, "one slot", func(t *testing.T) {
+		slot := []*quota.Limiter{must(quota.New("egress", quota.Config{Limit: quota.Limit{Count: 1}}))}
+		c := failover.Config{QuotasOf: func(failover.Endpoint) []*quota.Limiter { return slot }}
+		inner := failoverhttp.NewTransport(newGroup(t, c), respond(func(*http.Request) int { return 200 }))
+		outer := must(failoverhttp.NewPerHost(failoverhttp.PerHostConfig{Base: inner.Only("api"), Default: c}))
+		defer outer.Close()
+		if n := failures(5, 0, time.Second, request(outer, "GET")); n > 0 {
+			t.Errorf("%d calls fail", n)
+		}
+	})
+}

@@ -1,0 +1,81 @@
+package failover
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
+)
+
+// This file decides which outcomes of calls can cause an active/passive switch. With OneWay a switch
+// cannot be undone, so it needs stronger evidence than a breaker does. Package switchover decides how
+// much of it is enough, and docs/active-passive.md has the resulting table.
+
+// conclusiveWait is the time after which a caller that gives up is as good a witness as any.
+const conclusiveWait = 5 * time.Second
+
+// observe records how an attempt at t has ended, unless t has become passive meanwhile.
+func (s *switcher) observe(t *target, o *outcome, r *attempts.Result) {
+	if t.group.hasLeft(t) {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.inUse != s.machine.Active(): // The machine has switched, and the group has yet to follow.
+	case o.Proper():
+		s.machine.Succeeded(o.ended)
+		s.callerTimeout = max(s.callerTimeout, cmp.Or(o.callerTimeout, maxDuration))
+	case r.Mark.InWrapper && !s.config.OneWay: // The wrapper may wait for a service of all endpoints.
+		s.machine.Suspected(o.ended, o.began, o.retry)
+	case !o.Failed():
+	case o.broke && !r.TimedOut && !t.Evidence.BeganWithin(evidence.RoutineCutAfter, o.ended):
+		// Report does not say how long the response has lasted, but none is young.
+	case o.callerLeft != nil && o.took < min(s.callerTimeout/4*3, conclusiveWait): // Other callers would have gone on waiting.
+		s.machine.Suspected(o.ended, o.began, o.retry)
+	default:
+		s.machine.Failed(o.ended, o.Outcome == model.Slow, o.retry)
+	}
+}
+
+// hangingCalls returns how many attempts without a timeout count as failed although they are still in
+// flight. They would fail only at the deadlines of their calls, when it is too late to fail over.
+func (s *switcher) hangingCalls(now time.Duration) int {
+	n := s.group.overdueCalls()
+	for _, route := range s.group.children.all() {
+		n += route.overdueCalls()
+	}
+	if n == 0 {
+		s.notHangingAt = now
+	}
+	if !s.config.OneWay {
+		return n
+	}
+	// Long polls look the same between two short calls, so the hang must last for a part of the time
+	// that callers allow.
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if now-s.notHangingAt < min(cmp.Or(s.callerTimeout/4, conclusiveWait), conclusiveWait) {
+		return 0
+	}
+	return n
+}
+
+// overdueCalls returns how many attempts without a timeout are in flight, if all endpoints are
+// unresponsive.
+func (g *Group) overdueCalls() (n int) {
+	if g.current().Retry.AttemptTimeout > 0 {
+		return 0
+	}
+	for _, t := range g.table.Load().targets {
+		w := t.LimiterState()
+		unresponsive := w.NoRetry || t.Advice().Advised().Outage.Down()
+		if w.InFlight == 0 || !unresponsive {
+			return 0
+		}
+		n += w.InFlight
+	}
+	return n
+}
