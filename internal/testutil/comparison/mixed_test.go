@@ -30,10 +30,18 @@ type flow struct {
 	parallel   int
 
 	slow time.Duration // if not zero, its median latency, for which it has a longer timeout and deadline
+
+	// Only TestBackgroundTraffic sets these.
+	streams    time.Duration // if not zero, its responses go on for this long after their first message
+	longPoll   bool          // its callers use breaker.WithLongPoll
+	noDeadline bool
 }
 
 func (f flow) String() string {
 	s := fmt.Sprintf("%s, %s at %.3g/s", f.name, f.traffic, f.rate)
+	if lasts := f.slow + f.streams; lasts > 0 {
+		s += fmt.Sprint(", lasting ", lasts)
+	}
 	if f.fault != none {
 		s += ", " + string(f.fault)
 	}
@@ -70,25 +78,35 @@ func (w world) asFlow(n int) world {
 	w.writes = f.writes
 	w.batchEvery = f.batchEvery
 	w.parallel = f.parallel
-	if f.slow == 0 {
-		return w
+	if f.slow > 0 {
+		w.median = f.slow
+		w.shape = "uniform"
+		w.deadline = 8 * f.slow
 	}
-	w.median = f.slow
-	w.shape = "uniform"
-	w.deadline = 8 * f.slow
-	if w.timeout > 0 {
+	if f.slow > 0 && w.timeout > 0 {
 		w.timeout = 3 * f.slow
+	}
+	switch {
+	case f.noDeadline, f.streams > 0:
+		w.deadline = 0
+	case f.fault == expired:
+		w.deadline = w.median * 3 / 4
+	case f.fault == abandoned:
+		w.leaving = 1
 	}
 	return w
 }
 
-// flowFault returns the fault of a flow's requests. That is none for the world's own calls.
-func (w world) flowFault(n int) fault {
+// flowOf returns a flow by its number; see asFlow.
+func (w world) flowOf(n int) flow {
 	if n == 0 {
-		return none
+		return flow{fault: none}
 	}
-	return w.beside[n-1].fault
+	return w.beside[n-1]
 }
+
+// flowFault returns the fault of a flow's requests. That is none for the world's own calls.
+func (w world) flowFault(n int) fault { return w.flowOf(n).fault }
 
 // expensiveWork returns how long an expensive request occupies its handler.
 func (w world) expensiveWork() time.Duration { return w.deadline * 3 / 2 }

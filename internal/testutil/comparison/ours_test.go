@@ -82,6 +82,8 @@ func groupConfig(w world, cluster *gossip.Cluster) failover.Config {
 		switch w.topology {
 		case standby:
 			e.Priority = i
+		case activePassive:
+			config.ActivePassive = &failover.ActivePassive{OneWay: true}
 		case otherZone:
 			config.Zone, e.Zone = zoneName(w.zone), zoneName(i)
 		}

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -34,16 +33,20 @@ const (
 	read  action = iota
 	write        // must not be repeated once it was sent
 	checkHealth
+	watch // reads a stream
 )
 
 // An operation is what a call asks of the server.
 type operation struct {
 	action action
 	flow   int // see world.asFlow
+	id     int // see audit.number; zero without an audit
 }
 
-// flowHeader carries operation.flow in HTTP and gRPC. It is absent for flow 0.
+// flowHeader carries the flow and the ID of an operation in HTTP and gRPC, unless both are zero.
 const flowHeader = "flow"
+
+func (op operation) header() string { return fmt.Sprint(op.flow, op.id) }
 
 // received returns the operation of a request as far as a server needs it.
 func received(isCheck bool, flowValues []string) (op operation) {
@@ -51,7 +54,7 @@ func received(isCheck bool, flowValues []string) (op operation) {
 		op.action = checkHealth
 	}
 	if len(flowValues) > 0 {
-		op.flow, _ = strconv.Atoi(flowValues[0])
+		fmt.Sscan(flowValues[0], &op.flow, &op.id)
 	}
 	return op
 }
@@ -75,7 +78,7 @@ type protocol interface {
 
 var protocols = map[entry]protocol{viaHTTP: httpProtocol{}, viaGRPC: grpcProtocol{}, viaDo: funcProtocol{}}
 
-type httpProtocol struct{}
+type httpProtocol struct{ stacking stacking }
 
 const healthPath = "/healthz"
 
@@ -88,8 +91,17 @@ func (httpProtocol) healthCheck(*testing.T, servers) failover.HealthCheck {
 func (httpProtocol) serve(t *testing.T, s *server) {
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
-		err := s.handle(r.Context(), received(r.URL.Path == healthPath, r.Header.Values(flowHeader)))
+		op := received(r.URL.Path == healthPath, r.Header.Values(flowHeader))
+		err := s.handle(r.Context(), op)
+		if err == nil {
+			err = s.stream(op, func() {
+				io.WriteString(w, "{}\n")
+				http.NewResponseController(w).Flush()
+			})
+		}
 		switch {
+		case errors.Is(err, errNotFound):
+			w.WriteHeader(http.StatusNotFound)
 		case errors.Is(err, errThrottled):
 			if pause := s.retryAfter(); pause > 0 {
 				w.Header().Set("Retry-After", fmt.Sprint(pause.Seconds()))
@@ -119,11 +131,32 @@ func (p httpProtocol) plain(t *testing.T, all servers) sender {
 }
 
 func (p httpProtocol) guarded(t *testing.T, all servers, group *failover.Group) client {
-	transport := failoverhttp.NewTransport(group, p.transport(t, all))
+	transport := failoverhttp.NewTransport(group, p.base(t, all))
 	t.Cleanup(transport.CloseIdleConnections)
 	return func(ctx context.Context, op operation) error {
 		return p.send(ctx, transport, p.url("a.test"), op)
 	}
+}
+
+// base returns the base for a transport of the library.
+func (p httpProtocol) base(t *testing.T, all servers) http.RoundTripper {
+	if p.stacking == "" {
+		return p.transport(t, all)
+	}
+	inner, err := failoverhttp.NewPerHost(failoverhttp.PerHostConfig{
+		Base: p.transport(t, all), Default: failover.Config{Retry: retry.Policy{MaxAttempts: innerAttempts}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { inner.Close() })
+	if p.stacking == passedInner {
+		return inner
+	}
+	was := http.DefaultTransport
+	t.Cleanup(func() { http.DefaultTransport = was })
+	http.DefaultTransport = inner
+	return nil
 }
 
 func (httpProtocol) transport(t *testing.T, all servers) *http.Transport {
@@ -147,8 +180,8 @@ func (httpProtocol) send(ctx context.Context, transport http.RoundTripper, url s
 	if err != nil {
 		return err
 	}
-	if op.flow > 0 {
-		request.Header.Set(flowHeader, strconv.Itoa(op.flow))
+	if op.flow+op.id > 0 {
+		request.Header.Set(flowHeader, op.header())
 	}
 	response, err := transport.RoundTrip(request)
 	if err != nil {
@@ -188,6 +221,9 @@ func (grpcProtocol) serve(t *testing.T, s *server) {
 		if err := s.handle(stream.Context(), op); err != nil {
 			return failStream(s, stream, err)
 		}
+		if err := s.stream(op, func() { stream.SendMsg(&emptypb.Empty{}) }); err != nil {
+			return failStream(s, stream, err)
+		}
 		if isCheck {
 			return stream.SendMsg(&healthpb.HealthCheckResponse{Status: healthpb.HealthCheckResponse_SERVING})
 		}
@@ -213,6 +249,8 @@ func failStream(s *server, stream grpc.ServerStream, err error) error {
 		return status.Error(codes.Unavailable, err.Error())
 	case errors.Is(err, errNoCheck):
 		return status.Error(codes.Unimplemented, err.Error())
+	case errors.Is(err, errNotFound):
+		return status.Error(codes.NotFound, err.Error())
 	case errors.Is(err, errInternal):
 		return status.Error(codes.Internal, err.Error())
 	}
@@ -258,6 +296,9 @@ func (p grpcProtocol) guarded(t *testing.T, all servers, group *failover.Group) 
 	}
 	t.Cleanup(func() { conn.Close() })
 	return func(ctx context.Context, op operation) error {
+		if op.action == watch {
+			return p.watch(p.withFlow(ctx, op), conn)
+		}
 		mark := failovergrpc.WithResend
 		if op.action == write {
 			mark = failovergrpc.WithoutResend
@@ -266,11 +307,28 @@ func (p grpcProtocol) guarded(t *testing.T, all servers, group *failover.Group) 
 	}
 }
 
+// watch reads a stream to its end.
+func (grpcProtocol) watch(ctx context.Context, conn grpc.ClientConnInterface) error {
+	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, grpcMethod)
+	if err != nil {
+		return err
+	}
+	stream.SendMsg(&emptypb.Empty{}) // RecvMsg returns any error.
+	stream.CloseSend()
+	for err == nil {
+		err = stream.RecvMsg(&emptypb.Empty{})
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}
+
 func (grpcProtocol) withFlow(ctx context.Context, op operation) context.Context {
-	if op.flow == 0 {
+	if op.flow+op.id == 0 {
 		return ctx
 	}
-	return metadata.AppendToOutgoingContext(ctx, flowHeader, strconv.Itoa(op.flow))
+	return metadata.AppendToOutgoingContext(ctx, flowHeader, op.header())
 }
 
 func (grpcProtocol) options(all servers) []grpc.DialOption {

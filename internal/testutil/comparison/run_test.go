@@ -108,6 +108,13 @@ func drive(w world, clients []client) result {
 	return r
 }
 
+func (w world) callContext() (context.Context, context.CancelFunc) {
+	if w.deadline == 0 {
+		return context.WithCancel(context.Background())
+	}
+	return context.WithTimeout(context.Background(), w.deadline)
+}
+
 // driveFlow makes the calls of one flow, and records those whose callers stay.
 func driveFlow(w world, clients []client, record func(began, ended time.Duration, err error)) {
 	var inFlight sync.WaitGroup
@@ -136,9 +143,12 @@ func driveFlow(w world, clients []client, record func(began, ended time.Duration
 		if random.Float64() < w.writes {
 			op.action = write
 		}
+		if w.flowOf(w.flow).streams > 0 {
+			op.action = watch
+		}
 		leaveAfter := w.leaveAfter(departures)
 		inFlight.Go(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), w.deadline)
+			ctx, cancel := w.callContext()
 			defer cancel()
 			if leaveAfter > 0 {
 				defer time.AfterFunc(leaveAfter, cancel).Stop()

@@ -26,6 +26,7 @@ var (
 	errUnavailable = errors.New("service unavailable")
 	errThrottled   = errors.New("too many requests")
 	errInternal    = errors.New("internal error")
+	errNotFound    = errors.New("not found")
 	errCut         = errors.New("the response broke after its headers")
 	errNoCheck     = errors.New("the health check is not available to this client")
 	errRefused     = &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
@@ -128,6 +129,9 @@ func (s *server) handle(ctx context.Context, op operation) error {
 	if op.action == checkHealth {
 		return s.handleCheck(ctx)
 	}
+	if s.world.audit != nil {
+		s.world.audit.received(s, op)
+	}
 	if err := s.injectFault(ctx, s.faultFor(op)); err != nil {
 		return err
 	}
@@ -147,6 +151,20 @@ func (s *server) handle(ctx context.Context, op operation) error {
 	default:
 		return s.serveUnlessAbandoned(ctx, op)
 	}
+}
+
+// stream sends the messages of a request that has been handled, if its flow has streams.
+func (s *server) stream(op operation, sendMessage func()) error {
+	const interval = 5 * time.Second
+	f := s.world.flowOf(op.flow)
+	for range f.streams / interval {
+		sendMessage()
+		time.Sleep(interval)
+	}
+	if f.fault == cutStream {
+		return errCut
+	}
+	return nil
 }
 
 func (s *server) handleCheck(ctx context.Context) error {
@@ -243,6 +261,9 @@ func (s *server) injectFault(ctx context.Context, f fault) error {
 	case f == internalError:
 		time.Sleep(roundTrip)
 		return errInternal
+	case f == notFound:
+		time.Sleep(roundTrip)
+		return errNotFound
 	case f == cut:
 		return cmp.Or(sleep(ctx, roundTrip), errCut)
 	case f == unavailable, f == flaky && luck < 0.2, f == lossy && luck < 0.07, f == mostlyFailing && luck < 0.8:

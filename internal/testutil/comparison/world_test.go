@@ -25,6 +25,8 @@ const (
 	standby   topology = "standby by priority"
 	otherZone topology = "standby in another zone"
 	pods      topology = "four pods"
+
+	activePassive topology = "one-way active/passive" // only drawBackground draws it
 )
 
 type traffic string
@@ -79,6 +81,10 @@ const (
 	// Only flows have these.
 	internalError fault = "internal error" // every request gets 500 or its equivalent
 	expensive     fault = "expensive"      // every request occupies a handler beyond the deadline
+	notFound      fault = "not found"      // every request gets 404 or its equivalent
+	cutStream     fault = "cut stream"     // every stream is cut in place of its end, as by a proxy's timeout
+	abandoned     fault = "abandoned"      // every caller cancels at a random time
+	expired       fault = "expired"        // the deadline is shorter than most responses take
 
 	// Only TestOthers uses these.
 	mostlyFailing fault = "mostly failing" // 80 % of the requests get 503
@@ -165,7 +171,7 @@ type world struct {
 	check    healthCheck
 	maxWait  time.Duration // Queue.MaxWait, or zero
 	timeout  time.Duration // of an attempt, or zero
-	deadline time.Duration // of a call
+	deadline time.Duration // of a call, or zero
 
 	fault                fault
 	before, lasts, after time.Duration // the phases of a run: before, during and after the fault
@@ -184,6 +190,10 @@ type world struct {
 	flow       int           // of the callers; see asFlow
 	batchEvery time.Duration // replaces batchInterval, unless it is zero
 	parallel   int           // how many calls of a batch run at once, or zero for all
+
+	// Only TestBackgroundTraffic sets these.
+	stacking stacking
+	audit    *audit
 
 	// Only drawFleet and TestOthers set these.
 	throughput   []float64 // the requests a second that each endpoint can serve
@@ -296,7 +306,9 @@ func (w world) sizedFor(throughput float64) world {
 	return w
 }
 
-func (w world) hasStandby() bool { return w.topology == standby || w.topology == otherZone }
+func (w world) hasStandby() bool {
+	return w.topology == standby || w.topology == otherZone || w.topology == activePassive
+}
 
 // hosts returns the names of the endpoints. They are never looked up.
 func (w world) hosts() []string {
@@ -356,6 +368,9 @@ func (w world) String() string {
 	}
 	if w.leaving > 0 {
 		fmt.Fprintf(&b, "; %.0f %% leave", 100*w.leaving)
+	}
+	if w.stacking != "" {
+		fmt.Fprintf(&b, "; %s", w.stacking)
 	}
 	for _, f := range w.beside {
 		fmt.Fprintf(&b, "; beside %v", f)
