@@ -46,7 +46,7 @@ tests:
 func TestAlerts(t *testing.T) {
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
-		t.Skip("there is no promtool, which replays the outages; it is in Debian's package prometheus")
+		t.Skip("there is no promtool, which replays the outages; it is in Debian's package promtool or prometheus")
 	}
 	rules, err := yaml.Marshal(read(t)["PrometheusRule shop-murmuration"].(*monitoring.PrometheusRule).Spec)
 	if err != nil {
