@@ -76,10 +76,12 @@ func (t *target) publish(o *outcome, r *attempts.Result, released *waitqueue.Cal
 
 // addLoadEvidence records whether t can carry the calls of endpoints that fail their health check.
 func (t *target) addLoadEvidence(o *outcome, r *attempts.Result) {
-	gaveUpEarly := errors.Is(o.callerLeft, context.Canceled) || o.callerLeft != nil && o.took < coord.DefaultAttemptTimeout
+	gaveUpEarly := o.callerLeft != nil && o.took < coord.DefaultAttemptTimeout
 	switch {
-	case o.longPoll, gaveUpEarly:
+	case o.longPoll, errors.Is(o.callerLeft, context.Canceled):
+	case gaveUpEarly && t.Evidence.CallersOutlast(o.ended, o.took):
 	case o.Outcome == model.Success:
+		t.Evidence.AddCallerTimeout(o.ended, o.callerTimeout)
 		t.Evidence.SuspectQueue(o.ended, o.took)
 	case o.Outcome == model.Paused && !o.retry:
 		t.Evidence.CallThrottled(o.ended)
@@ -102,6 +104,9 @@ func (g *Group) releasesCalls(o model.Outcome, r *attempts.Result) bool {
 // the response body fails. The call then counts as one failure and no success, for the breaker, routing
 // and active/passive failover alike. Report does nothing if err is nil or neutral (see
 // breaker.Neutral), or if the group has no such endpoint.
+//
+// Do not report a stream that a proxy cuts routinely, because Report cannot tell how long it has lasted.
+// With OneWay, a report cannot cause a switch if no response has begun in the last 4 s.
 func (g *Group) Report(endpoint string, err error) {
 	t := g.table.Load().find(endpoint)
 	if t == nil || err == nil {

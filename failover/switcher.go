@@ -18,6 +18,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/model/publicname"
+	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
 // maxPendingSwitches is how many switches may be queued for a slow Hooks.Switched. Later ones
@@ -48,7 +49,7 @@ type switcher struct {
 	inUse   string // the entry whose endpoints the group has; written with Group.mu held too
 	current Active // the state that was last published
 
-	callerTimeout time.Duration // the longest that a successful attempt has had; guarded by mu
+	callers evidence.CallerTimeouts // guarded by mu
 
 	tenure atomic.Pointer[tenure] // of the entry in use
 	hold   atomic.Pointer[hold]   // nil while calls may be sent; written with Group.mu held

@@ -54,8 +54,8 @@ func (s *switcher) checked(t checker.Target, err error) {
 		health = switchover.Failing // A database that does not support the check may be unwritable.
 	case errors.Is(err, healthcheck.ErrCannotRun):
 		health = switchover.Untested
-	case errors.Is(err, healthcheck.ErrUnauthenticated):
-		health = switchover.Unauthenticated
+	case errors.Is(err, healthcheck.ErrNotFound):
+		health = switchover.NotFound
 	case errors.Is(err, healthcheck.ErrRejected):
 		health = switchover.Rejected
 	}

@@ -27,17 +27,30 @@ func (s *switcher) observe(t *target, o *outcome, r *attempts.Result) {
 	case s.inUse != s.machine.Active(): // The machine has switched, and the group has yet to follow.
 	case o.Proper():
 		s.machine.Succeeded(o.ended)
-		s.callerTimeout = max(s.callerTimeout, cmp.Or(o.callerTimeout, maxDuration))
-	case r.Mark.InWrapper && !s.config.OneWay: // The wrapper may wait for a service of all endpoints.
+		s.callers.Add(o.callerTimeout)
+	case r.Mark.InWrapper && s.reliesOnWrappers():
 		s.machine.Suspected(o.ended, o.began, o.retry)
 	case !o.Failed():
-	case o.broke && !r.TimedOut && !t.Evidence.BeganWithin(evidence.RoutineCutAfter, o.ended):
-		// Report does not say how long the response has lasted, but none is young.
-	case o.callerLeft != nil && o.took < min(s.callerTimeout/4*3, conclusiveWait): // Other callers would have gone on waiting.
+	case s.config.OneWay && o.broke && t.mayBeRoutineCut(r, o.ended):
+	case o.callerLeft != nil && o.took < conclusiveWait && s.callers.Outlast(o.took):
 		s.machine.Suspected(o.ended, o.began, o.retry)
 	default:
 		s.machine.Failed(o.ended, o.Outcome == model.Slow, o.retry)
 	}
+}
+
+// reliesOnWrappers reports whether timeouts in a wrapper count. The wrapper may wait for a service
+// that all endpoints share, so a health check is the better witness.
+func (s *switcher) reliesOnWrappers() bool {
+	return !s.config.OneWay && s.group.current().healthCheck().Check == nil
+}
+
+// mayBeRoutineCut reports whether a broken response of unknown age, as from Report, must be old.
+func (t *target) mayBeRoutineCut(r *attempts.Result, now time.Duration) bool {
+	if r.TimedOut || r.Mark.Truncated {
+		return false
+	}
+	return !t.Evidence.BeganWithin(evidence.RoutineCutAfter, now)
 }
 
 // hangingCalls returns how many attempts without a timeout count as failed although they are still in
@@ -57,7 +70,7 @@ func (s *switcher) hangingCalls(now time.Duration) int {
 	// that callers allow.
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if now-s.notHangingAt < min(cmp.Or(s.callerTimeout/4, conclusiveWait), conclusiveWait) {
+	if now-s.notHangingAt < min(cmp.Or(s.callers.Longest()/4, conclusiveWait), conclusiveWait) {
 		return 0
 	}
 	return n

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log"
 	"log/slog"
+	"slices"
 
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
 	"github.com/murmuration-go/murmuration/failover/internal/problems"
@@ -37,8 +38,15 @@ func (a transportAccess) QuotasAt(match func(name, url string) bool) []*limits.L
 	return g.current().Quotas
 }
 
-func (a transportAccess) AllQuotas() []*limits.Limiter {
-	return a.group.allQuotas()
+func (a transportAccess) AlwaysCharges(quota *limits.Limiter) bool {
+	g := a.group
+	targets := g.table.Load().targets
+	for _, t := range targets {
+		if !slices.Contains(g.quotasFor(t), quota) {
+			return false
+		}
+	}
+	return len(targets) > 0
 }
 
 func (a transportAccess) TrackInFlight(endpoint string) *upstream.Open {

@@ -142,10 +142,10 @@ func (l *link) askHealth(ctx context.Context, service string) error {
 	if lacksHealthService(status.Convert(err)) {
 		return checker.Rejected(fmt.Errorf("%w: the server has no standard health service: %w", healthcheck.ErrCannotRun, err))
 	}
-	if status.Code(err) == codes.Unauthenticated {
-		return checker.Rejected(fmt.Errorf("%w: %w", healthcheck.ErrUnauthenticated, err))
+	if status.Code(err) == codes.NotFound {
+		return checker.NotFound(err)
 	}
-	if code := status.Code(err); code == codes.PermissionDenied || code == codes.NotFound {
+	if code := status.Code(err); code == codes.PermissionDenied || code == codes.Unauthenticated {
 		return checker.Rejected(err)
 	}
 	if err == nil && reply.GetValue() != healthServing {

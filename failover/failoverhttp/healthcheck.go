@@ -64,8 +64,8 @@ type checkHistory struct {
 // requestOrigin is the scheme and the host of a request's URL.
 type requestOrigin struct {
 	scheme, host string
-	isAlias      bool        // the request had another Host, so the servers need not know this one
-	accepted     atomic.Bool // the servers accept the alias, and reject their own names
+	isAlias      bool                 // the request had another Host, so the servers need not know this one
+	needsAlias   atomic.Pointer[bool] // the servers reject their own names; nil until a check has passed
 }
 
 // noteOrigin remembers the origin of the first request.
@@ -89,15 +89,21 @@ func (t *Transport) sendCheck(ctx context.Context, r checker.Request) error {
 		return t.sendCheckAs(ctx, r, false)
 	}
 	// The request's own Host is no option, because a proxy's first visitor could break the check.
-	asAlias := first.accepted.Load()
-	err := t.sendCheckAs(ctx, r, asAlias)
+	// Once a form has passed, a rejection is a real failure, which the other form could hide.
+	if asAlias := first.needsAlias.Load(); asAlias != nil {
+		return t.sendCheckAs(ctx, r, *asAlias)
+	}
+	err := t.sendCheckAs(ctx, r, false)
+	if err == nil {
+		first.needsAlias.Store(new(false))
+	}
 	if !errors.Is(err, healthcheck.ErrRejected) {
 		return err
 	}
-	if otherErr := t.sendCheckAs(ctx, r, !asAlias); otherErr != nil {
+	if aliasErr := t.sendCheckAs(ctx, r, true); aliasErr != nil {
 		return err
 	}
-	first.accepted.Store(!asAlias)
+	first.needsAlias.CompareAndSwap(nil, new(true))
 	return nil
 }
 
@@ -114,9 +120,12 @@ func (t *Transport) sendCheckAs(ctx context.Context, r checker.Request, asAlias 
 	req.URL.Host = r.Address(req.URL.Host)
 	httpstack.Tag(req, httpstack.HealthCheckTag)
 	err = t.newAddressCheck(e, req).run(ctx)
-	// After this error, a nameFallback sends with the transport that can name the server.
-	if errors.Is(err, errNoServerName) {
-		return t.newAddressCheck(e, req).run(ctx)
+	// After this error, a nameFallback is one stage closer to the transport that can name the server.
+	for range testingInitial {
+		if !errors.Is(err, errNoServerName) {
+			break
+		}
+		err = t.newAddressCheck(e, req).run(ctx)
 	}
 	return err
 }
@@ -257,10 +266,9 @@ func checkResult(path string, status int) error {
 	}
 	err := fmt.Errorf("GET %s returned status %d", path, status)
 	switch status {
-	case http.StatusUnauthorized:
-		return checker.Rejected(fmt.Errorf("%w: %w", err, healthcheck.ErrUnauthenticated))
-	case http.StatusMovedPermanently, http.StatusFound, http.StatusPermanentRedirect,
-		http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound,
+	case http.StatusMovedPermanently, http.StatusFound, http.StatusPermanentRedirect, http.StatusNotFound:
+		return checker.NotFound(err)
+	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden,
 		http.StatusMethodNotAllowed, http.StatusMisdirectedRequest, http.StatusNotImplemented:
 		return checker.Rejected(err)
 	}

@@ -156,7 +156,8 @@ func (t *Transport) quotasBeyond(inner *Transport, r *http.Request) []*limits.Li
 	if len(quotas) == 0 {
 		return nil
 	}
-	return without(quotas, access.To(inner.group).AllQuotas()) // It has yet to choose an endpoint.
+	due := without(quotas, inner.quotasFor(r))
+	return slices.DeleteFunc(due, access.To(inner.group).AlwaysCharges) // An alias matches no endpoint.
 }
 
 // unpaid returns those of the quotas that the groups above have not acquired for the attempt h.

@@ -23,8 +23,8 @@ type Group interface {
 	// is none, it returns those that all endpoints share. The caller must not change the result.
 	QuotasAt(match func(name, url string) bool) []*limits.Limiter
 
-	// AllQuotas returns the quotas of all endpoints. The caller must not change the result.
-	AllQuotas() []*limits.Limiter
+	// AlwaysCharges reports whether every endpoint has a quota.
+	AlwaysCharges(quota *limits.Limiter) bool
 
 	// TrackInFlight keeps a request counted as in flight while its response body or stream is open.
 	// Call End on the result when that ends.

@@ -134,3 +134,10 @@ func Rejected(err error) error { return rejectedError{err} }
 type rejectedError struct{ error }
 
 func (e rejectedError) Unwrap() []error { return []error{e.error, healthcheck.ErrRejected} }
+
+// NotFound is Rejected, and also marks err as healthcheck.ErrNotFound.
+func NotFound(err error) error { return notFoundError{Rejected(err)} }
+
+type notFoundError struct{ error }
+
+func (e notFoundError) Unwrap() []error { return []error{e.error, healthcheck.ErrNotFound} }

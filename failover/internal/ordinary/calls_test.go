@@ -35,20 +35,22 @@ func TestWhichCutsMoveCalls(t *testing.T) {
 		method string
 		after  time.Duration
 		mode   *failover.ActivePassive
+		length int64
 		moves  bool
 	}{
-		"a watch":                    {"GET", 5 * time.Second, nil, false},
-		"a watch that fails at once": {"GET", time.Second, nil, true},
-		"a result":                   {"POST", 15 * time.Second, nil, true},
-		"one-way, late":              {"POST", 15 * time.Second, oneWay, false},
-		"one-way, at once":           {"POST", ms, oneWay, true},
+		"a watch":                    {"GET", 5 * time.Second, nil, -1, false},
+		"a watch that fails at once": {"GET", time.Second, nil, -1, true},
+		"a result":                   {"POST", 15 * time.Second, nil, -1, true},
+		"one-way, late":              {"POST", 15 * time.Second, oneWay, -1, false},
+		"one-way, at once":           {"POST", ms, oneWay, -1, true},
+		"one-way, with a length":     {"GET", 5 * time.Second, oneWay, 2, true},
 	} {
 		inVirtualTime(t, name, func(t *testing.T) {
 			var moved atomic.Bool
 			via := failoverhttp.NewTransport(newGroup(t, failover.Config{ActivePassive: c.mode}), transport(func(r *http.Request) (*http.Response, error) {
 				resp, err := respond(func(*http.Request) int { return 200 })(r)
 				if r.URL.Host == "a" {
-					resp.Body, resp.ContentLength = io.NopCloser(cutAfter(c.after)), -1
+					resp.Body, resp.ContentLength = io.NopCloser(cutAfter(c.after)), c.length
 				} else {
 					moved.Store(true)
 				}

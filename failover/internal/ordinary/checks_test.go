@@ -47,7 +47,7 @@ func TestWhichRejectedChecksAllowAFailover(t *testing.T) {
 		status int
 		upFor  time.Duration // the primary rejects the check for this long, and then crashes
 		want   string
-	}{"only the standby lacks the page": {404, 0, "a"}, "both lack it": {404, 3 * time.Second, "b"}, "no credentials": {401, 0, "b"}} {
+	}{"only the standby lacks the page": {404, 0, "a"}, "both lack it": {404, 3 * time.Second, "b"}, "no credentials": {403, 0, "b"}} {
 		inVirtualTime(t, name, func(t *testing.T) {
 			crash := time.Now().Add(c.upFor)
 			g := newGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{}, HealthCheck: failoverhttp.HealthCheck("/leader")})
@@ -87,7 +87,14 @@ func TestCheckOfAProxyFindsTheHostThatServersAccept(t *testing.T) {
 	for _, known := range []string{"api", "a b"} {
 		inVirtualTime(t, known, func(t *testing.T) {
 			g := newGroup(t, failover.Config{HealthCheck: failoverhttp.HealthCheck("/ready")})
+			drained := time.Now().Add(6 * time.Second)
 			via := failoverhttp.NewTransport(g, respond(func(r *http.Request) int {
+				if time.Now().After(drained) && r.URL.Host == "a" {
+					if slices.Contains(strings.Fields(known), r.Host) {
+						return 404
+					}
+					return 200 // This is the catch-all site.
+				}
 				if !slices.Contains(strings.Fields(known), r.Host) {
 					return 404
 				}
@@ -100,6 +107,10 @@ func TestCheckOfAProxyFindsTheHostThatServersAccept(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			if failing := g.Explain().FailingChecks; len(failing) > 0 {
 				t.Errorf("the failing checks are %v", failing)
+			}
+			time.Sleep(5 * time.Second)
+			if failing := g.Explain().FailingChecks; len(failing) != 1 {
+				t.Errorf("with a drained server, the failing checks are %v", failing)
 			}
 		})
 	}

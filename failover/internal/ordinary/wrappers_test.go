@@ -46,6 +46,31 @@ func TestWrapperOfTheSameTypeIsNoLoop(t *testing.T) {
 	}
 }
 
+// router chooses a transport by the host.
+type router struct {
+	hosts    map[string]http.RoundTripper
+	other    http.RoundTripper
+	requests int
+}
+
+func (x *router) RoundTrip(r *http.Request) (*http.Response, error) {
+	x.requests++
+	if next, ok := x.hosts[r.URL.Host]; ok {
+		return next.RoundTrip(r)
+	}
+	return x.other.RoundTrip(r)
+}
+
+func TestLoopThroughAMapIsDetected(t *testing.T) {
+	setDefaultTransport(t, respond(func(*http.Request) int { return 200 }))
+	ours := failoverhttp.NewTransport(newGroup(t, failover.Config{}), nil)
+	global := &router{hosts: map[string]http.RoundTripper{"api": ours}, other: http.DefaultTransport}
+	setDefaultTransport(t, global)
+	if err := request(global, "GET")(t.Context()); err != nil || global.requests != 1 {
+		t.Errorf("the router sees %d requests; error %v", global.requests, err)
+	}
+}
+
 func TestWhichTLSAlertsBypassAWrapper(t *testing.T) {
 	for name, c := range map[string]struct {
 		alerts    int64

@@ -3,15 +3,18 @@ package httpstack
 import (
 	"net/http"
 	"reflect"
+	"slices"
 	"strings"
 )
 
-// maxFieldDepth limits the pointers and structs that leadsPast follows.
-const maxFieldDepth = 24
+const (
+	maxFieldDepth = 24 // pointers and structs that leadsPast follows
+	maxTypeDepth  = 5  // nested types that mayHoldTransport follows
+)
 
 var (
 	roundTripperType = reflect.TypeFor[http.RoundTripper]()
-	clientType       = reflect.TypeFor[*http.Client]()
+	responseType     = reflect.TypeFor[*http.Response]()
 )
 
 // leadsPast reports whether all transports in the fields of a wrapper end at previous or at an
@@ -20,7 +23,7 @@ func leadsPast(v reflect.Value, previous http.RoundTripper, depth int) bool {
 	if !v.IsValid() || depth == 0 {
 		return false
 	}
-	if v.Type() == reflect.TypeFor[*http.Transport]() || isSame(v, reflect.ValueOf(previous)) {
+	if v.Type() == reflect.TypeFor[*http.Transport]() || isSame(v, previous) {
 		return true
 	}
 	if v.Kind() == reflect.Interface || v.Kind() == reflect.Pointer {
@@ -31,7 +34,7 @@ func leadsPast(v reflect.Value, previous http.RoundTripper, depth int) bool {
 	}
 	found := false
 	for field, value := range v.Fields() {
-		if field.Type != clientType && !field.Type.Implements(roundTripperType) {
+		if !mayHoldTransport(field.Type, maxTypeDepth) {
 			continue
 		}
 		if !leadsPast(value, previous, depth-1) {
@@ -42,12 +45,37 @@ func leadsPast(v reflect.Value, previous http.RoundTripper, depth int) bool {
 	return found
 }
 
-func isSame(a, b reflect.Value) bool {
+// mayHoldTransport reports whether a value of a type can contain or return a transport or its response.
+func mayHoldTransport(t reflect.Type, depth int) bool {
+	if t == responseType || t.Implements(roundTripperType) {
+		return true
+	}
+	if depth == 0 {
+		return false
+	}
+	var parts []reflect.Type
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Map, reflect.Slice, reflect.Array, reflect.Chan:
+		parts = append(parts, t.Elem())
+	case reflect.Func:
+		parts = slices.Collect(t.Outs())
+	case reflect.Struct:
+		for field := range t.Fields() {
+			parts = append(parts, field.Type)
+		}
+	default:
+	}
+	return slices.ContainsFunc(parts, func(part reflect.Type) bool { return mayHoldTransport(part, depth-1) })
+}
+
+func isSame(a reflect.Value, previous http.RoundTripper) bool {
+	b := reflect.ValueOf(previous)
 	if !b.IsValid() || a.Type() != b.Type() {
 		return false
 	}
 	if a.Kind() == reflect.Func {
-		return a.Pointer() == b.Pointer()
+		// Closures of one function have the same pointer, but the previous transport cannot be a caller.
+		return a.Pointer() == b.Pointer() && !isCaller(functionOf(previous))
 	}
 	return a.Comparable() && a.Equal(b)
 }

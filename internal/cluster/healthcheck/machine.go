@@ -30,8 +30,8 @@ var (
 	// ErrRejected marks a result that objects to the check itself, such as status 401. It is a
 	// failure unless it is also ErrCannotRun.
 	ErrRejected = errors.New("the check is not accepted")
-	// ErrUnauthenticated marks a result that is ErrRejected because of the credentials of the check.
-	ErrUnauthenticated = errors.New("the check is not authenticated")
+	// ErrNotFound marks a result that is ErrRejected because the server lacks what the check asks for.
+	ErrNotFound = errors.New("the server lacks the resource of the check")
 	// ErrTimeout is the result of a check that has not returned in time.
 	ErrTimeout = errors.New("the check has not returned within its timeout")
 

@@ -23,27 +23,27 @@ type Health uint8
 
 // The results of a health check.
 const (
-	Failing         Health = iota
-	Passing                // the endpoint is eligible
-	Standby                // it fails because it follows another endpoint, so it is no longer deposed
-	Untested               // the check could not run
-	Rejected               // it fails because the server objects to the check itself
-	Unauthenticated        // it is Rejected for its credentials
+	Failing  Health = iota
+	Passing         // the endpoint is eligible
+	Standby         // it fails because it follows another endpoint, so it is no longer deposed
+	Untested        // the check could not run
+	Rejected        // it fails because the server objects to the check itself
+	NotFound        // it is Rejected because the server lacks what it asks for
 )
 
 // checkState is the result of the health checks of one endpoint.
 type checkState struct {
-	passing         bool
-	standby         bool          // the last result was Standby
-	rejected        bool          // the last result was Rejected or Unauthenticated
-	wasRejected     bool          // a result since it last passed was one of those
-	unauthenticated bool          // the last result was Unauthenticated
-	conclusive      bool          // since it last passed, it has been Standby, or has kept failing while another entry passed
-	failures        uint64        // in a row
-	served          bool          // a call has succeeded between two of them
-	since, last     time.Duration // the first and the latest result of this run of passes or failures
-	flakyUntil      time.Duration // see persistentChecks
-	untested        int           // checks in a row that could not run
+	passing     bool
+	standby     bool          // the last result was Standby
+	rejected    bool          // the last result was Rejected or NotFound
+	wasRejected bool          // a result since it last passed was one of those
+	notFound    bool          // the last result was NotFound
+	conclusive  bool          // since it last passed, it has been Standby, or has kept failing while another entry passed
+	failures    uint64        // in a row
+	served      bool          // a call has succeeded between two of them
+	since, last time.Duration // the first and the latest result of this run of passes or failures
+	flakyUntil  time.Duration // see persistentChecks
+	untested    int           // checks in a row that could not run
 }
 
 func (c checkState) known() bool { return c.passing || c.failures > 0 }
@@ -101,7 +101,7 @@ func (m *Machine) pollNeedsCheck(now time.Duration) bool {
 
 // Checked records the result of a health check. Only the Name and the Address of e count.
 func (m *Machine) Checked(now time.Duration, e Entry, h Health) {
-	failed := h == Failing || h == Rejected || h == Unauthenticated
+	failed := h == Failing || h == Rejected || h == NotFound
 	i := slices.IndexFunc(m.entries, func(own Entry) bool { return own.Name == e.Name && own.Address == e.Address })
 	switch {
 	case i < 0 || !m.shouldCheck(now):
@@ -134,8 +134,8 @@ func (m *Machine) recordCheck(now time.Duration, i int, h Health) {
 		c.failures++
 	}
 	c.standby = h == Standby
-	c.unauthenticated = h == Unauthenticated
-	c.rejected = h == Rejected || c.unauthenticated
+	c.notFound = h == NotFound
+	c.rejected = h == Rejected || c.notFound
 	c.wasRejected = c.rejected || c.wasRejected && !c.passing
 	c.conclusive = c.standby || c.conclusive && !c.passing
 	succeededMeanwhile := m.evidence.succeeded && m.evidence.lastSuccess > c.since+lateSuccess

@@ -125,8 +125,9 @@ func (m *Machine) failureIsMeaningless(i int) bool {
 		return false
 	}
 	// A 404 or a redirect at this entry alone may be how a standby says that it is not the leader.
-	rejectedByBoth := c.rejected && m.checks[m.ids[m.active]].wasRejected
-	if !rejectedByBoth && !c.unauthenticated && !m.checkRefuted {
+	missingOnlyHere := c.notFound && !m.checks[m.ids[m.active]].wasRejected
+	checkIsBroken := c.rejected && !missingOnlyHere
+	if !checkIsBroken && !m.checkRefuted {
 		return false
 	}
 	_, allFail := m.allFailingSince()

@@ -43,6 +43,20 @@ func (r *Record) SuspectOverload(now time.Duration) {
 	t.strain.lost(now, r.Latency())
 }
 
+// AddCallerTimeout records the timeout of a successful attempt; see CallerTimeouts.
+func (r *Record) AddCallerTimeout(now, timeout time.Duration) {
+	t := r.lockTrouble()
+	defer r.unlockTrouble(t, now)
+	t.strain.callers.Add(timeout)
+}
+
+// CallersOutlast reports whether some of those callers would have waited clearly longer than d.
+func (r *Record) CallersOutlast(now, d time.Duration) bool {
+	t := r.lockTrouble()
+	defer r.unlockTrouble(t, now)
+	return t.strain.callers.Outlast(d)
+}
+
 // SuspectQueue checks the latency of a success for a queue that the calls of other endpoints cause.
 func (r *Record) SuspectQueue(now, took time.Duration) {
 	t := r.lockTrouble()

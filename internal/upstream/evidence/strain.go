@@ -42,6 +42,7 @@ const (
 type strain struct {
 	score         int
 	until, length time.Duration
+	callers       CallerTimeouts
 
 	// carriesMost says that over half of the endpoints fail their check, and this one passes. It then
 	// gets over twice its share of the calls, which is the likely cause of any sign of overload.
