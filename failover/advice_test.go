@@ -11,33 +11,25 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
-	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
-	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
-
-func inCluster(names ...string) (failover.Config, *upstream.Service) {
-	s := upstream.NewService("svc")
-	c := quick(names...)
-	c.Cluster = clustertest.Of(s)
-	return c, s
-}
 
 // A call that the cluster throttles is refused at once if no other endpoint has capacity. The error
 // reports the source and the age of the decision.
 func TestThrottledCallIsRefusedAtOnce(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c, s := inCluster("a", "b")
-		g := group(t, c)
-		a := dimmedOut
+		c, s := grouptest.InCluster("a", "b")
+		g := grouptest.New(t, c)
+		a := grouptest.AllRejected
 		a.AsOf, a.Evidence = clock.Now()-time.Second, model.Evidence{Steward: "m1", Reporters: 5}
-		advise(s, "a", a)
-		advise(s, "b", dimmedOut)
+		grouptest.Advise(s, "a", a)
+		grouptest.Advise(s, "b", grouptest.AllRejected)
 		went, err := call(t, g)
 		var e *breaker.OpenError
 		if len(went) > 0 || !errors.As(err, &e) {
@@ -46,20 +38,20 @@ func TestThrottledCallIsRefusedAtOnce(t *testing.T) {
 		if e.Source != breaker.SourceCluster || e.Endpoint != "a" || (e.Age-e.Waited.Duration).Round(time.Second) != time.Second || e.Evidence.Steward != "m1" {
 			t.Errorf("the refusal is %+v", e)
 		}
-		advise(s, "a", allWell)
+		grouptest.Advise(s, "a", grouptest.Healthy)
 		wants(t, g, true, []string{"a"})
 	})
 }
 
 // A retry never goes to an endpoint whose advice says that retries are off.
 func TestRetryAvoidsEndpointsWithRetriesOff(t *testing.T) {
-	c, s := inCluster("a", "b", "c")
-	g := group(t, c)
-	advise(s, "b", retriesOff)
+	c, s := grouptest.InCluster("a", "b", "c")
+	g := grouptest.New(t, c)
+	grouptest.Advise(s, "b", grouptest.RetriesOff)
 	wants(t, g, true, []string{"a", "c"}, "a")
-	advise(s, "c", dimmedOut)
+	grouptest.Advise(s, "c", grouptest.AllRejected)
 	wants(t, g, false, []string{"a", "a", "a"}, "a")
-	advise(s, "a", retriesOff)
+	grouptest.Advise(s, "a", grouptest.RetriesOff)
 	_, err := call(t, g, "a")
 	var e *retry.Error
 	var o *breaker.OpenError
@@ -74,14 +66,16 @@ func TestRetryAvoidsEndpointsWithRetriesOff(t *testing.T) {
 // The same holds if the advice arrives while the retry waits.
 func TestRetriesTurnedOffDuringTheWait(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c, s := inCluster("a", "b", "c")
+		c, s := grouptest.InCluster("a", "b", "c")
 		siblings(&c)
-		c.Retry.Hooks.Wait = func(context.Context, retry.Attempt, error, time.Duration) { advise(s, "b", retriesOff) }
-		g := group(t, c)
+		c.Retry.Hooks.Wait = func(context.Context, retry.Attempt, error, time.Duration) {
+			grouptest.Advise(s, "b", grouptest.RetriesOff)
+		}
+		g := grouptest.New(t, c)
 		var went []string
 		err := g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
 			if went = append(went, e.Name); e.Name == "a" {
-				return errDown
+				return grouptest.ErrDown
 			}
 			return nil
 		})
@@ -96,20 +90,20 @@ func TestRetriesTurnedOffDuringTheWait(t *testing.T) {
 func TestRetriesGoOnlyWhereAllowed(t *testing.T) {
 	property.Check(t, func(r *rapid.T) {
 		names := []string{"a", "b", "c", "d"}
-		c, s := inCluster(names...)
+		c, s := grouptest.InCluster(names...)
 		c.Retry.MaxAttempts = 6
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		off := map[string]bool{}
 		for _, n := range names {
 			switch rapid.IntRange(0, 4).Draw(r, n) {
 			case 0:
-				advise(s, n, retriesOff)
+				grouptest.Advise(s, n, grouptest.RetriesOff)
 				off[n] = true
 			case 1:
-				advise(s, n, dimmedOut)
+				grouptest.Advise(s, n, grouptest.AllRejected)
 				off[n] = true
 			case 2:
-				trip(g, n)
+				grouptest.Trip(g, n)
 				off[n] = true
 			}
 		}
@@ -137,17 +131,17 @@ func TestRetriesGoOnlyWhereAllowed(t *testing.T) {
 
 func TestNothingIsEarnedWhileRetriesAreOff(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c, s := inCluster("a")
+		c, s := grouptest.InCluster("a")
 		c.Budget = retry.BudgetConfig{Ratio: 1, Burst: 10}
-		g := group(t, c)
-		advise(s, "a", retriesOff)
+		g := grouptest.New(t, c)
+		grouptest.Advise(s, "a", grouptest.RetriesOff)
 		for range 20 {
 			wants(t, g, true, []string{"a"})
 		}
 		if got := g.Explain().BudgetTokens; got != 0 {
 			t.Errorf("%v tokens, want none", got)
 		}
-		advise(s, "a", allWell)
+		grouptest.Advise(s, "a", grouptest.Healthy)
 		wants(t, g, true, []string{"a"})
 		if got := g.Explain().BudgetTokens; got != 1 {
 			t.Errorf("%v tokens, want 1", got)
@@ -157,12 +151,12 @@ func TestNothingIsEarnedWhileRetriesAreOff(t *testing.T) {
 
 func TestExplain(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c, s := inCluster("a", "b", "c", "d")
+		c, s := grouptest.InCluster("a", "b", "c", "d")
 		c.Endpoints[0].Capacity = 50
-		g := group(t, c)
-		trip(g, "b")
+		g := grouptest.New(t, c)
+		grouptest.Trip(g, "b")
 		a := model.Advice{AdmitRatio: model.RatioOf(.25), Mode: coord.RetryNone, Source: model.SourceCluster, AsOf: clock.Now(), Evidence: model.Evidence{Steward: "m2"}}
-		advise(s, "c", a)
+		grouptest.Advise(s, "c", a)
 		time.Sleep(3 * time.Second)
 		if err := g.Drain("d"); err != nil {
 			t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -39,7 +40,7 @@ func TestAwait(t *testing.T) {
 				for _, name := range tc.endpoints {
 					c.Endpoints = append(c.Endpoints, failover.Endpoint{Name: name})
 				}
-				g := group(t, c)
+				g := grouptest.New(t, c)
 				defer g.Close()
 				ctx, cancel := context.WithTimeout(t.Context(), tc.deadline)
 				defer cancel()
@@ -48,7 +49,7 @@ func TestAwait(t *testing.T) {
 					err := g.Do(ctx, func(context.Context, failover.Endpoint) error {
 						asked++
 						if time.Since(began) < tc.starts {
-							return errClosedPort
+							return grouptest.ErrClosedPort
 						}
 						reached++
 						return tc.then
@@ -72,7 +73,7 @@ func TestAwait(t *testing.T) {
 // wait.
 func TestAwaitIgnoresOtherRefusals(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		g := group(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Await: time.Minute})
+		g := grouptest.New(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Await: time.Minute})
 		defer g.Close()
 		began := time.Now()
 		for range 50 {

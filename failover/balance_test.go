@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -15,11 +16,11 @@ import (
 // them becomes ten times slower, and after four more it recovers.
 func TestSlowPodGetsFewerCalls(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c := quick("a", "b", "c", "d", "e", "f", "g", "h", "i", "j")
+		c := grouptest.Quick("a", "b", "c", "d", "e", "f", "g", "h", "i", "j")
 		for i := range c.Endpoints {
 			c.Endpoints[i].Priority = 0
 		}
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		var calls sync.WaitGroup
 		defer calls.Wait()
 		for _, phase := range []struct {
@@ -67,13 +68,13 @@ func TestSlowPodGetsFewerCalls(t *testing.T) {
 // calls in flight, gets no more than its share.
 func TestRefusingPodAttractsNoCalls(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c := quick("a", "b", "c", "d")
+		c := grouptest.Quick("a", "b", "c", "d")
 		for i := range c.Endpoints {
 			c.Endpoints[i].Priority = 0
 		}
 		c.Retry.MaxAttempts = 1
 		c.Breaker.ConsecutiveFailures, c.Breaker.MinRequests = 1e6, -1 // it stays closed
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		var calls sync.WaitGroup
 		var mu sync.Mutex
 		const n = 4000
@@ -85,7 +86,7 @@ func TestRefusingPodAttractsNoCalls(t *testing.T) {
 						mu.Lock()
 						at++
 						mu.Unlock()
-						return errDown
+						return grouptest.ErrDown
 					}
 					time.Sleep(20 * time.Millisecond)
 					return nil

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -15,7 +16,7 @@ import (
 // backlog would be the next burst.
 func TestBrokenResponsesOfABurst(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		g := group(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a", URL: "http://a"}}})
+		g := grouptest.New(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a", URL: "http://a"}}})
 		ctx := retry.WithFailFast(t.Context())
 		for burst := range 3 {
 			for range 100 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -19,9 +20,9 @@ import (
 
 // If nothing was sent, the error is the refusal of the nearest endpoint.
 func TestRefusedOnly(t *testing.T) {
-	g := group(t, quick("a", "b"))
-	trip(g, "a")
-	trip(g, "b")
+	g := grouptest.New(t, grouptest.Quick("a", "b"))
+	grouptest.Trip(g, "a")
+	grouptest.Trip(g, "b")
 	_, err := call(t, g)
 	e, ok := err.(*breaker.OpenError)
 	if !ok || e.Endpoint != "a" || e.Service != "svc" || !errors.Is(err, breaker.ErrOpen) {
@@ -33,38 +34,40 @@ func TestRefusedOnly(t *testing.T) {
 }
 
 func TestErrorAfterAttempts(t *testing.T) {
-	g := group(t, quick("a", "b"))
+	g := grouptest.New(t, grouptest.Quick("a", "b"))
 	_, err := call(t, g, "a", "b")
 	var e *retry.Error
-	if !errors.As(err, &e) || e.Attempts != 3 || e.Stop != nil || !errors.Is(err, errDown) {
+	if !errors.As(err, &e) || e.Attempts != 3 || e.Stop != nil || !errors.Is(err, grouptest.ErrDown) {
 		t.Errorf("the error is %#v", err)
 	}
-	c := quick("a")
+	c := grouptest.Quick("a")
 	c.Budget = retry.BudgetConfig{Burst: -1, Ratio: -1}
-	if _, err := call(t, group(t, c), "a"); !errors.Is(err, retry.ErrBudgetExhausted) || !errors.Is(err, errDown) {
+	if _, err := call(t, grouptest.New(t, c), "a"); !errors.Is(err, retry.ErrBudgetExhausted) || !errors.Is(err, grouptest.ErrDown) {
 		t.Errorf("without a budget the error is %v", err)
 	}
 	// The breaker of the only endpoint opens while the retry waits. The error wraps both causes.
-	c = quick("a")
+	c = grouptest.Quick("a")
 	c.Breaker.ConsecutiveFailures = 1
-	_, err = call(t, group(t, c), "a")
-	if !errors.As(err, &e) || e.Attempts != 1 || !errors.Is(e.Err, errDown) || !errors.Is(e.Stop, breaker.ErrOpen) {
+	_, err = call(t, grouptest.New(t, c), "a")
+	if !errors.As(err, &e) || e.Attempts != 1 || !errors.Is(e.Err, grouptest.ErrDown) || !errors.Is(e.Stop, breaker.ErrOpen) {
 		t.Errorf("the error is %#v", err)
 	}
 }
 
 func TestValueIsTheLastAttempts(t *testing.T) {
-	g := group(t, quick("a", "b", "c"))
+	g := grouptest.New(t, grouptest.Quick("a", "b", "c"))
 	v, err := failover.Value(t.Context(), g, func(_ context.Context, e failover.Endpoint) (string, error) {
 		if e.Name == "b" {
 			return "from b", nil
 		}
-		return "from " + e.Name, errDown
+		return "from " + e.Name, grouptest.ErrDown
 	})
 	if v != "from b" || err != nil {
 		t.Errorf("got %q, %v", v, err)
 	}
-	v, err = failover.Value(t.Context(), g, func(_ context.Context, e failover.Endpoint) (string, error) { return "from " + e.Name, errDown })
+	v, err = failover.Value(t.Context(), g, func(_ context.Context, e failover.Endpoint) (string, error) {
+		return "from " + e.Name, grouptest.ErrDown
+	})
 	if v != "from c" || err == nil {
 		t.Errorf("got %q, %v", v, err)
 	}
@@ -75,17 +78,17 @@ func TestValueIsTheLastAttempts(t *testing.T) {
 		if n++; n > 1 {
 			return "", &breaker.OpenError{}
 		}
-		return "half an answer", errDown
+		return "half an answer", grouptest.ErrDown
 	})
-	if v != "half an answer" || !errors.Is(err, breaker.ErrOpen) || !errors.Is(err, errDown) {
+	if v != "half an answer" || !errors.Is(err, breaker.ErrOpen) || !errors.Is(err, grouptest.ErrDown) {
 		t.Errorf("got %q, %v", v, err)
 	}
-	only := group(t, quick("a"))
+	only := grouptest.New(t, grouptest.Quick("a"))
 	v, err = failover.Value(t.Context(), only, func(context.Context, failover.Endpoint) (string, error) {
-		trip(only, "a")
-		return "half an answer", errDown
+		grouptest.Trip(only, "a")
+		return "half an answer", grouptest.ErrDown
 	})
-	if v != "half an answer" || !errors.Is(err, breaker.ErrOpen) || !errors.Is(err, errDown) {
+	if v != "half an answer" || !errors.Is(err, breaker.ErrOpen) || !errors.Is(err, grouptest.ErrDown) {
 		t.Errorf("got %q, %v", v, err)
 	}
 }
@@ -94,14 +97,14 @@ func TestValueIsTheLastAttempts(t *testing.T) {
 func TestRetryAfterElsewhere(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		for _, names := range [][]string{{"a", "b"}, {"a"}} {
-			c := quick(names...)
+			c := grouptest.Quick(names...)
 			c.Retry.MaxRetryAfter = 10 * time.Second
-			g := group(t, c)
+			g := grouptest.New(t, c)
 			start := time.Now()
 			n := 0
 			err := g.Do(t.Context(), func(context.Context, failover.Endpoint) error {
 				if n++; n == 1 {
-					return retry.After(errDown, 9*time.Second)
+					return retry.After(grouptest.ErrDown, 9*time.Second)
 				}
 				return nil
 			})
@@ -116,15 +119,15 @@ func TestRetryAfterElsewhere(t *testing.T) {
 func TestEndpointOpensDuringTheWait(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var g *failover.Group
-		c := quick("a", "b", "c")
+		c := grouptest.Quick("a", "b", "c")
 		siblings(&c)
-		c.Retry.Hooks.Wait = func(context.Context, retry.Attempt, error, time.Duration) { trip(g, "b") }
-		g = group(t, c)
+		c.Retry.Hooks.Wait = func(context.Context, retry.Attempt, error, time.Duration) { grouptest.Trip(g, "b") }
+		g = grouptest.New(t, c)
 		var went []string
 		start := time.Now()
 		err := g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
 			if went = append(went, e.Name); e.Name == "a" {
-				return errDown
+				return grouptest.ErrDown
 			}
 			return nil
 		})
@@ -137,19 +140,19 @@ func TestEndpointOpensDuringTheWait(t *testing.T) {
 // An endpoint that was skipped before the wait may be asked again after it.
 func TestEndpointRecoversDuringTheWait(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c := quick("a", "b", "c")
+		c := grouptest.Quick("a", "b", "c")
 		c.Breaker.OpenTimeout = time.Second
 		var g *failover.Group
 		c.Retry.Hooks.Wait = func(context.Context, retry.Attempt, error, time.Duration) {
 			time.Sleep(2 * time.Second)
-			trip(g, "c")
+			grouptest.Trip(g, "c")
 		}
-		g = group(t, c)
-		trip(g, "a")
+		g = grouptest.New(t, c)
+		grouptest.Trip(g, "a")
 		var went []string
 		err := g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
 			if went = append(went, e.Name); e.Name == "b" {
-				return errDown
+				return grouptest.ErrDown
 			}
 			return nil
 		})
@@ -163,16 +166,16 @@ func TestEndpointRecoversDuringTheWait(t *testing.T) {
 // the error of the attempt that was sent.
 func TestOnlyEndpointOpensDuringTheWait(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c := quick("a")
+		c := grouptest.Quick("a")
 		c.Budget = retry.BudgetConfig{Burst: 2, Ratio: -1}
 		c.Breaker.OpenTimeout = 10 * time.Second // or else there is a probe half a second later
-		g := group(t, c)
-		time.AfterFunc(time.Second, func() { trip(g, "a") })
+		g := grouptest.New(t, c)
+		time.AfterFunc(time.Second, func() { grouptest.Trip(g, "a") })
 		v, err := failover.Value(t.Context(), g, func(context.Context, failover.Endpoint) (int, error) {
-			return 7, retry.After(errDown, 2*time.Second)
+			return 7, retry.After(grouptest.ErrDown, 2*time.Second)
 		})
 		var e *retry.Error
-		if v != 7 || !errors.As(err, &e) || e.Attempts != 1 || !errors.Is(e.Stop, breaker.ErrOpen) || !errors.Is(e.Err, errDown) {
+		if v != 7 || !errors.As(err, &e) || e.Attempts != 1 || !errors.Is(e.Stop, breaker.ErrOpen) || !errors.Is(e.Err, grouptest.ErrDown) {
 			t.Errorf("got %d, %v", v, err)
 		}
 		if got := g.Explain().BudgetTokens; got != 2 {
@@ -183,10 +186,10 @@ func TestOnlyEndpointOpensDuringTheWait(t *testing.T) {
 
 func TestCallersContext(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c := quick("a", "b")
+		c := grouptest.Quick("a", "b")
 		c.Retry.AttemptTimeout = time.Second
 		c.Breaker.OpenTimeout, c.Breaker.Window = time.Hour, time.Hour
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		hang := func(ctx context.Context, _ failover.Endpoint) error { <-ctx.Done(); return ctx.Err() }
 		for range 20 { // neutral outcomes open neither breaker
 			ctx, cancel := context.WithCancel(t.Context())
@@ -202,7 +205,7 @@ func TestCallersContext(t *testing.T) {
 			_ = g.Do(t.Context(), hang)
 		}
 		for _, name := range []string{"a", "b"} { // the breaker or the concurrency limit, whichever reacts first
-			if state(t, g, name).State == breaker.Closed {
+			if grouptest.State(t, g, name).State == breaker.Closed {
 				t.Errorf("timeouts have not restricted %s", name)
 			}
 		}
@@ -212,7 +215,7 @@ func TestCallersContext(t *testing.T) {
 func TestHooks(t *testing.T) {
 	var told []string
 	tell := func(format string, args ...any) { told = append(told, fmt.Sprintf(format, args...)) }
-	c := quick("a", "b")
+	c := grouptest.Quick("a", "b")
 	c.Hooks.Routed = func(_ context.Context, service, endpoint string, attempt int) {
 		tell("%s/%s %d", service, endpoint, attempt)
 	}
@@ -223,10 +226,10 @@ func TestHooks(t *testing.T) {
 	c.Retry.Hooks.AttemptEnd = func(_ context.Context, a retry.Attempt, err error) {
 		tell("%s %d ended %v", a.Endpoint, a.Number, err)
 	}
-	g := group(t, c)
+	g := grouptest.New(t, c)
 	_, _ = call(t, g, "a")
-	trip(g, "a")
-	trip(g, "b")
+	grouptest.Trip(g, "a")
+	grouptest.Trip(g, "b")
 	_, _ = call(t, g)
 	if want := []string{
 		"svc/a 1", "a 1 ended down", "svc/b 2", "b 2 ended <nil>", "end svc 2 true",
@@ -239,7 +242,7 @@ func TestHooks(t *testing.T) {
 	func() {
 		defer func() { _ = recover() }()
 		c.Hooks = failover.Hooks{}
-		_ = group(t, c).Do(t.Context(), func(context.Context, failover.Endpoint) error { panic("oh") })
+		_ = grouptest.New(t, c).Do(t.Context(), func(context.Context, failover.Endpoint) error { panic("oh") })
 	}()
 	if want := []string{"a 1 ended " + retry.ErrNoReturn.Error(), "end svc 0 false"}; !slices.Equal(told, want) {
 		t.Errorf("with a panic: told %q\nwant %q", told, want)
@@ -254,19 +257,19 @@ func TestGroupCallsDoNotAllocate(t *testing.T) {
 	shadow := upstream.NewService("svc")
 	shadow.Shadow(upstream.ShadowByCluster, true)
 	for name, cluster := range map[string]failover.Cluster{"alone": nil, "in a cluster": clustertest.Of(upstream.NewService("svc")), "in shadow mode": clustertest.Of(shadow)} {
-		c := quick("a", "b")
+		c := grouptest.Quick("a", "b")
 		c.Cluster = cluster
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		fn := func(context.Context, failover.Endpoint) error { return nil }
 		do := func() { _ = g.Do(ctx, fn) }
 		if n := testing.AllocsPerRun(500, do); n != 0 {
 			t.Errorf("%s: a healthy call allocates %v times", name, n)
 		}
-		trip(g, "a")
+		grouptest.Trip(g, "a")
 		if n := testing.AllocsPerRun(500, do); n != 0 {
 			t.Errorf("%s: passing over allocates %v times", name, n)
 		}
-		trip(g, "b")
+		grouptest.Trip(g, "b")
 		if n := testing.AllocsPerRun(500, do); n != 0 {
 			t.Errorf("%s: a refused call allocates %v times", name, n)
 		}
@@ -274,7 +277,7 @@ func TestGroupCallsDoNotAllocate(t *testing.T) {
 			continue
 		}
 		c.Await = -1 // otherwise a call without any timeout waits for capacity
-		g = group(t, c)
+		g = grouptest.New(t, c)
 		service := upstream.Resolve(cluster, "")
 		clustertest.FillLimit(service.Endpoint("a"), 10*time.Second)
 		if n := testing.AllocsPerRun(500, do); n != 0 {

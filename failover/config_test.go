@@ -10,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -126,7 +127,7 @@ func TestDefaults(t *testing.T) {
 	}
 	// A budget in the retry policy is used as it is.
 	own := retry.NewBudget(retry.BudgetConfig{Burst: 3})
-	g = group(t, failover.Config{Retry: retry.Policy{Budget: own}})
+	g = grouptest.New(t, failover.Config{Retry: retry.Policy{Budget: own}})
 	if g.Explain().BudgetTokens != 3 {
 		t.Error("the caller's budget is not used")
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/limiter"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
@@ -18,11 +19,11 @@ import (
 // others.
 func TestSpilloverPrefersHigherCriticality(t *testing.T) {
 	s := upstream.NewService("svc")
-	g := group(t, failover.Config{Cluster: clustertest.Of(s), Endpoints: []failover.Endpoint{{Name: "near"}, {Name: "far", Zone: "far", Priority: 1}}})
+	g := grouptest.New(t, failover.Config{Cluster: clustertest.Of(s), Endpoints: []failover.Endpoint{{Name: "near"}, {Name: "far", Zone: "far", Priority: 1}}})
 	call := func(c priority.Class) error {
 		return g.Do(priority.With(t.Context(), c), func(_ context.Context, e failover.Endpoint) error {
 			if e.Name == "near" {
-				return errDown
+				return grouptest.ErrDown
 			}
 			return nil
 		})

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
@@ -15,7 +16,7 @@ func TestDeprecatedQuotaMethods(t *testing.T) {
 	}
 	defer limiter.Close()
 	for _, quotas := range [][]*quota.Limiter{nil, {limiter}} {
-		g := group(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Quotas: quotas})
+		g := grouptest.New(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Quotas: quotas})
 		if g.HasQuotas() != (quotas != nil) || !slices.Equal(g.Quotas(), quotas) {
 			t.Errorf("with %d quotas, HasQuotas is %v and Quotas has %d", len(quotas), g.HasQuotas(), len(g.Quotas()))
 		}

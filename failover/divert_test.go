@@ -10,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
@@ -33,7 +34,7 @@ type diversion struct {
 // any other must say the source of the refusal, or how many attempts there were.
 func (d diversion) check(t *testing.T, arrange func(*failover.Config)) {
 	t.Helper()
-	c, s := inCluster("a", "b", "c")
+	c, s := grouptest.InCluster("a", "b", "c")
 	c.Retry.BaseDelay, c.Budget = time.Second, retry.BudgetConfig{Ratio: -1, Burst: 10}
 	arrange(&c)
 	start := time.Now()
@@ -43,10 +44,10 @@ func (d diversion) check(t *testing.T, arrange func(*failover.Config)) {
 			to += " too late"
 		}
 	}
-	g := group(t, c)
-	advise(s, "a", d.a)
-	advise(s, "b", d.b)
-	advise(s, "c", d.c)
+	g := grouptest.New(t, c)
+	grouptest.Advise(s, "a", d.a)
+	grouptest.Advise(s, "b", d.b)
+	grouptest.Advise(s, "c", d.c)
 	for _, e := range d.full {
 		clustertest.FillLimit(s.Endpoint(e), 10*time.Second)
 	}
@@ -82,7 +83,7 @@ func heard(a model.Advice) model.Advice {
 // TestDiverted checks that a call which fails or is refused at its preferred endpoint spills over
 // at once to the nearest endpoint with capacity. If there is none, it stays.
 func TestDiverted(t *testing.T) {
-	dimmed, off, well := heard(dimmedOut), heard(retriesOff), allWell
+	dimmed, off, well := heard(grouptest.AllRejected), heard(grouptest.RetriesOff), grouptest.Healthy
 	a, all, none := []string{"a"}, []string{"a", "b", "c"}, []string(nil)
 	for name, d := range map[string]diversion{
 		"all is well":                          {well, well, well, none, none, a, "", true, 0},
@@ -109,7 +110,7 @@ func TestDiverted(t *testing.T) {
 // sibling with capacity. If the endpoint is healthy they go there as retries, which cost a token,
 // and stay among the preferred endpoints.
 func TestSiblingsTakeOver(t *testing.T) {
-	dimmed, off, well := heard(dimmedOut), heard(retriesOff), allWell
+	dimmed, off, well := heard(grouptest.AllRejected), heard(grouptest.RetriesOff), grouptest.Healthy
 	busy := dimmed
 	busy.Evidence.Failures = 0
 	a, none := []string{"a"}, []string(nil)
@@ -134,10 +135,10 @@ func TestSiblingsTakeOver(t *testing.T) {
 // TestIsolatedFailureStaysInTheZone checks that a call which fails by chance is retried at another
 // endpoint of the zone, and leaves the zone only if that fails as well.
 func TestIsolatedFailureStaysInTheZone(t *testing.T) {
-	c := quick("a", "b", "far")
+	c := grouptest.Quick("a", "b", "far")
 	siblings(&c)
 	c.Endpoints[2].Priority = 1
-	g := group(t, c)
+	g := grouptest.New(t, c)
 	wants(t, g, true, []string{"a", "b"}, "a")
 	wants(t, g, true, []string{"a", "b", "far"}, "a", "b")
 	wants(t, g, true, []string{"a", "far"}, "a", "b") // now b is known to fail
@@ -146,10 +147,10 @@ func TestIsolatedFailureStaysInTheZone(t *testing.T) {
 // TestDivertedIsNoDemand checks that a diverted call counts as demand at its preferred endpoint,
 // and only as sent at the other one.
 func TestDivertedIsNoDemand(t *testing.T) {
-	c, s := inCluster("a", "b")
-	g := group(t, c)
-	advise(s, "a", retriesOff)
-	advise(s, "b", allWell)
+	c, s := grouptest.InCluster("a", "b")
+	g := grouptest.New(t, c)
+	grouptest.Advise(s, "a", grouptest.RetriesOff)
+	grouptest.Advise(s, "b", grouptest.Healthy)
 	const n = 100
 	for range n {
 		wants(t, g, true, []string{"a", "b"}, "a")
@@ -166,16 +167,16 @@ func TestDivertedIsNoDemand(t *testing.T) {
 // A call is not diverted if it may not be sent again, or if it has no time left.
 func TestNotDiverted(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c, s := inCluster("a", "b")
-		g := group(t, c)
-		advise(s, "a", allWell)
-		advise(s, "b", allWell)
+		c, s := grouptest.InCluster("a", "b")
+		g := grouptest.New(t, c)
+		grouptest.Advise(s, "a", grouptest.Healthy)
+		grouptest.Advise(s, "b", grouptest.Healthy)
 		went := 0
 		err := g.Do(t.Context(), func(context.Context, failover.Endpoint) error {
 			went++
-			return retry.Permanent(errDown)
+			return retry.Permanent(grouptest.ErrDown)
 		})
-		if went != 1 || !errors.Is(err, errDown) {
+		if went != 1 || !errors.Is(err, grouptest.ErrDown) {
 			t.Errorf("a permanent error: %d attempts, %v", went, err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -184,7 +185,7 @@ func TestNotDiverted(t *testing.T) {
 		err = g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error {
 			went++
 			<-ctx.Done()
-			return errDown
+			return grouptest.ErrDown
 		})
 		if went != 1 || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("no time left: %d attempts, %v", went, err)
@@ -198,15 +199,15 @@ func TestNotDiverted(t *testing.T) {
 func TestBrokenLocalPath(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		time.Sleep(time.Minute)
-		c, s := inCluster("a", "b")
-		g := group(t, c)
-		well := allWell
+		c, s := grouptest.InCluster("a", "b")
+		g := grouptest.New(t, c)
+		well := grouptest.Healthy
 		well.HealthyUntil = clock.Now()
 		well.HealthyFrom = well.HealthyUntil
-		advise(s, "a", well)
-		advise(s, "b", allWell)
+		grouptest.Advise(s, "a", well)
+		grouptest.Advise(s, "b", grouptest.Healthy)
 		time.Sleep(3 * time.Second)
-		trip(g, "a")
+		grouptest.Trip(g, "a")
 		if !opened(t, g, "a") {
 			t.Fatal("the breaker is not open")
 		}
@@ -219,15 +220,15 @@ func TestBrokenLocalPath(t *testing.T) {
 		}
 		check("before the stewards have spoken", false)
 		time.Sleep(time.Second / 2)
-		advise(s, "a", well)
+		grouptest.Advise(s, "a", well)
 		check("who have found nothing amiss and seen nobody succeed", false)
 		again := well
 		again.HealthyUntil = clock.Now()
 		again.HealthyFrom = again.HealthyUntil
-		advise(s, "a", again)
+		grouptest.Advise(s, "a", again)
 		check("who see others succeed again: these may have failed when it did", false)
 		well.HealthyUntil = clock.Now()
-		advise(s, "a", well)
+		grouptest.Advise(s, "a", well)
 		check("who have seen others succeed all the time", true)
 	})
 }
@@ -235,49 +236,49 @@ func TestBrokenLocalPath(t *testing.T) {
 // A half-open breaker that already has its probe refuses a diverted call. The call then goes to the
 // next endpoint with capacity. If there is none, it continues as if it had not been diverted.
 func TestDivertedCallIsRefusedByAHalfOpenBreaker(t *testing.T) {
-	dimmed := heard(dimmedOut)
+	dimmed := heard(grouptest.AllRejected)
 	for name, tc := range map[string]struct {
 		a, c model.Advice
 		full bool // c
 		went []string
 		ok   bool
 	}{
-		"fails at home":            {allWell, allWell, false, []string{"a", "c"}, true},
-		"dimmed at home":           {dimmed, allWell, false, []string{"c"}, true},
-		"fails at home, no room":   {allWell, allWell, true, []string{"a", "a", "a"}, false},
-		"dimmed at home, no room":  {dimmed, allWell, true, nil, false},
-		"fails at home, c refuses": {allWell, dimmed, false, []string{"a", "a", "a"}, false},
+		"fails at home":            {grouptest.Healthy, grouptest.Healthy, false, []string{"a", "c"}, true},
+		"dimmed at home":           {dimmed, grouptest.Healthy, false, []string{"c"}, true},
+		"fails at home, no room":   {grouptest.Healthy, grouptest.Healthy, true, []string{"a", "a", "a"}, false},
+		"dimmed at home, no room":  {dimmed, grouptest.Healthy, true, nil, false},
+		"fails at home, c refuses": {grouptest.Healthy, dimmed, false, []string{"a", "a", "a"}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
-				c, s := inCluster("a", "b", "c")
+				c, s := grouptest.InCluster("a", "b", "c")
 				c.Breaker.OpenTimeout = time.Second
 				var to []string
 				c.Hooks.Diverted = func(_ context.Context, _, _, there string) { to = append(to, there) }
-				g := group(t, c)
-				advise(s, "a", allWell)
-				advise(s, "b", allWell)
-				trip(g, "b")
+				g := grouptest.New(t, c)
+				grouptest.Advise(s, "a", grouptest.Healthy)
+				grouptest.Advise(s, "b", grouptest.Healthy)
+				grouptest.Trip(g, "b")
 				time.Sleep(3 * time.Second) // the condition must hold for a while
-				trip(g, "b")
+				grouptest.Trip(g, "b")
 				time.Sleep(2 * time.Second)
 				answer, done := make(chan struct{}), make(chan error)
 				go func() {
 					done <- g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
 						if e.Name == "a" {
-							return errDown
+							return grouptest.ErrDown
 						}
 						<-answer
 						return nil
 					})
 				}()
 				synctest.Wait()
-				if !slices.Equal(to, []string{"b"}) || state(t, g, "b").State != breaker.HalfOpen {
-					t.Fatalf("diverted to %q, and b is %v", to, state(t, g, "b").State)
+				if !slices.Equal(to, []string{"b"}) || grouptest.State(t, g, "b").State != breaker.HalfOpen {
+					t.Fatalf("diverted to %q, and b is %v", to, grouptest.State(t, g, "b").State)
 				}
 				to = nil
-				advise(s, "a", tc.a)
-				advise(s, "c", tc.c)
+				grouptest.Advise(s, "a", tc.a)
+				grouptest.Advise(s, "c", tc.c)
 				if tc.full {
 					clustertest.FillLimit(s.Endpoint("c"), 10*time.Second)
 				}
@@ -303,12 +304,12 @@ func TestDivertedCallIsRefusedByAHalfOpenBreaker(t *testing.T) {
 
 // The calls that fail at one preferred endpoint are spread over its siblings.
 func TestSiblingsShareRetries(t *testing.T) {
-	c := quick("a", "b", "c", "d")
+	c := grouptest.Quick("a", "b", "c", "d")
 	for i := range c.Endpoints {
 		c.Endpoints[i].Priority = 0
 	}
 	c.Breaker = breaker.Config{MinRequests: -1, ConsecutiveFailures: 1e6}
-	g := group(t, c)
+	g := grouptest.New(t, c)
 	retried, all := map[string]int{}, 0 // few if the calls take so long that endpoint a is ejected
 	for range 4000 {
 		if went, _ := call(t, g, "a"); len(went) > 1 {

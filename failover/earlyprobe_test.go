@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -18,12 +19,12 @@ import (
 func TestRollingRestart(t *testing.T) {
 	for name, cluster := range map[string]failover.Cluster{"alone": nil, "hearing nobody": clustertest.Of(upstream.NewService("svc"))} {
 		virtualtime.Test(t, func(t *testing.T) {
-			c := quick("a", "b")
+			c := grouptest.Quick("a", "b")
 			c.Cluster = cluster
 			for i := range c.Endpoints {
 				c.Endpoints[i].Priority = 0
 			}
-			g := group(t, c)
+			g := grouptest.New(t, c)
 			failed := 0
 			for now := time.Duration(0); now < 20*time.Second; now += 10 * time.Millisecond {
 				var down []string
@@ -50,9 +51,9 @@ func TestRollingRestart(t *testing.T) {
 func TestEarlyProbesAreRateLimited(t *testing.T) {
 	for _, names := range [][]string{{"a", "b"}, {"a", "b", "c", "d", "e", "f", "g", "h", "i", "j"}} {
 		virtualtime.Test(t, func(t *testing.T) {
-			g := group(t, quick(names...))
+			g := grouptest.New(t, grouptest.Quick(names...))
 			for _, n := range names {
-				trip(g, n)
+				grouptest.Trip(g, n)
 			}
 			const seconds = 9 // less than the open time
 			var went []string
@@ -78,8 +79,8 @@ func TestEarlyProbesAreRateLimited(t *testing.T) {
 // back within a second.
 func TestLoneEndpointIsProbed(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		g := group(t, quick("a"))
-		trip(g, "a")
+		g := grouptest.New(t, grouptest.Quick("a"))
+		grouptest.Trip(g, "a")
 		down := []string{"a"}
 		for i := range 600 {
 			if i == 500 {
@@ -97,10 +98,10 @@ func TestLoneEndpointIsProbed(t *testing.T) {
 // A group with one endpoint sends no early probes if OpenTimeout is set.
 func TestNoEarlyProbeWithOpenTimeout(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c := quick("a")
+		c := grouptest.Quick("a")
 		c.Breaker.OpenTimeout = 10 * time.Second
-		g := group(t, c)
-		trip(g, "a")
+		g := grouptest.New(t, c)
+		grouptest.Trip(g, "a")
 		for range 9 {
 			time.Sleep(time.Second)
 			wants(t, g, false, nil)
@@ -112,10 +113,10 @@ func TestNoEarlyProbeWithOpenTimeout(t *testing.T) {
 // probe that takes over a second makes room for another one.
 func TestOneEarlyProbeAtATime(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		g := group(t, quick("a", "b"))
-		trip(g, "a")
+		g := grouptest.New(t, grouptest.Quick("a", "b"))
+		grouptest.Trip(g, "a")
 		time.Sleep(2 * time.Second)
-		trip(g, "b")
+		grouptest.Trip(g, "b")
 		hang, done := make(chan struct{}), make(chan error)
 		go func() {
 			done <- g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -33,22 +34,22 @@ func TestDivertedErrorSaysWhy(t *testing.T) {
 		phi      float64
 		evidence model.Evidence
 	}{
-		"fails at home":           {allWell, breaker.SourceLocal, 0, 1, ownTry},
-		"retries are off at home": {cluster(retriesOff), breaker.SourceCluster, time.Second, 1, why},
-		"dimmed at home":          {cluster(dimmedOut), breaker.SourceCluster, time.Second, 0, why},
+		"fails at home":           {grouptest.Healthy, breaker.SourceLocal, 0, 1, ownTry},
+		"retries are off at home": {cluster(grouptest.RetriesOff), breaker.SourceCluster, time.Second, 1, why},
+		"dimmed at home":          {cluster(grouptest.AllRejected), breaker.SourceCluster, time.Second, 0, why},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
-				c, s := inCluster("a", "b")
+				c, s := grouptest.InCluster("a", "b")
 				if c.Retry.MaxAttempts = 2; test.phi == 0 { // no retry at the preferred endpoint
 					c.Retry.MaxAttempts = 1
 				}
 				var told *failover.DivertedError
 				c.Hooks.DivertedFor = func(_ context.Context, why *failover.DivertedError) { told = why }
-				g := group(t, c)
+				g := grouptest.New(t, c)
 				test.home.AsOf = clock.Now()
-				advise(s, "a", test.home)
-				advise(s, "b", allWell)
+				grouptest.Advise(s, "a", test.home)
+				grouptest.Advise(s, "b", grouptest.Healthy)
 				time.Sleep(time.Second)
 				went, err := call(t, g, "a", "b")
 				var diverted *failover.DivertedError
@@ -62,7 +63,7 @@ func TestDivertedErrorSaysWhy(t *testing.T) {
 					t.Errorf("%+v, want %+v of %v ago", *diverted, want, test.age)
 				}
 				var e *retry.Error
-				if !errors.As(err, &e) || !errors.Is(e.Err, errDown) || errors.Is(err, breaker.ErrOpen) || attempts.NotSent(err) {
+				if !errors.As(err, &e) || !errors.Is(e.Err, grouptest.ErrDown) || errors.Is(err, breaker.ErrOpen) || attempts.NotSent(err) {
 					t.Errorf("the call was sent, and its last attempt failed: %v", err)
 				}
 				why := "svc/a is unhealthy"
@@ -79,15 +80,15 @@ func TestDivertedErrorSaysWhy(t *testing.T) {
 
 // The error gives the reason even if the caller has cancelled.
 func TestDivertedErrorAfterCancellation(t *testing.T) {
-	c, s := inCluster("a", "b")
-	g := group(t, c)
-	advise(s, "b", allWell)
+	c, s := grouptest.InCluster("a", "b")
+	g := grouptest.New(t, c)
+	grouptest.Advise(s, "b", grouptest.Healthy)
 	ctx, cancel := context.WithCancel(t.Context())
 	err := g.Do(ctx, func(_ context.Context, e failover.Endpoint) error {
 		if e.Name == "b" {
 			cancel()
 		}
-		return errDown
+		return grouptest.ErrDown
 	})
 	var diverted *failover.DivertedError
 	if !errors.As(err, &diverted) || !errors.Is(err, context.Canceled) {
@@ -100,16 +101,16 @@ func TestDivertedErrorAfterCancellation(t *testing.T) {
 func TestRefusalNamesTheFailingDependency(t *testing.T) {
 	for name, full := range map[string]bool{"by this process": true, "by the cluster": false} {
 		virtualtime.Test(t, func(t *testing.T) {
-			c, s := inCluster("a")
+			c, s := grouptest.InCluster("a")
 			c.Await = -1
-			g := group(t, c)
+			g := grouptest.New(t, c)
 			for range 9 {
 				s.Endpoint("a").RecordCause(clock.Now(), "payments bank")
 			}
 			if full {
 				clustertest.FillLimit(s.Endpoint("a"), 10*time.Second)
 			} else {
-				advise(s, "a", heard(dimmedOut))
+				grouptest.Advise(s, "a", heard(grouptest.AllRejected))
 			}
 			_, err := call(t, g)
 			const want = ", because its calls to payments fail, and those of payments to bank fail: look at bank"

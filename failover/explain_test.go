@@ -10,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
@@ -31,14 +32,14 @@ func TestExplainReportsDecisions(t *testing.T) {
 			if clustered {
 				c.Cluster = clustertest.Of(service)
 			}
-			g := group(t, c)
+			g := grouptest.New(t, c)
 			ok := true
 			call := func() {
 				_ = g.Do(t.Context(), func(context.Context, failover.Endpoint) error {
 					if ok {
 						return nil
 					}
-					return errDown
+					return grouptest.ErrDown
 				})
 			}
 			if d := g.Explain().Decisions; len(d) != 0 {
@@ -87,14 +88,14 @@ func TestExplainReportsBudgetEarnings(t *testing.T) {
 		{retry.BudgetConfig{MaxMembers: 10}, budget.DefaultRatio},
 	} {
 		service := upstream.NewService("svc")
-		g := group(t, failover.Config{Endpoints: named("a", "b"), Cluster: clustertest.Of(service), Budget: tt.budget})
+		g := grouptest.New(t, failover.Config{Endpoints: grouptest.Named("a", "b"), Cluster: clustertest.Of(service), Budget: tt.budget})
 		if x := g.Explain(); x.BudgetEarns != tt.earns {
 			t.Errorf("%+v: %v is earned, want %v", tt.budget, x.BudgetEarns, tt.earns)
 		}
-		off := allWell
+		off := grouptest.Healthy
 		off.RetriesOff = &model.Override{Kind: model.RetriesOff}
-		advise(service, "a", off)
-		advise(service, "b", off)
+		grouptest.Advise(service, "a", off)
+		grouptest.Advise(service, "b", off)
 		if x := g.Explain(); x.BudgetEarns != 0 || x.Endpoints[0].RetriesOff == nil {
 			t.Errorf("with retries off by order %v is earned", x.BudgetEarns)
 		}
@@ -158,13 +159,13 @@ func TestFailingEndpointIsNotReportedAsBusy(t *testing.T) {
 // endpoint is restricted.
 func TestExplainReportsLatencyIncrease(t *testing.T) {
 	service := upstream.NewService("svc")
-	g := group(t, failover.Config{Endpoints: named("a", "b"), Cluster: clustertest.Of(service)})
-	a, b := allWell, allWell
+	g := grouptest.New(t, failover.Config{Endpoints: grouptest.Named("a", "b"), Cluster: clustertest.Of(service)})
+	a, b := grouptest.Healthy, grouptest.Healthy
 	a.Speed = model.Speed{Lately: 24 * time.Millisecond, Usually: 4 * time.Millisecond}
 	b.Speed = model.Speed{Lately: 5 * time.Millisecond, Usually: 4 * time.Millisecond}
-	advise(service, "a", a)
-	advise(service, "b", b)
-	if got := state(t, g, "a").Speed; got != a.Speed {
+	grouptest.Advise(service, "a", a)
+	grouptest.Advise(service, "b", b)
+	if got := grouptest.State(t, g, "a").Speed; got != a.Speed {
 		t.Errorf("a has %+v", got)
 	}
 	if text := g.Explain().String(); !strings.Contains(text, "successes take 24 ms, usually 4 ms") || strings.Count(text, "usually") != 1 {

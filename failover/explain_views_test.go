@@ -12,6 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -43,7 +44,7 @@ func newWatchedPair(t *testing.T, priorityOfUS int) *watchedPair {
 		defer p.mu.Unlock()
 		p.records = append(p.records, r)
 	}
-	p.group = group(t, c)
+	p.group = grouptest.New(t, c)
 	t.Cleanup(func() { _ = p.group.Close() })
 	return p
 }
@@ -63,8 +64,10 @@ func (p *watchedPair) run(t *testing.T, lasts time.Duration) []error {
 
 func TestViewsShowAnExcludedEndpoint(t *testing.T) {
 	for cause, inject := range map[failover.Cause]func(*watchedPair){
-		failover.CauseHealthCheck: func(p *watchedPair) { p.checks.Store("eu", errDown) },
-		failover.CauseThrottling:  func(p *watchedPair) { p.calls.Store("eu", retry.After(breaker.Neutral(errDown), time.Second)) },
+		failover.CauseHealthCheck: func(p *watchedPair) { p.checks.Store("eu", grouptest.ErrDown) },
+		failover.CauseThrottling: func(p *watchedPair) {
+			p.calls.Store("eu", retry.After(breaker.Neutral(grouptest.ErrDown), time.Second))
+		},
 	} {
 		for priority, other := range []string{"sibling", "standby"} {
 			t.Run(string(cause)+" beside a "+other, func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/attempts/middleware"
 	"github.com/murmuration-go/murmuration/retry"
@@ -22,12 +23,12 @@ func TestFailedCallInAFanOut(t *testing.T) {
 		tries int
 		want  bool
 	}{
-		{"fails", errDown, 1, true},
-		{"fails, and a retry succeeds", errDown, 2, false},
-		{"fails for a service below", attempts.Mark{NoFault: true, Downstream: true}.On(errDown), 1, true},
+		{"fails", grouptest.ErrDown, 1, true},
+		{"fails, and a retry succeeds", grouptest.ErrDown, 2, false},
+		{"fails for a service below", attempts.Mark{NoFault: true, Downstream: true}.On(grouptest.ErrDown), 1, true},
 		{"was wrong", retry.Permanent(breaker.Neutral(errors.New("not found"))), 1, false},
 	} {
-		g := group(t, quick("a"))
+		g := grouptest.New(t, grouptest.Quick("a"))
 		ctx := retry.WithPrevious(t.Context(), 0) // that of a request which is being served
 		n := 0
 		for range 2 {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
@@ -139,7 +140,7 @@ func openShop(t *testing.T, members int, rate float64, pods []string) *shop {
 	s.until(t, "complete lists of members", 10*time.Minute, func(c *caller) bool { return len(c.Members()) == members })
 	for _, c := range s.callers {
 		g, err := failover.New("payments", failover.Config{
-			Cluster: c.Cluster, Discover: &s.registry, Endpoints: named("any"), Retry: retry.Policy{AttemptTimeout: time.Second},
+			Cluster: c.Cluster, Discover: &s.registry, Endpoints: grouptest.Named("any"), Retry: retry.Policy{AttemptTimeout: time.Second},
 		})
 		if err != nil {
 			t.Fatal(err)

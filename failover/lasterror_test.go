@@ -11,18 +11,19 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 func TestEveryErrorInAnOutageNamesTheCause(t *testing.T) {
 	for cause, longest := range map[error]time.Duration{
-		&net.OpError{Op: "dial", Err: errDown}:                             5 * time.Second,
+		&net.OpError{Op: "dial", Err: grouptest.ErrDown}:                   5 * time.Second,
 		&net.OpError{Op: "dial", Err: &net.AddrError{Err: "invalid port"}}: 500 * time.Millisecond,
 		x509.UnknownAuthorityError{}:                                       500 * time.Millisecond,
 	} {
-		for _, endpoints := range [][]failover.Endpoint{named("a"), named("a", "b"), {{Name: "a"}, {Name: "b", Priority: 1, Capacity: 1}}} {
+		for _, endpoints := range [][]failover.Endpoint{grouptest.Named("a"), grouptest.Named("a", "b"), {{Name: "a"}, {Name: "b", Priority: 1, Capacity: 1}}} {
 			virtualtime.Test(t, func(t *testing.T) {
-				g := group(t, failover.Config{Endpoints: endpoints})
+				g := grouptest.New(t, failover.Config{Endpoints: endpoints})
 				var calls sync.WaitGroup
 				for range 60 {
 					calls.Go(func() {
@@ -44,13 +45,13 @@ func TestEveryErrorInAnOutageNamesTheCause(t *testing.T) {
 
 func TestBypassNamesTheCause(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c, rejections := quick("a", "b"), 0
+		c, rejections := grouptest.Quick("a", "b"), 0
 		c.Breaker.Hooks.Refused = func(_ context.Context, err *breaker.OpenError) {
-			if rejections++; !strings.HasSuffix(err.Error(), errDown.Error()) {
+			if rejections++; !strings.HasSuffix(err.Error(), grouptest.ErrDown.Error()) {
 				t.Error(err)
 			}
 		}
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		for range 30 {
 			_, _ = call(t, g, "a")
 		}

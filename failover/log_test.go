@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -19,7 +20,7 @@ const forever = time.Hour // a response with this latency never arrives
 // pods returns a function that calls a service of three pods, without a cluster and with an
 // AttemptTimeout of a second. takes returns the latency of a pod.
 func (w *witness) pods(t *testing.T, every time.Duration) (run func(lasts time.Duration, takes ...time.Duration)) {
-	g := group(t, failover.Config{
+	g := grouptest.New(t, failover.Config{
 		Endpoints: []failover.Endpoint{{Name: "0"}, {Name: "1"}, {Name: "2"}},
 		Retry:     retry.Policy{AttemptTimeout: time.Second}, Logger: slog.New(slog.NewTextHandler(w, nil)),
 	})
@@ -107,7 +108,7 @@ func TestFirstPodIsBack(t *testing.T) {
 func TestLogCountsCalls(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var w witness
-		g := group(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "0"}, {Name: "1"}, {Name: "2"}}, Logger: slog.New(slog.NewTextHandler(&w, nil))})
+		g := grouptest.New(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "0"}, {Name: "1"}, {Name: "2"}}, Logger: slog.New(slog.NewTextHandler(&w, nil))})
 		failed := 0
 		run := func(lasts time.Duration, answer error) {
 			for began := time.Now(); time.Since(began) < lasts; time.Sleep(10 * time.Millisecond) {
@@ -117,7 +118,7 @@ func TestLogCountsCalls(t *testing.T) {
 			}
 		}
 		run(5*time.Second, nil)
-		run(23*time.Second, errDown)
+		run(23*time.Second, grouptest.ErrDown)
 		run(3*time.Second, nil)
 		log, _ := w.told()
 		end := regexp.MustCompile(`svc has recovered\. .* (\d+) of \d+ calls failed`).FindStringSubmatch(log)
@@ -135,7 +136,7 @@ func TestLogCountsCalls(t *testing.T) {
 func TestFailureOfALongCallIsLogged(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var w witness
-		g := group(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Logger: slog.New(slog.NewTextHandler(&w, nil))})
+		g := grouptest.New(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Logger: slog.New(slog.NewTextHandler(&w, nil))})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		_ = g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/gossiptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
@@ -89,11 +90,11 @@ func TestDiscoveryLogsEachOutageOnce(t *testing.T) {
 func TestDiscoveryIgnoresShortOutages(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		log, lookups := new(discoveryLog), 0
-		g := group(t, failover.Config{Logger: log.logger(), Discover: failover.ResolverFunc(func(context.Context) ([]failover.Endpoint, error) {
+		g := grouptest.New(t, failover.Config{Logger: log.logger(), Discover: failover.ResolverFunc(func(context.Context) ([]failover.Endpoint, error) {
 			if lookups++; lookups%4 != 0 {
-				return nil, errDown
+				return nil, grouptest.ErrDown
 			}
-			return named("a"), nil
+			return grouptest.Named("a"), nil
 		})})
 		defer g.Close()
 		log.after(t, 10*time.Minute)
@@ -111,13 +112,13 @@ func TestDiscoveryReportsHungResolver(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
 				log, back := new(discoveryLog), make(chan struct{})
-				g := group(t, failover.Config{Logger: log.logger(), Discover: failover.ResolverFunc(func(ctx context.Context) ([]failover.Endpoint, error) {
+				g := grouptest.New(t, failover.Config{Logger: log.logger(), Discover: failover.ResolverFunc(func(ctx context.Context) ([]failover.Endpoint, error) {
 					if !tc.obeysContext {
 						ctx = context.WithoutCancel(ctx)
 					}
 					select {
 					case <-back:
-						return named("a"), nil
+						return grouptest.Named("a"), nil
 					case <-ctx.Done():
 						return nil, ctx.Err()
 					}
@@ -139,7 +140,7 @@ func TestDiscoveryLogsDNSOutage(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		dns, log := dnstest.Piped(), new(discoveryLog)
 		dns.Set("a.test.", "127.0.0.1", "127.0.0.2")
-		g := group(t, failover.Config{Logger: log.logger(), DNS: dns.Resolver(), Endpoints: []failover.Endpoint{{URL: "dns+http://a.test."}}})
+		g := grouptest.New(t, failover.Config{Logger: log.logger(), DNS: dns.Resolver(), Endpoints: []failover.Endpoint{{URL: "dns+http://a.test."}}})
 		defer g.Close()
 		log.after(t, time.Minute)
 		dns.Fail(true)
@@ -155,7 +156,7 @@ func TestAuthoritativeResolver(t *testing.T) {
 		const nextLookup = 6 * time.Second
 		r, log := new(registry), new(discoveryLog)
 		r.set(nil, strings.Fields("a b c d e f g h")...)
-		g := group(t, failover.Config{Endpoints: named("start"), Discover: failover.Authoritative(r), Logger: log.logger()})
+		g := grouptest.New(t, failover.Config{Endpoints: grouptest.Named("start"), Discover: failover.Authoritative(r), Logger: log.logger()})
 		defer g.Close()
 		in(t, g, 0, "a b c d e f g h")
 		r.set(nil, strings.Fields("b c d e f g h i")...) // from DNS, eight could be a sample
@@ -164,7 +165,7 @@ func TestAuthoritativeResolver(t *testing.T) {
 		in(t, g, nextLookup, "b")
 		wants(t, g, true, []string{"b"})
 
-		r.set(errDown)
+		r.set(grouptest.ErrDown)
 		log.after(t, time.Minute, discoveryFailing)
 		in(t, g, 0, "b")
 		r.answer(nil, []failover.Endpoint{{URL: "http://"}})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
@@ -49,7 +50,7 @@ func TestFirstCall(t *testing.T) {
 				dns.Late(tc.late)
 				dns.Fail(tc.fails > 0)
 				time.AfterFunc(tc.fails, func() { dns.Fail(false) })
-				g := group(t, failover.Config{DNS: dns.Resolver(), Endpoints: append(tc.others, failover.Endpoint{URL: tc.url})})
+				g := grouptest.New(t, failover.Config{DNS: dns.Resolver(), Endpoints: append(tc.others, failover.Endpoint{URL: tc.url})})
 				defer func() {
 					_ = g.Close()
 					time.Sleep(2 * time.Hour) // until the name server has responded
@@ -83,9 +84,9 @@ func TestFirstCallAndChanges(t *testing.T) {
 		dns.Late(time.Second)
 		for want, change := range map[string]func(*failover.Group) error{
 			"":  (*failover.Group).Close,
-			"b": func(g *failover.Group) error { return g.Update(named("b")) },
+			"b": func(g *failover.Group) error { return g.Update(grouptest.Named("b")) },
 		} {
-			g := group(t, failover.Config{DNS: dns.Resolver(), Endpoints: []failover.Endpoint{{URL: "dns+http://a.test."}}})
+			g := grouptest.New(t, failover.Config{DNS: dns.Resolver(), Endpoints: []failover.Endpoint{{URL: "dns+http://a.test."}}})
 			went := make(chan string)
 			go func() {
 				to := ""
@@ -123,7 +124,7 @@ func TestOneFamily(t *testing.T) {
 				dns := dnstest.Piped()
 				dns.Set("a.test.", addrs[0], addrs[1], addrs[len(addrs)-1])
 				dns.Late(10 * time.Millisecond)
-				g := group(t, failover.Config{DNS: dns.Resolver(), Endpoints: []failover.Endpoint{{URL: "dns+http://a.test."}}})
+				g := grouptest.New(t, failover.Config{DNS: dns.Resolver(), Endpoints: []failover.Endpoint{{URL: "dns+http://a.test."}}})
 				defer g.Close()
 				for i := range 3 {
 					var went []string
@@ -189,7 +190,7 @@ func testAllReplaced(t *testing.T, route bool) {
 	dns := dnstest.Piped()
 	dns.Set("a.test.", "127.0.0.1", "127.0.0.2")
 	dns.Late(time.Millisecond)
-	g := group(t, failover.Config{DNS: dns.Resolver(), Endpoints: []failover.Endpoint{{URL: "dns+http://a.test."}}})
+	g := grouptest.New(t, failover.Config{DNS: dns.Resolver(), Endpoints: []failover.Endpoint{{URL: "dns+http://a.test."}}})
 	defer g.Close()
 	if route {
 		g = g.Route("reports")

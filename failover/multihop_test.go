@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -16,7 +17,7 @@ import (
 // If the cluster refuses a call, all members would, so the upstream client is asked not to retry.
 // That does not happen if only this process's own breaker refuses.
 func TestRefusalsDiscourageByVerdict(t *testing.T) {
-	operator := dimmedOut
+	operator := grouptest.AllRejected
 	operator.Source = model.SourceOperator
 	for _, tc := range []struct {
 		name   string
@@ -26,33 +27,33 @@ func TestRefusalsDiscourageByVerdict(t *testing.T) {
 		touchy bool     // breakers open at once
 		want   bool
 	}{
-		{name: "all well", advice: allWell},
-		{name: "failing", advice: allWell, down: []string{"a", "b"}},
-		{name: "dimmed by the cluster", advice: dimmedOut, want: true},
+		{name: "all well", advice: grouptest.Healthy},
+		{name: "failing", advice: grouptest.Healthy, down: []string{"a", "b"}},
+		{name: "dimmed by the cluster", advice: grouptest.AllRejected, want: true},
 		{name: "dimmed by an operator", advice: operator, want: true},
-		{name: "retries off by the cluster", advice: retriesOff, down: []string{"a"}, want: true},
+		{name: "retries off by the cluster", advice: grouptest.RetriesOff, down: []string{"a"}, want: true},
 		{name: "local breakers open", trip: []string{"a", "b"}},
 		{name: "local breakers open before a retry", trip: []string{"b"}, down: []string{"a"}, touchy: true},
 	} {
 		s := upstream.NewService("svc")
-		c := quick("a", "b")
+		c := grouptest.Quick("a", "b")
 		c.Retry.MaxAttempts = 2
 		c.Cluster = clustertest.Of(s)
 		if tc.touchy {
 			c.Breaker.ConsecutiveFailures = 1
 		}
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		if tc.advice != (model.Advice{}) {
-			advise(s, "a", tc.advice)
-			advise(s, "b", tc.advice)
+			grouptest.Advise(s, "a", tc.advice)
+			grouptest.Advise(s, "b", tc.advice)
 		}
 		for _, name := range tc.trip {
-			trip(g, name)
+			grouptest.Trip(g, name)
 		}
 		ctx := retry.WithPrevious(t.Context(), 0)
 		err := g.Do(ctx, func(_ context.Context, e failover.Endpoint) error {
 			if slices.Contains(tc.down, e.Name) {
-				return errDown
+				return grouptest.ErrDown
 			}
 			return nil
 		})
@@ -66,16 +67,16 @@ func TestRefusalsDiscourageByVerdict(t *testing.T) {
 // endpoint is internal and may be sent that number.
 func TestAttemptsReportInternalEndpoints(t *testing.T) {
 	var told []string
-	c := quick("a", "b")
+	c := grouptest.Quick("a", "b")
 	c.Endpoints[1].Internal = true
 	c.Retry.Hooks.AttemptStart = func(ctx context.Context, a retry.Attempt) context.Context {
 		told = append(told, fmt.Sprint(a.Endpoint, a.Internal, retry.Previous(ctx)))
 		return ctx
 	}
-	g := group(t, c)
+	g := grouptest.New(t, c)
 	_ = g.Do(retry.WithPrevious(t.Context(), 2), func(ctx context.Context, e failover.Endpoint) error {
 		told = append(told, fmt.Sprint(e.Name, e.Internal, retry.Previous(ctx)))
-		return errDown
+		return grouptest.ErrDown
 	})
 	if want := []string{"afalse 2", "afalse 2", "btrue 3", "btrue 3", "afalse 4", "afalse 4"}; !slices.Equal(told, want) {
 		t.Errorf("told %q\nwant %q", told, want)

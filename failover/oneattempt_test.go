@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
@@ -14,20 +15,20 @@ import (
 // TestSingleAttemptRunsOnce checks that a function which must not run twice runs once, even if the
 // cluster allows spillover or the function could not connect.
 func TestSingleAttemptRunsOnce(t *testing.T) {
-	for name, fails := range map[string]error{"failed": errDown, "no connection": errClosedPort} {
+	for name, fails := range map[string]error{"failed": grouptest.ErrDown, "no connection": grouptest.ErrClosedPort} {
 		for _, byContext := range []bool{false, true} {
 			virtualtime.Test(t, func(t *testing.T) {
-				c, s := inCluster("a", "b")
+				c, s := grouptest.InCluster("a", "b")
 				ctx := t.Context()
 				if byContext {
 					ctx = retry.WithMaxAttempts(ctx, 1)
 				} else {
 					c.Retry.MaxAttempts = 1
 				}
-				g := group(t, c)
+				g := grouptest.New(t, c)
 				defer g.Close()
-				advise(s, "a", allWell)
-				advise(s, "b", allWell)
+				grouptest.Advise(s, "a", grouptest.Healthy)
+				grouptest.Advise(s, "b", grouptest.Healthy)
 				ran := 0
 				_ = g.Do(ctx, func(context.Context, failover.Endpoint) error { ran++; return fails })
 				if ran != 1 {
@@ -41,11 +42,11 @@ func TestSingleAttemptRunsOnce(t *testing.T) {
 // TestTakeoverIsNoRetry checks that the count of previous attempts omits those that did not reach
 // their endpoint.
 func TestTakeoverIsNoRetry(t *testing.T) {
-	g := group(t, quick("a", "b"))
+	g := grouptest.New(t, grouptest.Quick("a", "b"))
 	defer g.Close()
 	err := g.Do(t.Context(), func(ctx context.Context, e failover.Endpoint) error {
 		if e.Name == "a" {
-			return errClosedPort
+			return grouptest.ErrClosedPort
 		}
 		if n := retry.Previous(ctx); n != 0 {
 			t.Errorf("%s is told of %d earlier attempts", e.Name, n)
@@ -63,12 +64,12 @@ func TestTakeoverIsNoRetry(t *testing.T) {
 func TestAllEndpointsBrieflyUnreachable(t *testing.T) {
 	for _, names := range [][]string{{"a"}, {"a", "b"}, {"a", "b", "c", "d", "e"}} {
 		virtualtime.Test(t, func(t *testing.T) {
-			g := group(t, failover.Config{Endpoints: named(names...), Retry: retry.Policy{BaseDelay: 100 * time.Millisecond}})
+			g := grouptest.New(t, failover.Config{Endpoints: grouptest.Named(names...), Retry: retry.Policy{BaseDelay: 100 * time.Millisecond}})
 			defer g.Close()
 			back := time.Now().Add(time.Microsecond)
 			err := g.Do(t.Context(), func(context.Context, failover.Endpoint) error {
 				if time.Now().Before(back) {
-					return attempts.Mark{Unreached: true}.On(errClosedPort)
+					return attempts.Mark{Unreached: true}.On(grouptest.ErrClosedPort)
 				}
 				return nil
 			})

@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/access"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/random"
@@ -26,13 +27,13 @@ import (
 // recovers.
 func TestOutlierIsEjectedWithoutCluster(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c := quick("a", "b", "c", "d", "e", "f", "g", "h", "i", "j")
+		c := grouptest.Quick("a", "b", "c", "d", "e", "f", "g", "h", "i", "j")
 		for i := range c.Endpoints {
 			c.Endpoints[i].Priority = 0
 		}
 		c.Retry.AttemptTimeout = time.Second
 		c.Breaker.ConsecutiveFailures, c.Breaker.MinRequests = 1e6, -1 // it stays closed
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		var calls sync.WaitGroup
 		defer calls.Wait()
 		var mu sync.Mutex
@@ -63,7 +64,7 @@ func TestOutlierIsEjectedWithoutCluster(t *testing.T) {
 			defer mu.Unlock()
 			return at
 		}
-		avoided := func() breaker.Avoidance { return state(t, g, "a").Avoided }
+		avoided := func() breaker.Avoidance { return grouptest.State(t, g, "a").Avoided }
 
 		run(10 * time.Second)
 		if a := avoided(); a.Share > 0 {
@@ -117,14 +118,14 @@ func alike(c *failover.Config) {
 // pod left, the ejection must end.
 func TestLastPodIsNotEjected(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c := quick("a", "b", "c")
+		c := grouptest.Quick("a", "b", "c")
 		alike(&c)
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		for range 500 {
 			_, _ = call(t, g, "a")
 			time.Sleep(10 * time.Millisecond)
 		}
-		if a := state(t, g, "a").Avoided; a.Share == 0 || a.Fault != breaker.FaultFails {
+		if a := grouptest.State(t, g, "a").Avoided; a.Share == 0 || a.Fault != breaker.FaultFails {
 			t.Fatalf("while it fails: %v", a)
 		}
 		if err := g.Update(c.Endpoints[:1]); err != nil {
@@ -134,7 +135,7 @@ func TestLastPodIsNotEjected(t *testing.T) {
 			_, _ = call(t, g)
 			time.Sleep(time.Second)
 		}
-		if a := state(t, g, "a").Avoided; a.Share > 0 {
+		if a := grouptest.State(t, g, "a").Avoided; a.Share > 0 {
 			t.Errorf("without the others: %v", a)
 		}
 		if log := g.Explain().Decisions; len(log) != 2 || log[1].Avoided == nil || log[1].Avoided.Share > 0 {
@@ -147,9 +148,9 @@ func TestLastPodIsNotEjected(t *testing.T) {
 // while the cluster has not ejected the same pod.
 func TestLocalEjectionInTheDecisionLog(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c, s := inCluster("a", "b", "c")
+		c, s := grouptest.InCluster("a", "b", "c")
 		alike(&c)
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		run := func(down ...string) {
 			for range 300 {
 				_, _ = call(t, g, down...)
@@ -158,14 +159,14 @@ func TestLocalEjectionInTheDecisionLog(t *testing.T) {
 		}
 		run()
 		run("a") // detected by this process only
-		led := allWell
+		led := grouptest.Healthy
 		led.Eject, led.Fault, led.Ejection = model.RatioOf(.9), model.FaultFails, &model.Ejection{EjectedOn: model.Evidence{Steward: "m1", Reporters: 5}, EjectedAt: clock.Now()}
-		advise(s, "a", led)
+		grouptest.Advise(s, "a", led)
 		run("a")
-		if a := state(t, g, "a").Avoided; a.Source != breaker.SourceCluster || a.Evidence.Reporters != 5 || a.Age != 3*time.Second {
+		if a := grouptest.State(t, g, "a").Avoided; a.Source != breaker.SourceCluster || a.Evidence.Reporters != 5 || a.Age != 3*time.Second {
 			t.Errorf("while both avoid it: %+v", a)
 		}
-		advise(s, "a", allWell)
+		grouptest.Advise(s, "a", grouptest.Healthy)
 		run("a")
 
 		var got []string
@@ -184,10 +185,10 @@ func TestDrainOfEjectedPod(t *testing.T) {
 	for _, led := range []bool{false, true} {
 		t.Run(fmt.Sprint("found by the cluster: ", led), func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
-				c, s := inCluster("a", "b", "c", "d")
+				c, s := grouptest.InCluster("a", "b", "c", "d")
 				alike(&c)
 				c.DrainOver = 10 * time.Second
-				g := group(t, c)
+				g := grouptest.New(t, c)
 				run := func() (attempts int) {
 					for range 1000 {
 						went, _ := call(t, g, "a")
@@ -199,16 +200,16 @@ func TestDrainOfEjectedPod(t *testing.T) {
 					return attempts
 				}
 				if led {
-					avoided := allWell
+					avoided := grouptest.Healthy
 					avoided.Eject, avoided.Fault = model.RatioOf(.99), model.FaultFails
-					advise(s, "a", avoided)
+					grouptest.Advise(s, "a", avoided)
 				}
 				run()
 				if err := g.Drain("a"); err != nil {
 					t.Fatal(err)
 				}
-				advise(s, "a", allWell) // no replica prefers it any more, so aggregators do not compare it
-				if n := run(); n > 20 { // its share would be 125 of the 1,000 calls
+				grouptest.Advise(s, "a", grouptest.Healthy) // no replica prefers it any more, so aggregators do not compare it
+				if n := run(); n > 20 {                     // its share would be 125 of the 1,000 calls
 					t.Errorf("while it is drained it gets %d first attempts in 10 s", n)
 				}
 			})
@@ -220,25 +221,25 @@ func TestDrainOfEjectedPod(t *testing.T) {
 // its calls, although this process finds it to be an outlier.
 func TestOverrideOutranksLocalEjection(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c, s := inCluster("a", "b", "c")
+		c, s := grouptest.InCluster("a", "b", "c")
 		alike(&c)
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		avoided := func() float64 {
 			for range 300 {
 				_, _ = call(t, g, "a")
 				time.Sleep(10 * time.Millisecond)
 			}
-			return state(t, g, "a").Avoided.Share
+			return grouptest.State(t, g, "a").Avoided.Share
 		}
 		if avoided() == 0 {
 			t.Fatal("it is not avoided while it fails")
 		}
-		order := model.Overrides{Admission: an(model.ForceClosed)}
-		advise(s, "a", order.Apply(allWell, allWell, clock.Now()))
+		order := model.Overrides{Admission: grouptest.Override(model.ForceClosed)}
+		grouptest.Advise(s, "a", order.Apply(grouptest.Healthy, grouptest.Healthy, clock.Now()))
 		if share := avoided(); share > 0 {
 			t.Errorf("%.2f of its calls avoid it against the order", share)
 		}
-		advise(s, "a", allWell)
+		grouptest.Advise(s, "a", grouptest.Healthy)
 		if avoided() == 0 {
 			t.Error("it is not avoided after the order")
 		}
@@ -249,13 +250,13 @@ func TestOverrideOutranksLocalEjection(t *testing.T) {
 // time, unless they cannot be repeated.
 func TestProbesOfEjectedPodsAreShort(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c := quick("a", "b", "c")
+		c := grouptest.Quick("a", "b", "c")
 		for i := range c.Endpoints {
 			c.Endpoints[i].Priority = 0
 		}
 		c.Retry.AttemptTimeout = 10 * time.Second
 		c.Breaker.ConsecutiveFailures, c.Breaker.MinRequests = 1e6, -1 // it stays closed
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		var calls sync.WaitGroup
 		defer calls.Wait()
 		var hangs, counts atomic.Bool
@@ -289,7 +290,7 @@ func TestProbesOfEjectedPodsAreShort(t *testing.T) {
 		run(10 * time.Second)
 		hangs.Store(true)
 		for range 40 { // three calls time out before it is ejected, and few go there
-			if run(5 * time.Second); state(t, g, "a").Avoided.Share > 0 {
+			if run(5 * time.Second); grouptest.State(t, g, "a").Avoided.Share > 0 {
 				break
 			}
 		}
@@ -308,9 +309,9 @@ func TestProbesOfEjectedPodsAreShort(t *testing.T) {
 // unresponsive.
 func TestSubscribersMoveTogether(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c := quick("a", "b")
+		c := grouptest.Quick("a", "b")
 		c.Endpoints[0].Priority, c.Endpoints[1].Priority = 0, 0
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		run := func() {
 			for began := time.Now(); time.Since(began) < 10*time.Second; time.Sleep(50 * time.Millisecond) {
 				_ = g.Do(t.Context(), func(context.Context, failover.Endpoint) error { time.Sleep(5 * time.Millisecond); return nil })
@@ -333,18 +334,18 @@ func TestSubscribersMoveTogether(t *testing.T) {
 // endpoint, since all endpoints may need it. If the sibling succeeds, only this endpoint cannot
 // reach the dependency, and calls go to the sibling.
 func TestDependencyFailsForOneOfTwo(t *testing.T) {
-	errBelow := retry.Permanent(attempts.Mark{NoFault: true, Downstream: true}.On(errDown)) // of requests that must not be sent again
+	errBelow := retry.Permanent(attempts.Mark{NoFault: true, Downstream: true}.On(grouptest.ErrDown)) // of requests that must not be sent again
 	for _, tc := range []struct {
 		name string
 		bad  []string
 		most int // failures of the 2,000 calls
 	}{{"one", []string{"b"}, 200}, {"both", []string{"a", "b"}, 2000}} {
 		virtualtime.Test(t, func(t *testing.T) {
-			c := quick("a", "b")
+			c := grouptest.Quick("a", "b")
 			for i := range c.Endpoints {
 				c.Endpoints[i].Priority = 0
 			}
-			g := group(t, c)
+			g := grouptest.New(t, c)
 			failed, sent := 0, 0
 			for range 500 { // all calls succeed
 				call(t, g)
@@ -382,11 +383,11 @@ func TestDependencyFailsForOneOfTwo(t *testing.T) {
 func TestResponsesFailMidway(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
 		virtualtime.Test(t, func(t *testing.T) {
-			c := quick("a", "b")
+			c := grouptest.Quick("a", "b")
 			for i := range c.Endpoints {
 				c.Endpoints[i].Priority = 0
 			}
-			g := group(t, c)
+			g := grouptest.New(t, c)
 			at := 0
 			for i := range 2500 {
 				went, err := call(t, g)
@@ -397,11 +398,11 @@ func TestResponsesFailMidway(t *testing.T) {
 					at++
 				}
 				if went[0] == "b" && !restarts {
-					g.Report("b", errDown)
+					g.Report("b", grouptest.ErrDown)
 				}
 				if restarts && i == 1999 {
 					for range 100 {
-						g.Report("b", attempts.Mark{LostConnAt: clock.Now()}.On(errDown))
+						g.Report("b", attempts.Mark{LostConnAt: clock.Now()}.On(grouptest.ErrDown))
 					}
 				}
 				time.Sleep(10 * time.Millisecond)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
@@ -15,35 +16,28 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// ordered returns allWell with an operator's override.
-func ordered(o model.Overrides) model.Advice { return o.Apply(allWell, allWell, clock.Now()) }
-
-func an(kind model.OverrideKind) *model.Override {
-	return &model.Override{ID: "1f", Kind: kind, Author: "ada", Reason: "the deploy went wrong", Expires: time.Now().Add(time.Hour)}
-}
-
 // TestOperatorRoutes checks that calls follow a routing override, and return when it ends.
 func TestOperatorRoutes(t *testing.T) {
 	svc := upstream.NewService("svc")
-	c := quick("a", "b", "c")
+	c := grouptest.Quick("a", "b", "c")
 	c.Cluster = clustertest.Of(svc)
-	g := group(t, c)
+	g := grouptest.New(t, c)
 	wants(t, g, true, []string{"a"})
-	advise(svc, "a", ordered(model.Overrides{Routing: an(model.Drain)}))
+	grouptest.Advise(svc, "a", grouptest.Overridden(model.Overrides{Routing: grouptest.Override(model.Drain)}))
 	wants(t, g, true, []string{"b"})
-	if s := state(t, g, "a"); !s.Drained || s.Routing == nil || s.Routing.Author != "ada" {
+	if s := grouptest.State(t, g, "a"); !s.Drained || s.Routing == nil || s.Routing.Author != "ada" {
 		t.Errorf("a: %+v", s)
 	}
-	advise(svc, "c", ordered(model.Overrides{Routing: an(model.Prefer)}))
+	grouptest.Advise(svc, "c", grouptest.Overridden(model.Overrides{Routing: grouptest.Override(model.Prefer)}))
 	wants(t, g, true, []string{"c"})
 	if err := g.Update(c.Endpoints); err != nil { // does not end the override
 		t.Fatal(err)
 	}
 	wants(t, g, true, []string{"c"})
-	advise(svc, "c", allWell)
+	grouptest.Advise(svc, "c", grouptest.Healthy)
 	wants(t, g, true, []string{"b"})
-	advise(svc, "a", allWell)
-	if s := state(t, g, "a"); s.Drained || s.Routing != nil {
+	grouptest.Advise(svc, "a", grouptest.Healthy)
+	if s := grouptest.State(t, g, "a"); s.Drained || s.Routing != nil {
 		t.Errorf("a: %+v", s)
 	}
 	var said []string
@@ -56,13 +50,13 @@ func TestOperatorRoutes(t *testing.T) {
 		t.Errorf("the log says %q", said)
 	}
 
-	g2 := group(t, c) // the override is older than the group
-	advise(svc, "b", ordered(model.Overrides{Routing: an(model.Prefer)}))
+	g2 := grouptest.New(t, c) // the override is older than the group
+	grouptest.Advise(svc, "b", grouptest.Overridden(model.Overrides{Routing: grouptest.Override(model.Prefer)}))
 	wants(t, g2, true, []string{"b"})
 	if err := g.Close(); err != nil {
 		t.Fatal(err)
 	}
-	advise(svc, "b", allWell)
+	grouptest.Advise(svc, "b", grouptest.Healthy)
 	wants(t, g2, true, []string{"a"})
 }
 
@@ -70,19 +64,19 @@ func TestOperatorRoutes(t *testing.T) {
 // but that endpoints which the program itself has drained stay drained.
 func TestOperatorDrainsAll(t *testing.T) {
 	svc := upstream.NewService("svc")
-	c := quick("a", "b", "c")
+	c := grouptest.Quick("a", "b", "c")
 	c.Cluster = clustertest.Of(svc)
-	g := group(t, c)
+	g := grouptest.New(t, c)
 	if err := g.Drain("a"); err != nil {
 		t.Fatal(err)
 	}
-	drain := model.Overrides{Routing: an(model.Drain)}
+	drain := model.Overrides{Routing: grouptest.Override(model.Drain)}
 	for _, e := range []string{"b", "c"} {
-		advise(svc, e, drain.Apply(model.Advice{AdmitRatio: model.AdmitAll}, model.Advice{}, 0))
+		grouptest.Advise(svc, e, drain.Apply(model.Advice{AdmitRatio: model.AdmitAll}, model.Advice{}, 0))
 	}
 	wants(t, g, true, []string{"b"})
 	wants(t, g, true, []string{"b", "c"}, "b")
-	if state(t, g, "b").Drained || !state(t, g, "a").Drained {
+	if grouptest.State(t, g, "b").Drained || !grouptest.State(t, g, "a").Drained {
 		t.Error("it says otherwise")
 	}
 }
@@ -95,13 +89,13 @@ func TestOverrideBeforeTheGroup(t *testing.T) {
 		svc.BeginWith(func(e *upstream.Endpoint) model.Advice {
 			var o model.Overrides
 			if e.Name() == "a" {
-				o.Routing = an(model.Drain)
+				o.Routing = grouptest.Override(model.Drain)
 			}
-			return ordered(o)
+			return grouptest.Overridden(o)
 		})
-		c := quick("a", "b")
+		c := grouptest.Quick("a", "b")
 		c.Cluster, c.DrainOver = clustertest.Of(svc), 0
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		for range 100 {
 			wants(t, g, true, []string{"b"})
 		}
@@ -112,15 +106,15 @@ func TestOverrideBeforeTheGroup(t *testing.T) {
 // its siblings at once, with or without a cluster.
 func TestSiblingsOfAForcedOpen(t *testing.T) {
 	svc := upstream.NewService("svc")
-	c := quick("a", "b", "c")
+	c := grouptest.Quick("a", "b", "c")
 	siblings(&c)
 	c.Endpoints[2].Priority = 1
 	c.Cluster = clustertest.Of(svc)
-	g := group(t, c)
+	g := grouptest.New(t, c)
 	for _, e := range []string{"b", "c"} {
-		advise(svc, e, allWell)
+		grouptest.Advise(svc, e, grouptest.Healthy)
 	}
-	advise(svc, "a", ordered(model.Overrides{Admission: an(model.ForceOpen)}))
+	grouptest.Advise(svc, "a", grouptest.Overridden(model.Overrides{Admission: grouptest.Override(model.ForceOpen)}))
 	for range 100 {
 		wants(t, g, true, []string{"b"})
 	}
@@ -130,12 +124,12 @@ func TestSiblingsOfAForcedOpen(t *testing.T) {
 // over if there is capacity, and the breaker of a standalone process decides as usual.
 func TestRetriesOffByOverride(t *testing.T) {
 	svc := upstream.NewService("svc")
-	c := quick("a", "b")
+	c := grouptest.Quick("a", "b")
 	c.Cluster = clustertest.Of(svc)
-	g := group(t, c)
-	off := model.Overrides{Retries: an(model.RetriesOff)}
+	g := grouptest.New(t, c)
+	off := model.Overrides{Retries: grouptest.Override(model.RetriesOff)}
 	alone := func(endpoint string) {
-		advise(svc, endpoint, off.Apply(model.Advice{AdmitRatio: model.AdmitAll}, model.Advice{}, clock.Now()))
+		grouptest.Advise(svc, endpoint, off.Apply(model.Advice{AdmitRatio: model.AdmitAll}, model.Advice{}, clock.Now()))
 	}
 	alone("a")
 	alone("b")
@@ -144,28 +138,28 @@ func TestRetriesOffByOverride(t *testing.T) {
 	if !slices.Equal(went, []string{"a", "b"}) || !errors.As(err, &refused) || !refused.Retry || refused.Source != breaker.SourceOperator || refused.Override.Kind != model.RetriesOff {
 		t.Fatalf("went to %q: %v", went, err)
 	}
-	trip(g, "a")
+	grouptest.Trip(g, "a")
 	wants(t, g, true, []string{"b"}, "a")
-	if s := state(t, g, "a"); s.State != breaker.Open || s.Source != breaker.SourceLocal || s.Retries != breaker.RetryNone || s.RetriesOff == nil {
+	if s := grouptest.State(t, g, "a"); s.State != breaker.Open || s.Source != breaker.SourceLocal || s.Retries != breaker.RetryNone || s.RetriesOff == nil {
 		t.Errorf("a: %+v", s)
 	}
-	advise(svc, "a", ordered(off))
-	advise(svc, "b", off.Apply(allWell, model.Advice{}, clock.Now()))
-	wants(t, group(t, c), true, []string{"a", "b"}, "a")
+	grouptest.Advise(svc, "a", grouptest.Overridden(off))
+	grouptest.Advise(svc, "b", off.Apply(grouptest.Healthy, model.Advice{}, clock.Now()))
+	wants(t, grouptest.New(t, c), true, []string{"a", "b"}, "a")
 }
 
 // TestFreeze checks a freeze override while no verdict of the cluster is in force. Each process's
 // breaker keeps its state: an open one refuses calls, and a closed one does not open.
 func TestFreeze(t *testing.T) {
 	svc := upstream.NewService("svc")
-	c := quick("a", "b")
+	c := grouptest.Quick("a", "b")
 	c.Cluster = clustertest.Of(svc)
-	g := group(t, c)
-	trip(g, "a")
+	g := grouptest.New(t, c)
+	grouptest.Trip(g, "a")
 	freeze := func(endpoint string) {
 		alone := model.Advice{AdmitRatio: model.AdmitAll}
-		o := model.Overrides{Admission: an(model.Freeze)}
-		advise(svc, endpoint, o.Apply(alone, alone, clock.Now()))
+		o := model.Overrides{Admission: grouptest.Override(model.Freeze)}
+		grouptest.Advise(svc, endpoint, o.Apply(alone, alone, clock.Now()))
 	}
 	freeze("a")
 	freeze("b")
@@ -174,13 +168,13 @@ func TestFreeze(t *testing.T) {
 		wants(t, g, false, []string{"b", "b", "b"}, "b")
 	}
 	wants(t, g, true, []string{"b"})
-	if a, b := state(t, g, "a"), state(t, g, "b"); a.State != breaker.Open || b.State != breaker.Closed || b.Override == nil {
+	if a, b := grouptest.State(t, g, "a"), grouptest.State(t, g, "b"); a.State != breaker.Open || b.State != breaker.Closed || b.Override == nil {
 		t.Errorf("a: %+v\nb: %+v", a, b)
 	}
 	for _, e := range []string{"a", "b"} {
-		advise(svc, e, model.Advice{AdmitRatio: model.AdmitAll})
+		grouptest.Advise(svc, e, model.Advice{AdmitRatio: model.AdmitAll})
 	}
-	if a, b := state(t, g, "a"), state(t, g, "b"); a.State != breaker.Open || b.State != breaker.Closed {
+	if a, b := grouptest.State(t, g, "a"), grouptest.State(t, g, "b"); a.State != breaker.Open || b.State != breaker.Closed {
 		t.Errorf("afterwards a: %+v\nb: %+v", a, b)
 	}
 }
@@ -190,9 +184,9 @@ func TestFreeze(t *testing.T) {
 func TestOperatorDrainIsGradual(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		svc := upstream.NewService("svc")
-		c := quick("a", "b")
+		c := grouptest.Quick("a", "b")
 		c.Cluster, c.DrainOver = clustertest.Of(svc), 10*time.Second
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		at := func() (n int) {
 			for range 1000 {
 				if went, err := call(t, g); err == nil && went[0] == "a" {
@@ -205,10 +199,10 @@ func TestOperatorDrainIsGradual(t *testing.T) {
 			advice model.Advice
 			want   []int
 		}{
-			{ordered(model.Overrides{Routing: an(model.Drain)}), []int{1000, 750, 500, 250, 0}},
-			{allWell, []int{0, 250, 500, 750, 1000}},
+			{grouptest.Overridden(model.Overrides{Routing: grouptest.Override(model.Drain)}), []int{1000, 750, 500, 250, 0}},
+			{grouptest.Healthy, []int{0, 250, 500, 750, 1000}},
 		} {
-			advise(svc, "a", way.advice)
+			grouptest.Advise(svc, "a", way.advice)
 			for i, want := range way.want {
 				if n := at(); n < want-80 || n > want+80 {
 					t.Errorf("%d of 1000 calls go to a after %d quarters, want %d", n, i, want)
@@ -223,14 +217,14 @@ func TestOperatorDrainIsGradual(t *testing.T) {
 // the next endpoint. If that is forced open too, the refusal names the operator and the reason.
 func TestOperatorForcesOpen(t *testing.T) {
 	svc := upstream.NewService("svc")
-	c := quick("a", "b")
+	c := grouptest.Quick("a", "b")
 	c.Cluster = clustertest.Of(svc)
-	g := group(t, c)
-	open := model.Overrides{Admission: an(model.ForceOpen)}
-	advise(svc, "a", open.Apply(model.Advice{AdmitRatio: model.AdmitAll}, model.Advice{}, clock.Now()))
+	g := grouptest.New(t, c)
+	open := model.Overrides{Admission: grouptest.Override(model.ForceOpen)}
+	grouptest.Advise(svc, "a", open.Apply(model.Advice{AdmitRatio: model.AdmitAll}, model.Advice{}, clock.Now()))
 	wants(t, g, true, []string{"b"})
-	advise(svc, "a", ordered(open))
-	advise(svc, "b", ordered(open))
+	grouptest.Advise(svc, "a", grouptest.Overridden(open))
+	grouptest.Advise(svc, "b", grouptest.Overridden(open))
 	_, err := call(t, g)
 	var refused *breaker.OpenError
 	if !errors.As(err, &refused) || refused.Source != breaker.SourceOperator || refused.Override.Author != "ada" || refused.Age < 0 {
@@ -241,10 +235,10 @@ func TestOperatorForcesOpen(t *testing.T) {
 			t.Errorf("%q is not in: %v", part, err)
 		}
 	}
-	if s := state(t, g, "a"); s.State != breaker.Open || s.Override == nil || s.Source != breaker.SourceOperator {
+	if s := grouptest.State(t, g, "a"); s.State != breaker.Open || s.Override == nil || s.Source != breaker.SourceOperator {
 		t.Errorf("a: %+v", s)
 	}
-	advise(svc, "b", allWell)
+	grouptest.Advise(svc, "b", grouptest.Healthy)
 	wants(t, g, true, []string{"b"})
 }
 
@@ -252,14 +246,14 @@ func TestOperatorForcesOpen(t *testing.T) {
 // even if this process's breaker or the cluster would refuse them.
 func TestOperatorKeepsClosed(t *testing.T) {
 	svc := upstream.NewService("svc")
-	c := quick("a", "b")
+	c := grouptest.Quick("a", "b")
 	c.Cluster = clustertest.Of(svc)
-	g := group(t, c)
-	closed := model.Overrides{Admission: an(model.ForceClosed)}
-	advise(svc, "a", closed.Apply(dimmedOut, model.Advice{}, clock.Now()))
-	trip(g, "a")
+	g := grouptest.New(t, c)
+	closed := model.Overrides{Admission: grouptest.Override(model.ForceClosed)}
+	grouptest.Advise(svc, "a", closed.Apply(grouptest.AllRejected, model.Advice{}, clock.Now()))
+	grouptest.Trip(g, "a")
 	wants(t, g, true, []string{"a"})
-	if s := state(t, g, "a"); s.State != breaker.Closed || s.Source != breaker.SourceOperator || s.Override == nil {
+	if s := grouptest.State(t, g, "a"); s.State != breaker.Closed || s.Source != breaker.SourceOperator || s.Override == nil {
 		t.Errorf("a: %+v", s)
 	}
 }

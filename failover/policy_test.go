@@ -7,6 +7,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/retry/backoff"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -17,10 +18,10 @@ import (
 func tells(t *testing.T, change func(*failover.Config)) uint32 {
 	t.Helper()
 	s := upstream.NewService("svc")
-	c := quick("a", "b", "c")
+	c := grouptest.Quick("a", "b", "c")
 	c.Cluster = clustertest.Of(s)
 	change(&c)
-	group(t, c)
+	grouptest.New(t, c)
 	return s.Policy().Hash()
 }
 
@@ -82,11 +83,11 @@ func TestPolicyVector(t *testing.T) {
 // After an Update, a group reports the same policy as one that was created with those endpoints.
 func TestUpdateReportsThePolicy(t *testing.T) {
 	s := upstream.NewService("svc")
-	c := quick("a", "b", "c")
+	c := grouptest.Quick("a", "b", "c")
 	c.Cluster = clustertest.Of(s)
-	g := group(t, c)
+	g := grouptest.New(t, c)
 	was := s.Policy().Hash()
-	for _, list := range [][]failover.Endpoint{named("d"), c.Endpoints[:2]} {
+	for _, list := range [][]failover.Endpoint{grouptest.Named("d"), c.Endpoints[:2]} {
 		if err := g.Update(list); err != nil {
 			t.Fatal(err)
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -41,14 +42,14 @@ func TestPushbackDelaysRetriesOnly(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
 				names := []string{"a", "b", "c"}[:len(tc.alone)]
-				c, svc := inCluster(names...)
+				c, svc := grouptest.InCluster(names...)
 				siblings(&c)
 				for i, d := range tc.alone {
 					if d > 0 {
-						advise(svc, names[i], alone(d))
+						grouptest.Advise(svc, names[i], alone(d))
 					}
 				}
-				g := group(t, c)
+				g := grouptest.New(t, c)
 				ctx := t.Context()
 				if tc.deadline > 0 {
 					var cancel context.CancelFunc
@@ -62,7 +63,7 @@ func TestPushbackDelaysRetriesOnly(t *testing.T) {
 						t.Error("the first try waited")
 					}
 					if went = append(went, e.Name); e.Name == "a" {
-						return errDown
+						return grouptest.ErrDown
 					}
 					return nil
 				})
@@ -72,7 +73,7 @@ func TestPushbackDelaysRetriesOnly(t *testing.T) {
 				if tc.deadline > 0 && !errors.Is(err, context.DeadlineExceeded) {
 					t.Errorf("stopped by %v", err)
 				}
-				if st := state(t, g, "a"); st.Pushback > tc.alone[0] || tc.deadline > 0 && st.Pushback != tc.alone[0] {
+				if st := grouptest.State(t, g, "a"); st.Pushback > tc.alone[0] || tc.deadline > 0 && st.Pushback != tc.alone[0] {
 					t.Errorf("explained as %v, want %v", st.Pushback, tc.alone[0])
 				}
 			})
@@ -82,11 +83,11 @@ func TestPushbackDelaysRetriesOnly(t *testing.T) {
 
 // A member reports pushback to the cluster for the endpoint that sent it.
 func TestPushbackIsReportedPerEndpoint(t *testing.T) {
-	c, svc := inCluster("a", "b")
-	g := group(t, c)
+	c, svc := grouptest.InCluster("a", "b")
+	g := grouptest.New(t, c)
 	_ = g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
 		if e.Name == "a" {
-			return retry.After(errDown, 20*time.Second)
+			return retry.After(grouptest.ErrDown, 20*time.Second)
 		}
 		return nil
 	})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -19,11 +20,11 @@ func TestWaitingCallsAreVisible(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		s := upstream.NewService("svc")
 		config := failover.Config{Cluster: clustertest.Of(s)}
-		first, second := group(t, config), group(t, config)
+		first, second := grouptest.New(t, config), grouptest.New(t, config)
 		for _, g := range []*failover.Group{first, second} {
 			go func() {
 				_ = g.Do(t.Context(), func(context.Context, failover.Endpoint) error {
-					return retry.After(errDown, 5*time.Second)
+					return retry.After(grouptest.ErrDown, 5*time.Second)
 				})
 			}()
 			time.Sleep(time.Second)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/quota"
@@ -32,7 +33,7 @@ func limited(t *testing.T, c failover.Config, q quota.Config) (*failover.Group, 
 }
 
 func TestQuotaIsNil(t *testing.T) {
-	c := quick("a")
+	c := grouptest.Quick("a")
 	c.Quotas = make([]*quota.Limiter, 1)
 	if _, err := failover.New("api", c); err == nil || !strings.Contains(err.Error(), "Quotas[0] is nil") {
 		t.Errorf("got %v", err)
@@ -45,7 +46,7 @@ func spent(l *quota.Limiter) float64 { return l.Explain().Sums.Used }
 // nor towards the attempt's timeout.
 func TestQuota(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c := quick("a", "b")
+		c := grouptest.Quick("a", "b")
 		c.Retry.AttemptTimeout = 100 * time.Millisecond
 		g, l := limited(t, c, quota.Config{Limit: quota.Limit{Count: 1, Per: time.Second}})
 		began := time.Now()
@@ -66,14 +67,14 @@ func TestQuota(t *testing.T) {
 func TestQuotaRefuses(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var refused error
-		c := quick("a", "b")
+		c := grouptest.Quick("a", "b")
 		c.Hooks.Refused = func(_ context.Context, _ string, err error) { refused = err }
 		g, l := limited(t, c, quota.Config{Limit: quota.Limit{Count: 1, Per: time.Hour}, MaxWait: time.Second})
 		// The first attempt is sent, and the retry is not.
 		_, err := call(t, g, "a", "b")
 		var e *retry.Error
 		var q *quota.Error
-		if !errors.As(err, &e) || e.Attempts != 1 || !errors.Is(err, errDown) || !errors.As(err, &q) || refused != nil {
+		if !errors.As(err, &e) || e.Attempts != 1 || !errors.Is(err, grouptest.ErrDown) || !errors.As(err, &q) || refused != nil {
 			t.Errorf("got %v, and the hook %v", err, refused)
 		}
 		// Now nothing is sent, and that counts against no endpoint.
@@ -100,7 +101,7 @@ func TestQuotaRefuses(t *testing.T) {
 // TestQuotaIsRefunded checks that an attempt that was never sent uses no quota.
 func TestQuotaIsRefunded(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c := quick("a")
+		c := grouptest.Quick("a")
 		c.Retry.MaxAttempts = 1
 		c.Breaker.ConsecutiveFailures = 2
 		c.Breaker.OpenTimeout = time.Hour
@@ -117,7 +118,7 @@ func TestQuotaIsRefunded(t *testing.T) {
 
 // TestConcurrencyQuota checks that a slot is released when its attempt ends, even by a panic.
 func TestConcurrencyQuota(t *testing.T) {
-	g, l := limited(t, quick("a"), quota.Config{Limit: quota.Limit{Count: 1}, MaxWait: -1})
+	g, l := limited(t, grouptest.Quick("a"), quota.Config{Limit: quota.Limit{Count: 1}, MaxWait: -1})
 	func() {
 		defer func() { _ = recover() }()
 		_ = g.Do(t.Context(), func(context.Context, failover.Endpoint) error {
@@ -138,7 +139,7 @@ func TestConcurrencyQuota(t *testing.T) {
 func TestQuotaOfHedges(t *testing.T) {
 	for _, count := range []float64{1, 2} {
 		virtualtime.Test(t, func(t *testing.T) {
-			c := quick("a", "b")
+			c := grouptest.Quick("a", "b")
 			c.Retry.Hedge = &retry.Hedge{Delay: 50 * time.Millisecond}
 			g, l := limited(t, c, quota.Config{Limit: quota.Limit{Count: count, Per: time.Hour, Burst: count}})
 			began := time.Now()

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
@@ -16,9 +17,9 @@ import (
 // neither its sibling's calls nor retries, and that the error gives the evidence.
 func TestRecentlyThrottledPods(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c, s := inCluster("a", "b")
+		c, s := grouptest.InCluster("a", "b")
 		c.Endpoints[1].Priority, c.Endpoints[1].Zone = c.Endpoints[0].Priority, c.Endpoints[0].Zone
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		held := model.Advice{
 			AdmitRatio: 1, Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3, AsOf: clock.Now(),
 			Evidence: model.Evidence{Steward: "steward", Outcomes: 10},
@@ -32,22 +33,22 @@ func TestRecentlyThrottledPods(t *testing.T) {
 			}
 			return n
 		}
-		advise(s, "a", held)
-		if advise(s, "b", well); refused() > 0 {
+		grouptest.Advise(s, "a", held)
+		if grouptest.Advise(s, "b", well); refused() > 0 {
 			t.Error("calls are refused though a sibling is well")
 		}
-		if advise(s, "b", shaky); refused() == 0 {
+		if grouptest.Advise(s, "b", shaky); refused() == 0 {
 			t.Error("a shaky sibling takes all calls")
 		}
 
-		advise(s, "a", shaky)
+		grouptest.Advise(s, "a", shaky)
 		went, err := call(t, g, "a", "b")
 		var open *breaker.OpenError
 		if len(went) != 1 || !errors.As(err, &open) || !open.Retry || open.Source != breaker.SourceCluster || open.Evidence.Steward != "steward" {
 			t.Errorf("a call that fails went to %q: %v", went, err)
 		}
-		advise(s, "a", well)
-		advise(s, "b", well)
+		grouptest.Advise(s, "a", well)
+		grouptest.Advise(s, "b", well)
 		if went, _ := call(t, g, "a", "b"); !slices.Contains(went, "a") || !slices.Contains(went, "b") {
 			t.Errorf("afterwards it went to %q", went)
 		}

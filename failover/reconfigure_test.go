@@ -15,6 +15,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
@@ -41,8 +42,8 @@ func aloneAndInCluster(t *testing.T, test func(*testing.T, failover.Cluster)) {
 
 func TestReconfigureChangesAttemptsAndTimeouts(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c := quick("a")
-		g := group(t, c)
+		c := grouptest.Quick("a")
+		g := grouptest.New(t, c)
 		defer g.Close()
 		reports, other := g.Route("reports"), g.Route("other route")
 		c.Retry.MaxAttempts, c.Retry.AttemptTimeout = 2, time.Second
@@ -55,7 +56,7 @@ func TestReconfigureChangesAttemptsAndTimeouts(t *testing.T) {
 			_ = g.Do(t.Context(), func(ctx context.Context, _ failover.Endpoint) error {
 				deadline, _ := ctx.Deadline()
 				allowed += time.Until(deadline)
-				return errDown
+				return grouptest.ErrDown
 			})
 			if allowed != want {
 				t.Errorf("%s: the timeouts of all attempts add up to %v, want %v", g.Service(), allowed, want)
@@ -65,15 +66,15 @@ func TestReconfigureChangesAttemptsAndTimeouts(t *testing.T) {
 }
 
 func TestReconfigureLeavesCallsTheirPolicy(t *testing.T) {
-	c := quick("a")
-	g := group(t, c)
+	c := grouptest.Quick("a")
+	g := grouptest.New(t, c)
 	defer g.Close()
 	c.Retry.MaxAttempts = 1
 	attempts := 0
 	_ = g.Do(t.Context(), func(context.Context, failover.Endpoint) error {
 		attempts++
 		reconfigure(t, g, c)
-		return errDown
+		return grouptest.ErrDown
 	})
 	if attempts != 3 {
 		t.Errorf("the call made %d attempts, want 3", attempts)
@@ -83,22 +84,22 @@ func TestReconfigureLeavesCallsTheirPolicy(t *testing.T) {
 
 func TestReconfigureKeepsBreakersAndLatencies(t *testing.T) {
 	aloneAndInCluster(t, func(t *testing.T, cluster failover.Cluster) {
-		c := quick("a", "b")
+		c := grouptest.Quick("a", "b")
 		c.Cluster, c.Breaker = cluster, breaker.Config{ConsecutiveFailures: 100, MinRequests: -1, OpenTimeout: time.Hour}
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		defer g.Close()
 		for range 50 {
 			_ = g.Do(t.Context(), func(context.Context, failover.Endpoint) error { time.Sleep(20 * time.Millisecond); return nil })
 		}
-		trip(g, "a") // These are ten failures, which are too few so far.
+		grouptest.Trip(g, "a") // These are ten failures, which are too few so far.
 		latency := g.LatencyOf("a")
 
 		c.Breaker.ConsecutiveFailures = 11
 		reconfigure(t, g, c)
-		if g.Report("a", errDown); !opened(t, g, "a") {
+		if g.Report("a", grouptest.ErrDown); !opened(t, g, "a") {
 			t.Fatal("the eleventh failure has not opened the breaker")
 		}
-		c.Endpoints, c.Retry.AttemptTimeout = quick("a", "c").Endpoints, time.Second
+		c.Endpoints, c.Retry.AttemptTimeout = grouptest.Quick("a", "c").Endpoints, time.Second
 		reconfigure(t, g, c)
 		time.Sleep(5 * time.Second)
 		wants(t, g, true, []string{"c"})
@@ -114,9 +115,9 @@ func TestReconfigureKeepsBreakersAndLatencies(t *testing.T) {
 
 func TestReconfigureKeepsTokens(t *testing.T) {
 	aloneAndInCluster(t, func(t *testing.T, cluster failover.Cluster) {
-		c := quick("a")
+		c := grouptest.Quick("a")
 		c.Cluster, c.Budget = cluster, retry.BudgetConfig{Ratio: 0.5, Burst: 10, Stipend: -1}
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		defer g.Close()
 		wants(t, g, false, []string{"a", "a", "a"}, "a")
 		for _, step := range []struct{ ratio, burst, tokens float64 }{{0.25, 100, 8}, {1, 3, 3}, {0.5, 10, 3}} {
@@ -131,8 +132,8 @@ func TestReconfigureKeepsTokens(t *testing.T) {
 
 func TestReconfigureKeepsWaitingCalls(t *testing.T) {
 	aloneAndInCluster(t, func(t *testing.T, cluster failover.Cluster) {
-		c := failover.Config{Endpoints: named("a"), Cluster: cluster, Queue: failover.QueueConfig{MaxWait: time.Minute}}
-		g := group(t, c)
+		c := failover.Config{Endpoints: grouptest.Named("a"), Cluster: cluster, Queue: failover.QueueConfig{MaxWait: time.Minute}}
+		g := grouptest.New(t, c)
 		defer g.Close()
 		var up atomic.Bool
 		do := func() error {
@@ -170,8 +171,8 @@ func TestReconfigureKeepsWaitingCalls(t *testing.T) {
 }
 
 func TestReconfigureKeepsDrainsOfTheSameEndpoints(t *testing.T) {
-	c := quick("a", "b")
-	g := group(t, c)
+	c := grouptest.Quick("a", "b")
+	g := grouptest.New(t, c)
 	defer g.Close()
 	if err := g.Drain("a"); err != nil {
 		t.Fatal(err)
@@ -199,12 +200,12 @@ func TestReconfigureRefuses(t *testing.T) {
 		"Retry.Hedge would be":         func(c *failover.Config) { c.Retry.Hedge = nil },
 		`Routes["r"].MaxAttempts woul`: func(c *failover.Config) { c.Routes = map[string]failover.Route{"r": {MaxAttempts: 1}} },
 	} {
-		c := quick("a", "b")
+		c := grouptest.Quick("a", "b")
 		c.Retry.Retryable, c.Retry.Hedge = func(error) bool { return true }, &retry.Hedge{Delay: time.Hour}
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		g.Route("r")
 		reconfigure(t, g, c)
-		c.Endpoints, c.Retry.MaxAttempts, c.Budget.Ratio = named("x", "y"), 2, 1
+		c.Endpoints, c.Retry.MaxAttempts, c.Budget.Ratio = grouptest.Named("x", "y"), 2, 1
 		edit(&c)
 		if err := g.Reconfigure(c); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)
@@ -215,9 +216,9 @@ func TestReconfigureRefuses(t *testing.T) {
 		g.Close()
 	}
 
-	c := quick("a", "b")
+	c := grouptest.Quick("a", "b")
 	c.Retry.Budget, c.ActivePassive = retry.NewBudget(retry.BudgetConfig{}), &failover.ActivePassive{}
-	g := group(t, c)
+	g := grouptest.New(t, c)
 	reconfigure(t, g, c)
 	c.Budget.Ratio, c.ActivePassive.Grace = 1, time.Hour
 	if err := g.Reconfigure(c); err == nil || !strings.Contains(err.Error(), "Budget cannot") || !strings.Contains(err.Error(), "ActivePassive.Grace is 1h") {
@@ -233,7 +234,7 @@ func drawConfig(t *rapid.T) failover.Config {
 	number := rapid.SampledFrom([]float64{0, -1, 0.5, 5})
 	count := rapid.SampledFrom([]int{0, 1, 30})
 	return failover.Config{
-		Endpoints: named("a", "b", "c")[:rapid.IntRange(1, 3).Draw(t, "endpoints")],
+		Endpoints: grouptest.Named("a", "b", "c")[:rapid.IntRange(1, 3).Draw(t, "endpoints")],
 		DrainOver: duration.Draw(t, "drain"),
 		Retry:     retry.Policy{MaxAttempts: count.Draw(t, "attempts"), AttemptTimeout: duration.Draw(t, "timeout"), MaxDelay: duration.Draw(t, "delay")},
 		Budget:    retry.BudgetConfig{Ratio: number.Draw(t, "ratio"), Burst: number.Draw(t, "burst"), Stipend: number.Draw(t, "stipend"), PerSecond: number.Draw(t, "rate")},
@@ -247,17 +248,17 @@ func drawConfig(t *rapid.T) failover.Config {
 func TestReconfigureReportsThePolicyOfANewGroup(t *testing.T) {
 	property.Check(t, func(r *rapid.T) {
 		before, after := drawConfig(r), drawConfig(r)
-		after.Endpoints = named("a", "b", "c")[:max(len(before.Endpoints), len(after.Endpoints))]
+		after.Endpoints = grouptest.Named("a", "b", "c")[:max(len(before.Endpoints), len(after.Endpoints))]
 		running, restarted := upstream.NewService("svc"), upstream.NewService("svc")
 		before.Cluster, after.Cluster = clustertest.Of(running), clustertest.Of(running)
-		g := group(t, before)
+		g := grouptest.New(t, before)
 		defer g.Close()
 		tokens := g.Explain().BudgetTokens
 		if err := g.Reconfigure(after); err != nil {
 			r.Fatal(err)
 		}
 		after.Cluster = clustertest.Of(restarted)
-		defer group(t, after).Close()
+		defer grouptest.New(t, after).Close()
 		if got, want := running.Policy().Hashes(), restarted.Policy().Hashes(); !reflect.DeepEqual(got, want) {
 			r.Fatalf("the hashes are %+v, want %+v", got, want)
 		}
@@ -270,11 +271,11 @@ func TestReconfigureReportsThePolicyOfANewGroup(t *testing.T) {
 func TestReconfigureChangesTheLimitOfTheFleet(t *testing.T) {
 	var budget *retry.Budget
 	var groups []*failover.Group
-	c := failover.Config{Endpoints: named("a"), Budget: retry.BudgetConfig{PerSecond: 50}}
+	c := failover.Config{Endpoints: grouptest.Named("a"), Budget: retry.BudgetConfig{PerSecond: 50}}
 	c.Budget.Hooks.Made = func(_ string, b *retry.Budget) { budget = b }
 	members := live.Join(t, 3, gossip.Config{Cluster: "test", AllowPlaintext: true})
 	for _, c.Cluster = range members {
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		defer g.Close()
 		groups = append(groups, g)
 	}
@@ -300,14 +301,14 @@ func TestReconfigureDuringCalls(t *testing.T) {
 	defer cancel()
 	var all sync.WaitGroup
 	for _, member := range append(live.Join(t, 2, gossip.Config{Cluster: "test", AllowPlaintext: true}), nil) {
-		g := group(t, failover.Config{Cluster: member})
+		g := grouptest.New(t, failover.Config{Cluster: member})
 		defer g.Close()
 		for _, route := range []string{"", "", "r"} {
 			all.Go(func() {
 				for n := 0; ctx.Err() == nil; n++ {
 					_ = g.Route(route).Do(ctx, func(context.Context, failover.Endpoint) error {
 						n++
-						return []error{nil, errDown, nil, errUnreached}[n%4]
+						return []error{nil, grouptest.ErrDown, nil, errUnreached}[n%4]
 					})
 					g.Explain()
 				}

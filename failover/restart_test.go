@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -14,11 +15,11 @@ import (
 // nothing listened there.
 func TestLoneEndpointRestarts(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		g := group(t, quick("a"))
+		g := grouptest.New(t, grouptest.Quick("a"))
 		for i := range 1100 {
 			_ = g.Do(t.Context(), func(context.Context, failover.Endpoint) error {
 				if i < 1000 {
-					return errClosedPort
+					return grouptest.ErrClosedPort
 				}
 				return nil
 			})
@@ -40,7 +41,7 @@ func TestReplicasRestart(t *testing.T) {
 				for _, every := range []time.Duration{5 * ms, 100 * ms} {
 					t.Run(fmt.Sprintf("%d, %v each, %v apart, a call every %v", replicas, down, gap, every), func(t *testing.T) {
 						virtualtime.Test(t, func(t *testing.T) {
-							g := group(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b"}, {Name: "c"}}[:replicas]})
+							g := grouptest.New(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b"}, {Name: "c"}}[:replicas]})
 							began := time.Now()
 							end := 3*time.Second + time.Duration(replicas)*(down+gap)
 							for time.Since(began) < end {
@@ -48,7 +49,7 @@ func TestReplicasRestart(t *testing.T) {
 								if err := g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
 									turn := time.Duration(e.Name[0]-'a') * (down + gap)
 									if at := time.Since(began) - time.Second - turn; at >= 0 && at < down {
-										return errClosedPort
+										return grouptest.ErrClosedPort
 									}
 									time.Sleep(ms)
 									return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -21,9 +22,9 @@ import (
 // TestRouteFailureIsIsolated checks that a route which fails at all endpoints opens only its own
 // breakers, and uses the group's retry budget.
 func TestRouteFailureIsIsolated(t *testing.T) {
-	c := quick("a", "b")
+	c := grouptest.Quick("a", "b")
 	c.Budget = retry.BudgetConfig{Ratio: .1, Burst: 5}
-	g := group(t, c)
+	g := grouptest.New(t, c)
 	reports := g.Route("reports")
 	for range 20 {
 		_, _ = call(t, reports, "a", "b")
@@ -47,11 +48,11 @@ func TestRouteFailureIsIsolated(t *testing.T) {
 // gives it.
 func TestRouteSettings(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c := quick("a", "b", "c")
+		c := grouptest.Quick("a", "b", "c")
 		c.Retry.AttemptTimeout = time.Second
 		c.Retry.Hedge = &retry.Hedge{Delay: time.Millisecond}
 		c.Routes = map[string]failover.Route{"reports": {AttemptTimeout: time.Minute, MaxAttempts: 1}, "search": {AttemptTimeout: -1}}
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		for _, tc := range []struct {
 			route    string
 			limit    time.Duration
@@ -63,7 +64,7 @@ func TestRouteSettings(t *testing.T) {
 					limit = time.Until(end)
 				}
 				n++
-				return errDown
+				return grouptest.ErrDown
 			})
 			if n != tc.attempts || limit != tc.limit {
 				t.Errorf("%q: %d attempts of up to %v, want %d of %v", tc.route, n, limit, tc.attempts, tc.limit)
@@ -75,8 +76,8 @@ func TestRouteSettings(t *testing.T) {
 // TestRoutesShareEndpoints checks that changes to the endpoints of a group also apply to its
 // routes.
 func TestRoutesShareEndpoints(t *testing.T) {
-	c := quick("a", "b")
-	g := group(t, c)
+	c := grouptest.Quick("a", "b")
+	g := grouptest.New(t, c)
 	early := g.Route("early")
 	if err := early.Drain("a"); err != nil {
 		t.Fatal(err)
@@ -86,7 +87,7 @@ func TestRoutesShareEndpoints(t *testing.T) {
 	}
 	var told []string
 	defer early.Watch(func(e []failover.Endpoint) { told = append(told, e[0].Name) })()
-	if err := early.Update(quick("c", "a").Endpoints); err != nil {
+	if err := early.Update(grouptest.Quick("c", "a").Endpoints); err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range []*failover.Group{g, early, g.Route("late"), g.Route("later")} {
@@ -109,9 +110,9 @@ func TestRoutesShareEndpoints(t *testing.T) {
 // TestRoutesAreBounded checks that route names chosen by clients can neither fill the cluster's
 // service slots nor displace configured routes.
 func TestRoutesAreBounded(t *testing.T) {
-	c := quick("a")
+	c := grouptest.Quick("a")
 	c.Routes = map[string]failover.Route{"reports": {MaxAttempts: 1}, "search": {}}
-	g := group(t, c)
+	g := grouptest.New(t, c)
 	g.Route("search")
 	g.Route("\xff") // shares "other"
 	seen := map[string]bool{}
@@ -149,25 +150,25 @@ func (s services) CoordService(name string) coord.Service {
 // applies to all routes.
 func TestRoutesInCluster(t *testing.T) {
 	all := services{}
-	c := quick("a", "b")
+	c := grouptest.Quick("a", "b")
 	siblings(&c)
 	c.Cluster = all
-	g := group(t, c)
+	g := grouptest.New(t, c)
 	reports := g.Route("reports")
-	advise(all["svc/reports"], "a", model.Advice{AdmitRatio: 0, Mode: coord.RetryNone, Source: model.SourceCluster})
-	advise(all["svc/reports"], "b", model.Advice{AdmitRatio: 0, Mode: coord.RetryNone, Source: model.SourceCluster})
+	grouptest.Advise(all["svc/reports"], "a", model.Advice{AdmitRatio: 0, Mode: coord.RetryNone, Source: model.SourceCluster})
+	grouptest.Advise(all["svc/reports"], "b", model.Advice{AdmitRatio: 0, Mode: coord.RetryNone, Source: model.SourceCluster})
 	wants(t, g, true, []string{"a"})
 	var open *breaker.OpenError
 	if _, err := call(t, reports); !errors.As(err, &open) || open.Service != "svc/reports" {
 		t.Errorf("the dimmed route: %v", err)
 	}
-	advise(all["svc/reports"], "a", allWell)
-	advise(all["svc/reports"], "b", allWell)
+	grouptest.Advise(all["svc/reports"], "a", grouptest.Healthy)
+	grouptest.Advise(all["svc/reports"], "b", grouptest.Healthy)
 	wants(t, reports, true, []string{"a"})
-	advise(all["svc"], "a", ordered(model.Overrides{Routing: an(model.Drain)}))
+	grouptest.Advise(all["svc"], "a", grouptest.Overridden(model.Overrides{Routing: grouptest.Override(model.Drain)}))
 	wants(t, g, true, []string{"b"})
 	wants(t, reports, true, []string{"b"})
 	wants(t, g.Route("late"), true, []string{"b"})
-	advise(all["svc"], "a", allWell)
+	grouptest.Advise(all["svc"], "a", grouptest.Healthy)
 	wants(t, reports, true, []string{"a"})
 }

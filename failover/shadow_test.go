@@ -15,6 +15,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
@@ -37,7 +38,7 @@ func TestShadowActsStandalone(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
 			config := func() failover.Config {
 				return failover.Config{
-					Endpoints: named("near", "far"), DrainOver: -1,
+					Endpoints: grouptest.Named("near", "far"), DrainOver: -1,
 					Retry:  retry.Policy{BaseDelay: -1, MaxAttempts: 3, AttemptTimeout: time.Second},
 					Budget: retry.BudgetConfig{Ratio: 1, Burst: 20},
 					// No call below comes while it is left to chance whether a breaker is open.
@@ -48,10 +49,10 @@ func TestShadowActsStandalone(t *testing.T) {
 			shadow, lone := config(), config()
 			shadow.Endpoints[1].Priority, lone.Endpoints[1].Priority = 1, 1
 			shadow.Cluster, shadow.Shadow = clustertest.Of(s), true
-			groups := []*failover.Group{group(t, lone), group(t, shadow)}
+			groups := []*failover.Group{grouptest.New(t, lone), grouptest.New(t, shadow)}
 			for step := range steps {
 				if rng.IntN(3) == 0 {
-					advise(s, []string{"near", "far"}[rng.IntN(2)], model.Advice{
+					grouptest.Advise(s, []string{"near", "far"}[rng.IntN(2)], model.Advice{
 						AdmitRatio: model.RatioOf(rng.Float64() * 2), Mode: coord.Mode(rng.IntN(3)), Source: model.SourceCluster, FreshVerdicts: rng.IntN(4),
 						RecentlyCoordinated: rng.IntN(2) == 0, FailingMembers: rng.IntN(9),
 					})
@@ -64,7 +65,7 @@ func TestShadowActsStandalone(t *testing.T) {
 					errs[i] = g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
 						went[i] = append(went[i], e.Name)
 						if bad[len(went[i])-1] {
-							return errDown
+							return grouptest.ErrDown
 						}
 						return nil
 					})
@@ -91,15 +92,15 @@ func TestShadowPredictsFailures(t *testing.T) {
 				lost := func(shadow bool) (n int, told model.Tally) {
 					s := upstream.NewService("svc")
 					s.Shadow(upstream.ShadowByOverride, shadow)
-					endpoints := named("near", "far")
+					endpoints := grouptest.Named("near", "far")
 					endpoints[1].Priority = 1
-					g := group(t, failover.Config{Endpoints: endpoints, Cluster: clustertest.Of(s), Retry: retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}})
-					advise(s, "near", model.Advice{AdmitRatio: model.RatioOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3, RecentlyCoordinated: true})
-					advise(s, "far", model.Advice{AdmitRatio: model.AdmitAll, Mode: spare, Source: model.SourceCluster, FreshVerdicts: 3, RecentlyCoordinated: true})
+					g := grouptest.New(t, failover.Config{Endpoints: endpoints, Cluster: clustertest.Of(s), Retry: retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}})
+					grouptest.Advise(s, "near", model.Advice{AdmitRatio: model.RatioOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3, RecentlyCoordinated: true})
+					grouptest.Advise(s, "far", model.Advice{AdmitRatio: model.AdmitAll, Mode: spare, Source: model.SourceCluster, FreshVerdicts: 3, RecentlyCoordinated: true})
 					for range 1000 {
 						if g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
 							if e.Name == "near" {
-								return errDown
+								return grouptest.ErrDown
 							}
 							return nil
 						}) != nil {
@@ -131,7 +132,7 @@ type shaded struct {
 
 func newShaded(t *testing.T) *shaded {
 	x := &shaded{service: upstream.NewService("svc")}
-	x.group = group(t, failover.Config{Cluster: clustertest.Of(x.service), Retry: retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}})
+	x.group = grouptest.New(t, failover.Config{Cluster: clustertest.Of(x.service), Retry: retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}})
 	return x
 }
 
@@ -184,7 +185,7 @@ func TestShadowThrottlesLocally(t *testing.T) {
 		if sent, wanted := reported(); sent != uint64(x.served.Load()) || wanted != 1000 || e.Tally().Refused+e.Tally().ByBreaker != wanted-sent {
 			t.Errorf("of %d calls %d were reported as sent; the server got %d, and %+v", wanted, sent, x.served.Load(), e.Tally())
 		}
-		advise(x.service, "a", model.Advice{AdmitRatio: model.RatioOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "m1", Failures: 41, Outcomes: 60}})
+		grouptest.Advise(x.service, "a", model.Advice{AdmitRatio: model.RatioOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "m1", Failures: 41, Outcomes: 60}})
 		if says := x.group.Explain().String(); !strings.Contains(says, "decided by this process: ") || !strings.Contains(says, "without shadow mode: 50% of first attempts are admitted, and no retries (decided by the cluster: 41 of 60 attempts failed") {
 			t.Errorf("explained:\n%s", says)
 		}
@@ -202,7 +203,7 @@ func TestShadowThrottlesLocally(t *testing.T) {
 
 		x.hangs.Store(true)
 		_ = x.run(t, 5*time.Second)
-		advise(x.service, "a", allWell)
+		grouptest.Advise(x.service, "a", grouptest.Healthy)
 		x.service.Shadow(upstream.ShadowByOverride, false)
 		if a := e.Advice(); a.InForce() || a.Shadow != nil || !a.Coordinated() {
 			t.Errorf("after shadow mode: %+v", a)
@@ -226,14 +227,14 @@ func TestShadowUnderLoad(t *testing.T) {
 			})
 			done.Go(func() {
 				for range 100 {
-					advise(x.service, "a", model.Advice{AdmitRatio: model.RatioOf([]float64{.5, 1}[i%2]), Source: model.SourceCluster})
+					grouptest.Advise(x.service, "a", model.Advice{AdmitRatio: model.RatioOf([]float64{.5, 1}[i%2]), Source: model.SourceCluster})
 					time.Sleep(time.Duration(3+i) * 31 * time.Millisecond)
 				}
 			})
 		}
 		_ = x.run(t, 30*time.Second)
 		done.Wait()
-		advise(x.service, "a", allWell)
+		grouptest.Advise(x.service, "a", grouptest.Healthy)
 		if a := e.Advice(); x.service.InShadow() != 0 || a.InForce() || a.Shadow != nil {
 			t.Errorf("in shadow mode by %b: %+v", x.service.InShadow(), a)
 		}

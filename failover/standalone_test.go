@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -28,7 +29,7 @@ func TestIsolatedMemberActsStandalone(t *testing.T) {
 		virtualtime.Test(t, func(t *testing.T) {
 			defer func() { failure = recover() }()
 			names := []string{"a", "b", "c"}
-			c := quick(names...)
+			c := grouptest.Quick(names...)
 			c.Retry.MaxAttempts = rapid.IntRange(1, 5).Draw(r, "attempts")
 			c.Retry.AttemptTimeout = time.Second
 			c.Budget = retry.BudgetConfig{
@@ -36,9 +37,9 @@ func TestIsolatedMemberActsStandalone(t *testing.T) {
 				Burst: float64(rapid.IntRange(1, 6).Draw(r, "burst")),
 			}
 			c.Breaker.ConsecutiveFailures = rapid.IntRange(1, 4).Draw(r, "in a row")
-			alone := group(t, c)
+			alone := grouptest.New(t, c)
 			c.Cluster = clustertest.Of(upstream.NewService("svc"))
-			silent := group(t, c)
+			silent := grouptest.New(t, c)
 			for i := range rapid.IntRange(1, 60).Draw(r, "steps") {
 				if rapid.IntRange(0, 5).Draw(r, "action") == 0 {
 					time.Sleep(rapid.SampledFrom([]time.Duration{100 * time.Millisecond, 16 * time.Second}).Draw(r, "step"))
@@ -53,9 +54,9 @@ func TestIsolatedMemberActsStandalone(t *testing.T) {
 						case 0, 1:
 							return nil
 						case 2:
-							return retry.Permanent(errDown)
+							return retry.Permanent(grouptest.ErrDown)
 						case 3:
-							return errDown
+							return grouptest.ErrDown
 						}
 						// No time may pass, since both must see the same clock.
 						return context.DeadlineExceeded
@@ -94,7 +95,7 @@ func TestIsolatedMemberActsStandalone(t *testing.T) {
 // latency.
 func TestStandaloneInVirtualTime(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		g := group(t, failover.Config{})
+		g := grouptest.New(t, failover.Config{})
 		random := rand.New(rand.NewPCG(1, 2))
 		const calls = 3000
 		lost := 0
@@ -102,7 +103,7 @@ func TestStandaloneInVirtualTime(t *testing.T) {
 			err := g.Do(t.Context(), func(context.Context, failover.Endpoint) error {
 				time.Sleep(5 * time.Millisecond)
 				if random.Float64() < .3 {
-					return errDown
+					return grouptest.ErrDown
 				}
 				return nil
 			})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -53,7 +54,7 @@ func (w *witness) alone(t *testing.T, c failover.Config, hangs *atomic.Bool) (g 
 		defer w.mu.Unlock()
 		w.records = append(w.records, r)
 	}
-	g = group(t, c)
+	g = grouptest.New(t, c)
 	return g, func(lasts time.Duration) {
 		var calls sync.WaitGroup
 		for began := time.Now(); time.Since(began) < lasts; time.Sleep(10 * time.Millisecond) {
@@ -161,9 +162,9 @@ func TestIncidentHookMayUseTheGroup(t *testing.T) {
 			_ = g.Close()
 			after <- g.Do(t.Context(), func(context.Context, failover.Endpoint) error { return nil })
 		}
-		g = group(t, c)
+		g = grouptest.New(t, c)
 		for range 50 {
-			_ = g.Do(t.Context(), func(context.Context, failover.Endpoint) error { return errDown })
+			_ = g.Do(t.Context(), func(context.Context, failover.Endpoint) error { return grouptest.ErrDown })
 			time.Sleep(100 * time.Millisecond)
 		}
 		if err := <-after; !errors.Is(err, failover.ErrClosed) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/balancer/subset"
 	"github.com/murmuration-go/murmuration/internal/balancer/subset/assign"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
@@ -229,7 +230,7 @@ func TestDrainOutlastsSubset(t *testing.T) {
 		}
 		after(100)
 		for _, e := range drained {
-			if !state(t, g, e).Drained {
+			if !grouptest.State(t, g, e).Drained {
 				t.Errorf("%s is in use again", e)
 			}
 		}
@@ -239,7 +240,7 @@ func TestDrainOutlastsSubset(t *testing.T) {
 		after(400)
 		after(100)
 		for _, e := range drained {
-			if state(t, g, e).Drained {
+			if grouptest.State(t, g, e).Drained {
 				t.Errorf("%s is drained after Update", e)
 			}
 		}

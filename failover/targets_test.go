@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -28,7 +29,7 @@ func TestNearestFirst(t *testing.T) {
 		"ap": {"anywhere", "far", "near", "near, second", "far, second"},
 		"":   {"far", "anywhere", "near", "near, second", "far, second"},
 	} {
-		g := group(t, failover.Config{Endpoints: list, Zone: zone})
+		g := grouptest.New(t, failover.Config{Endpoints: list, Zone: zone})
 		var got []string
 		for _, e := range g.Explain().Endpoints {
 			got = append(got, e.Name)
@@ -41,17 +42,17 @@ func TestNearestFirst(t *testing.T) {
 
 // A group without a Zone uses the zone of its cluster.
 func TestZoneOfTheCluster(t *testing.T) {
-	c := quick("a")
+	c := grouptest.Quick("a")
 	c.Cluster = zoned{clustertest.Of(upstream.NewService("svc"))}
-	if got := group(t, c).Explain().Zone; got != "eu" {
+	if got := grouptest.New(t, c).Explain().Zone; got != "eu" {
 		t.Errorf("the zone is %q, want the cluster's", got)
 	}
 	c.Zone = "us"
-	if got := group(t, c).Explain().Zone; got != "us" {
+	if got := grouptest.New(t, c).Explain().Zone; got != "us" {
 		t.Errorf("the zone is %q, want its own", got)
 	}
 	c.Zone, c.Cluster = "", (*nilZoned)(nil)
-	if got := group(t, c).Explain().Zone; got != "" {
+	if got := grouptest.New(t, c).Explain().Zone; got != "" {
 		t.Errorf("a nil cluster lent the zone %q", got)
 	}
 }
@@ -68,7 +69,7 @@ func (n *nilZoned) CoordService(string) coord.Service { panic("asked a nil clust
 // First attempts are shared out by weight, and only among the nearest endpoints.
 func TestWeights(t *testing.T) {
 	const n = 20_000
-	g := group(t, failover.Config{Zone: "eu", Endpoints: []failover.Endpoint{
+	g := grouptest.New(t, failover.Config{Zone: "eu", Endpoints: []failover.Endpoint{
 		{Name: "a", Zone: "eu"},
 		{Name: "b", Zone: "eu", Weight: 2.5 * failover.DefaultWeight},
 		{Name: "c", Zone: "eu", Weight: .5 * failover.DefaultWeight},
@@ -87,36 +88,36 @@ func TestWeights(t *testing.T) {
 }
 
 func TestRetryPrefersUntriedEndpoints(t *testing.T) {
-	g := group(t, quick("a", "b", "c"))
+	g := grouptest.New(t, grouptest.Quick("a", "b", "c"))
 	wants(t, g, true, []string{"a"})
 	wants(t, g, true, []string{"a", "b"}, "a")
 	wants(t, g, true, []string{"a", "b", "c"}, "a", "b")
 	wants(t, g, false, []string{"a", "b", "c"}, "a", "b", "c")
 
-	four := quick("a", "b")
+	four := grouptest.Quick("a", "b")
 	four.Retry.MaxAttempts = 4
-	wants(t, group(t, four), false, []string{"a", "b", "a", "a"}, "a", "b")
-	wants(t, group(t, quick("a")), false, []string{"a", "a", "a"}, "a")
+	wants(t, grouptest.New(t, four), false, []string{"a", "b", "a", "a"}, "a", "b")
+	wants(t, grouptest.New(t, grouptest.Quick("a")), false, []string{"a", "a", "a"}, "a")
 }
 
 // An endpoint whose local breaker is open is skipped, without a token or a wait.
 func TestOpenBreakerIsSkipped(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c := quick("a", "b", "c")
+		c := grouptest.Quick("a", "b", "c")
 		c.Budget = retry.BudgetConfig{Burst: -1, Ratio: -1} // no retries
-		g := group(t, c)
-		trip(g, "a")
+		g := grouptest.New(t, c)
+		grouptest.Trip(g, "a")
 		wants(t, g, true, []string{"b"})
 		wants(t, g, false, []string{"b"}, "b")
-		trip(g, "b")
+		grouptest.Trip(g, "b")
 		wants(t, g, true, []string{"c"})
 
 		// A retry skips it too, and costs one token as usual.
-		c = quick("a", "b", "c")
+		c = grouptest.Quick("a", "b", "c")
 		siblings(&c)
 		c.Budget = retry.BudgetConfig{Burst: 3, Ratio: -1}
-		g = group(t, c)
-		trip(g, "b")
+		g = grouptest.New(t, c)
+		grouptest.Trip(g, "b")
 		wants(t, g, true, []string{"a", "c"}, "a")
 		if got := g.Explain().BudgetTokens; got != 2 {
 			t.Errorf("%v tokens are left, want 2", got)
@@ -125,15 +126,15 @@ func TestOpenBreakerIsSkipped(t *testing.T) {
 }
 
 func TestSixtyFourEndpoints(t *testing.T) {
-	c := quick()
+	c := grouptest.Quick()
 	for i := range failover.MaxEndpoints {
 		c.Endpoints = append(c.Endpoints, failover.Endpoint{Name: string(rune('A' + i)), Priority: i})
 	}
-	g := group(t, c)
+	g := grouptest.New(t, c)
 	for _, e := range c.Endpoints[:63] {
-		trip(g, e.Name)
+		grouptest.Trip(g, e.Name)
 	}
 	wants(t, g, true, []string{c.Endpoints[63].Name})
-	trip(g, c.Endpoints[63].Name)
+	grouptest.Trip(g, c.Endpoints[63].Name)
 	wants(t, g, false, nil)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"syscall"
 	"testing"
@@ -12,15 +11,13 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
-
-// errClosedPort is the error of connecting to a port on which nothing listens.
-var errClosedPort = fmt.Errorf("get: %w", &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED})
 
 // TestUnreachedCostsNothing checks that an attempt which has not reached its endpoint goes to the
 // next one. That costs no token, no wait and none of MaxAttempts, and happens once for each
@@ -46,7 +43,7 @@ func TestUnreachedCostsNothing(t *testing.T) {
 		{"in a cluster", []string{"a", "b", "c"}, 2, clustertest.Of(s), none, []string{"a"}, []string{"a", "b"}, true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			c := quick(tc.endpoints...)
+			c := grouptest.Quick(tc.endpoints...)
 			c.Budget, c.Cluster = tc.budget, tc.cluster
 			for i := range c.Endpoints {
 				if i < tc.tier {
@@ -54,16 +51,16 @@ func TestUnreachedCostsNothing(t *testing.T) {
 					c.Endpoints[i].Weight = []float64{1, 1e-30}[i]
 				}
 			}
-			g := group(t, c)
+			g := grouptest.New(t, c)
 			defer g.Close()
 			for _, e := range tc.endpoints {
-				advise(s, e, allWell)
+				grouptest.Advise(s, e, grouptest.Healthy)
 			}
 			var went []string
 			err := g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
 				went = append(went, e.Name)
 				if slices.Contains(tc.closed, e.Name) {
-					return errClosedPort
+					return grouptest.ErrClosedPort
 				}
 				return nil
 			})
@@ -81,15 +78,15 @@ func TestUnreachedCostsNothing(t *testing.T) {
 // there again for free because the breakers of all others refuse it.
 func TestUnreachedIsNotTriedAgain(t *testing.T) {
 	for _, most := range []int{1, 2, 3, 5} {
-		c := quick("a", "b", "c")
+		c := grouptest.Quick("a", "b", "c")
 		c.Retry.MaxAttempts = most
-		g := group(t, c)
-		trip(g, "b")
-		trip(g, "c")
+		g := grouptest.New(t, c)
+		grouptest.Trip(g, "b")
+		grouptest.Trip(g, "c")
 		var went []string
 		err := g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
 			went = append(went, e.Name)
-			return errClosedPort
+			return grouptest.ErrClosedPort
 		})
 		var e *retry.Error
 		if want := slices.Repeat([]string{"a"}, most); !slices.Equal(went, want) || !errors.As(err, &e) || e.Attempts != most {
@@ -101,8 +98,11 @@ func TestUnreachedIsNotTriedAgain(t *testing.T) {
 // TestUnrepeatableCallDoesNotFailOver checks that a call which must not be made twice does not go
 // to another endpoint.
 func TestUnrepeatableCallDoesNotFailOver(t *testing.T) {
-	g, went := group(t, quick("a", "b")), 0
-	if err := g.Do(t.Context(), func(context.Context, failover.Endpoint) error { went++; return retry.Permanent(errClosedPort) }); err == nil || went != 1 {
+	g, went := grouptest.New(t, grouptest.Quick("a", "b")), 0
+	if err := g.Do(t.Context(), func(context.Context, failover.Endpoint) error {
+		went++
+		return retry.Permanent(grouptest.ErrClosedPort)
+	}); err == nil || went != 1 {
 		t.Errorf("%d attempts: %v", went, err)
 	}
 }
@@ -115,7 +115,7 @@ func TestAnyRateFailsOver(t *testing.T) {
 		for _, priority := range []int{0, 1} {
 			virtualtime.Test(t, func(t *testing.T) {
 				c := failover.Config{Endpoints: []failover.Endpoint{{Name: "down"}, {Name: "well", Priority: priority}}}
-				g, failed := group(t, c), 0
+				g, failed := grouptest.New(t, c), 0
 				const calls = 500
 				for range calls {
 					if _, err := call(t, g, "down"); err != nil {
@@ -140,20 +140,20 @@ func TestRefusedSibling(t *testing.T) {
 		others error // of attempts at b and c
 		ok     bool
 	}{
-		{"lost", errClosedPort, nil, true},
-		{"unwell", errDown, nil, true},
-		{"all lost", errClosedPort, errClosedPort, false},
+		{"lost", grouptest.ErrClosedPort, nil, true},
+		{"unwell", grouptest.ErrDown, nil, true},
+		{"all lost", grouptest.ErrClosedPort, grouptest.ErrClosedPort, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			c, s := inCluster("a", "b", "c")
+			c, s := grouptest.InCluster("a", "b", "c")
 			siblings(&c)
 			for i := range c.Endpoints {
 				c.Endpoints[i].Priority = 0
 			}
-			g := group(t, c)
+			g := grouptest.New(t, c)
 			defer g.Close()
 			for _, e := range c.Endpoints {
-				advise(s, e.Name, allWell)
+				grouptest.Advise(s, e.Name, grouptest.Healthy)
 			}
 			var went []string
 			do := func() error {
@@ -169,7 +169,7 @@ func TestRefusedSibling(t *testing.T) {
 			if _ = do(); went[0] != "a" {
 				t.Fatalf("the first attempt went to %q", went[0])
 			}
-			advise(s, "a", heard(dimmedOut))
+			grouptest.Advise(s, "a", heard(grouptest.AllRejected))
 			if err := do(); (err == nil) != tc.ok || slices.Contains(went, "a") {
 				t.Errorf("went to %q: %v; want well %v", went, err, tc.ok)
 			}
@@ -180,7 +180,7 @@ func TestRefusedSibling(t *testing.T) {
 // TestSkipsUnreachablePods checks that a call which has hit a deleted pod tries no other
 // unreachable pod while one is known to be reachable. Each such attempt may cost an AttemptTimeout.
 func TestSkipsUnreachablePods(t *testing.T) {
-	g := group(t, failover.Config{Endpoints: named("a", "b", "c", "d", "e"), Breaker: breaker.Config{ConsecutiveFailures: 1000, MinRequests: -1}})
+	g := grouptest.New(t, failover.Config{Endpoints: grouptest.Named("a", "b", "c", "d", "e"), Breaker: breaker.Config{ConsecutiveFailures: 1000, MinRequests: -1}})
 	defer g.Close()
 	known := map[string]bool{}
 	for range 500 {
@@ -213,20 +213,20 @@ func TestSkipsUnreachablePods(t *testing.T) {
 // the next one with capacity.
 func TestDivertedPastUnreachable(t *testing.T) {
 	for _, lost := range [][]string{{"b"}, {"b", "c"}} {
-		c, s := inCluster("a", "b", "c")
-		g := group(t, c)
+		c, s := grouptest.InCluster("a", "b", "c")
+		g := grouptest.New(t, c)
 		defer g.Close()
-		advise(s, "a", allWell)
-		advise(s, "b", allWell)
-		advise(s, "c", allWell)
+		grouptest.Advise(s, "a", grouptest.Healthy)
+		grouptest.Advise(s, "b", grouptest.Healthy)
+		grouptest.Advise(s, "c", grouptest.Healthy)
 		var went []string
 		err := g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
 			went = append(went, e.Name)
 			switch {
 			case e.Name == "a":
-				return errDown
+				return grouptest.ErrDown
 			case slices.Contains(lost, e.Name):
-				return errClosedPort
+				return grouptest.ErrClosedPort
 			}
 			return nil
 		})
@@ -245,7 +245,7 @@ func TestDivertedPastUnreachable(t *testing.T) {
 func TestUnreachableEndpointIsTriedLater(t *testing.T) {
 	for _, every := range []time.Duration{time.Hour, time.Minute, time.Second, 20 * time.Millisecond} {
 		virtualtime.Test(t, func(t *testing.T) {
-			g := group(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b", Priority: 1}, {Name: "c", Priority: 2}}})
+			g := grouptest.New(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b", Priority: 1}, {Name: "c", Priority: 2}}})
 			defer g.Close()
 			lost := []string{"a", "b"}
 			run := func(calls int) (at map[string]int) {
@@ -253,7 +253,7 @@ func TestUnreachableEndpointIsTriedLater(t *testing.T) {
 				for range calls {
 					if err := g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
 						if slices.Contains(lost, e.Name) {
-							return errClosedPort
+							return grouptest.ErrClosedPort
 						}
 						at[e.Name]++
 						return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
@@ -20,15 +21,15 @@ import (
 )
 
 func TestUpdateKeepsBreakers(t *testing.T) {
-	g := group(t, quick("a", "b", "c"))
-	trip(g, "a")
-	trip(g, "b")
+	g := grouptest.New(t, grouptest.Quick("a", "b", "c"))
+	grouptest.Trip(g, "a")
+	grouptest.Trip(g, "b")
 	// a moves to the end, b leaves, d joins.
 	list := []failover.Endpoint{{Name: "c", URL: "http://c2"}, {Name: "d", Priority: 1}, {Name: "a", Priority: 2, Weight: 3}}
 	if err := g.Update(list); err != nil {
 		t.Fatal(err)
 	}
-	if !opened(t, g, "a") || opened(t, g, "d") || state(t, g, "a").Weight != 3 {
+	if !opened(t, g, "a") || opened(t, g, "d") || grouptest.State(t, g, "a").Weight != 3 {
 		t.Errorf("after the update: %+v", g.Explain().Endpoints)
 	}
 	_ = g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
@@ -37,14 +38,14 @@ func TestUpdateKeepsBreakers(t *testing.T) {
 		}
 		return nil
 	})
-	if err := g.Update(named("b")); err != nil || opened(t, g, "b") {
+	if err := g.Update(grouptest.Named("b")); err != nil || opened(t, g, "b") {
 		t.Errorf("b came back as it was when it left: %v", err)
 	}
 }
 
 func TestInvalidUpdateChangesNothing(t *testing.T) {
-	g := group(t, quick("a", "b"))
-	for _, list := range [][]failover.Endpoint{nil, named("c", "c"), {{Name: "c", Weight: -1}}} {
+	g := grouptest.New(t, grouptest.Quick("a", "b"))
+	for _, list := range [][]failover.Endpoint{nil, grouptest.Named("c", "c"), {{Name: "c", Weight: -1}}} {
 		if err := g.Update(list); err == nil {
 			t.Errorf("%v was taken", list)
 		}
@@ -56,7 +57,7 @@ func TestInvalidUpdateChangesNothing(t *testing.T) {
 }
 
 func TestDrain(t *testing.T) {
-	g := group(t, quick("a", "b", "c"))
+	g := grouptest.New(t, grouptest.Quick("a", "b", "c"))
 	if err := g.Drain("x"); err == nil || !strings.Contains(err.Error(), `"x"`) {
 		t.Errorf("draining a stranger: %v", err)
 	}
@@ -67,7 +68,7 @@ func TestDrain(t *testing.T) {
 	}
 	wants(t, g, true, []string{"b"})
 	wants(t, g, false, []string{"b", "c", "b"}, "b", "c")
-	trip(g, "b")
+	grouptest.Trip(g, "b")
 	wants(t, g, true, []string{"c"})
 	if err := g.Drain("b"); err != nil {
 		t.Fatal(err)
@@ -75,9 +76,9 @@ func TestDrain(t *testing.T) {
 	if err := g.Drain("c"); err == nil {
 		t.Error("the last endpoint was drained")
 	}
-	trip(g, "c")
+	grouptest.Trip(g, "c")
 	wants(t, g, false, nil) // a stays out of use
-	if err := g.Update(named("a", "c")); err != nil || state(t, g, "a").Drained {
+	if err := g.Update(grouptest.Named("a", "c")); err != nil || grouptest.State(t, g, "a").Drained {
 		t.Errorf("an update did not end the drain: %v", err)
 	}
 }
@@ -85,14 +86,14 @@ func TestDrain(t *testing.T) {
 // An in-flight call finishes at the endpoint where it began, even if the group is updated or
 // closed.
 func TestInFlightCallContinues(t *testing.T) {
-	g := group(t, quick("a", "b"))
+	g := grouptest.New(t, grouptest.Quick("a", "b"))
 	err := g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
-		if err := g.Update(named("c")); err != nil {
+		if err := g.Update(grouptest.Named("c")); err != nil {
 			t.Error(err)
 		}
 		_ = g.Close()
 		if e.Name == "a" {
-			return errDown
+			return grouptest.ErrDown
 		}
 		return nil
 	})
@@ -104,10 +105,10 @@ func TestInFlightCallContinues(t *testing.T) {
 // A group occupies slots in the cluster for its current endpoints, and none once it is closed.
 func TestEndpointsAreHeld(t *testing.T) {
 	s := upstream.NewService("svc")
-	c := quick("a", "b", "c")
+	c := grouptest.Quick("a", "b", "c")
 	c.Cluster = clustertest.Of(s)
-	g := group(t, c)
-	other := group(t, failover.Config{Cluster: clustertest.Of(s), Endpoints: named("b")})
+	g := grouptest.New(t, c)
+	other := grouptest.New(t, failover.Config{Cluster: clustertest.Of(s), Endpoints: grouptest.Named("b")})
 	holds := func(want ...string) {
 		t.Helper()
 		s.Forget(clock.Now())
@@ -123,12 +124,12 @@ func TestEndpointsAreHeld(t *testing.T) {
 		t.Fatal(err)
 	}
 	holds("a", "b", "c") // the drained endpoint too, since Explain still returns it
-	if err := g.Update(named("c", "d")); err != nil {
+	if err := g.Update(grouptest.Named("c", "d")); err != nil {
 		t.Fatal(err)
 	}
 	holds("b", "c", "d")
 	_ = g.Close()
-	if err := g.Update(named("e")); err != nil {
+	if err := g.Update(grouptest.Named("e")); err != nil {
 		t.Error(err)
 	}
 	holds("b")
@@ -137,7 +138,7 @@ func TestEndpointsAreHeld(t *testing.T) {
 }
 
 func TestClose(t *testing.T) {
-	g := group(t, quick("a"))
+	g := grouptest.New(t, grouptest.Quick("a"))
 	for range 2 {
 		if err := g.Close(); err != nil {
 			t.Error(err)
@@ -149,27 +150,27 @@ func TestClose(t *testing.T) {
 	if len(g.Explain().Endpoints) != 1 {
 		t.Error("a closed group explains nothing")
 	}
-	g.Report("a", errDown)
-	g.Report("stranger", errDown)
+	g.Report("a", grouptest.ErrDown)
+	g.Report("stranger", grouptest.ErrDown)
 }
 
 // All methods run at the same time, for the race detector.
 func TestConcurrentUse(t *testing.T) {
 	s := upstream.NewService("svc")
-	c := quick("a", "b", "c")
+	c := grouptest.Quick("a", "b", "c")
 	c.Cluster = clustertest.Of(s)
 	c.Breaker.ConsecutiveFailures = 3
 	c.Breaker.Hooks.StateChange = func(string, string, breaker.State, breaker.State) {}
-	g := group(t, c)
-	lists := [][]failover.Endpoint{named("a", "b"), named("b", "c", "d"), named("a", "c")}
-	advice := []model.Advice{allWell, retriesOff, {AdmitRatio: model.RatioOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster}}
+	g := grouptest.New(t, c)
+	lists := [][]failover.Endpoint{grouptest.Named("a", "b"), grouptest.Named("b", "c", "d"), grouptest.Named("a", "c")}
+	advice := []model.Advice{grouptest.Healthy, grouptest.RetriesOff, {AdmitRatio: model.RatioOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster}}
 	var wg sync.WaitGroup
 	for w := range 4 {
 		wg.Go(func() {
 			for i := range 400 {
 				_ = g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
 					if (i+w)%3 == 0 {
-						return errDown
+						return grouptest.ErrDown
 					}
 					return nil
 				})
@@ -181,12 +182,12 @@ func TestConcurrentUse(t *testing.T) {
 			_ = g.Update(lists[i%len(lists)])
 			_ = g.Drain("a")
 			_ = g.Explain()
-			g.Report("c", errDown)
+			g.Report("c", grouptest.ErrDown)
 		}
 	})
 	wg.Go(func() {
 		for i := range 200 {
-			advise(s, []string{"a", "b", "c"}[i%3], advice[i/3%3])
+			grouptest.Advise(s, []string{"a", "b", "c"}[i%3], advice[i/3%3])
 			s.SetLoad(clock.Now(), 10, 3)
 			for _, e := range s.Endpoints() {
 				e.Sample()
@@ -206,9 +207,9 @@ func TestConcurrentUse(t *testing.T) {
 // An endpoint that is being drained loses its calls gradually, by default over DefaultDrainOver.
 func TestDrainIsGradual(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c := quick("a", "b")
+		c := grouptest.Quick("a", "b")
 		c.DrainOver = 0
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		share := func() float64 {
 			const n = 1000
 			at := 0
@@ -226,7 +227,7 @@ func TestDrainIsGradual(t *testing.T) {
 		if err := g.Drain("a"); err != nil {
 			t.Fatal(err)
 		}
-		if !state(t, g, "a").Drained {
+		if !grouptest.State(t, g, "a").Drained {
 			t.Error("not told to be drained")
 		}
 		for tenths, want := range []float64{1, .9, .8, .7, .6, .5, .4, .3, .2, .1, 0, 0} {
@@ -245,9 +246,9 @@ func TestDrainIsGradual(t *testing.T) {
 // drained again, or if another endpoint is being drained too.
 func TestDrainsDoNotDisturbEachOther(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		c := quick("a", "b", "c")
+		c := grouptest.Quick("a", "b", "c")
 		c.DrainOver = 10 * time.Second
-		g := group(t, c)
+		g := grouptest.New(t, c)
 		wants := func(when string, want ...float64) {
 			t.Helper()
 			const n = 4000
