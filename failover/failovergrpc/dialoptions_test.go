@@ -3,6 +3,7 @@ package failovergrpc_test
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -30,10 +31,10 @@ import (
 
 // memoryNetwork holds in-memory servers by name. It refuses connections to all other names.
 type memoryNetwork struct {
+	mu        sync.Mutex
 	listeners map[string]*bufconn.Listener
-
-	mu       sync.Mutex
-	arrivals []string // for each request, the server's name and the values of the metadata "via"
+	lastPort  int
+	arrivals  []string // for each request, the server's name and the values of the metadata "via"
 }
 
 // newMemoryNetwork starts servers that handle the nth request on the network with act.
@@ -54,21 +55,50 @@ func newMemoryNetwork(t *testing.T, act func(context.Context, int) error, names 
 			}
 			return stream.SendMsg(new(testpb.Empty))
 		}))
-		l := bufconn.Listen(1 << 16)
-		n.listeners[name] = l
+		l := n.listen(name)
 		go func() { _ = s.Serve(l) }()
 		t.Cleanup(s.Stop)
 	}
 	return n
 }
 
-func (n *memoryNetwork) dialer() grpc.DialOption {
-	return grpc.WithContextDialer(func(ctx context.Context, name string) (net.Conn, error) {
-		if l := n.listeners[name]; l != nil {
-			return l.DialContext(ctx)
-		}
+// unusedAddr returns a new address, which refuses connections until something listens there.
+func (n *memoryNetwork) unusedAddr() string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.lastPort++
+	return fmt.Sprintf("127.0.0.1:%d", n.lastPort)
+}
+
+func (n *memoryNetwork) listen(name string) net.Listener {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.listeners[name] = bufconn.Listen(1 << 16)
+	return n.listeners[name]
+}
+
+func (n *memoryNetwork) dial(ctx context.Context, name string) (net.Conn, error) {
+	n.mu.Lock()
+	l := n.listeners[name]
+	n.mu.Unlock()
+	if l == nil {
 		return nil, syscall.ECONNREFUSED
-	})
+	}
+	return l.DialContext(ctx)
+}
+
+func (n *memoryNetwork) dialer() grpc.DialOption { return grpc.WithContextDialer(n.dial) }
+
+// server is like newServer, but listens on this network.
+func (n *memoryNetwork) server(t *testing.T, act func(context.Context, int) error, opts ...grpc.ServerOption) *server {
+	addr := n.unusedAddr()
+	return startServer(t, n.listen(addr), addr, act, opts...)
+}
+
+// setup is like newSetup, but connects over this network. A dialer in opts takes precedence.
+func (n *memoryNetwork) setup(t *testing.T, c failover.Config, opts []grpc.DialOption, addrs ...string) *setup {
+	t.Helper()
+	return newSetup(t, c, append([]grpc.DialOption{n.dialer()}, opts...), addrs...)
 }
 
 func (n *memoryNetwork) wantArrivals(t *testing.T, want ...string) {

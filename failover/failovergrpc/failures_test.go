@@ -23,7 +23,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/internal/outcometest"
 	"github.com/murmuration-go/murmuration/failover/internal/testserver"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -180,16 +180,13 @@ func TestResourceExhaustedIsNeutral(t *testing.T) {
 
 // relay forwards connections to a server, and can make them unresponsive.
 type relay struct {
-	net.Listener
+	addr       string
 	made, dead atomic.Int64 // number of connections so far, and how many of the oldest are unresponsive
 }
 
-func newRelay(t testing.TB, to string) *relay {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := &relay{Listener: l}
+func newRelay(t *testing.T, network *memoryNetwork, to string) *relay {
+	r := &relay{addr: network.unusedAddr()}
+	l := network.listen(r.addr)
 	var all sync.WaitGroup
 	t.Cleanup(all.Wait)
 	t.Cleanup(func() { _ = l.Close() })
@@ -201,7 +198,7 @@ func newRelay(t testing.TB, to string) *relay {
 			if err != nil {
 				return
 			}
-			there, err := net.Dial("tcp", to)
+			there, err := network.dial(ctx, to)
 			if err != nil {
 				_ = here.Close()
 				continue
@@ -232,16 +229,16 @@ func (w writer) Write(b []byte) (int, error) { return w(b) }
 // TestDeadConnection checks that an unresponsive connection costs a single attempt if there is an
 // attempt timeout, and otherwise a few calls.
 func TestDeadConnection(t *testing.T) {
-	testenv.ParallelTimed(t)
 	for name, tc := range map[string]struct {
 		timeout time.Duration // of an attempt
 		call    time.Duration // the caller timeout
 		lost    int           // maximum number of failed calls
 	}{"with an attempt timeout": {200 * time.Millisecond, 3 * time.Second, 1}, "without": {0, 400 * time.Millisecond, 3}} {
 		t.Run(name, func(t *testing.T) {
-			testenv.Timed(t, func(t testing.TB) {
-				r := newRelay(t, newServer(t, nil).addr)
-				s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: tc.timeout}}, nil, r.Addr().String())
+			virtualtime.Test(t, func(t *testing.T) {
+				network := newMemoryNetwork(t, nil)
+				r := newRelay(t, network, network.server(t, nil).addr)
+				s := network.setup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: tc.timeout}}, nil, r.addr)
 				call := func() error {
 					ctx, cancel := context.WithTimeout(t.Context(), tc.call)
 					defer cancel()
@@ -269,11 +266,11 @@ func TestDeadConnection(t *testing.T) {
 // TestWaitForReady checks that a call with WaitForReady may wait for longer than the attempt
 // timeout without counting against its endpoints, and fails over if another endpoint is reachable.
 func TestWaitForReady(t *testing.T) {
-	testenv.ParallelTimed(t)
-	testenv.Timed(t, waitForReady)
+	virtualtime.Test(t, waitForReady)
 }
 
-func waitForReady(t testing.TB) {
+func waitForReady(t *testing.T) {
+	network := newMemoryNetwork(t, nil)
 	c := failover.Config{Retry: retry.Policy{AttemptTimeout: 200 * time.Millisecond}, Breaker: breaker.Config{ConsecutiveFailures: 15}}
 	byDefault := grpc.WithDefaultCallOptions(grpc.WaitForReady(true))
 	byConfig := grpc.WithDefaultServiceConfig(`{"methodConfig": [{"name": [{}], "waitForReady": true}]}`)
@@ -286,12 +283,12 @@ func waitForReady(t testing.TB) {
 		"by default":            {dial: []grpc.DialOption{byDefault}},
 		"by the service config": {dial: []grpc.DialOption{byConfig}},
 	} {
-		s, alone := newSetup(t, c, tc.dial, nobody(t)), &setup{Recorder: new(outcometest.Recorder)}
+		s, alone := network.setup(t, c, tc.dial, network.unusedAddr()), &setup{Recorder: new(outcometest.Recorder)}
 		only := c
 		only.Endpoints = []failover.Endpoint{{Name: "a"}}
 		alone.group = alone.newGroup(t, only)
-		alone.client = single(t, alone.group, nobody(t), append(tc.dial, failovergrpc.DialOptions(alone.group)...)...)
-		several := newSetup(t, c, tc.dial, nobody(t), nobody(t), nobody(t))
+		alone.client = network.client(t, append(tc.dial, failovergrpc.DialOptions(alone.group)...)...)
+		several := network.setup(t, c, tc.dial, network.unusedAddr(), network.unusedAddr(), network.unusedAddr())
 		for _, s := range []*setup{s, alone, several} {
 			all.Go(func() {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -318,15 +315,11 @@ func waitForReady(t testing.TB) {
 		}
 	}
 	all.Wait()
-	var err error
-	for _, timeout := range []time.Duration{100 * time.Millisecond, 500 * time.Millisecond, 5 * time.Second} { // the second server is slow if the machine is busy
-		c.Retry.AttemptTimeout = timeout
-		s := newSetup(t, c, nil, nobody(t), newServer(t, nil).addr)
-		if _, err = s.client.EmptyCall(bounded(t), &testpb.Empty{}, grpc.WaitForReady(true)); err == nil {
-			return
-		}
+	c.Retry.AttemptTimeout = 100 * time.Millisecond
+	s := network.setup(t, c, nil, network.unusedAddr(), network.server(t, nil).addr)
+	if _, err := s.client.EmptyCall(bounded(t), &testpb.Empty{}, grpc.WaitForReady(true)); err != nil {
+		t.Error(err)
 	}
-	t.Error(err)
 }
 
 // TestSeveralReadyAtLast checks that calls and streams wait for any of several endpoints that are
@@ -364,18 +357,18 @@ func TestSeveralReadyAtLast(t *testing.T) {
 // TestReadyAtLast checks that a call and a stream that have waited for longer than the attempt
 // timeout run normally, and that the stream may then be idle for longer than that too.
 func TestReadyAtLast(t *testing.T) {
-	testenv.ParallelTimed(t)
-	testenv.Timed(t, readyAtLast)
+	virtualtime.Test(t, readyAtLast)
 }
 
-func readyAtLast(t testing.TB) {
+func readyAtLast(t *testing.T) {
+	network := newMemoryNetwork(t, nil)
 	const timeout = 200 * time.Millisecond
-	a, ready := newServer(t, nil), make(chan struct{})
+	a, ready := network.server(t, nil), make(chan struct{})
 	dial := grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 		<-ready
-		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+		return network.dial(ctx, addr)
 	})
-	s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: timeout}}, []grpc.DialOption{dial}, a.addr)
+	s := network.setup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: timeout}}, []grpc.DialOption{dial}, a.addr)
 	time.AfterFunc(2*timeout, func() { close(ready) })
 	wait := grpc.WaitForReady(true)
 	var all sync.WaitGroup

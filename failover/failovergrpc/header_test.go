@@ -15,7 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/internal/outcometest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -54,17 +54,17 @@ func TestStreamWithHeadersIsNotReopened(t *testing.T) {
 // TestIdleAfterHeaders checks that headers count as a response, however long the stream is idle
 // afterwards.
 func TestIdleAfterHeaders(t *testing.T) {
-	testenv.ParallelTimed(t)
-	testenv.Timed(t, idleAfterHeaders)
+	virtualtime.Test(t, idleAfterHeaders)
 }
 
-func idleAfterHeaders(t testing.TB) {
-	a := newServer(t, func(ctx context.Context, _ int) error {
+func idleAfterHeaders(t *testing.T) {
+	network := newMemoryNetwork(t, nil)
+	a := network.server(t, func(ctx context.Context, _ int) error {
 		_ = grpc.SendHeader(ctx, nil)
 		return hold(ctx, 0)
 	})
 	service := upstream.NewService("svc")
-	s := newSetup(t, failover.Config{Cluster: clustertest.Of(service)}, nil, a.addr)
+	s := network.setup(t, failover.Config{Cluster: clustertest.Of(service)}, nil, a.addr)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	st, err := s.client.FullDuplexCall(ctx)

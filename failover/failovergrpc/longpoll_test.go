@@ -11,20 +11,20 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 )
 
 // A call or stream that is marked as a long poll may end by its deadline without counting as a
 // failure.
 func TestLongPoll(t *testing.T) {
-	testenv.ParallelTimed(t)
-	testenv.Timed(t, longPoll)
+	virtualtime.Test(t, longPoll)
 }
 
-func longPoll(t testing.TB) {
-	a := newServer(t, hold)
-	s := newSetup(t, failover.Config{}, nil, a.addr)
+func longPoll(t *testing.T) {
+	network := newMemoryNetwork(t, nil)
+	a := network.server(t, hold)
+	s := network.setup(t, failover.Config{}, nil, a.addr)
 	unary := func(ctx context.Context) error {
 		_, err := s.client.EmptyCall(ctx, &testpb.Empty{})
 		return err
@@ -59,18 +59,18 @@ func longPoll(t testing.TB) {
 // TestWatchesEndByTheirDeadline checks that a watch stream that ends by its caller's deadline is
 // not a failure, even if the interceptors of retrygrpc end it slightly earlier at the server.
 func TestWatchesEndByTheirDeadline(t *testing.T) {
-	testenv.ParallelTimed(t)
-	testenv.Timed(t, watchesEndByTheirDeadline)
+	virtualtime.Test(t, watchesEndByTheirDeadline)
 }
 
-func watchesEndByTheirDeadline(t testing.TB) {
-	a := newServer(t, func(ctx context.Context, _ int) error {
+func watchesEndByTheirDeadline(t *testing.T) {
+	network := newMemoryNetwork(t, nil)
+	a := network.server(t, func(ctx context.Context, _ int) error {
 		if err := grpc.SendHeader(ctx, nil); err != nil {
 			return err
 		}
 		return hold(ctx, 0)
 	}, grpc.StreamInterceptor(retrygrpc.StreamServerInterceptor))
-	s := newSetup(t, failover.Config{}, nil, a.addr)
+	s := network.setup(t, failover.Config{}, nil, a.addr)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	st, err := s.client.StreamingOutputCall(ctx, &testpb.StreamingOutputCallRequest{})

@@ -17,7 +17,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -57,7 +57,6 @@ func TestConnect(t *testing.T) {
 // TestWaitForBreaker checks that a call with WaitForReady waits until an open breaker admits it,
 // while other calls fail at once.
 func TestWaitForBreaker(t *testing.T) {
-	testenv.ParallelTimed(t)
 	for name, call := range map[string]func(context.Context, testpb.TestServiceClient, ...grpc.CallOption) error{
 		"unary": func(ctx context.Context, c testpb.TestServiceClient, opts ...grpc.CallOption) error {
 			_, err := c.EmptyCall(ctx, &testpb.Empty{}, opts...)
@@ -75,24 +74,27 @@ func TestWaitForBreaker(t *testing.T) {
 	} {
 		for _, servers := range []int{1, 2} {
 			t.Run(fmt.Sprint(name, servers), func(t *testing.T) {
-				var addrs []string
-				for range servers {
-					addrs = append(addrs, newServer(t, nil).addr)
-				}
-				tripped := func(ctx context.Context, want codes.Code, opts ...grpc.CallOption) {
-					c := failover.Config{Breaker: breaker.Config{ConsecutiveFailures: 1, OpenTimeout: 300 * time.Millisecond}, Retry: retry.Policy{MaxAttempts: 1}}
-					s := newSetup(t, c, nil, addrs...)
-					for i := range servers {
-						s.group.Report(string(rune('a'+i)), status.Error(codes.Unavailable, "down"))
+				virtualtime.Test(t, func(t *testing.T) {
+					network := newMemoryNetwork(t, nil)
+					var addrs []string
+					for range servers {
+						addrs = append(addrs, network.server(t, nil).addr)
 					}
-					wantCode(t, call(ctx, s.client, opts...), want)
-				}
-				wait := grpc.WaitForReady(true)
-				tripped(bounded(t), codes.Unavailable)
-				tripped(bounded(t), codes.OK, wait)
-				short, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
-				defer cancel()
-				tripped(short, codes.DeadlineExceeded, wait)
+					tripped := func(ctx context.Context, want codes.Code, opts ...grpc.CallOption) {
+						c := failover.Config{Breaker: breaker.Config{ConsecutiveFailures: 1, OpenTimeout: 300 * time.Millisecond}, Retry: retry.Policy{MaxAttempts: 1}}
+						s := network.setup(t, c, nil, addrs...)
+						for i := range servers {
+							s.group.Report(string(rune('a'+i)), status.Error(codes.Unavailable, "down"))
+						}
+						wantCode(t, call(ctx, s.client, opts...), want)
+					}
+					wait := grpc.WaitForReady(true)
+					tripped(bounded(t), codes.Unavailable)
+					tripped(bounded(t), codes.OK, wait)
+					short, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+					defer cancel()
+					tripped(short, codes.DeadlineExceeded, wait)
+				})
 			})
 		}
 	}

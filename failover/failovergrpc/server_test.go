@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// server is gRPC's interop test service, on loopback. It counts what arrives.
+// server is gRPC's interop test service. It counts what arrives.
 type server struct {
 	testpb.UnimplementedTestServiceServer
 	*grpc.Server
@@ -33,13 +33,19 @@ type server struct {
 	changed  chan struct{}         // closed at each change
 }
 
+// newServer starts a server on loopback.
 func newServer(tb testing.TB, act func(ctx context.Context, n int) error, opts ...grpc.ServerOption) *server {
 	tb.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		tb.Fatal(err)
 	}
-	s := &server{addr: l.Addr().String(), act: act, done: make(chan error, 1), changed: make(chan struct{})}
+	return startServer(tb, l, l.Addr().String(), act, opts...)
+}
+
+// startServer serves on l, which clients reach at addr, until the test ends.
+func startServer(tb testing.TB, l net.Listener, addr string, act func(ctx context.Context, n int) error, opts ...grpc.ServerOption) *server {
+	s := &server{addr: addr, act: act, done: make(chan error, 1), changed: make(chan struct{})}
 	s.Server = grpc.NewServer(append(opts, grpc.UnknownServiceHandler(func(_ any, st grpc.ServerStream) error {
 		if err := st.RecvMsg(&testpb.Empty{}); err != nil {
 			return err

@@ -17,7 +17,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -60,15 +60,15 @@ func TestStreamOpensNowhere(t *testing.T) {
 // An endpoint that accepts no connections delays a stream by the attempt timeout at most. The
 // stream itself may last as long as it likes.
 func TestAttemptTimeoutOfAStream(t *testing.T) {
-	testenv.ParallelTimed(t)
-	testenv.Timed(t, attemptTimeoutOfAStream)
+	virtualtime.Test(t, attemptTimeoutOfAStream)
 }
 
-func attemptTimeoutOfAStream(t testing.TB) {
-	second := newServer(t, nil)
-	const timeout = time.Second // enough to connect on a busy machine
+func attemptTimeoutOfAStream(t *testing.T) {
+	network := newMemoryNetwork(t, nil)
+	second := network.server(t, nil)
+	const timeout = time.Second
 	c := failover.Config{Retry: retry.Policy{AttemptTimeout: timeout}}
-	s := newSetup(t, c, nil, nobody(t), second.addr)
+	s := network.setup(t, c, nil, network.unusedAddr(), second.addr)
 	st, err := s.client.FullDuplexCall(bounded(t), grpc.WaitForReady(true))
 	if err != nil {
 		t.Fatal(err)
@@ -90,15 +90,15 @@ func attemptTimeoutOfAStream(t testing.TB) {
 // The breaker counts how long the application waited for the server, not how long the server waited
 // for the application.
 func TestTimeOfAStream(t *testing.T) {
-	testenv.ParallelTimed(t)
-	testenv.Timed(t, timeOfAStream)
+	virtualtime.Test(t, timeOfAStream)
 }
 
-func timeOfAStream(t testing.TB) {
+func timeOfAStream(t *testing.T) {
+	network := newMemoryNetwork(t, nil)
 	const pause = 200 * time.Millisecond
-	a := newServer(t, nil)
+	a := network.server(t, nil)
 	service := upstream.NewService("svc")
-	s := newSetup(t, failover.Config{Cluster: clustertest.Of(service)}, nil, a.addr)
+	s := network.setup(t, failover.Config{Cluster: clustertest.Of(service)}, nil, a.addr)
 	for _, run := range map[string]func(context.Context) error{
 		"bidi": func(ctx context.Context) error {
 			st, err := s.client.FullDuplexCall(ctx)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -19,14 +19,14 @@ import (
 // Further calls and streams get another connection, and their wait does not count against the
 // server.
 func TestFullConnection(t *testing.T) {
-	testenv.ParallelTimed(t)
-	testenv.Timed(t, fullConnection)
+	virtualtime.Test(t, fullConnection)
 }
 
-func fullConnection(t testing.TB) {
-	a := newServer(t, nil, grpc.MaxConcurrentStreams(10))
+func fullConnection(t *testing.T) {
+	network := newMemoryNetwork(t, nil)
+	a := network.server(t, nil, grpc.MaxConcurrentStreams(10))
 	c := failover.Config{Retry: retry.Policy{AttemptTimeout: 300 * time.Millisecond}, Breaker: breaker.Config{ConsecutiveFailures: 3}}
-	s := newSetup(t, c, nil, a.addr)
+	s := network.setup(t, c, nil, a.addr)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	subscribe := func() {
