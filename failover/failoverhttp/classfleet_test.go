@@ -12,19 +12,16 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/priority"
 )
 
-// TestFleetServesHigherClassesFirst halves the capacity of a server that a fleet calls over real
-// sockets. Critical-plus calls continue at the expense of sheddable ones.
+// TestFleetServesHigherClassesFirst halves the capacity of a server that a fleet calls.
+// Critical-plus calls continue at the expense of sheddable ones.
 func TestFleetServesHigherClassesFirst(t *testing.T) {
-	if testenv.RaceDetector {
-		t.Skip("its latencies matter")
-	}
-	testenv.SlowOnly(t, "takes half a minute")
-	testenv.Timed(t, servesHigherClassesFirst)
+	nettest.SkipUnderRace(t)
+	nettest.InVirtualTime(t, servesHigherClassesFirst)
 }
 
 func servesHigherClassesFirst(t testing.TB) {
@@ -32,7 +29,7 @@ func servesHigherClassesFirst(t testing.TB) {
 	var takes atomic.Int64
 	takes.Store(int64(20 * time.Millisecond)) // a capacity of 200 calls a second
 	room := make(chan struct{}, workers)
-	srv := server(t, func(_ int, _ http.ResponseWriter, r *http.Request) {
+	base := pipeServer(t, func(_ int, _ http.ResponseWriter, r *http.Request) {
 		select {
 		case room <- struct{}{}:
 			awhile(time.Duration(takes.Load()))
@@ -48,11 +45,12 @@ func servesHigherClassesFirst(t testing.TB) {
 	ctx, stop := context.WithCancel(t.Context())
 	var callers sync.WaitGroup
 	for _, c := range clusters {
-		g, err := failover.New("svc", failover.Config{Endpoints: []failover.Endpoint{{Name: "a", URL: srv.URL}}, Cluster: c, Retry: retry.Policy{AttemptTimeout: time.Second}})
+		g, err := failover.New("svc", failover.Config{Endpoints: []failover.Endpoint{{Name: "a", URL: "http://pipe"}}, Cluster: c, Retry: retry.Policy{AttemptTimeout: time.Second}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		client := &http.Client{Transport: failoverhttp.NewTransport(g, nil)}
+		client := &http.Client{Transport: failoverhttp.NewTransport(g, base)}
+		t.Cleanup(client.CloseIdleConnections)
 		for i, class := range classes {
 			callers.Go(func() {
 				calls(priority.With(ctx, class), client, float64(rate)/members/float64(len(classes)), &results[i])

@@ -10,22 +10,26 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestFileIsSentAgain uploads a file from its current offset. http.NewRequest sets no GetBody for
 // it.
 func TestFileIsSentAgain(t *testing.T) {
-	testenv.ParallelTimed(t)
+	virtualtime.Test(t, fileIsSentAgain)
+}
+
+func fileIsSentAgain(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "upload")
 	content := strings.Repeat("0123456789", 100_000)
 	if err := os.WriteFile(path, []byte("head"+content), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	srv := server(t, func(n int, w http.ResponseWriter, r *http.Request) {
+	base := pipeServer(t, func(n int, w http.ResponseWriter, r *http.Request) {
 		switch n {
 		case 1:
 			w.WriteHeader(http.StatusServiceUnavailable) // at once, while the file is still being sent
@@ -38,7 +42,7 @@ func TestFileIsSentAgain(t *testing.T) {
 			t.Errorf("attempt %d got %d bytes of %d, %v", n, len(b), len(content), err)
 		}
 	})
-	s := newSetup(t, failover.Config{}, nil, srv.URL)
+	s := newSetup(t, failover.Config{}, base, "http://pipe")
 	f, err := os.Open(path)
 	if err != nil {
 		t.Fatal(err)
@@ -58,7 +62,7 @@ func TestFileIsSentAgain(t *testing.T) {
 		t.Errorf("got %d", code)
 	}
 	s.transport.CloseIdleConnections()
-	srv.Close() // from here on no connection reads the file
+	synctest.Wait() // From here on, no connection reads the file.
 	if _, err := f.Seek(0, io.SeekCurrent); !errors.Is(err, os.ErrClosed) {
 		t.Errorf("the file is still open: %v", err)
 	}

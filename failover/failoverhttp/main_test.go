@@ -10,7 +10,9 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"go.uber.org/goleak"
 	"google.golang.org/grpc/test/bufconn"
@@ -79,17 +81,33 @@ func newSetup(tb testing.TB, c failover.Config, base http.RoundTripper, urls ...
 // server starts a server that responds with fn, which also gets the number of the request, from 1.
 func server(tb testing.TB, fn func(n int, w http.ResponseWriter, r *http.Request)) *httptest.Server {
 	tb.Helper()
-	var mu sync.Mutex
-	n := 0
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		mu.Lock()
-		n++
-		k := n
-		mu.Unlock()
-		fn(k, w, r)
-	}))
+	s := httptest.NewServer(numbered(fn))
 	tb.Cleanup(s.Close)
 	return s
+}
+
+// pipeServer is like server, but for tests in virtual time. It returns a transport that dials
+// the server for every address.
+//
+// It uses net.Pipe because a read deadline of bufconn can expire after it has been cleared. An HTTP/1
+// server then cancels the context of every later request on that connection.
+func pipeServer(tb testing.TB, fn func(n int, w http.ResponseWriter, r *http.Request)) *http.Transport {
+	l := make(pipes)
+	srv := &http.Server{Handler: numbered(fn)}
+	go func() { _ = srv.Serve(l) }()
+	base := &http.Transport{DialContext: l.dial}
+	tb.Cleanup(func() {
+		synctest.Wait() // A dial can outlast its request, and must end before the listener closes.
+		base.CloseIdleConnections()
+		_ = srv.Shutdown(context.Background())
+	})
+	return base
+}
+
+// numbered returns a handler that calls fn with the number of each request, from 1.
+func numbered(fn func(n int, w http.ResponseWriter, r *http.Request)) http.Handler {
+	var n atomic.Int64
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fn(int(n.Add(1)), w, r) })
 }
 
 // memoryServer returns an unstarted server on an in-memory listener, for tests in virtual time, and

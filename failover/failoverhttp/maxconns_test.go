@@ -11,7 +11,6 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -19,8 +18,6 @@ import (
 // TestWaitForFreeConnection limits the base to two connections, so that most of 40 calls time out
 // waiting for one. That must not count against the server, whichever timeout ends the wait.
 func TestWaitForFreeConnection(t *testing.T) {
-	testenv.ParallelTimed(t)
-	srv := server(t, func(int, http.ResponseWriter, *http.Request) { time.Sleep(50 * ms) })
 	for name, tc := range map[string]struct {
 		wrapped          bool
 		attempt, timeout time.Duration
@@ -31,29 +28,31 @@ func TestWaitForFreeConnection(t *testing.T) {
 		"wrapped, and by call": {true, 0, 300 * ms},
 	} {
 		t.Run(name, func(t *testing.T) {
-			limited := &http.Transport{MaxConnsPerHost: 2}
-			t.Cleanup(limited.CloseIdleConnections)
-			var base http.RoundTripper = limited
-			if tc.wrapped {
-				base = stub(limited.RoundTrip)
-			}
-			s := newSetup(t, failover.Config{
-				Retry:   retry.Policy{MaxAttempts: 1, AttemptTimeout: tc.attempt},
-				Breaker: breaker.Config{ConsecutiveFailures: 5},
-			}, base, srv.URL)
-			s.client.Timeout = tc.timeout
-			var calls sync.WaitGroup
-			for range 40 {
-				calls.Go(func() {
-					if resp, err := s.client.Get("http://svc/"); err == nil {
-						_ = resp.Body.Close()
-					}
-				})
-			}
-			calls.Wait()
-			if e := s.group.Explain().Endpoints[0]; e.State != breaker.Closed {
-				t.Errorf("the breaker is %v", e.State)
-			}
+			virtualtime.Test(t, func(t *testing.T) {
+				limited := pipeServer(t, func(int, http.ResponseWriter, *http.Request) { time.Sleep(50 * ms) })
+				limited.MaxConnsPerHost = 2
+				var base http.RoundTripper = limited
+				if tc.wrapped {
+					base = stub(limited.RoundTrip)
+				}
+				s := newSetup(t, failover.Config{
+					Retry:   retry.Policy{MaxAttempts: 1, AttemptTimeout: tc.attempt},
+					Breaker: breaker.Config{ConsecutiveFailures: 5},
+				}, base, "http://pipe")
+				s.client.Timeout = tc.timeout
+				var calls sync.WaitGroup
+				for range 40 {
+					calls.Go(func() {
+						if resp, err := s.client.Get("http://svc/"); err == nil {
+							_ = resp.Body.Close()
+						}
+					})
+				}
+				calls.Wait()
+				if e := s.group.Explain().Endpoints[0]; e.State != breaker.Closed {
+					t.Errorf("the breaker is %v", e.State)
+				}
+			})
 		})
 	}
 }

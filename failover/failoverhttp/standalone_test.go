@@ -3,8 +3,8 @@ package failoverhttp_test
 import (
 	"context"
 	"log/slog"
+	"net"
 	"net/http"
-	"net/http/httptest"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,7 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/base/random"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -22,18 +22,17 @@ import (
 // same two servers while the preferred one dies. Both servers are occasionally slow, and their
 // Capacity is not configured.
 func TestNoWorseThanStandalone(t *testing.T) {
-	if testenv.RaceDetector {
-		t.Skip("its latencies matter")
-	}
-	testenv.SlowOnly(t, "takes a quarter of a minute")
-	testenv.Timed(t, noWorseThanAlone)
+	nettest.SkipUnderRace(t)
+	nettest.InVirtualTime(t, noWorseThanAlone)
 }
 
 func noWorseThanAlone(t testing.TB) {
 	var dead atomic.Bool
 	var endpoints []failover.Endpoint
+	routes := map[string]*http.Transport{}
 	for i, name := range []string{"near", "far"} {
-		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		addr := name + ":80"
+		routes[addr] = pipeServer(t, func(_ int, _ http.ResponseWriter, r *http.Request) {
 			if i == 0 && dead.Load() {
 				panic(http.ErrAbortHandler)
 			}
@@ -45,9 +44,8 @@ func noWorseThanAlone(t testing.TB) {
 			case <-time.After(takes):
 			case <-r.Context().Done():
 			}
-		}))
-		t.Cleanup(s.Close)
-		endpoints = append(endpoints, failover.Endpoint{Name: name, URL: s.URL, Priority: i})
+		})
+		endpoints = append(endpoints, failover.Endpoint{Name: name, URL: "http://" + addr, Priority: i})
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -71,7 +69,9 @@ func noWorseThanAlone(t testing.TB) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		base := http.DefaultTransport.(*http.Transport).Clone()
+		base := &http.Transport{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return routes[addr].DialContext(ctx, network, addr)
+		}}
 		t.Cleanup(base.CloseIdleConnections)
 		client := &http.Client{Transport: failoverhttp.NewTransport(g, base)}
 		running.Go(func() { calls(ctx, client, 10, outcomes) })

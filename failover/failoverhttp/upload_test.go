@@ -16,7 +16,6 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
@@ -36,10 +35,13 @@ func (p *pauses) Read(b []byte) (int, error) {
 
 // A caller that is slow to provide the request body does not count against the endpoint.
 func TestSlowUploads(t *testing.T) {
-	testenv.ParallelTimed(t)
-	srv := server(t, func(_ int, w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) })
+	virtualtime.Test(t, slowUploads)
+}
+
+func slowUploads(t *testing.T) {
+	base := pipeServer(t, func(_ int, w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) })
 	c := failover.Config{Retry: retry.Policy{AttemptTimeout: time.Second}, Breaker: breaker.Config{ConsecutiveFailures: 3}}
-	s := newSetup(t, c, nil, srv.URL)
+	s := newSetup(t, c, base, "http://pipe")
 	var all sync.WaitGroup
 	for range 10 {
 		all.Go(func() {
