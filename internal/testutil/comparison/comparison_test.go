@@ -21,7 +21,7 @@ var (
 	only      = flag.String("only", "", "run only the worlds whose description matches this regular expression")
 )
 
-// confirmations is how often a loss must repeat. Each run draws different jitter.
+// confirmations is how often a win or a loss must repeat. Each run draws different jitter.
 const confirmations = 3
 
 func TestMain(m *testing.M) {
@@ -66,6 +66,11 @@ func compareWorlds(t *testing.T, draw func(seed uint64) world, countFlag string,
 			t.Errorf("%v in %d of %d worlds, want at most %d", v, n, all.worlds, limit)
 		}
 	}
+	for _, gap := range knownGaps {
+		if n, limit := rows["gap: "+gap.name].worlds, gapLimit(all.worlds, gap.share); n > limit && *only == "" {
+			t.Errorf("the gap %q occurs in %d of %d worlds, want at most %d", gap.name, n, all.worlds, limit)
+		}
+	}
 	overloads.check(t)
 }
 
@@ -74,7 +79,7 @@ type verdict int
 
 const (
 	ahead       verdict = iota
-	level               // within the allowance for chance
+	level               // within the allowance for chance, or not ahead in every run
 	unconfirmed         // slower or behind, but not in every run
 	knownGap            // behind for a reason in knownGaps
 	slow                // as many calls fail, but calls take over twice as long
@@ -102,7 +107,7 @@ func judge(ours, simple result) verdict {
 
 type comparison struct {
 	world        world
-	ours, simple result // of the first run, so that repeating only the losses does not bias the sums
+	ours, simple result // of the first run, so that repeating only some worlds does not bias the sums
 	verdict      verdict
 	gap          string
 }
@@ -114,16 +119,20 @@ func compare(t *testing.T, w world) comparison {
 		if c.verdict < behind || !gap.applies(w) {
 			continue
 		}
-		gap.without(&w)
-		if confirm(t, w, c.simple, behind) < behind {
+		changed := w
+		gap.without(&changed)
+		if confirm(t, changed, c.simple, behind) < behind {
 			c.verdict, c.gap = knownGap, gap.name
 		}
 	}
 	return c
 }
 
-// confirm runs a lost world again, and returns the mildest verdict.
+// confirm runs a won or lost world again, and returns the verdict that is closest to level.
 func confirm(t *testing.T, w world, simple result, v verdict) verdict {
+	for i := 0; i < confirmations && v == ahead; i++ {
+		v = min(level, judge(runOurs(t, w), simple))
+	}
 	for i := 0; i < confirmations && v > unconfirmed; i++ {
 		v = max(unconfirmed, min(v, judge(runOurs(t, w), simple)))
 	}
