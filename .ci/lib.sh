@@ -8,7 +8,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 other_modules='benchmarks benchmarks/clients examples/databases examples/kubernetes examples/observe'
 
 # Each script decides which of its steps include the slow tests.
-unset SLOW
+unset SLOW REALTIME
 
 # Both scripts test larger samples than a plain go test does.
 export THOROUGH=1

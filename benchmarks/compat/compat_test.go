@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/benchmarks/internal/command"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // built is one version of the replica program and of murmurctl.
@@ -60,7 +59,7 @@ func TestReleasesTogether(t *testing.T) {
 }
 
 // together tests a fleet of several versions. If that times out on a busy machine, it tries once
-// more, and then skips the test.
+// more.
 func together(t *testing.T, each int, builds []built) {
 	for again := false; ; again = true {
 		busy, err := attempt(t, each, builds)
@@ -71,7 +70,7 @@ func together(t *testing.T, each int, builds []built) {
 		case busy == "" || !errors.As(err, &slow):
 			t.Fatal(err)
 		case again:
-			testenv.SkipBusy(t, "two runs timed out: %s\n%v", busy, err)
+			t.Fatalf("there is no valid result, because two runs timed out: %s\n%v", busy, err)
 		}
 		t.Logf("once more, for this machine was busy: %s\n%v", busy, err)
 	}

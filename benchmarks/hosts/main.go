@@ -27,7 +27,6 @@ import (
 
 	"github.com/murmuration-go/murmuration/benchmarks/internal/command"
 	"github.com/murmuration-go/murmuration/benchmarks/internal/network"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 func main() {
@@ -114,13 +113,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	}
 	failed := 0
 	for _, r := range results {
-		switch r.outcome() {
-		case "FAIL":
+		if r.outcome() == "FAIL" || r.outcome() == "busy" {
 			failed++
-		case "busy":
-			if err := testenv.RecordBusy(r.name); err != nil {
-				return err
-			}
 		}
 	}
 	if ctx.Err() != nil {

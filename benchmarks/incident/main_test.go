@@ -17,7 +17,6 @@ import (
 
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/strategy"
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -53,7 +52,7 @@ func TestIncident(t *testing.T) {
 			_ = r.table(&told)
 			t.Log(told.String())
 			if r.Invalid != "" {
-				testenv.SkipBusy(t, "%s", r.Invalid)
+				t.Fatalf("there is no valid result: %s", r.Invalid)
 			}
 			var us Result
 			var others []Result

@@ -124,6 +124,7 @@ func of(four, six dnstest.Reply) answer {
 // domains. If not, it runs the test there, and the caller has nothing more to do.
 func own(t *testing.T) bool {
 	t.Helper()
+	testenv.RealTimeOnly(t)
 	const inside = "PARITY_INSIDE"
 	if os.Getenv(inside) != "" {
 		return true

@@ -16,13 +16,23 @@ const (
 	maxSchedulingDelay = 50 * time.Millisecond // beyond this scheduling delay, a test's timings are meaningless
 )
 
-// Timed runs a test whose result depends on how long things take. Meanwhile it measures whether the
-// machine keeps up. If it does and the test fails, that is a failure. If the machine was too slow,
-// a failed test is run again, and skipped with SkipBusy after the third failure.
+// RealTimeOnly skips a test unless REALTIME=1 or SLOW=1 is set, so that the result of a plain go test
+// does not depend on the speed of the machine.
+func RealTimeOnly(t testing.TB) {
+	t.Helper()
+	if !enabled("REALTIME") && !Slow() {
+		t.Skip("it depends on real time; set REALTIME=1 to run it")
+	}
+}
+
+// Timed runs a test that cannot use virtual time; see RealTimeOnly. Meanwhile it measures whether the
+// machine keeps up. If the test fails while the machine is too slow, it is run again, up to three
+// times in all. It passes only if a run has passed.
 //
 // The test gets a TB of its own, whose cleanups run after each run.
 func Timed(t *testing.T, test func(t testing.TB)) {
 	t.Helper()
+	RealTimeOnly(t)
 	timed(t, test, watch)
 }
 
@@ -35,14 +45,14 @@ func timed(t testing.TB, test func(t testing.TB), watch func() func() time.Durat
 		a := run(t, test)
 		behind := latest()
 		switch {
-		case a.skipped != "":
+		case !a.failed && a.skipped != "":
 			t.Skip(a.skipped)
 		case !a.failed:
 			return
 		case behind <= maxSchedulingDelay:
 			t.Fatalf("the test failed, and the machine was at most %v late:\n%s", behind, a.output())
 		case n == maxRuns:
-			SkipBusy(t, "it was %v late, and at most %v are allowed; the last of %d runs failed:\n%s", behind, maxSchedulingDelay, n, a.output())
+			t.Fatalf("there is no valid result, because the machine was %v late, and at most %v are allowed; the last of %d runs failed:\n%s", behind, maxSchedulingDelay, n, a.output())
 		}
 		t.Logf("the test failed and is run again, since the machine was %v late:\n%s", behind, a.output())
 	}

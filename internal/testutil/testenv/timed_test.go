@@ -1,8 +1,6 @@
 package testenv
 
 import (
-	"os"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -23,7 +21,7 @@ func (j *judge) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
-func (j *judge) Skipf(format string, args ...any) {
+func (j *judge) Skip(...any) {
 	j.outcome = "skipped"
 	runtime.Goexit()
 }
@@ -43,11 +41,9 @@ func TestTimed(t *testing.T) {
 		{"it fails, and the machine kept up", []time.Duration{maxSchedulingDelay}, 1, "failed", 1},
 		{"it is well the second time", []time.Duration{900 * ms, 0}, 1, "", 2},
 		{"it fails once the machine keeps up", []time.Duration{900 * ms, 0}, 9, "failed", 2},
-		{"the machine never keeps up", []time.Duration{900 * ms, 900 * ms, 900 * ms}, 9, "skipped", 3},
+		{"the machine never keeps up", []time.Duration{900 * ms, 900 * ms, 900 * ms}, 9, "failed", 3},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			busyLog := filepath.Join(t.TempDir(), "busy")
-			t.Setenv(busyLogVariable, busyLog)
 			j, runs, cleaned := &judge{TB: t}, 0, 0
 			done := make(chan struct{})
 			go func() {
@@ -56,17 +52,13 @@ func TestTimed(t *testing.T) {
 					t.Cleanup(func() { cleaned++ })
 					if runs++; runs <= tc.fails {
 						t.Error("no")
+						t.Skip("a later skip must not hide the error")
 					}
 				}, func() func() time.Duration {
 					return func() time.Duration { return tc.late[runs-1] }
 				})
 			}()
 			<-done
-			logged, _ := os.ReadFile(busyLog) // Only a skip creates the file.
-			recorded := strings.HasSuffix(string(logged), "testenv "+t.Name()+"\n")
-			if recorded != (tc.want == "skipped") {
-				t.Errorf("the log of skipped tests has %q", logged)
-			}
 			if j.outcome != tc.want || runs != tc.runs || cleaned != runs {
 				t.Errorf("%q after %d runs and %d cleanups; want %q after %d", j.outcome, runs, cleaned, tc.want, tc.runs)
 			}
