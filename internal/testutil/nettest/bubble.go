@@ -2,7 +2,7 @@
 //
 //   - Virtual is an in-memory network for a bubble of virtual time (testing/synctest), where
 //     sockets do not work. InBubble and InVirtualTime run a test on it, which saves the time that
-//     the test would wait for gossip.
+//     the test would wait for gossip. OnLoopback does so without loss, and also carries HTTP.
 //   - Faulty uses real sockets, and can lose, delay and duplicate packets and partition the
 //     members. The soak and the incident lab use it too.
 //   - Meter counts the traffic of any transport: packets, and the streams over which memberlist

@@ -17,6 +17,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 )
 
+var errRefused = errors.New("dial: connection refused")
+
 // Virtual connects the members whose transports its method Open has opened, with some latency and
 // loss. All goroutines of its bubble may call its methods concurrently.
 type Virtual struct {
@@ -50,7 +52,7 @@ func (n *Virtual) Open(host string, number int, _ *log.Logger) (memberlist.Trans
 		return nil, 0, fmt.Errorf("virtual network: cannot listen on %s: choose a port", addr)
 	}
 	if n.ports[addr] != nil {
-		return nil, 0, fmt.Errorf("virtual network: another member already listens on %s", addr)
+		return nil, 0, fmt.Errorf("virtual network: cannot listen on %s: address already in use", addr)
 	}
 	p := &port{net: n, addr: addr, packets: make(chan *memberlist.Packet, 1024), streams: make(chan net.Conn, 64), closed: make(chan struct{})}
 	n.ports[addr] = p
@@ -140,6 +142,10 @@ func (n *Virtual) route(from, to string) (p *port, latency time.Duration, lost b
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	p = n.ports[to]
+	if p == nil { // A member may listen on all interfaces.
+		_, number, _ := net.SplitHostPort(to)
+		p = n.ports["0.0.0.0:"+number]
+	}
 	if p == nil || n.side[from] != n.side[to] || n.cut[[2]string{from, to}] || n.asleep[from] != nil || n.asleep[to] != nil {
 		return nil, 0, true
 	}
@@ -194,23 +200,28 @@ func (p *port) DialTimeout(addr string, timeout time.Duration) (net.Conn, error)
 	refused := p.net.refuses[addr]
 	p.net.mu.Unlock()
 	if refused {
-		return nil, errors.New("dial: connection refused")
+		return nil, errRefused
 	}
 	if to == nil {
 		time.Sleep(timeout)
 		return nil, errors.New("dial: timeout")
 	}
 	time.Sleep(latency)
+	return to.connect()
+}
+
+// connect opens a connection to p.
+func (p *port) connect() (net.Conn, error) {
 	here, there := net.Pipe()
 	select {
-	case <-to.closed:
-	case to.streams <- there:
+	case <-p.closed:
+	case p.streams <- there:
 		return here, nil
 	default:
 	}
 	_ = here.Close()
 	_ = there.Close()
-	return nil, errors.New("dial: connection refused")
+	return nil, errRefused
 }
 
 func (p *port) Shutdown() error {
