@@ -13,11 +13,16 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
 
 // TestMove checks that the other members learn a member's new address at once.
 func TestMove(t *testing.T) {
 	t.Parallel()
+	nettest.OnLoopback(t, testMove)
+}
+
+func testMove(t testing.TB) {
 	all := []*hooked{join(t, Config{})}
 	for range 2 {
 		all = append(all, join(t, Config{Bind: "0.0.0.0:0", Advertise: "127.0.0.1", AllowPlaintext: true, Seeds: []string{all[0].Addr()}}))

@@ -8,6 +8,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -28,6 +29,10 @@ func call(e *upstream.Endpoint, ok bool) {
 // throttle that endpoint, none may throttle a healthy one, and Close must end the advice.
 func TestMembersActAsOne(t *testing.T) {
 	t.Parallel()
+	nettest.OnLoopback(t, testMembersActAsOne)
+}
+
+func testMembersActAsOne(t testing.TB) {
 	a := join(t, Config{})
 	all := []*hooked{a}
 	for range 2 {

@@ -6,13 +6,13 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"runtime"
 	"runtime/pprof"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -20,11 +20,15 @@ import (
 // TestCloseWaitsForProbes lets members crash one after the other, so that probes of dead members
 // are in progress. Close must wait for the probes of its own member, and for no others.
 func TestCloseWaitsForProbes(t *testing.T) {
+	nettest.OnLoopback(t, testCloseWaitsForProbes)
+}
+
+func testCloseWaitsForProbes(t testing.TB) {
 	other := join(t, Config{Cluster: "another"})
 	var members []*hooked
 	var seeds []string
 	for range 4 {
-		m, err := tryJoin(context.Background(), Config{Seeds: seeds})
+		m, err := tryJoin(t.Context(), Config{Seeds: seeds})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -44,7 +48,7 @@ func TestCloseWaitsForProbes(t *testing.T) {
 		if time.Since(began) > waitTimeout {
 			t.Fatal("the dead are not probed")
 		}
-		runtime.Gosched()
+		time.Sleep(50 * time.Millisecond)
 	}
 	if err := last.Close(); err != nil {
 		t.Error(err)
@@ -152,7 +156,7 @@ func TestCloseLeavesGoroutinesOfTheLogger(t *testing.T) {
 }
 
 // probing reports whether a probe is waiting for an ack.
-func probing(t *testing.T) bool {
+func probing(t testing.TB) bool {
 	var b bytes.Buffer
 	if err := pprof.Lookup("goroutine").WriteTo(&b, 1); err != nil {
 		t.Fatal(err)

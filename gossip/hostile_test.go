@@ -28,6 +28,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -332,12 +333,16 @@ func TestOwnReportsGetThrough(t *testing.T) {
 // TestHostileDatagrams sends datagrams of all kinds to the member's port, with and without the
 // cluster's name, encrypted or not. They must not change the list of members.
 func TestHostileDatagrams(t *testing.T) {
+	nettest.OnLoopback(t, testHostileDatagrams)
+}
+
+func testHostileDatagrams(t testing.TB) {
 	for _, keys := range [][][]byte{nil, {slices.Repeat([]byte("k"), 32)}} {
 		a := join(t, Config{Keys: keys})
 		b := join(t, Config{Keys: keys, Seeds: []string{a.Addr()}, RequireSeeds: true})
 		a.waitMembers(t, 2)
 		b.waitMembers(t, 2)
-		conn, err := net.Dial("udp", a.Addr())
+		conn, err := nettest.DialUDP(t, a.Addr())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -400,10 +405,14 @@ func TestHostileDatagrams(t *testing.T) {
 // TestHostileConnections opens connections that send nothing or nonsense. They must not delay
 // Close, and must be closed by it.
 func TestHostileConnections(t *testing.T) {
+	nettest.OnLoopback(t, testHostileConnections)
+}
+
+func testHostileConnections(t testing.TB) {
 	m := join(t, Config{})
 	var conns []net.Conn
 	for i := range 30 {
-		c, err := net.Dial("tcp", m.Addr())
+		c, err := nettest.Dial(t, m.Addr())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -438,6 +447,10 @@ func TestHostileConnections(t *testing.T) {
 // of 50 kB was unpacked to 64 MB.
 func TestCompressedMessages(t *testing.T) {
 	testenv.ParallelCPUBound(t)
+	nettest.OnLoopback(t, testCompressedMessages)
+}
+
+func testCompressedMessages(t testing.TB) {
 	key := bytes.Repeat([]byte{7}, 32)
 	m := join(t, Config{Keys: [][]byte{key}})
 	sizes := []int{0, 64 << 20}
@@ -446,7 +459,7 @@ func TestCompressedMessages(t *testing.T) {
 	}
 	for _, size := range sizes {
 		message := compressed(t, key, make([]byte, size)) // before the member starts its read timeout
-		c, err := net.Dial("tcp", m.Addr())
+		c, err := nettest.Dial(t, m.Addr())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -465,7 +478,7 @@ func TestCompressedMessages(t *testing.T) {
 }
 
 // compressed returns a compressed message as memberlist writes it to a connection.
-func compressed(t *testing.T, key, content []byte) []byte {
+func compressed(t testing.TB, key, content []byte) []byte {
 	const label = "test"
 	var packed bytes.Buffer
 	w := lzw.NewWriter(&packed, lzw.LSB, 8)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -16,11 +15,16 @@ import (
 	"github.com/murmuration-go/murmuration/internal/balancer/subset"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 func TestMembersMeetAndPart(t *testing.T) {
 	t.Parallel()
+	nettest.OnLoopback(t, testMembersMeetAndPart)
+}
+
+func testMembersMeetAndPart(t testing.TB) {
 	key := [][]byte{bytes.Repeat([]byte("k"), 32)}
 	a := join(t, Config{Zone: "za", Keys: key})
 	a.wait(t, "a word about being alone", func() bool { return a.log.count(" was=") == 1 })
@@ -185,53 +189,54 @@ func TestStandalone(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			peer := join(t, test.peer)
-			seed := peer.Addr()
-			if test.nobody {
-				seed = clustertest.RefusingAddr(t)
-			}
-			if test.http {
-				server := httptest.NewServer(http.NotFoundHandler())
-				defer server.Close()
-				seed = server.Listener.Addr().String()
-			}
-			test.self.Seeds = []string{seed}
-			self := join(t, test.self)
-			clustertest.Poll(t, "a reason", func() bool { return strings.Contains(self.Health().Reason, test.reason) })
-			clustertest.Poll(t, "a log line", func() bool { return self.log.count(test.reason) > 0 })
-			h := self.Health()
-			if h.Mode != ModeAlone || h.Members != 1 || h.Coverage != 0 || h.SeedError == "" {
-				t.Errorf("health %+v", h)
-			}
-			if !strings.Contains(h.Reason, "local rules") {
-				t.Errorf("reason %q", h.Reason)
-			}
-			if n := self.log.count(" was="); n != 1 {
-				t.Errorf("%d lines, want 1:\n%s", n, self.log)
-			}
-			clustertest.Poll(t, "the peer to count it", func() bool {
-				p := peer.Health()
-				return p.DecryptFailures > 0 == test.decrypt && p.LabelMismatches > 0 == test.label
-			})
+			nettest.OnLoopback(t, func(t testing.TB) {
+				peer := join(t, test.peer)
+				seed := peer.Addr()
+				if test.nobody {
+					seed = clustertest.RefusingAddr(t)
+				}
+				if test.http {
+					seed = nettest.NewServer(t, http.NotFoundHandler()).Listener.Addr().String()
+				}
+				test.self.Seeds = []string{seed}
+				self := join(t, test.self)
+				clustertest.Poll(t, "a reason", func() bool { return strings.Contains(self.Health().Reason, test.reason) })
+				clustertest.Poll(t, "a log line", func() bool { return self.log.count(test.reason) > 0 })
+				h := self.Health()
+				if h.Mode != ModeAlone || h.Members != 1 || h.Coverage != 0 || h.SeedError == "" {
+					t.Errorf("health %+v", h)
+				}
+				if !strings.Contains(h.Reason, "local rules") {
+					t.Errorf("reason %q", h.Reason)
+				}
+				if n := self.log.count(" was="); n != 1 {
+					t.Errorf("%d lines, want 1:\n%s", n, self.log)
+				}
+				clustertest.Poll(t, "the peer to count it", func() bool {
+					p := peer.Health()
+					return p.DecryptFailures > 0 == test.decrypt && p.LabelMismatches > 0 == test.label
+				})
 
-			test.self.RequireSeeds, test.self.JoinTimeout = true, 200*time.Millisecond
-			m, err := tryJoin(t.Context(), test.self)
-			if !errors.Is(err, ErrNoSeed) || m.opened != nil {
-				t.Errorf("with RequireSeeds: %v", err)
-			}
-			if peer.Health().Members != 1 {
-				t.Error("the peer took it in")
-			}
+				test.self.RequireSeeds, test.self.JoinTimeout = true, 200*time.Millisecond
+				m, err := tryJoin(t.Context(), test.self)
+				if !errors.Is(err, ErrNoSeed) || m.opened != nil {
+					t.Errorf("with RequireSeeds: %v", err)
+				}
+				if peer.Health().Members != 1 {
+					t.Error("the peer took it in")
+				}
+			})
 		})
 	}
 }
 
 func TestJoinHeedsContext(t *testing.T) {
+	nettest.OnLoopback(t, testJoinHeedsContext)
+}
+
+func testJoinHeedsContext(t testing.TB) {
 	// This port accepts connections and never responds.
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := nettest.Listen(t)
 	defer l.Close()
 	hole := Config{Seeds: []string{l.Addr().String()}}
 
@@ -259,9 +264,11 @@ func TestJoinHeedsContext(t *testing.T) {
 	}
 }
 
+// TestPortTaken checks the error for a port that is in use. Murmurctl recognises the kernel's part of it.
 func TestPortTaken(t *testing.T) {
 	m := join(t, Config{})
-	if _, err := tryJoin(t.Context(), Config{Bind: m.Addr()}); err == nil || !strings.Contains(err.Error(), "cannot listen") {
+	_, err := tryJoin(t.Context(), Config{Bind: m.Addr()})
+	if err == nil || !strings.Contains(err.Error(), "cannot listen") || !strings.Contains(err.Error(), "address already in use") {
 		t.Errorf("error %v", err)
 	}
 }

@@ -13,10 +13,10 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip/internal/keychain"
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/monitor"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 var (
@@ -101,6 +101,10 @@ func keyReplaced(t testing.TB) {
 // the new key one after the other and none is ever given both, and that the old key is dropped.
 func TestSetKeysRotates(t *testing.T) {
 	t.Parallel()
+	nettest.OnLoopback(t, testSetKeysRotates)
+}
+
+func testSetKeysRotates(t testing.TB) {
 	fleet := []*hooked{join(t, Config{Keys: onlyOld})}
 	for range 2 {
 		fleet = append(fleet, join(t, Config{Keys: onlyOld, Seeds: []string{fleet[0].Addr()}}))
@@ -165,11 +169,16 @@ func joinReleased(t testing.TB, key []byte) released {
 	t.Helper()
 	c := memberlist.DefaultLocalConfig()
 	c.Name, c.Label, c.SecretKey = monitor.NewName(), "test", key
-	c.BindAddr, c.BindPort = "127.0.0.1", 0
+	c.BindAddr = "127.0.0.1"
 	c.AdvertiseAddr = "127.0.0.1"
 	c.Delegate = released{}
 	c.DelegateProtocolMin, c.DelegateProtocolMax, c.DelegateProtocolVersion = 1, 1, 1
 	c.Logger = slog.NewLogLogger(slog.DiscardHandler, 0)
+	transport, port, err := network.Open(t.Context(), c.BindAddr, 0, c.Logger)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Transport, c.BindPort, c.AdvertisePort = transport, port, port
 	m, err := memberlist.Create(c)
 	if err != nil {
 		t.Fatal(err)
@@ -188,7 +197,8 @@ func TestKeyOfReleasedMember(t *testing.T) {
 	t.Parallel()
 	t.Run("has the first key", func(t *testing.T) {
 		t.Parallel()
-		testenv.Timed(t, func(t testing.TB) {
+		nettest.SkipUnderRace(t)
+		nettest.OnLoopback(t, func(t testing.TB) {
 			there := joinReleased(t, newKey)
 			a := join(t, Config{Keys: towardsNew, Seeds: []string{there.LocalNode().Address()}})
 			if n := len(a.Members()); n != 2 {
@@ -199,7 +209,8 @@ func TestKeyOfReleasedMember(t *testing.T) {
 	})
 	t.Run("joined", func(t *testing.T) {
 		t.Parallel()
-		testenv.Timed(t, func(t testing.TB) {
+		nettest.SkipUnderRace(t)
+		nettest.OnLoopback(t, func(t testing.TB) {
 			there := joinReleased(t, oldKey)
 			a := join(t, Config{Keys: towardsNew, Seeds: []string{there.LocalNode().Address()}})
 			if n := len(a.Members()); n != 2 {
@@ -211,18 +222,20 @@ func TestKeyOfReleasedMember(t *testing.T) {
 	})
 	t.Run("joins", func(t *testing.T) {
 		t.Parallel()
-		a := join(t, Config{Keys: towardsNew})
-		b := join(t, Config{Keys: towardsNew, Seeds: []string{a.Addr()}})
-		keysMeet(t, "the new key in use", newKey, a, b)
-		there := joinReleased(t, oldKey)
-		if _, err := there.Join([]string{a.Addr()}); err == nil {
-			t.Error("it has read an answer that the new key encrypts")
-		}
-		clustertest.Poll(t, "an answer by the old key", func() bool { // members of that release ask every few seconds
-			_, err := there.Join([]string{a.Addr()})
-			return err == nil
+		nettest.OnLoopback(t, func(t testing.TB) {
+			a := join(t, Config{Keys: towardsNew})
+			b := join(t, Config{Keys: towardsNew, Seeds: []string{a.Addr()}})
+			keysMeet(t, "the new key in use", newKey, a, b)
+			there := joinReleased(t, oldKey)
+			if _, err := there.Join([]string{a.Addr()}); err == nil {
+				t.Error("it has read an answer that the new key encrypts")
+			}
+			clustertest.Poll(t, "an answer by the old key", func() bool { // members of that release ask every few seconds
+				_, err := there.Join([]string{a.Addr()})
+				return err == nil
+			})
+			withReleased(t, there, a, b)
 		})
-		withReleased(t, there, a, b)
 	})
 }
 

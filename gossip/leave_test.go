@@ -6,15 +6,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
 
 // TestLeaveWithoutTime checks that a member announces its departure even if its context has already
-// expired, as after a slow server shutdown. The other members must not suspect a crash. The
-// announcement gets only minLeaveTime of real time, which a busy machine can miss.
+// expired, as after a slow server shutdown. The other members must not suspect a crash.
 func TestLeaveWithoutTime(t *testing.T) {
 	t.Parallel()
-	testenv.Timed(t, testLeaveWithoutTime)
+	nettest.SkipUnderRace(t)
+	nettest.OnLoopback(t, testLeaveWithoutTime)
 }
 
 func testLeaveWithoutTime(t testing.TB) {
@@ -40,6 +40,10 @@ func testLeaveWithoutTime(t testing.TB) {
 // departure to, as when all replicas are stopped at once.
 func TestAllLeaveTogether(t *testing.T) {
 	t.Parallel()
+	nettest.OnLoopback(t, testAllLeaveTogether)
+}
+
+func testAllLeaveTogether(t testing.TB) {
 	a := join(t, Config{})
 	all := []*hooked{a, join(t, Config{Seeds: []string{a.Addr()}}), join(t, Config{Seeds: []string{a.Addr()}})}
 	for _, m := range all {

@@ -18,6 +18,10 @@ import (
 // member leaves. The peers must end up with the last value, without a data race.
 func TestLastMetadataWins(t *testing.T) {
 	t.Parallel()
+	nettest.OnLoopback(t, testLastMetadataWins)
+}
+
+func testLastMetadataWins(t testing.TB) {
 	a := join(t, Config{})
 	b := join(t, Config{Seeds: []string{a.Addr()}})
 	a.waitMembers(t, 2)

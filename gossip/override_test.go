@@ -156,6 +156,10 @@ func operatorsSetAnew(t testing.TB) {
 // TestStolenKey checks that an attacker with the gossip key but no operator's key can send messages
 // to members, but can neither place nor replay an override.
 func TestStolenKey(t *testing.T) {
+	nettest.OnLoopback(t, testStolenKey)
+}
+
+func testStolenKey(t testing.TB) {
 	key := bytes.Repeat([]byte{7}, 32)
 	k, operators := operator(1)
 	victim := join(t, Config{Operators: operators, Keys: [][]byte{key}})
@@ -239,6 +243,10 @@ func laterOrder(t testing.TB, k ed25519.PrivateKey, kind OverrideKind) []byte {
 // TestExpiry checks that an override ends when it expires.
 func TestExpiry(t *testing.T) {
 	t.Parallel()
+	nettest.OnLoopback(t, testExpiry)
+}
+
+func testExpiry(t testing.TB) {
 	k, operators := operator(1)
 	m := join(t, Config{Operators: operators})
 	eu := upstream.Resolve(m, "payments").Endpoint("eu")

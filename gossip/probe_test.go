@@ -194,6 +194,10 @@ func TestProbeFillsDatagrams(t *testing.T) {
 // TestProbeSeeds checks that Probe names the seeds at which no member of the cluster responds, and
 // why, but no addresses at which a member is not reached anyway.
 func TestProbeSeeds(t *testing.T) {
+	nettest.OnLoopback(t, testProbeSeeds)
+}
+
+func testProbeSeeds(t testing.TB) {
 	key := Config{Keys: [][]byte{make([]byte, 32)}}
 	a, elsewhere := join(t, key), join(t, Config{Cluster: "staging", Keys: key.Keys})
 	_, port, err := net.SplitHostPort(a.Addr())

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -152,7 +152,11 @@ func TestResolveAll(t *testing.T) {
 // TestSeedsAreLookedUpAgain checks that seeds are looked up in DNS on every round, so that a member
 // finds peers that were not there when it started.
 func TestSeedsAreLookedUpAgain(t *testing.T) {
-	testenv.ParallelTimed(t)
+	t.Parallel()
+	nettest.OnLoopback(t, testSeedsAreLookedUpAgain)
+}
+
+func testSeedsAreLookedUpAgain(t testing.TB) {
 	a := join(t, Config{})
 	host, port, err := net.SplitHostPort(a.Addr())
 	if err != nil {
@@ -308,6 +312,10 @@ func TestOwnAddressIsNoSeed(t *testing.T) {
 // not mistake its own response for a peer's, which would end the search before it has tried the
 // peer's key.
 func TestSeedLeadsBack(t *testing.T) {
+	nettest.OnLoopback(t, testSeedLeadsBack)
+}
+
+func testSeedLeadsBack(t testing.TB) {
 	other := join(t, Config{Keys: onlyNew})
 	addr, balancer := balanced(t)
 	m := join(t, Config{Keys: towardsNew, Bind: addr, Seeds: []string{balancer, other.Addr()}})
@@ -322,13 +330,10 @@ func TestSeedLeadsBack(t *testing.T) {
 }
 
 // balanced returns an address for a member to listen on, and that of a load balancer which leads there.
-func balanced(t *testing.T) (addr, balancer string) {
+func balanced(t testing.TB) (addr, balancer string) {
 	t.Helper()
 	addr = clustertest.RefusingAddr(t)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := nettest.Listen(t)
 	var done sync.WaitGroup
 	t.Cleanup(func() {
 		l.Close()
@@ -345,7 +350,7 @@ func balanced(t *testing.T) (addr, balancer string) {
 			if err != nil {
 				return
 			}
-			to, err := net.Dial("tcp", addr)
+			to, err := nettest.Dial(t, addr)
 			if err != nil {
 				from.Close()
 				continue

@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -76,6 +77,10 @@ func TestSuspend(t *testing.T) {
 // TestLocalRulesByOverride checks that an operator can put all members into shadow mode, for one
 // service or all, and that other overrides have no effect there.
 func TestLocalRulesByOverride(t *testing.T) {
+	nettest.OnLoopback(t, testLocalRulesByOverride)
+}
+
+func testLocalRulesByOverride(t testing.TB) {
 	k, operators := operator(1)
 	a := join(t, Config{Operators: operators})
 	b := join(t, Config{Operators: operators, Seeds: []string{a.Addr()}, RequireSeeds: true})

@@ -20,6 +20,10 @@ import (
 // seeds and until they listen.
 func TestRequiredSeedsAreWaitedFor(t *testing.T) {
 	t.Parallel()
+	nettest.OnLoopback(t, testRequiredSeedsAreWaitedFor)
+}
+
+func testRequiredSeedsAreWaitedFor(t testing.TB) {
 	a := join(t, Config{})
 	host, port, err := net.SplitHostPort(a.Addr())
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/console"
 	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -103,17 +104,15 @@ func fail(ep *upstream.Endpoint) {
 	}
 }
 
-func serve(t *testing.T, h http.Handler) *httptest.Server {
+func serve(t testing.TB, h http.Handler) *httptest.Server {
 	t.Helper()
-	s := httptest.NewServer(h)
-	t.Cleanup(s.Close)
-	return s
+	return nettest.NewServer(t, h)
 }
 
 // get sends a GET request and returns the response and its body.
-func get(t *testing.T, url string) (*http.Response, string) {
+func get(t testing.TB, url string) (*http.Response, string) {
 	t.Helper()
-	r, err := http.Get(url)
+	r, err := nettest.Client(t).Get(url)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +125,7 @@ func get(t *testing.T, url string) (*http.Response, string) {
 }
 
 // read decodes a JSON response and fails the test if that has an unknown field.
-func read[T any](t *testing.T, url string) (v T) {
+func read[T any](t testing.TB, url string) (v T) {
 	t.Helper()
 	r, body := get(t, url)
 	if r.StatusCode != http.StatusOK || r.Header.Get("Content-Type") != "application/json" {
@@ -136,7 +135,7 @@ func read[T any](t *testing.T, url string) (v T) {
 	return v
 }
 
-func decode(t *testing.T, body string, v any) {
+func decode(t testing.TB, body string, v any) {
 	t.Helper()
 	d := json.NewDecoder(strings.NewReader(body))
 	d.DisallowUnknownFields()
@@ -152,7 +151,7 @@ type stream struct {
 	leave    context.CancelFunc
 }
 
-func watch(t *testing.T, url string) *stream {
+func watch(t testing.TB, url string) *stream {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	t.Cleanup(cancel)
@@ -160,7 +159,7 @@ func watch(t *testing.T, url string) *stream {
 	if err != nil {
 		t.Fatal(err)
 	}
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := nettest.Client(t).Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -169,7 +168,7 @@ func watch(t *testing.T, url string) *stream {
 }
 
 // next waits for the next event and returns its snapshot.
-func (s *stream) next(t *testing.T) (v snapshot) {
+func (s *stream) next(t testing.TB) (v snapshot) {
 	t.Helper()
 	name := ""
 	for {

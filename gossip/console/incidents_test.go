@@ -13,10 +13,11 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/console"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
 
 // open opens the breaker of an endpoint, and returns once the member has seen that.
-func open(t *testing.T, m *gossip.Cluster, service, endpoint string) {
+func open(t testing.TB, m *gossip.Cluster, service, endpoint string) {
 	t.Helper()
 	b := breaker.New(endpoint, breaker.Config{Service: service, Cluster: m, ConsecutiveFailures: 1})
 	clustertest.Poll(t, "a tick that sees the open breaker", func() bool {
@@ -29,6 +30,10 @@ func open(t *testing.T, m *gossip.Cluster, service, endpoint string) {
 // TestIncidents checks that the list omits the time series, and that a single incident includes it.
 func TestIncidents(t *testing.T) {
 	t.Parallel()
+	nettest.OnLoopback(t, testIncidents)
+}
+
+func testIncidents(t testing.TB) {
 	m := live.Join(t, 1, gossip.Config{Cluster: "shop"})[0]
 	at := serve(t, console.Handler(m, quiet)).URL + "/api/v1/"
 	if s := read[snapshot](t, at+"snapshot"); s.Incidents != 0 || s.LastIncident != "" {

@@ -20,6 +20,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -38,6 +39,11 @@ var paths = []string{
 // TestJSON has three members throttle an endpoint, and checks the responses of all paths.
 func TestJSON(t *testing.T) {
 	t.Parallel()
+	nettest.SkipUnderRace(t)
+	nettest.OnLoopback(t, testJSON)
+}
+
+func testJSON(t testing.TB) {
 	key, pub := operatorKey(1)
 	members := live.Join(t, 3, gossip.Config{Cluster: "shop", Zone: "eu", Keys: [][]byte{[]byte(keyText)}, Operators: []ed25519.PublicKey{pub}})
 	m := members[0]
@@ -201,6 +207,10 @@ func TestNoCluster(t *testing.T) {
 // TestBounds checks that a snapshot leaves out what is beyond its limits, and counts it.
 func TestBounds(t *testing.T) {
 	t.Parallel()
+	nettest.OnLoopback(t, testBounds)
+}
+
+func testBounds(t testing.TB) {
 	m := live.Join(t, 1, gossip.Config{Cluster: "shop"})[0]
 	at := serve(t, console.Handler(m, quiet)).URL + "/api/v1/"
 	for i := range 10 {

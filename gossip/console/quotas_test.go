@@ -7,12 +7,17 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
 // TestQuotas checks that the JSON and the page show what this member knows of its quotas.
 func TestQuotas(t *testing.T) {
 	t.Parallel()
+	nettest.OnLoopback(t, testQuotas)
+}
+
+func testQuotas(t testing.TB) {
 	m := live.Join(t, 1, gossip.Config{Cluster: "shop"})[0]
 	at := serve(t, console.Handler(m, quiet)).URL + "/api/v1/snapshot"
 	l, err := quota.New(evil, quota.Config{Cluster: m, Limit: quota.Limit{Count: 2, Per: time.Hour, Burst: 2}})

@@ -15,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -22,11 +23,14 @@ import (
 // are short.
 func TestStream(t *testing.T) {
 	t.Parallel()
+	nettest.OnLoopback(t, testStream)
+}
+
+func testStream(t testing.TB) {
 	m := live.Join(t, 1, gossip.Config{Cluster: "shop"})[0]
-	s := httptest.NewUnstartedServer(console.Handler(m, quiet))
+	s := nettest.NewUnstartedServer(t, console.Handler(m, quiet))
 	s.Config.ReadTimeout, s.Config.WriteTimeout = time.Second, time.Second
 	s.Start()
-	t.Cleanup(s.Close)
 	w := watch(t, s.URL+"/api/v1/stream")
 	if r := w.response; r.StatusCode != http.StatusOK || r.Header.Get("Content-Type") != "text/event-stream" || r.Header.Get("Cache-Control") != "no-store" || r.Header.Get("X-Accel-Buffering") != "no" {
 		t.Errorf("%s %v", r.Status, r.Header)
@@ -39,7 +43,7 @@ func TestStream(t *testing.T) {
 		}
 		last = next
 	}
-	if r, err := http.Head(s.URL + "/api/v1/stream"); err != nil || r.StatusCode != http.StatusOK {
+	if r, err := nettest.Client(t).Head(s.URL + "/api/v1/stream"); err != nil || r.StatusCode != http.StatusOK {
 		t.Errorf("HEAD: %v, %v", r, err)
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -42,6 +43,10 @@ const say = `Object.fromEntries(input.map((e) =>
 // restrictions even if its admit ratio is 1.
 func TestRestrictionsAtFullAdmitRatio(t *testing.T) {
 	t.Parallel()
+	nettest.OnLoopback(t, testRestrictionsAtFullAdmitRatio)
+}
+
+func testRestrictionsAtFullAdmitRatio(t testing.TB) {
 	m := live.Join(t, 1, gossip.Config{Cluster: "shop"})[0]
 	at := serve(t, console.Handler(m, quiet)).URL + "/api/v1/endpoints"
 	b := breaker.New("broken", breaker.Config{Service: "svc", Cluster: m, ConsecutiveFailures: 1})
@@ -96,6 +101,10 @@ const sayAvoided = `({
 // and on whose evidence, and which one has a lower weight. An ejection does not replace the
 // endpoint's last decision.
 func TestEjection(t *testing.T) {
+	nettest.OnLoopback(t, testEjection)
+}
+
+func testEjection(t testing.TB) {
 	m := live.Join(t, 1, gossip.Config{Cluster: "shop"})[0]
 	at := serve(t, console.Handler(m, quiet)).URL + "/api/v1/"
 	s := upstream.Resolve(m, "svc")
@@ -194,7 +203,7 @@ func TestKindsInWords(t *testing.T) {
 
 // inWords evaluates a JavaScript expression over an input. In the expression, the modules
 // words.js and status.js of the page are called say and status.
-func inWords(t *testing.T, expression string, input any) map[string]string {
+func inWords(t testing.TB, expression string, input any) map[string]string {
 	t.Helper()
 	node, err := exec.LookPath("node")
 	if err != nil {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
@@ -24,7 +25,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -43,9 +43,8 @@ func write(t testing.TB, content []byte) string {
 func TestCheck(t *testing.T) {
 	t.Parallel()
 	key, other := bytes.Repeat([]byte("k"), 32), bytes.Repeat([]byte("o"), 32)
-	members := live.Join(t, 3, gossip.Config{Cluster: "shop", Keys: [][]byte{key}})
-	at := members[0].Addr()
-	nobody := clustertest.RefusingAddr(t)
+	// Each case replaces these placeholders with its own addresses.
+	const at, second, nobody = "<first>", "<second>", "<nobody>"
 	for name, test := range map[string]struct {
 		cluster, seeds, bind string
 		key                  []byte
@@ -53,7 +52,7 @@ func TestCheck(t *testing.T) {
 		says                 string
 	}{
 		"all is well":       {cluster: "shop", seeds: at, key: key, says: "no problems found"},
-		"port in use":       {cluster: "shop", seeds: at, bind: members[1].Addr(), key: key, says: "this check used another port"},
+		"port in use":       {cluster: "shop", seeds: at, bind: second, key: key, says: "this check used another port"},
 		"wrong key":         {cluster: "shop", seeds: at, key: other, status: 1, says: at + ": a replica runs there, but with another key"},
 		"no key":            {cluster: "shop", seeds: at, status: 1, says: "this check has no key"},
 		"wrong cluster":     {cluster: "staging", seeds: at, key: key, status: 1, says: `the same gossip.Config.Cluster, which is "staging" here`},
@@ -67,17 +66,17 @@ func TestCheck(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			args := []string{"check", "-cluster", test.cluster, "-seeds", test.seeds, "-bind", "127.0.0.1:0", "-for", "500ms"}
-			if test.bind != "" {
-				args[6] = test.bind
-			}
-			if test.key != nil {
-				args = append(args, "-keys", write(t, test.key))
-			}
-			testenv.Timed(t, func(t testing.TB) {
+			nettest.SkipUnderRace(t)
+			nettest.OnLoopback(t, func(t testing.TB) {
+				members := live.Join(t, 3, gossip.Config{Cluster: "shop", Keys: [][]byte{key}})
+				expand := strings.NewReplacer(at, members[0].Addr(), second, members[1].Addr(), nobody, clustertest.RefusingAddr(t)).Replace
+				args := []string{"check", "-cluster", test.cluster, "-seeds", expand(test.seeds), "-bind", cmp.Or(expand(test.bind), "127.0.0.1:0"), "-for", "500ms"}
+				if test.key != nil {
+					args = append(args, "-keys", write(t, test.key))
+				}
 				status, out, errs := ctl(t, args...)
-				if status != test.status || !strings.Contains(out+errs, test.says) {
-					t.Errorf("status %d, want %d with %q:\n%s%s", status, test.status, test.says, out, errs)
+				if says := expand(test.says); status != test.status || !strings.Contains(out+errs, says) {
+					t.Errorf("status %d, want %d with %q:\n%s%s", status, test.status, says, out, errs)
 				}
 			})
 		})
@@ -105,7 +104,8 @@ func checkEnvironment(t testing.TB) {
 // TestCheckAsJSON checks that scripts get the members, and an empty list where nothing is wrong.
 func TestCheckAsJSON(t *testing.T) {
 	t.Parallel()
-	testenv.Timed(t, testCheckAsJSON)
+	nettest.SkipUnderRace(t)
+	nettest.OnLoopback(t, testCheckAsJSON)
 }
 
 func testCheckAsJSON(t testing.TB) {
@@ -161,7 +161,8 @@ func TestCheckTriesKeys(t *testing.T) {
 // TestCheckPolicies checks that a member with another policy is named.
 func TestCheckPolicies(t *testing.T) {
 	t.Parallel()
-	testenv.Timed(t, testCheckPolicies)
+	nettest.SkipUnderRace(t)
+	nettest.OnLoopback(t, testCheckPolicies)
 }
 
 func testCheckPolicies(t testing.TB) {
@@ -185,7 +186,8 @@ func testCheckPolicies(t testing.TB) {
 // TestCheckPrograms checks that each program may call a service in its own way.
 func TestCheckPrograms(t *testing.T) {
 	t.Parallel()
-	testenv.Timed(t, testCheckPrograms)
+	nettest.SkipUnderRace(t)
+	nettest.OnLoopback(t, testCheckPrograms)
 }
 
 func testCheckPrograms(t testing.TB) {
@@ -212,6 +214,11 @@ func testCheckPrograms(t testing.TB) {
 // and no address is configured.
 func TestLoopbackBind(t *testing.T) {
 	t.Parallel()
+	nettest.SkipUnderRace(t)
+	nettest.OnLoopback(t, testLoopbackBind)
+}
+
+func testLoopbackBind(t testing.TB) {
 	for _, tt := range []struct{ bind, advertise, seeds, want string }{
 		{gossip.DefaultBind, "", "127.0.0.1:7960,localhost:7961", "127.0.0.1:7960"},
 		{gossip.DefaultBind, "", "dns+localhost:7960", "127.0.0.1:7960"},
@@ -252,11 +259,13 @@ func TestLoopbackBind(t *testing.T) {
 // TestPortTaken checks the message for another program that listens on the service's port.
 func TestPortTaken(t *testing.T) {
 	t.Parallel()
+	nettest.SkipUnderRace(t)
+	nettest.OnLoopback(t, testPortTaken)
+}
+
+func testPortTaken(t testing.TB) {
 	members := live.Join(t, 2, gossip.Config{Cluster: "shop"})
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := nettest.Listen(t)
 	t.Cleanup(func() { _ = l.Close() })
 	status, out, errs := ctl(t, "check", "-cluster", "shop", "-seeds", members[0].Addr(), "-bind", l.Addr().String())
 	if want := l.Addr().String() + " is in use, but the other members know no replica on this host"; status != 1 || !strings.Contains(out, want) {

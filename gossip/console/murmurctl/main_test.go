@@ -23,6 +23,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/override"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
 
 // ctl runs murmurctl and returns its exit status and what it printed.
@@ -33,15 +34,22 @@ func ctl(t testing.TB, args ...string) (status int, out, errs string) {
 	return status, o.String(), e.String()
 }
 
+// useTestNetwork makes murmurctl reach consoles over the test's network. The test must not be parallel.
+func useTestNetwork(t testing.TB) {
+	was := http.DefaultClient
+	http.DefaultClient = nettest.Client(t)
+	t.Cleanup(func() { http.DefaultClient = was })
+}
+
 // member starts a cluster of one member that accepts an operator's key, and returns the member
 // and the URL of its console.
-func member(t *testing.T, operator ed25519.PublicKey) (c *gossip.Cluster, page string) {
+func member(t testing.TB, operator ed25519.PublicKey) (c *gossip.Cluster, page string) {
 	t.Helper()
 	return memberFor(t, map[string]string{"ada": "s3cret"}, operator)
 }
 
 // memberFor is member for several people, who have a token each.
-func memberFor(t *testing.T, tokens map[string]string, operators ...ed25519.PublicKey) (c *gossip.Cluster, page string) {
+func memberFor(t testing.TB, tokens map[string]string, operators ...ed25519.PublicKey) (c *gossip.Cluster, page string) {
 	t.Helper()
 	c, err := gossip.Join(t.Context(), gossip.Config{
 		Cluster: "shop", Bind: "127.0.0.1:0", Operators: operators, Logger: slog.New(slog.DiscardHandler),
@@ -49,16 +57,16 @@ func memberFor(t *testing.T, tokens map[string]string, operators ...ed25519.Publ
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := httptest.NewServer(http.StripPrefix("/debug/murmuration", console.Handler(c, console.Options{
+	s := nettest.NewServer(t, http.StripPrefix("/debug/murmuration", console.Handler(c, console.Options{
 		Authorize: console.Bearer(tokens), Logger: slog.New(slog.DiscardHandler),
 	})))
-	t.Cleanup(func() { s.Close(); _ = c.Close() })
+	t.Cleanup(func() { _ = c.Close() })
 	calls(t, c, "payments", failover.Endpoint{Name: "eu"}, failover.Endpoint{Name: "us"})
 	return c, s.URL + "/debug/murmuration/"
 }
 
 // calls makes the member a client of a service.
-func calls(t *testing.T, c *gossip.Cluster, service string, endpoints ...failover.Endpoint) *failover.Group {
+func calls(t testing.TB, c *gossip.Cluster, service string, endpoints ...failover.Endpoint) *failover.Group {
 	t.Helper()
 	g, err := failover.New(service, failover.Config{Cluster: c, Endpoints: endpoints})
 	if err != nil {
@@ -70,7 +78,7 @@ func calls(t *testing.T, c *gossip.Cluster, service string, endpoints ...failove
 
 // operator makes an operator's key, and a member that accepts its overrides. It returns the key's
 // file, the member, and the URL of its console.
-func operator(t *testing.T) (file string, c *gossip.Cluster, page string) {
+func operator(t testing.TB) (file string, c *gossip.Cluster, page string) {
 	t.Helper()
 	file = filepath.Join(t.TempDir(), "operator.pem")
 	_, printed, errs := ctl(t, "keygen", "-out", file)
@@ -428,19 +436,24 @@ func TestAuthorRoot(t *testing.T) {
 
 // TestClockSkew places an override through a console whose clock differs from this host's.
 func TestClockSkew(t *testing.T) {
+	nettest.OnLoopback(t, testClockSkew)
+}
+
+func testClockSkew(t testing.TB) {
+	useTestNetwork(t)
 	file, c, page := operator(t)
 	member, err := url.Parse(page)
 	if err != nil {
 		t.Fatal(err)
 	}
 	to := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: member.Scheme, Host: member.Host})
+	to.Transport = nettest.Client(t).Transport
 	var ahead time.Duration
 	to.ModifyResponse = func(r *http.Response) error {
 		r.Header.Set("Date", time.Now().Add(ahead).UTC().Format(http.TimeFormat))
 		return nil
 	}
-	s := httptest.NewServer(to)
-	defer s.Close()
+	s := nettest.NewServer(t, to)
 	order := func(life string) (int, string) {
 		status, out, errs := ctl(t, "place", "-console", s.URL+member.Path, "-key", file, "-cluster", "shop", "-kind", "freeze", "-service", "payments",
 			"-for", life, "-author", "ada", "-reason", "x")

@@ -12,10 +12,16 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
 
 // TestReportListsOngoingIncident asks a real member's console during a failover.
 func TestReportListsOngoingIncident(t *testing.T) {
+	nettest.OnLoopback(t, testReportListsOngoingIncident)
+}
+
+func testReportListsOngoingIncident(t testing.TB) {
+	useTestNetwork(t)
 	_, c, page := operator(t)
 	g := calls(t, c, "search", failover.Endpoint{Name: "eu"}, failover.Endpoint{Name: "us", Priority: 1})
 	clustertest.Poll(t, "an ongoing incident", func() bool {
