@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -16,17 +17,15 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
-	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// scene simulates several processes that gossip and call a server, all over real sockets. It
-// records the notifications that they get from the coordination.
+// scene simulates several processes that gossip and call a server. It records the notifications that
+// they get from the coordination.
 type scene struct {
-	t         *testing.T
-	network   *nettest.Faulty
+	t         testing.TB
 	server    *httptest.Server
 	service   string
 	stewarded []string   // the aggregators before the incident
@@ -51,9 +50,10 @@ type process struct {
 	alone   time.Time // since when its requests fail with fewer than two fresh verdicts; guarded by the eventLog's lock
 }
 
-func newScene(t *testing.T, n int) *scene {
-	s := &scene{t: t, network: nettest.NewFaulty(1), stop: make(chan struct{}), log: eventLog{decided: map[int]int{}, health: map[int]Health{}}}
-	s.server = httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+// newScene starts n processes, which gossip over the network that ctx carries.
+func newScene(ctx context.Context, t testing.TB, n int) *scene {
+	s := &scene{t: t, stop: make(chan struct{}), log: eventLog{decided: map[int]int{}, health: map[int]Health{}}}
+	s.server = nettest.NewServer(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		s.mu.Lock()
 		stalled := s.stalled
 		s.mu.Unlock()
@@ -68,15 +68,12 @@ func newScene(t *testing.T, n int) *scene {
 		close(s.stop)
 		s.done.Wait()
 	})
-	t.Cleanup(func() {
-		s.end()
-		s.server.Close()
-	})
+	t.Cleanup(s.end)
 	var seeds []string
 	for id := range n {
 		p := &process{id: id, dead: make(chan struct{})}
 		var err error
-		p.cluster, err = joinOpen(network.With(t.Context(), s.network.Open), Config{
+		p.cluster, err = joinOpen(ctx, Config{
 			Cluster: "test", Bind: "127.0.0.1:0", Seeds: seeds, Logger: slog.New(slog.DiscardHandler),
 			Hooks: Hooks{
 				ModeChange:     func(Mode, Mode, string) { s.log.add(line{id: id, what: "mode"}) },
@@ -123,6 +120,7 @@ func (s *scene) serve(service string) {
 		}
 		base := http.DefaultTransport.(*http.Transport).Clone()
 		base.Proxy = nil
+		base.DialContext = func(_ context.Context, _, addr string) (net.Conn, error) { return nettest.Dial(s.t, addr) }
 		s.t.Cleanup(base.CloseIdleConnections)
 		p.client = &http.Client{Transport: failoverhttp.NewTransport(g, base)}
 		p.seen = upstream.Resolve(p.cluster, service).Endpoint("a")

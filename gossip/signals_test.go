@@ -9,20 +9,26 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // The tests in this file check that a process is notified of each change in the coordination before
-// the first request fails because of it. They use real sockets and incidents of every kind, and
-// check the sequence of events, not their timing.
+// the first request fails because of it. They use incidents of every kind, and check the sequence of
+// events, not their timing. With SLOW=1 they all run on real sockets.
 
 // TestSignalsOfAStall is incident S1: the server stalls.
 func TestSignalsOfAStall(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, 5)
+	nettest.OnLoopback(t, testSignalsOfAStall)
+}
+
+func testSignalsOfAStall(t testing.TB) {
+	s := newScene(t.Context(), t, 5)
 	s.serve("payments")
 	s.stall()
 	s.waitRefused(5)
@@ -35,7 +41,8 @@ func TestSignalsOfAStall(t *testing.T) {
 func TestSignalsOfASplit(t *testing.T) {
 	testenv.SlowOnly(t, "takes 20 seconds")
 	t.Parallel()
-	s := newScene(t, 8) // enough members that three probes a second do not suffice for the smaller side
+	faulty := nettest.NewFaulty(1)
+	s := newScene(network.With(t.Context(), faulty.Open), t, 8) // enough members that three probes a second do not suffice for the smaller side
 	s.serve("payments")
 	s.stall()
 	s.waitRefused(5)
@@ -50,7 +57,7 @@ func TestSignalsOfASplit(t *testing.T) {
 	for _, p := range far {
 		ports = append(ports, int(netip.MustParseAddrPort(p.cluster.Addr()).Port()))
 	}
-	s.network.Split(ports...)
+	faulty.Split(ports...)
 	s.waitFor("the sides to miss each other", func(p *process) bool { return p.cluster.Health().Missing > 0 })
 	s.waitRefused(5)
 	s.recover()
@@ -64,7 +71,7 @@ func TestSignalsOfAggregatorCrashes(t *testing.T) {
 	for crashes := 1; crashes <= 2; crashes++ {
 		t.Run(fmt.Sprint(crashes), func(t *testing.T) {
 			t.Parallel()
-			s := newScene(t, 5)
+			s := newScene(t.Context(), t, 5)
 			s.serve("payments")
 			s.stall()
 			s.waitRefused(5)
@@ -90,7 +97,7 @@ func TestSignalsOfALiar(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newScene(t, 4)
+			s := newScene(t.Context(), t, 4)
 			liar := s.lies(lie)
 			disagrees := func(h *Health) bool {
 				return slices.ContainsFunc(h.Disagreements, func(d Disagreement) bool { return d.Steward == liar })
