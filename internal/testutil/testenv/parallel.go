@@ -5,9 +5,8 @@ import (
 	"testing"
 )
 
-// processors is held exclusively by a test that has called ParallelCPUBound, or shared by all that
-// have called ParallelTimed.
-var processors sync.RWMutex
+// processors is held by the running test that has called ParallelCPUBound.
+var processors sync.Mutex
 
 // ParallelCPUBound is t.Parallel for a CPU-bound test in a package whose other parallel tests wait
 // in real time, so that it runs while they wait. Only one such test runs at a time, which leaves
@@ -23,17 +22,4 @@ func ParallelCPUBound(t *testing.T) {
 	t.Parallel()
 	processors.Lock()
 	t.Cleanup(processors.Unlock)
-}
-
-// ParallelTimed is t.Parallel for a test with short timeouts. It never runs beside a test that has
-// called ParallelCPUBound. With SLOW=1 or the race detector, where other tests could delay it for
-// longer, the test is not parallel.
-func ParallelTimed(t *testing.T) {
-	t.Helper()
-	if Slow() || RaceDetector {
-		return
-	}
-	t.Parallel()
-	processors.RLock()
-	t.Cleanup(processors.RUnlock)
 }
