@@ -47,3 +47,52 @@ func TestSlowdownShowsALongTailWithoutACluster(t *testing.T) {
 		}
 	}
 }
+
+func TestConditionFollowsTheLastSuccess(t *testing.T) {
+	for _, tc := range []struct {
+		name string
+		age  time.Duration
+		want Condition
+	}{
+		{"under half of the default timeout", 499 * ms, Condition{Serving: true, Responding: true}},
+		{"half of the timeout", 500 * ms, Condition{Serving: true, Silent: true}},
+		{"two timeouts", 2 * sec, Condition{Silent: true}},
+		{"five seconds", 5 * sec, Condition{Silent: true, Hung: true}},
+	} {
+		f := evidence.Facts{Now: now, Advice: &model.Advice{}, Summary: evidence.Summary{LastSuccess: now - tc.age, Failed: true}}
+		f.Limiter.NoRetry = true
+		var got Condition
+		if got.Set(&f, 0); got != tc.want {
+			t.Errorf("%s: got %+v, want %+v", tc.name, got, tc.want)
+		}
+	}
+}
+
+func TestConditionReportsTheFacts(t *testing.T) {
+	type facts = evidence.Facts
+	for _, tc := range []struct {
+		name   string
+		change func(*facts)
+		want   Condition
+	}{
+		{"latency", func(f *facts) { f.Latency, f.Limiter.Baseline = 2*ms, ms }, Condition{Latency: 2 * ms, Baseline: ms}},
+		{"a long tail", func(f *facts) { f.Latency, f.Advice.SlowFrom = sec/2, sec }, Condition{Latency: sec / 2, LongTail: true}},
+		{"a high baseline", func(f *facts) { f.Limiter.HighBaseline = true }, Condition{HighBaseline: true}},
+		{"a hang", func(f *facts) { f.Limiter.Unresponsive, f.Limiter.InFlight = true, 1 }, Condition{Unresponsive: true, Busy: true}},
+		{"a closed port", func(f *facts) { f.Unreached = true }, Condition{Unreached: true}},
+		{"no failure", func(f *facts) { f.Failed = false }, Condition{Clean: true}},
+		{"the fleet pauses", func(f *facts) { f.Advice.PushbackUntil = now + sec }, Condition{Pushback: sec}},
+		{"the cluster restricts calls", func(f *facts) { f.Advice.FreshVerdicts = 2 }, Condition{Overloaded: true}},
+		{"the cluster admits all calls", func(f *facts) { f.Advice.FreshVerdicts, f.Advice.AdmitRatio = 2, model.AdmitAll }, Condition{Accepts: true}},
+		{"an operator stops retries", func(f *facts) { f.Advice.RetriesOff = new(model.Override) }, Condition{RetriesOff: true}},
+		{"a test has set the state", func(f *facts) { f.Advice.Scripted = true }, Condition{Settled: true}},
+	} {
+		f := facts{Now: now, Advice: &model.Advice{}, Summary: evidence.Summary{Failed: true}}
+		tc.change(&f)
+		tc.want.Silent = true // Nothing has ever succeeded.
+		var got Condition
+		if got.Set(&f, sec); got != tc.want {
+			t.Errorf("%s: got %+v, want %+v", tc.name, got, tc.want)
+		}
+	}
+}

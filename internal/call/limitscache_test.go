@@ -18,7 +18,7 @@ func TestCachedLimitsFollowTheirInputs(t *testing.T) {
 		var got, want Loop
 		cache.Start(&got, policy, terms)
 		want.Start(policy, terms)
-		if got.Limits != want.Limits {
+		if got.Limits != want.Limits || got.Policy != policy || got.Terms != terms {
 			t.Errorf("after %s the limits are %+v, want %+v", after, got.Limits, want.Limits)
 		}
 	}

@@ -158,3 +158,59 @@ func TestPlanKeepsTheLimits(t *testing.T) {
 		t.Fatal("the call does not end")
 	})
 }
+
+// rejectionError is the error of a breaker.
+type rejectionError struct{ temporary, byVerdict bool }
+
+func (rejectionError) Error() string     { return "rejected" }
+func (rejectionError) NotSent() bool     { return true }
+func (e rejectionError) Temporary() bool { return e.temporary }
+func (e rejectionError) ByVerdict() bool { return e.byVerdict }
+
+func (x *scene) rule() uint8 {
+	var step Step
+	Plan(&x.l, &x.s, &x.v, &step)
+	return step.Rule
+}
+
+func TestRuleThatChoosesBetweenQueueAndRetry(t *testing.T) {
+	base := newScene(fullWait, unavailable)
+	base.v.Next, base.v.Endpoints = Again, 1
+	rules[uint8]{
+		{"a dependency is down", func(x *scene) { x.s.Reason = waitqueue.Dependency }, 6},
+		{"the server is saturated", func(x *scene) { x.s.Saturated = true }, 6},
+		{"the only endpoint pauses", func(x *scene) { x.s.Last.Pause = sec }, 6},
+		{"the only endpoint hangs", func(x *scene) { x.s.At.Unresponsive = true }, 6},
+		{"the only endpoint is busy", func(x *scene) { x.s.Reason = waitqueue.Limited }, 6},
+		{"one of two endpoints is busy", func(x *scene) { x.s.Reason, x.v.Endpoints = waitqueue.Limited, 2 }, 7},
+		{"no endpoint is healthy", func(x *scene) { x.s.Outage, x.v.Endpoints = true, 2 }, 6},
+		{"it has tried every endpoint", func(x *scene) { x.s.Outage, x.v.AnyHealthy = true, true }, 6},
+		{"a healthy endpoint is left", func(x *scene) { x.s.Outage, x.v.AnyHealthy, x.v.Endpoints = true, true, 2 }, 7},
+		{"a bad certificate at another endpoint", func(x *scene) { x.s.Last, x.v.Moves = certificate, true }, 7},
+		{"the full wait needs no attempt left", func(x *scene) { x.s.unsent = 4 }, 8},
+		{"a schedule needs one", func(x *scene) { x.s.unsent, x.l.Full = 4, false }, 10},
+		{"a schedule needs time for its backoff", func(x *scene) { x.l.Full, x.v.Left, x.s.Last.Pause = false, sec, sec }, 10},
+		{"an inner call was rejected", func(x *scene) { x.s.Last.Rejected = true }, 8},
+		{"it has had its wait", func(x *scene) { x.s.Queued, x.s.GaveUp = waitqueue.Expired, true }, 10},
+		{"the queue is full", func(x *scene) { x.s.Queued, x.s.Blameless = waitqueue.Full, true }, 7},
+		{"the same at a saturated server", func(x *scene) { x.s.Queued, x.s.Saturated = waitqueue.Full, true }, 10},
+		{"a schedule at a saturated server", func(x *scene) { x.l.Full, x.s.Saturated = false, true }, 7},
+		{"declined in an outage", func(x *scene) { x.s.Queued, x.s.Blameless = waitqueue.Declined, true }, 10},
+		{"declined after a chance failure", func(x *scene) { x.s.Queued = waitqueue.Declined }, 7},
+		{"its only attempt may have had an effect", func(x *scene) { x.l.Sends, x.s.reached = 1, 0 }, 3},
+		{"its only attempt was rejected", func(x *scene) { x.l.Sends, x.v.Next = 1, Nowhere; x.after(Condition{}, open) }, 8},
+	}.check(t, base, (*scene).rule)
+}
+
+func TestRuleThatEndsKeepTrying(t *testing.T) {
+	base := newScene(Limits{KeepTrying: true}, unknown)
+	base.v.Next, base.s.rounds = Again, 1
+	rules[uint8]{
+		{"it does not return to ordinary retries", unchanged, 9},
+		{"an open breaker", func(x *scene) { x.s.Rejection = open; x.s.Rejection.Err = rejectionError{temporary: true} }, 9},
+		{"a final rejection", func(x *scene) { x.s.Rejection = open; x.s.Rejection.Err = rejectionError{} }, 10},
+		{"MaxAttempts", func(x *scene) { x.s.Sent, x.l.Sends = 2, 2 }, 10},
+		{"a pause above MaxRetryAfter", func(x *scene) { x.s.Last.Pause = time.Hour }, 10},
+		{"the deadline", func(x *scene) { x.v.Left = ms }, 10},
+	}.check(t, base, (*scene).rule)
+}

@@ -33,8 +33,8 @@ func TestQueueRequest(t *testing.T) {
 		{"wait for ready", Limits{WaitForReady: true}, results{open}, Condition{}, patient, Forever},
 		{"await", Limits{Await: 60 * s}, results{refused}, Condition{}, patient, 60 * s},
 		{"no timeout", Limits{Untimed: 30 * s}, results{atLimit}, Condition{ExpectedHang: 7 * s}, patient, 7 * s},
-		{"slot", Limits{Queue: true, SlotWait: 9 * s}, results{atLimit}, Condition{Baseline: s}, View{Left: 5 * s}, 4*s - deadlineMargin},
-		{"slot, unknown baseline", Limits{Queue: true, SlotWait: 9 * s}, results{atLimit}, Condition{Latency: s}, View{Left: 5 * s}, 3*s - deadlineMargin},
+		{"slot", Limits{Queue: true, SlotWait: 9 * s}, results{atLimit}, Condition{Baseline: s}, View{Left: 5 * s}, 4*s - 500*ms - deadlineMargin},
+		{"slot, unknown baseline", Limits{Queue: true, SlotWait: 9 * s}, results{atLimit}, Condition{Latency: s}, View{Left: 5 * s}, 3*s - 500*ms - deadlineMargin},
 		{"hang", Limits{Queue: true, Timeout: s, Wait: s, HangWait: 3 * s}, results{open}, Condition{Unresponsive: true}, patient, 4 * s},
 		{"deadline", full, results{refused}, Condition{Latency: s}, View{Left: 5 * s}, 3*s - deadlineMargin},
 		{"close deadline", full, results{refused}, Condition{Latency: s}, View{Left: 2 * s}, s - deadlineMargin},
@@ -65,4 +65,149 @@ func TestBackoffAtASlowEndpointFitsTheWait(t *testing.T) {
 			t.Errorf("with %v left, the backoff is %v, want %v", left, got, want)
 		}
 	}
+}
+
+// fullWait has the limits of a default group with an attempt timeout.
+var fullWait = Limits{Queue: true, Full: true, Wait: 30 * sec, Timeout: sec}
+
+func (x *scene) request() (r waitqueue.Request, ok bool) {
+	ok = queueRequest(&x.l, &x.s, &x.v, &r)
+	return r, ok
+}
+
+func (x *scene) queueWait() time.Duration {
+	r, ok := x.request()
+	return orNever(r.Until-now, ok)
+}
+
+func TestLengthOfTheWait(t *testing.T) {
+	rules[time.Duration]{
+		{"earlier waits count", func(x *scene) { x.s.Since = now - 10*sec }, 20 * sec},
+		{"MaxWait applies to a configured breaker", func(x *scene) { x.s.configured = true }, 30 * sec},
+		{"WaitForReady is for unsent calls", func(x *scene) { x.l.WaitForReady, x.s.Sent = true, 1 }, 30 * sec},
+		{"WaitForReady is for the local breaker", func(x *scene) { x.l.WaitForReady, x.s.Rejection = true, sharedOpen }, 30 * sec},
+		{"a call with a deadline is not untimed", func(x *scene) { x.s.untimed, x.v.Left = sec, time.Hour }, 30 * sec},
+		{"Await may use all of a client's time", func(x *scene) { x.s.awaited, x.l.Await, x.v.Left, x.v.ClientDeadline = true, time.Hour, sec, true }, sec - deadlineMargin},
+		{"failures in an outage do not count", func(x *scene) { x.s.reached, x.s.excused = 5, 1 }, 30 * sec},
+		{"Retry-After is too long", func(x *scene) { x.after(Condition{}, throttled); x.s.Last.Pause = time.Hour }, never},
+		{"an outage leaves no time for a fallback", func(x *scene) { x.l.Full, x.v.Left, x.s.At.Baseline = false, sec, ms }, sec - deadlineMargin},
+		{"a rejected call gets no riskier attempt", func(x *scene) { x.v.Left, x.s.At.Latency = 2*sec, sec }, -deadlineMargin},
+	}.check(t, newScene(fullWait, open), (*scene).queueWait)
+}
+
+func TestLengthOfTheWaitForASlot(t *testing.T) {
+	rules[time.Duration]{
+		{"as long as its attempts could take", func(x *scene) { x.l.SlotWait = 9 * sec }, 9 * sec},
+		{"at most 30 s without a deadline", unchanged, 30 * sec},
+		{"longer with a deadline", func(x *scene) { x.v.Left = time.Hour }, time.Minute},
+		{"also with the full wait", func(x *scene) { x.l.Full, x.v.Left = true, time.Hour }, time.Minute},
+		{"a quarter is left for a fallback", func(x *scene) { x.v.Left = sec }, 750*ms - deadlineMargin},
+		{"but not with the full wait", func(x *scene) { x.l.Full, x.v.Left = true, sec }, sec - deadlineMargin},
+		{"the cluster throttles for latency", func(x *scene) { x.s.late = false }, 30 * sec},
+		{"only the local limit is reached", func(x *scene) { x.s.Rejection.ForLatency = false }, 30 * sec},
+		{"only its schedule for other throttling", func(x *scene) { x.s.late, x.s.Rejection.ForLatency = false, false }, sec},
+		{"only its schedule once it was sent", func(x *scene) { x.s.Sent = 1 }, sec},
+		{"only its schedule in a hang", func(x *scene) { x.s.At.Hung = true }, sec},
+		{"only its schedule in an outage", func(x *scene) { x.s.Reason = waitqueue.Unavailable }, sec},
+		{"no queue", func(x *scene) { x.l.Queue = false }, never},
+	}.check(t, newScene(Limits{Queue: true, Wait: sec, SlotWait: time.Minute}, atLimit), (*scene).queueWait)
+}
+
+func TestRequestDescribesTheCall(t *testing.T) {
+	type request = waitqueue.Request
+	base := newScene(fullWait, open)
+	base.l.Sends = 3 // This keeps MayHurry off.
+	rules[request]{
+		{"a rejected call", unchanged, request{}},
+		{"WaitForReady", func(x *scene) { x.l.WaitForReady, x.v.Left = true, sec }, request{Exempt: true, Unbounded: true}},
+		{"Await", func(x *scene) { x.s.awaited, x.l.Unbounded = true, true }, request{Exempt: true, Unbounded: true}},
+		{"no timeout", func(x *scene) { x.s.untimed = sec }, request{Exempt: true, NewestFirst: true}},
+		{"KeepTrying", func(x *scene) { x.l.TryingSince = sec }, request{Exempt: true, TryingSince: sec}},
+		{"an important POST", func(x *scene) { x.l.Class, x.l.Unrepeatable = -1, true }, request{Class: -1, Unrepeatable: true}},
+		{"the concurrency limit", func(x *scene) { x.after(Condition{}, atLimit) }, request{Late: true}},
+		{"the shared breaker", func(x *scene) { x.after(Condition{}, sharedOpen) }, request{Gated: true}},
+		{"a shared outage", func(x *scene) { x.v.Down = true }, request{Gated: true}},
+		{"a rate limit", func(x *scene) { r := open; r.Paced = true; x.after(Condition{}, r) }, request{Paced: true}},
+		{"it yields its place", func(x *scene) { x.s.Swap = true }, request{Swap: true}},
+		{"another call probes", func(x *scene) { x.s.At.Busy = true }, request{Probing: true}},
+		{"it has failed itself", func(x *scene) { x.after(Condition{Busy: true}, refused) }, request{Resent: true}},
+		{"a near deadline", func(x *scene) { x.v.Left = sec }, request{LastChance: true, Deadline: now + sec}},
+		{"a distant deadline", func(x *scene) { x.v.Left = time.Hour }, request{Deadline: now + time.Hour}},
+	}.check(t, base, func(x *scene) request {
+		r, _ := x.request()
+		r.Reason, r.Until, r.ProbeAt = 0, 0, 0
+		return r
+	})
+}
+
+func TestMayHurry(t *testing.T) {
+	rules[bool]{
+		{"by default", unchanged, true},
+		{"BaseDelay", func(x *scene) { x.l.Backoff.Base = sec }, false},
+		{"MaxAttempts", func(x *scene) { x.l.Sends = 3 }, false},
+		{"Await", func(x *scene) { x.s.awaited = true }, false},
+		{"the shared breaker", func(x *scene) { x.s.gated = true }, false},
+		{"a stall", func(x *scene) { x.s.At.StalledUntil = now + sec }, false},
+	}.check(t, newScene(fullWait, open), func(x *scene) bool {
+		r, _ := x.request()
+		return r.MayHurry
+	})
+}
+
+func TestPauseInTheQueue(t *testing.T) {
+	rules[time.Duration]{
+		{"none after one timeout under load", unchanged, 0},
+		{"one timeout after the second", func(x *scene) { x.s.reached = 2 }, sec},
+		{"doubled with each further one", func(x *scene) { x.s.reached, x.s.excused = 5, 1 }, 4 * sec},
+		{"at most half of the wait", func(x *scene) { x.s.reached, x.l.Wait = 4, 6*sec }, 3 * sec},
+		{"none after other failures", func(x *scene) { x.after(Condition{}, unavailable, unavailable) }, 0},
+		{"the fleet's pause", func(x *scene) { x.s.At.Pushback = sec }, sec},
+		{"Retry-After and up to a quarter more", func(x *scene) { x.halfJitter(); x.s.Last.Pause = 8 * sec }, 9 * sec},
+		{"jitter leaves time for an attempt", func(x *scene) { x.halfJitter(); x.s.Last.Pause, x.l.Wait = 8*sec, 10*sec }, 8250 * ms},
+	}.check(t, &scene{fullWait, *stateAfter(&fullWait, Condition{Overloaded: true}, timedOut), View{Now: now, Left: Forever}}, func(x *scene) time.Duration {
+		r, _ := x.request()
+		return max(r.NotBefore-now, 0)
+	})
+}
+
+func TestResendLimit(t *testing.T) {
+	gateway := timedOut
+	gateway.AtProxy = true
+	rules[int]{
+		{"an ordinary failure", unchanged, 5},
+		{"throttled", func(x *scene) { x.after(Condition{}, throttled) }, 10},
+		{"504 from a busy endpoint", func(x *scene) { x.s.Last, x.s.Reason = gateway, waitqueue.Limited }, 2},
+		{"another failure there", func(x *scene) { x.s.Last, x.s.Reason = timedOut, waitqueue.Limited }, 5},
+		{"504 in a known overload", func(x *scene) { x.after(Condition{Overloaded: true}, gateway) }, 5},
+		{"504 in an outage", func(x *scene) { x.after(Condition{Silent: true, HighBaseline: true}, gateway) }, 5},
+		{"a timeout and then an open breaker", func(x *scene) { x.after(Condition{}, timedOut, open) }, 5},
+	}.check(t, newScene(fullWait, unavailable), func(x *scene) int { return resendLimit(&x.s) })
+}
+
+func TestLongestBackoffOfAProbe(t *testing.T) {
+	base := newScene(fullWait, refused)
+	base.s.Diagnosed(waitqueue.Diagnosis{})
+	rejectedAgain := func(x *scene) { x.s.Rejection, x.s.Released = open, waitqueue.Probe }
+	rules[time.Duration]{
+		{"500 ms at first", unchanged, 500 * ms},
+		{"doubled after the second probe", func(x *scene) { x.s.failures = 3 }, sec},
+		{"at most 4 s", func(x *scene) { x.s.failures = 20 }, 4 * sec},
+		{"or twice BaseDelay", func(x *scene) { x.s.failures, x.l.Backoff.Base = 20, 3*sec }, 6 * sec},
+		{"or MaxDelay", func(x *scene) { x.s.failures, x.l.Backoff.Max = 20, sec }, sec},
+		{"two timeouts after a timeout", func(x *scene) { x.s.Last = timedOut }, 2 * sec},
+		{"a saturated server", func(x *scene) { x.s.Saturated = true }, 4 * sec},
+		{"Await", func(x *scene) { x.s.awaited = true }, 50 * ms},
+		{"none before a failure", func(x *scene) { x.s.failures = 0 }, 0},
+		{"none after a first rejection", func(x *scene) { x.s.Rejection = open }, 0},
+		{"a probe that was rejected", func(x *scene) { rejectedAgain(x); x.s.Last = timedOut }, 500 * ms},
+		{"none at the shared breaker", func(x *scene) { rejectedAgain(x); x.s.gated = true }, 0},
+		{"none at a rate limit", func(x *scene) { rejectedAgain(x); x.s.paced = true }, 0},
+		{"a failed probe of the shared breaker", func(x *scene) { x.s.gated = true }, 500 * ms},
+		{"a schedule spreads its four attempts", func(x *scene) { x.l.Full = false }, 30 * sec / 4},
+		{"MaxAttempts spreads its two requests", func(x *scene) { x.l.Sends, x.s.reached, x.s.Last = 3, 1, unavailable }, 15 * sec},
+		{"unless they reach no server", func(x *scene) { x.l.Sends = 3 }, 500 * ms},
+	}.check(t, base, func(x *scene) time.Duration {
+		r, _ := x.request()
+		return 2 * (r.ProbeAt - now) // The least jitter gives half of the longest backoff.
+	})
 }
