@@ -1,6 +1,9 @@
 package waitqueue
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func TestFailsSelectively(t *testing.T) {
 	for _, tc := range []struct {
@@ -17,4 +20,173 @@ func TestFailsSelectively(t *testing.T) {
 			t.Errorf("%s: failsSelectively() = %v, want %v", tc.name, got, tc.want)
 		}
 	}
+}
+
+func TestHoldsNewCalls(t *testing.T) {
+	slowProbe := func(r *rig, c *Call) { r.probeWith(c); r.now += sec }
+	rules[bool]{
+		{"a confirmed outage", func(r *rig, c *Call) { r.probeWith(c) }, true},
+		{"a long outage", func(r *rig, c *Call) { r.outage(10 * sec) }, false},
+		{"outages that add up to a long one", func(r *rig, c *Call) { r.carried = 9 * sec; r.now += sec }, false},
+		{"old failures are forgotten", func(r *rig, c *Call) { r.now += 11 * sec; r.fail(c) }, false},
+		{"another endpoint is healthy", func(r *rig, c *Call) { r.failedCalls--; r.Failed(r.now, c, Failure{Reason: Unavailable}) }, false},
+		{"only some requests fail", func(r *rig, c *Call) { r.now += sec; r.succeed(nil, usual); r.outage(4 * sec) }, false},
+		{"that is remembered for 5 s", func(r *rig, c *Call) { r.now += sec; r.succeed(nil, usual); r.outage(5 * sec) }, true},
+		{"a saturated server", func(r *rig, c *Call) { r.saturate() }, false},
+		{"a probe no longer fails fast", slowProbe, false},
+		{"a second probe does not hide that", func(r *rig, c *Call) { slowProbe(r, c); r.probeWith(new(Call)) }, false},
+		{"that probe has ended", func(r *rig, c *Call) { slowProbe(r, c); r.Done(c) }, true},
+		{"another attempt has failed since", func(r *rig, c *Call) { slowProbe(r, c); r.fail(new(Call)) }, true},
+		{"attempts had been timing out", func(r *rig, c *Call) { slowProbe(r, c); r.timedOut = true }, true},
+		{"the server was already slow", func(r *rig, c *Call) { slowProbe(r, c); c.request.Late = true }, true},
+		{"the probe hangs for 30 s", func(r *rig, c *Call) { r.probeWith(c); r.MaxOutage = time.Hour; r.now += 30 * sec }, true},
+	}.check(t, func(r *rig, c *Call) { r.outage(0) }, func(r *rig, c *Call) bool { return r.Holds(r.now) })
+}
+
+func TestTimeUntilAnOutageIsLong(t *testing.T) {
+	crashLoop := func(down, up time.Duration) func(*rig, *Call) {
+		return func(r *rig, c *Call) {
+			r.outage(down)
+			r.Recovered(r.now)
+			r.now += up
+			r.fail(c)
+		}
+	}
+	throttled := Failure{Reason: Throttled}
+	const never = time.Minute
+	rules[time.Duration]{
+		{"MaxOutage", func(r *rig, c *Call) { r.fail(c) }, 10 * sec},
+		{"half as long again in a hang", func(r *rig, c *Call) { r.Failed(r.now, c, Failure{Reason: Unavailable, TimedOut: true}) }, 15 * sec},
+		{"a cluster adds at most half", func(r *rig, c *Call) { r.MaxOutage = sec; r.add(Request{Reason: Unavailable, Gated: true}); r.close() }, 1500 * ms},
+		{"and nothing to a later outage", func(r *rig, c *Call) { r.gated = true; r.fail(c) }, 10 * sec},
+		{"nothing but 429", func(r *rig, c *Call) { r.Failed(r.now, c, throttled); r.now += sec; r.Failed(r.now, c, throttled) }, 9 * sec},
+		{"an old 429 is forgotten", func(r *rig, c *Call) { r.Failed(r.now, c, throttled); r.now += 11 * sec; r.Failed(r.now, c, throttled) }, 10 * sec},
+		{"timeouts under load", func(r *rig, c *Call) { r.Failed(r.now, c, Failure{Reason: Limited, TimedOut: true}) }, never},
+		{"a success", func(r *rig, c *Call) { r.fail(c); r.succeed(nil, usual) }, never},
+		{"another process sees a recovery", func(r *rig, c *Call) { r.fail(c); r.Recovered(r.now) }, never},
+		{"a second of uptime makes up for three", crashLoop(8*sec, sec), 5 * sec},
+		{"enough uptime makes up for all", crashLoop(8*sec, 5*sec), 10 * sec},
+		{"three outages add up", func(r *rig, c *Call) { crashLoop(2*sec, 0)(r, c); crashLoop(2*sec, 0)(r, c) }, 6 * sec},
+		{"at least 500 ms", crashLoop(20*sec, 0), 500 * ms},
+		{"a broken route is no crash loop", func(r *rig, c *Call) { r.outage(8 * sec); r.succeed(nil, usual); r.fail(c) }, 10 * sec},
+	}.check(t, unchanged, func(r *rig, c *Call) time.Duration {
+		began := r.now
+		r.join(c, Request{Reason: Throttled, ProbeAt: r.now + time.Hour})
+		for c.waiting && r.now < began+never {
+			r.advance(100 * ms)
+		}
+		return r.now - began
+	})
+}
+
+func TestJoinInALongOutage(t *testing.T) {
+	retest := func(r *rig, c *Call) { c.request.Probing = true }
+	rules[Outcome]{
+		{"calls fail fast", unchanged, Declined},
+		{"an exempt call waits", func(r *rig, c *Call) { c.request.Exempt = true }, 0},
+		{"within a bound that queues share", func(r *rig, c *Call) { c.request.Exempt, r.elsewhere = true, r.MaxCalls }, Full},
+		{"unless it is unbounded", func(r *rig, c *Call) { c.request.Exempt, c.request.Unbounded, r.elsewhere = true, true, r.MaxCalls }, 0},
+		{"a call waits for a probe in flight", retest, 0},
+		{"not in a hang", func(r *rig, c *Call) { retest(r, c); r.timedOut = true }, Declined},
+		{"for one second only", func(r *rig, c *Call) { retest(r, c); r.join(new(Call), c.request); r.now += sec }, Declined},
+		{"until that probe fails", func(r *rig, c *Call) { r.join(new(Call), Request{Probing: true}); r.fail(c) }, Declined},
+	}.check(t, func(r *rig, c *Call) { r.outage(20 * sec) }, func(r *rig, c *Call) Outcome { return r.join(c, c.request) })
+}
+
+func TestDiagnosis(t *testing.T) {
+	rules[Diagnosis]{
+		{"a first failure", unchanged, Diagnosis{}},
+		{"the first for a long time", func(r *rig, c *Call) { r.fail(new(Call)); r.now += 11 * sec }, Diagnosis{}},
+		{"the call fails again at once", func(r *rig, c *Call) { r.fail(c) }, Diagnosis{Outage: true}},
+		{"after successes have stopped", func(r *rig, c *Call) { r.fail(c); r.now += sec }, Diagnosis{Outage: true, Blameless: true}},
+		{"with a success in between", func(r *rig, c *Call) { r.fail(c); r.succeed(nil, usual); r.now += sec }, Diagnosis{}},
+		{"a second call fails at once", func(r *rig, c *Call) { r.fail(new(Call)) }, Diagnosis{}},
+		{"a second call fails later", func(r *rig, c *Call) { r.fail(new(Call)); r.now += sec }, Diagnosis{Outage: true}},
+		{"many calls fail", func(r *rig, c *Call) { r.outage(0) }, Diagnosis{Outage: true, Blameless: true}},
+	}.check(t, func(r *rig, c *Call) { r.succeed(nil, usual) }, (*rig).fail)
+}
+
+func TestRequestIsSuspectAfterARecovery(t *testing.T) {
+	rules[bool]{
+		{"the server rejects it", func(r *rig, c *Call) { r.fail(c) }, true},
+		{"a second later", func(r *rig, c *Call) { r.now += sec; r.fail(c) }, false},
+		{"after eight successes", func(r *rig, c *Call) { r.streak = 8; r.fail(c) }, false},
+		{"it times out", func(r *rig, c *Call) {
+			r.fail(new(Call))
+			r.Failed(r.now, c, Failure{Reason: Unavailable, TimedOut: true})
+		}, false},
+		{"after a failure to connect", func(r *rig, c *Call) { r.Failed(r.now, c, Failure{Reason: Unavailable, Unreached: true}); r.fail(c) }, false},
+	}.check(t, func(r *rig, c *Call) { r.outage(sec); r.succeed(nil, usual) }, func(r *rig, c *Call) bool { return c.suspect })
+}
+
+func TestSaturated(t *testing.T) {
+	rules[bool]{
+		{"a rejection among slow successes", func(r *rig, c *Call) { r.fail(c) }, true},
+		{"no rejection", unchanged, false},
+		{"a timeout", func(r *rig, c *Call) { r.Failed(r.now, c, Failure{Reason: Limited, TimedOut: true}) }, false},
+		{"the first failure for a long time", func(r *rig, c *Call) { r.now += 11 * sec; r.fail(c) }, false},
+		{"an old rejection", func(r *rig, c *Call) { r.fail(c); r.now += 11 * sec }, false},
+		{"successes are fast again", func(r *rig, c *Call) { r.fail(c); r.succeed(nil, usual*3/2) }, false},
+		{"32 successes in a row", func(r *rig, c *Call) { r.fail(c); r.streak = 32 }, false},
+		{"32 failures in a row", func(r *rig, c *Call) { r.fail(c); r.failedCalls = 32 }, false},
+	}.check(t, func(r *rig, c *Call) {
+		r.fail(c)
+		r.now += sec
+		for range 5 {
+			r.succeed(nil, 2*usual)
+		}
+	}, func(r *rig, c *Call) bool { return r.saturated(r.now) })
+}
+
+func TestIdle(t *testing.T) {
+	rules[bool]{
+		{"a new queue", unchanged, true},
+		{"a call waits", func(r *rig, c *Call) { r.join(c, Request{}); r.now += 11 * sec }, false},
+		{"a call has just waited", func(r *rig, c *Call) { r.join(c, Request{}); r.close() }, false},
+		{"no success since a rejection", func(r *rig, c *Call) { r.add(Request{Reason: Unavailable}); r.close(); r.now += 11 * sec }, false},
+		{"no success since a 429", func(r *rig, c *Call) { r.Failed(r.now, c, Failure{Reason: Throttled}); r.now += 11 * sec }, false},
+		{"long after a recovery", func(r *rig, c *Call) { r.fail(c); r.succeed(nil, usual); r.now += 11 * sec }, true},
+	}.check(t, unchanged, func(r *rig, c *Call) bool { return r.Idle(r.now) })
+}
+
+func TestBaseline(t *testing.T) {
+	backlog := func(r *rig) []*Call {
+		calls := r.fill(20, Request{Reason: Unavailable})
+		r.now += sec
+		return calls
+	}
+	report := func(r *rig, s Success) { r.Succeeded(r.now, nil, s) }
+	rules[time.Duration]{
+		{"it follows the median", func(r *rig, c *Call) { report(r, Success{Median: sec}) }, sec},
+		{"not while attempts fail", func(r *rig, c *Call) { r.fail(c); report(r, Success{Median: sec}) }, usual},
+		{"not while a backlog drains", func(r *rig, c *Call) { backlog(r); report(r, Success{Median: sec}) }, usual},
+		{"the fastest response of a slower server", func(r *rig, c *Call) { backlog(r); r.succeed(nil, 3*usual); r.succeed(nil, 5*usual) }, 3 * usual},
+		{"at least half of the first tail", func(r *rig, c *Call) { report(r, Success{Tail: sec}); report(r, Success{Tail: 9 * sec}) }, sec / 2},
+		{"an outage renews the tail", func(r *rig, c *Call) { report(r, Success{Tail: sec}); backlog(r); report(r, Success{Tail: 4 * sec}) }, 2 * sec},
+		{"the mean of released calls if nothing had responded", func(r *rig, c *Call) {
+			r.median = 0
+			calls := backlog(r)
+			r.succeed(nil, 10*ms)
+			r.succeed(calls[0], 90*ms)
+			r.succeed(nil, sec)
+		}, 50 * ms},
+		{"and at least half of the slowest of them", func(r *rig, c *Call) {
+			r.median = 0
+			calls := backlog(r)
+			r.succeed(nil, ms)
+			r.succeed(calls[0], ms)
+			r.succeed(calls[1], sec)
+		}, sec / 2},
+		{"released calls do not change a known median", func(r *rig, c *Call) { calls := backlog(r); r.succeed(nil, usual); r.succeed(calls[0], sec) }, usual},
+	}.check(t, func(r *rig, c *Call) { r.succeed(nil, usual) }, func(r *rig, c *Call) time.Duration { return r.baseline })
+}
+
+func TestLatencyEstimates(t *testing.T) {
+	type estimates struct{ average, expected time.Duration }
+	// The average starts at the baseline and moves by a quarter. The expectation moves by half.
+	rules[estimates]{
+		{"a slow response", func(r *rig, c *Call) { r.succeed(nil, 100*ms) }, estimates{40 * ms, 60 * ms}},
+		{"the average counts at most eight baselines", func(r *rig, c *Call) { r.succeed(nil, sec) }, estimates{55 * ms, 510 * ms}},
+		{"a response that spans an outage predicts nothing", func(r *rig, c *Call) { r.outage(sec); r.succeed(nil, 100*ms) }, estimates{40 * ms, 0}},
+	}.check(t, func(r *rig, c *Call) { r.expected = usual }, func(r *rig, c *Call) estimates { return estimates{r.latency, r.expected} })
 }

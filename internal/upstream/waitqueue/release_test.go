@@ -39,3 +39,114 @@ func TestSetAsideOnlyUnsentCalls(t *testing.T) {
 		t.Errorf("outcome %d, want Expired", c.outcome)
 	}
 }
+
+func TestCallsThatASuccessReleases(t *testing.T) {
+	full := func(r *rig, last Request) {
+		last.Resent = true
+		r.join(new(Call), last)
+		r.main.inFlight = 10
+	}
+	rules[int]{
+		{"at most two", func(r *rig, c *Call) { r.main.size = 10 }, 2},
+		{"none if the window is full", func(r *rig, c *Call) { full(r, Request{}) }, 0},
+		{"the concurrency limit replaces the window", func(r *rig, c *Call) { full(r, Request{Reason: Limited}) }, 2},
+		{"but not for a backlog", func(r *rig, c *Call) { full(r, Request{Reason: Limited}); r.main.rate = 1 }, 0},
+		{"a rate limit does not", func(r *rig, c *Call) { full(r, Request{Reason: Limited, Paced: true}) }, 0},
+		{"none at a saturated server", func(r *rig, c *Call) { r.saturate() }, 0},
+		{"one for each third success there", func(r *rig, c *Call) { r.saturate(); r.streak = 2 }, 1},
+		{"the last throttled call releases the main lane", func(r *rig, c *Call) { r.join(c, Request{Reason: Throttled}); r.startProbe(r.now, c); r.TakeWoken() }, 2},
+	}.check(t, func(r *rig, c *Call) {
+		r.probeWith(c)
+		for range 5 {
+			r.join(new(Call), Request{})
+		}
+	}, func(r *rig, c *Call) int { return len(r.succeed(c, usual)) })
+}
+
+func TestSlowCallsAreReleasedByTime(t *testing.T) {
+	slow := func(r *rig, c *Call) { r.Succeeded(r.now, c, Success{Latency: sec, Median: sec}) }
+	rules[[3]int]{
+		{"they double with each interval", slow, [3]int{2, 4, 8}},
+		{"a probe that no longer fails fast starts that", func(r *rig, c *Call) { r.fail(c); r.probeWith(c); r.now += sec }, [3]int{1, 2, 4}},
+		{"up to twice the usual concurrency", func(r *rig, c *Call) { slow(r, c); r.main.rate = 2 }, [3]int{2, 2, 0}},
+		{"until an attempt fails", func(r *rig, c *Call) { slow(r, c); r.fail(c) }, [3]int{}},
+		{"or is rejected", func(r *rig, c *Call) { slow(r, c); r.add(Request{Reason: Spike}) }, [3]int{}},
+		{"not fast calls", func(r *rig, c *Call) { r.succeed(c, usual) }, [3]int{}},
+		{"not calls that load has slowed", func(r *rig, c *Call) { r.succeed(c, sec) }, [3]int{}},
+		{"not at the concurrency limit", func(r *rig, c *Call) { r.limited = true; slow(r, c) }, [3]int{}},
+		{"not after the success of a new call", func(r *rig, c *Call) { slow(r, nil) }, [3]int{}},
+	}.check(t, func(r *rig, c *Call) {
+		r.probeWith(c)
+		for range 50 {
+			r.join(new(Call), Request{})
+		}
+	}, func(r *rig, c *Call) (released [3]int) {
+		r.TakeWoken()
+		r.pausedTo = r.now + time.Hour // This keeps probes out.
+		for i := range released {
+			released[i] = len(r.advance(DefaultProbeInterval))
+		}
+		return released
+	})
+}
+
+func TestUrgent(t *testing.T) {
+	rules[bool]{
+		{"it has used half of its time", unchanged, true},
+		{"it has used less", func(r *rig, c *Call) { r.now -= ms }, false},
+		{"its deadline is later than its wait", func(r *rig, c *Call) { c.request.LastChance = false }, false},
+		{"the service is down", func(r *rig, c *Call) { r.outage(0) }, false},
+		{"the concurrency limit paces the calls", func(r *rig, c *Call) { r.limited = true }, false},
+		{"no call waits", func(r *rig, c *Call) { r.close() }, false},
+	}.check(t, func(r *rig, c *Call) { r.join(c, Request{LastChance: true}); r.now += 30 * sec }, func(r *rig, c *Call) bool { return r.Urgent(r.now) })
+}
+
+func TestNewCallGivesItsTurn(t *testing.T) {
+	rules[bool]{
+		{"when it asks to", func(r *rig, c *Call) { r.join(new(Call), Request{Swap: true}) }, true},
+		{"when it has left a slot to waiting calls", func(r *rig, c *Call) { r.add(Request{Reason: Limited}) }, true},
+		{"not while nothing succeeds", func(r *rig, c *Call) { r.now += sec; r.add(Request{Reason: Limited}) }, false},
+		{"not if it was sent", func(r *rig, c *Call) { r.add(Request{Reason: Limited, Resent: true}) }, false},
+		{"not if it has waited before", func(r *rig, c *Call) { r.join(&Call{arrival: 9, since: r.now}, Request{Reason: Limited}) }, false},
+		{"not at an open breaker", func(r *rig, c *Call) { r.add(Request{Reason: Unavailable}) }, false},
+	}.check(t, func(r *rig, c *Call) { r.succeed(nil, usual); r.join(c, Request{Reason: Limited}) }, func(r *rig, c *Call) bool {
+		return c.Outcome() == Released && r.main.inFlight == 0 // The exchange adds no load.
+	})
+}
+
+func TestCallsAheadOfANewOne(t *testing.T) {
+	rules[int]{
+		{"an unsent call", func(r *rig, c *Call) { r.join(c, Request{}) }, 1},
+		{"a retry that waits for a slot", func(r *rig, c *Call) { r.join(c, Request{Reason: Limited, Resent: true}) }, 1},
+		{"a call that has failed", func(r *rig, c *Call) { r.join(c, Request{Resent: true}) }, 0},
+		{"a suspect call", func(r *rig, c *Call) { c.suspect = true; r.join(c, Request{}) }, 0},
+		{"a call without a timeout", func(r *rig, c *Call) { r.join(c, Request{NewestFirst: true}) }, 0},
+		{"an unsent call after a failed one has left", func(r *rig, c *Call) { r.join(c, Request{Resent: true}); r.close(); r.join(new(Call), Request{}) }, 1},
+	}.check(t, unchanged, func(r *rig, c *Call) int { return r.Ahead() })
+}
+
+func TestCallThatIsSetAside(t *testing.T) {
+	for _, tc := range []struct {
+		name  string
+		event func(*rig)
+		want  Outcome
+	}{
+		{"Flush releases it", (*rig).Flush, Released},
+		{"a long outage evicts it", func(r *rig) { r.outage(10 * sec); r.Tick(r.now) }, Evicted},
+		{"fast responses release it", func(r *rig) { r.succeed(nil, ms); r.succeed(nil, ms) }, Released},
+	} {
+		r, c := tooLate(false)
+		paused, _ := r.add(Request{Reason: Limited, NotBefore: r.now + 30*sec})
+		if tc.event(r); c.outcome != tc.want || !paused.waiting {
+			t.Errorf("%s: outcome %d, and %d for a call in a pause; want %d and none", tc.name, c.outcome, paused.outcome, tc.want)
+		}
+	}
+}
+
+func TestReleasedCallIsUrgentInItsLastSecond(t *testing.T) {
+	for left, want := range map[time.Duration]bool{sec: true, sec + ms: false} {
+		if c := (Call{request: Request{Until: start + left}}); c.Urgent(start) != want {
+			t.Errorf("with %v left, Urgent = %v, want %v", left, !want, want)
+		}
+	}
+}

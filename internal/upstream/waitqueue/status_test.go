@@ -1,6 +1,7 @@
 package waitqueue
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -38,4 +39,23 @@ func TestStatusDescribesWaitingCalls(t *testing.T) {
 		q.Close()
 		check(q.Status(), 0, 0, 0)
 	})
+}
+
+// TestReasonNames follows the table in docs/waiting.md.
+func TestReasonNames(t *testing.T) {
+	for _, tc := range []struct {
+		reason       Reason
+		name, phrase string
+	}{
+		{0, "none", "did not wait"},
+		{Unavailable, "unavailable", "because the service was unavailable"},
+		{Limited, "concurrency_limit", "concurrency limit"},
+		{Spike, "traffic_spike", "traffic spike"},
+		{Throttled, "throttled", "rejecting requests"},
+		{Dependency, "dependency", "dependency"},
+	} {
+		if w := (Wait{Reason: tc.reason}); tc.reason.String() != tc.name || !strings.Contains(w.String(), tc.phrase) {
+			t.Errorf("got %q and %q, want %q and a mention of %q", tc.reason, w, tc.name, tc.phrase)
+		}
+	}
 }
