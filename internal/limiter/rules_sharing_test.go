@@ -1,0 +1,103 @@
+package limiter
+
+import (
+	"testing"
+	"time"
+)
+
+func TestSlotsOfSpillover(t *testing.T) {
+	initial := func(req Request) float64 { return limited().ask(req).spillover.limit }
+	checkRules(t, []rule{
+		{"it starts with four", initial(Request{Yields: true}), 4},
+		{"a large fleet shares 32", initial(Request{Yields: true, FleetSize: 16}), 2},
+		{"three times the usual concurrency is added", initial(Request{Yields: true, UsualConcurrency: 2}), 4 + 6},
+		{"an overload halves it", initial(Request{Yields: true, Overloaded: true}), 0.5},
+		{"other traffic ends it", limited(spilloverOf(1)).ask(Request{}).State(t0).Limit, 10},
+		{"the lower limit applies", slots(Request{}, spilloverOf(8)), 8},
+		{"waiting requests keep their slots", slots(Request{Ahead: 3}, spilloverOf(8)), 5},
+		{"untracked requests occupy slots", slots(Request{}, spilloverOf(8), untrackedRequests(3)), 5},
+		{"retries may use half", slots(Request{Retry: true}, spilloverOf(8)), 4},
+		{"a low class gets the square of its share", slots(Request{Share: 0.5}, spilloverOf(8)), 2},
+		{"less than a slot admits no retry", slots(Request{Retry: true}, spilloverOf(1)), 0},
+		{"less than a slot admits no second request", slots(Request{}, spilloverOf(0.5), pending(1, 0)), 0},
+	})
+}
+
+// Spillover traffic may queue for a tenth of the 800 ms between the baseline and the timeout.
+func TestResponseMovesTheSpilloverLimit(t *testing.T) {
+	busy := func() *Limiter { return limited(spilloverOf(8), pending(8, 0)) }
+	fast, slow := success(200*ms), success(700*ms)
+	overtaken := func(d time.Duration) *Limiter {
+		l := limited(spilloverOf(8))
+		l.recordSpillover(t0, 1, 200*ms, false)
+		return l.endOvertaken(success(d))
+	}
+	checkRules(t, []rule{
+		{"a fast response adds a slot", busy().end(fast).spillover.limit, 9},
+		{"an error adds none", busy().end(failure(ms)).spillover.limit, 8},
+		{"one very slow response is chance", busy().end(slow).spillover.limit, 8},
+		{"two halve it", busy().end(slow, slow).spillover.limit, 4},
+		{"two timeouts halve it", busy().end(timedOut(sec), timedOut(sec)).spillover.limit, 4},
+		{"a fast response ends the streak", busy().end(slow, fast, slow).spillover.limit, 9},
+		{"one round trip halves it once", busy().end(slow, slow, slow).spillover.limit, 4},
+		{"it grows slowly after a cut", busy().end(slow, slow, fast).spillover.limit, 4.3},
+		{"a cut starts from the slots in use", limited(spilloverOf(8), pending(2, 0)).end(slow, slow).spillover.limit, 1},
+		{"it has a minimum", limited(spilloverOf(0.06)).end(slow, slow).spillover.limit, 0.05},
+		{"overtaking allows four times the variation", overtaken(250 * ms).allowedDelay(), 4 * 50 * ms},
+		{"an outlier counts as twice the allowed delay", overtaken(5 * sec).allowedDelay(), 4 * 160 * ms},
+		{"an overtaken response shows no queue", overtaken(5 * sec).spillover.slowStreak, int32(0)},
+		{"responses in order lower the variation", overtaken(290 * ms).end(fast).spillover.variation.Seconds(), 0.09 / 1.125},
+	})
+}
+
+func TestUsualConcurrencyCountsHealthyResponses(t *testing.T) {
+	usual := func(state ...given) float64 { return limited(state...).end(success(200 * ms)).UsualConcurrency() }
+	earlier := func(l *Limiter) { l.recordConcurrency(10) }
+	checkRules(t, []rule{
+		{"the first response", usual(unlimited), 20},
+		{"the mean of two", usual(unlimited, earlier), 15},
+		{"a burst that has since grown", usual(unlimited, untrackedRequests(29)), 30},
+		{"after a slow response", usual(), 0},
+		{"after a miss", usual(unlimited, misses(1)), 0},
+		{"after a refusal", usual(unlimited, refusedAgo(sec)), 0},
+		{"while latency rises", usual(unlimited, meanLatency(400*ms)), 0},
+	})
+}
+
+func TestMeaningOfFleetEvidence(t *testing.T) {
+	seen := func(latency time.Duration, timeouts, requests uint64) FleetEvidence {
+		return FleetEvidence{Latency: latency, Baseline: 200 * ms, Requests: requests, Timeouts: timeouts}
+	}
+	checkRules(t, []rule{
+		{"the target is met", seen(600*ms, 0, 20).onTarget(sec), true},
+		{"a higher latency misses it", seen(601*ms, 0, 20).onTarget(sec), false},
+		{"a timeout misses it", seen(200*ms, 1, 20).onTarget(sec), false},
+		{"a fifth of the allowed delay is no queue", seen(280*ms, 0, 20).showsQueue(sec), false},
+		{"a longer delay is a queue", seen(281*ms, 0, 20).showsQueue(sec), true},
+		{"a timeout shows a queue", seen(200*ms, 1, 20).showsQueue(sec), true},
+		{"it overflows if a quarter time out and the rest nearly do", seen(801*ms, 5, 20).overflows(sec), true},
+		{"fewer timeouts are no overflow", seen(801*ms, 4, 20).overflows(sec), false},
+		{"a single timeout is no overflow", seen(801*ms, 1, 2).overflows(sec), false},
+		{"a lower latency is no overflow", seen(800*ms, 5, 20).overflows(sec), false},
+		{"three quarters are most", seen(sec, 15, 20).mostlyTimeouts(), true},
+		{"three timeouts are too few", seen(sec, 3, 3).mostlyTimeouts(), false},
+	})
+}
+
+// The fleet's baseline is 100 ms, and the drain has left its latency at 900 ms.
+func TestBaselineDuringADrain(t *testing.T) {
+	baseline := func(age time.Duration, state ...given) time.Duration {
+		l := limited(state...)
+		l.drain = new(drain)
+		l.drain.update(t0-age, FleetEvidence{Latency: 900 * ms, Baseline: 100 * ms, Requests: 20, Timeouts: 5}, sec)
+		return l.ask(Request{}).baseline
+	}
+	checkRules(t, []rule{
+		{"the fleet's applies for three timeouts", baseline(3*sec - 1), 100 * ms},
+		{"the verdict waits for the last requests", baseline(3 * sec), 200 * ms},
+		{"the latency is accepted after four timeouts", baseline(4 * sec), 900 * ms},
+		{"it is not accepted in a stall", baseline(4*sec, stalled), 200 * ms},
+		{"the result expires after 30 s", baseline(30 * sec), 200 * ms},
+		{"the drain ends with the limit", baseline(sec, slowAgo(31*sec)), 200 * ms},
+	})
+}
