@@ -77,3 +77,60 @@ func TestWarmupCoversTheFirstBatch(t *testing.T) {
 		t.Errorf("one later outlier has raised the tail to %v", r.Tail())
 	}
 }
+
+func TestOverdueThresholds(t *testing.T) {
+	const ms, never = time.Millisecond, time.Hour
+	for _, tc := range []struct {
+		name            string
+		tail, cluster   time.Duration
+		limit           TimeLimit // Its Timeout is one second.
+		alone, inStreak time.Duration
+	}{
+		{"twice the tail", 100 * ms, 0, TimeLimit{Configured: true}, 200 * ms, 100 * ms},
+		{"the cluster's threshold", 100 * ms, 300 * ms, TimeLimit{}, 300 * ms, 100 * ms},
+		{"half of the time without a latency", 0, 0, TimeLimit{}, 500 * ms, 500 * ms},
+		{"the same if cancelled before its timeout", 0, 0, TimeLimit{Configured: true, Cancelled: true}, 500 * ms, 500 * ms},
+		{"no basis for a threshold", 0, 0, TimeLimit{Cancelled: true}, never, 500 * ms},
+		{"about to time out", 4000 * ms, 0, TimeLimit{Configured: true, Cancelled: true}, 800 * ms, 500 * ms},
+		{"a deadline at a slow endpoint", 4000 * ms, 0, TimeLimit{}, 8000 * ms, 500 * ms},
+		{"a cancellation there", 4000 * ms, 0, TimeLimit{Cancelled: true}, 8000 * ms, 2000 * ms},
+	} {
+		tc.limit.Timeout = time.Second
+		for earlier, want := range map[uint32]time.Duration{0: tc.alone, maxMissed: tc.inStreak} {
+			r := new(Record)
+			if tc.tail > 0 {
+				setLatency(r, tc.tail)
+			}
+			r.missed.Store(earlier)
+			// The tail is an estimate, so the test leaves a margin of a tenth.
+			below, above := r.Overdue(at(0), want*9/10, tc.cluster, tc.limit), r.Overdue(at(0), want*11/10, tc.cluster, tc.limit)
+			if below || above != (want != never) {
+				t.Errorf("%s, after %d others: Overdue is %v below %v, and %v above", tc.name, earlier, below, want, above)
+			}
+		}
+	}
+}
+
+func TestDuplicateCancel(t *testing.T) {
+	cancel := func(r *Record, times ...int) {
+		for _, ms := range times {
+			r.DuplicateCancel(at(ms))
+		}
+	}
+	histories[bool]{
+		{"the first cancellation", nothing, false},
+		{"several at once", func(r *Record) { cancel(r, 995, 995, 995) }, true},
+		{"a response was due in between", func(r *Record) { succeed(r, 0); cancel(r, 990) }, false},
+		{"responses are rare", func(r *Record) { succeed(r, 0, 400, 800); cancel(r, 900) }, true},
+		{"after three separate ones, each counts", func(r *Record) { cancel(r, 0, 100, 995) }, false},
+		{"until a response comes", func(r *Record) { cancel(r, 0, 100, 995); succeed(r, 996) }, true},
+	}.check(t, func(r *Record) bool { return r.DuplicateCancel(at(1000)) })
+}
+
+func TestKnownTimeLimit(t *testing.T) {
+	for unset, want := range map[bool]time.Duration{false: time.Second, true: 0} {
+		if w := (TimeLimit{CallerTimeout: time.Second, Unset: unset}); w.Known() != want {
+			t.Errorf("%+v: Known = %v, want %v", w, w.Known(), want)
+		}
+	}
+}

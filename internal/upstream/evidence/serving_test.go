@@ -44,3 +44,41 @@ func TestServesOthers(t *testing.T) {
 		})
 	}
 }
+
+func TestRunOfFailuresThatIsTolerated(t *testing.T) {
+	histories[int]{
+		{"six times an earlier run", func(r *Record) { succeed(r, 0); fail(r, 10, 2); succeed(r, 20) }, 12},
+		{"none without an earlier run", func(r *Record) { succeed(r, 0) }, 0},
+		{"a request that was in flight ends no run", func(r *Record) { succeed(r, 0); fail(r, 10, 1); r.EndRun(at(5), at(20)) }, 0},
+		{"one that began within the run does", func(r *Record) { succeed(r, 0); fail(r, 10, 1); fail(r, 20, 1); r.EndRun(at(15), at(20)) }, 12},
+	}.check(t, func(r *Record) (n int) {
+		for fail(r, 30, 1); r.ServesOthers(at(30)) && n < 100; n++ {
+			fail(r, 30, 1)
+		}
+		return n
+	})
+}
+
+func TestMayBeFull(t *testing.T) {
+	for _, tc := range []struct {
+		name                   string
+		latency                time.Duration
+		rejected, inFlight, ms int
+		want                   bool
+	}{
+		{"an attempt is in flight", 90 * time.Millisecond, 0, 1, 399, true},
+		{"a success is overdue after four gaps", 90 * time.Millisecond, 0, 1, 400, false},
+		{"or after 5 s", time.Minute, 0, 1, 5000, false},
+		{"no sign of work", time.Second, 0, 0, 1, false},
+		{"a success between the rejections", time.Second, 1, 0, 1, true},
+	} {
+		r := new(Record)
+		r.AddLatency(tc.latency)
+		succeed(r, 0)
+		fail(r, 0, tc.rejected)
+		succeed(r, 0)
+		if got := r.MayBeFull(at(tc.ms), tc.inFlight); got != tc.want {
+			t.Errorf("%s: MayBeFull = %v, want %v", tc.name, got, tc.want)
+		}
+	}
+}

@@ -66,3 +66,78 @@ func TestAssess(t *testing.T) {
 		}
 	}
 }
+
+func healthyFacts() *Facts {
+	f := &Facts{Breaker: model.StateClosed, Advice: &model.Advice{AdmitRatio: model.AdmitAll, Source: model.SourceCluster}}
+	f.Limiter.AdmitRatio = 1
+	return f
+}
+
+// TestCause follows the numbered table in docs/how-it-works.md.
+func TestCause(t *testing.T) {
+	throttled := func(failures, silent uint64) func(*Facts) {
+		return func(f *Facts) {
+			f.Advice.AdmitRatio = model.AdmitAll / 2
+			f.Advice.Evidence = model.Evidence{Outcomes: 100, Failures: failures, Silent: silent}
+		}
+	}
+	for _, tc := range []struct {
+		name   string
+		change func(*Facts)
+		want   model.Cause
+	}{
+		{"1: an operator who only stops retries", func(f *Facts) { f.Advice.Source, f.Advice.Mode = model.SourceOperator, coord.RetryNone }, ""},
+		{"2: the shared breaker", func(f *Facts) { f.SharedOpen, f.Advice.Outage.State, f.Limiter.NoRetry = true, model.Failing, true }, model.CauseFailing},
+		{"2: it does not apply to this process", func(f *Facts) { f.Advice.Outage.State = model.Failing }, ""},
+		{"3: missing responses", func(f *Facts) { f.Limiter.Unresponsive, f.Limiter.Limit = true, 1 }, model.CauseUnresponsive},
+		{"3: they have stopped retries", func(f *Facts) { f.Limiter.NoRetry, f.Limiter.SpikeAdmitRatio = true, 0.5 }, model.CauseUnresponsive},
+		{"3: they restrict nothing", func(f *Facts) { f.Limiter.Unresponsive = true }, ""},
+		{"3: a limit alone", func(f *Facts) { f.Limiter.Limit = 1 }, ""},
+		{"4: a spike", func(f *Facts) { f.Limiter.SpikeAdmitRatio, f.Ejected = 0.5, true }, model.CauseTrafficSpike},
+		{"5: half of the failures are timeouts", throttled(100, 50), model.CauseUnresponsive},
+		{"5: most are errors", throttled(100, 49), model.CauseFailing},
+		{"5: the verdict is only advice", func(f *Facts) { throttled(100, 0)(f); f.Advice.Advisory = true }, ""},
+		{"5: ejected for hangs", func(f *Facts) { f.Ejected, f.Fault = true, model.FaultHangs }, model.CauseUnresponsive},
+		{"5: ejected for latency", func(f *Facts) { f.Ejected, f.Fault = true, model.FaultSlow }, model.CauseSlow},
+		{"5: ejected for errors", func(f *Facts) { f.Ejected = true }, model.CauseFailing},
+		{"5: hangs without an ejection", func(f *Facts) { f.Fault = model.FaultHangs }, ""},
+		{"5: slow without an ejection", func(f *Facts) { f.Fault = model.FaultSlow }, ""},
+		{"6: the cluster sheds load", throttled(50, 50), model.CauseOverloaded},
+		{"6: the limit sheds load", func(f *Facts) { f.Limiter.AdmitRatio, f.Streak = 0.5, model.CauseFailing }, model.CauseOverloaded},
+		{"7: a streak of timeouts", func(f *Facts) { f.Streak, f.Breaker = model.CauseUnresponsive, model.StateOpen }, model.CauseUnresponsive},
+		{"8: the end of a pause is untested", func(f *Facts) { f.Pause = PauseOver }, model.CauseThrottling},
+		{"9: a health check", func(f *Facts) { f.FailsCheck, f.Advice.Mode = true, coord.RetryNone }, model.CauseHealthCheck},
+		{"10: the cluster stops retries", func(f *Facts) { f.Advice.Mode = coord.RetryNone }, model.CauseOverloaded},
+		{"10: it only advises that", func(f *Facts) { f.Advice.Mode, f.Advice.Advisory = coord.RetryNone, true }, ""},
+		{"10: it only limits them", func(f *Facts) { f.Advice.Mode = coord.RetryRatio }, ""},
+		{"11: a failure with a closed breaker", func(f *Facts) { f.FailedLately = true }, ""},
+		{"11: an operator overrides shedding", func(f *Facts) { f.Limiter.Shedding, f.Advice.Frozen = true, true }, ""},
+	} {
+		f := healthyFacts()
+		tc.change(f)
+		if got := Assess(f).Cause; got != tc.want {
+			t.Errorf("%s: Cause = %q, want %q", tc.name, got, tc.want)
+		}
+	}
+}
+
+func TestTakesTheCallsOfOthers(t *testing.T) {
+	for _, tc := range []struct {
+		name             string
+		change           func(*Facts)
+		healthy, carries bool
+	}{
+		{"calls are in flight", func(f *Facts) { f.Limiter.InFlight = 5 }, true, true},
+		{"recently unreached", func(f *Facts) { f.RecentlyUnreached = true }, false, true},
+		{"frozen while closed", func(f *Facts) { f.Advice.Frozen, f.Advice.Outage.State = true, model.Failing }, true, true},
+		{"frozen while half-open", func(f *Facts) { f.Advice.Frozen, f.Breaker = true, model.StateHalfOpen }, false, false},
+		{"the cluster stops retries", func(f *Facts) { f.Advice.Mode = coord.RetryNone }, false, false},
+		{"a verdict replaces the open breaker", func(f *Facts) { f.Advice.Mode, f.Breaker = coord.RetryRatio, model.StateOpen }, true, true},
+	} {
+		f := healthyFacts()
+		tc.change(f)
+		if s := Assess(f); s.Healthy != tc.healthy || s.Carries != tc.carries {
+			t.Errorf("%s: Healthy = %v and Carries = %v, want %v and %v", tc.name, s.Healthy, s.Carries, tc.healthy, tc.carries)
+		}
+	}
+}
