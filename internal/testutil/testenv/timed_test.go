@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -45,9 +46,8 @@ func TestTimed(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			j, runs, cleaned := &judge{TB: t}, 0, 0
-			done := make(chan struct{})
-			go func() {
-				defer close(done)
+			var done sync.WaitGroup
+			done.Go(func() {
 				timed(j, func(t testing.TB) {
 					t.Cleanup(func() { cleaned++ })
 					if runs++; runs <= tc.fails {
@@ -57,8 +57,8 @@ func TestTimed(t *testing.T) {
 				}, func() func() time.Duration {
 					return func() time.Duration { return tc.late[runs-1] }
 				})
-			}()
-			<-done
+			})
+			done.Wait()
 			if j.outcome != tc.want || runs != tc.runs || cleaned != runs {
 				t.Errorf("%q after %d runs and %d cleanups; want %q after %d", j.outcome, runs, cleaned, tc.want, tc.runs)
 			}
