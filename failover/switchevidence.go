@@ -2,6 +2,8 @@ package failover
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
@@ -32,11 +34,24 @@ func (s *switcher) observe(t *target, o *outcome, r *attempts.Result) {
 		s.machine.Suspected(o.ended, o.began, o.retry)
 	case !o.Failed():
 	case s.config.OneWay && o.broke && t.mayBeRoutineCut(r, o.ended):
-	case o.callerLeft != nil && o.took < conclusiveWait && s.callers.Outlast(o.took):
+	case s.gaveUpEarly(o):
 		s.machine.Suspected(o.ended, o.began, o.retry)
 	default:
 		s.machine.Failed(o.ended, o.Outcome == model.Slow, o.retry)
 	}
+}
+
+// gaveUpEarly reports whether the caller of a failed attempt has left when others may have gone on waiting.
+func (s *switcher) gaveUpEarly(o *outcome) bool {
+	switch {
+	case o.callerLeft == nil, o.took >= conclusiveWait:
+		return false
+	case errors.Is(o.callerLeft, context.Canceled):
+		return true
+	case s.callers.Longest() == 0: // Nothing is known of the other callers yet.
+		return s.config.OneWay
+	}
+	return s.callers.Outlast(o.took)
 }
 
 // reliesOnWrappers reports whether timeouts in a wrapper count. The wrapper may wait for a service
