@@ -92,7 +92,7 @@ type Message struct {
 	Aliases []Alias
 
 	// Logins explains the addresses in Entries and in the Choice that contain a login. A Reply has
-	// no room for it, and releases up to 394cf8eb do not send it.
+	// no space for it, and releases up to 394cf8eb do not send it.
 	Logins []Login
 }
 

@@ -12,7 +12,7 @@ const (
 	pauseConfirmPeriod = 2 * time.Second
 	minPausedAttempts  = 5
 
-	// minThrottledCalls is how many different calls it takes to show that the endpoint has no room for
+	// minThrottledCalls is how many different calls it takes to show that the endpoint has no capacity for
 	// the calls of one that fails its health check. The retries of one call can amount to a pause.
 	minThrottledCalls = 12
 
