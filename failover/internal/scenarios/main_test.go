@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"runtime"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -9,6 +10,10 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	// In virtual time, more threads mostly wake each other. The other two modes also use real time.
+	if !testenv.RaceDetector && !testenv.Slow() {
+		runtime.GOMAXPROCS(1)
+	}
 	testenv.ReduceGC()
 	goleak.VerifyTestMain(m)
 }
