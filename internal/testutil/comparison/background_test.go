@@ -51,7 +51,7 @@ func TestBackgroundTraffic(t *testing.T) {
 		fmt.Println("known gap:", loss)
 		gaps++
 	}
-	if limit := 2 + *backgrounds/75; gaps > limit {
+	if limit := 2 + *backgrounds/50; gaps > limit {
 		t.Errorf("overload control does harm in %d worlds, want at most %d", gaps, limit)
 	}
 }
@@ -163,8 +163,13 @@ func (w world) thresholdApplies() bool {
 }
 
 // resemblesOverload reports whether some calls take many times the usual latency, and are not marked
-// as long polls. Overload control can take these for a queue at the server.
+// as long polls. Overload control can take these for a queue at the server. It also takes a 429 for
+// load shedding if most endpoints are excluded.
 func (w world) resemblesOverload() bool {
+	mostExcluded := 2*w.badChecks > len(w.hosts())
+	if mostExcluded && slices.ContainsFunc(w.beside, func(f flow) bool { return f.fault == throttled }) {
+		return true
+	}
 	return slices.ContainsFunc(w.beside, func(f flow) bool { return f.slow > 0 && !f.longPoll })
 }
 

@@ -87,6 +87,9 @@ func (r *Record) CallThrottled(now time.Duration) {
 	t := r.lockTrouble()
 	defer r.unlockTrouble(t, now)
 	t.pause.calls = min(t.pause.calls+1, minThrottledCalls)
+	if t.strain.carriesMost { // The extra load is then a likelier cause than one customer.
+		t.strain.lost(now, r.Latency())
+	}
 }
 
 // TakeSharedPause returns the rest of a requested pause that concerns all callers, or 0 if there is

@@ -93,7 +93,7 @@ func (s *strain) recent(now time.Duration) bool { return now < s.until+2*s.lengt
 func (s *strain) served() { s.score = max(s.score-1, 0) }
 
 // lost records an attempt that has timed out or was shed. Other errors, such as 429 and 500, may
-// concern one customer or route, and do not show a lack of capacity.
+// concern one customer or route, and do not show a lack of capacity by themselves.
 func (s *strain) lost(now, latency time.Duration) {
 	points := lostScore
 	if s.carriesMost {
