@@ -1,4 +1,3 @@
-// Package secrets plants a marker wherever users put secrets, and searches all outputs for it.
 package secrets
 
 import (

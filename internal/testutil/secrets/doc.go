@@ -1,0 +1,2 @@
+// Package secrets plants a marker wherever users put secrets, and searches all outputs for it.
+package secrets
