@@ -42,13 +42,38 @@ func (s *endpointStats) anyOther(f func(*target) bool) bool {
 // HasAlternative implements health.Group.
 func (s *endpointStats) HasAlternative() bool {
 	now := clock.Now()
-	return s.anyOther(func(t *target) bool {
-		state := t.Assess(now)
-		if !state.Healthy || !t.hasSpareCapacity() {
-			return false
+	return s.anyOther(func(t *target) bool { return t.isAlternative(now) })
+}
+
+// HasAlternativeForStreams implements health.Group.
+func (s *endpointStats) HasAlternativeForStreams() bool {
+	now := clock.Now()
+	return s.anyOther(func(t *target) bool { return t.isAlternative(now) && !t.Evidence.CutsStreams(now) })
+}
+
+// isAlternative reports whether t can take a call that another endpoint would fail.
+func (t *target) isAlternative(now time.Duration) bool {
+	state := t.Assess(now)
+	if !state.Healthy || !t.hasSpareCapacity() {
+		return false
+	}
+	return state.Use != evidence.FailsCheck || !t.othersCarry(now)
+}
+
+// replacesUnthrottledSiblings reports whether the load of t has at least doubled, because siblings fail
+// their health check that have served their own share without a 429.
+func (t *target) replacesUnthrottledSiblings() bool {
+	replaced, passing := 0, 0
+	for _, e := range t.group.table.Load().targets {
+		switch {
+		case e.disabled, e.Priority != t.Priority:
+		case !e.Evidence.FailsCheck():
+			passing++
+		case !e.Evidence.Throttles():
+			replaced++
 		}
-		return state.Use != evidence.FailsCheck || !t.othersCarry(now)
-	})
+	}
+	return replaced >= passing
 }
 
 // othersCarry reports whether an endpoint that passes its health check can take one more call.

@@ -38,7 +38,7 @@ func TestWhichCutsMoveCalls(t *testing.T) {
 		length int64
 		moves  bool
 	}{
-		"a watch":                    {"GET", 5 * time.Second, nil, -1, false},
+		"a watch":                    {"GET", 5 * time.Second, nil, -1, true},
 		"a watch that fails at once": {"GET", time.Second, nil, -1, true},
 		"a result":                   {"POST", 15 * time.Second, nil, -1, true},
 		"one-way, late":              {"POST", 15 * time.Second, oneWay, -1, false},
@@ -156,4 +156,22 @@ func TestWaitForASlotLeavesTimeForAFallback(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCutsAtAllEndpointsLeaveCallsAtThePrimary(t *testing.T) {
+	inVirtualTime(t, "watches", func(t *testing.T) {
+		var atStandby atomic.Int64
+		watch := request(failoverhttp.NewTransport(newGroup(t, failover.Config{}), transport(func(r *http.Request) (*http.Response, error) {
+			resp, err := respond(func(*http.Request) int { return 200 })(r)
+			resp.Body, resp.ContentLength = io.NopCloser(cutAfter(5*time.Second)), -1
+			if r.URL.Host == "b" {
+				atStandby.Add(1)
+			}
+			return resp, err
+		})), "GET")
+		failures(2000, 300*ms, time.Minute, watch)
+		if n := atStandby.Load(); n > 300 {
+			t.Errorf("the standby gets %d of 2000 watches", n)
+		}
+	})
 }

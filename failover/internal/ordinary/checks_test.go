@@ -115,3 +115,35 @@ func TestCheckOfAProxyFindsTheHostThatServersAccept(t *testing.T) {
 		})
 	}
 }
+
+func TestExcludedSiblingRelievesARateLimitButNoCustomer(t *testing.T) {
+	for name, everywhere := range map[string]bool{"a pod's rate limit": false, "a throttled customer": true} {
+		inVirtualTime(t, name, func(t *testing.T) {
+			var excluded atomic.Bool
+			var relieved, requests atomic.Int64
+			siblings := []failover.Endpoint{{Name: "a", URL: "http://a"}, {Name: "b", URL: "http://b"}}
+			g := newGroup(t, failover.Config{Endpoints: siblings, HealthCheck: failoverhttp.HealthCheck("/ready")})
+			call := request(failoverhttp.NewTransport(g, respond(func(r *http.Request) int {
+				atExcluded := excluded.Load() && r.URL.Host == "a"
+				switch {
+				case r.URL.Path == "/ready" && atExcluded:
+					return 503
+				case r.URL.Path == "/ready":
+				case atExcluded:
+					relieved.Add(1)
+				case !everywhere && !excluded.Load():
+				case requests.Add(1)%3 == 0:
+					return 429
+				}
+				return 200
+			})), "POST")
+			failures(100, 100*ms, time.Second, call)
+			excluded.Store(true)
+			time.Sleep(3 * time.Second)
+			failures(600, 100*ms, time.Second, call)
+			if n := relieved.Load(); everywhere && n > 0 || !everywhere && n < 200 {
+				t.Errorf("the excluded sibling gets %d of 600 calls", n)
+			}
+		})
+	}
+}

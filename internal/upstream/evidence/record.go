@@ -37,6 +37,10 @@ type Record struct {
 	unreachedAt   atomic.Int64                    // when the last attempt failed to reach the endpoint; 0 if it reached it
 	untimed       atomic.Pointer[untimedFailures] // nil until an attempt without any timeout has failed
 
+	// Ambiguous symptoms; see symptoms.go.
+	streamCutAt atomic.Int64
+	throttledAt atomic.Int64
+
 	bypassedAt atomic.Int64 // when a call last went to another endpoint without asking the breaker
 	failsCheck atomic.Bool
 	trouble    atomic.Pointer[trouble] // nil while the endpoint is healthy

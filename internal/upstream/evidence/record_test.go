@@ -83,7 +83,7 @@ func addOutcomes(r *Record, from int, letters string, requested time.Duration) {
 			r.SetCarriesMost(now, true)
 		}
 		if letter == 'P' {
-			r.CallThrottled(now)
+			r.CallThrottled(now, false)
 		}
 		if letter == 'O' || letter == 'F' {
 			r.SuspectOverload(now)

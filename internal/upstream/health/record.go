@@ -52,6 +52,9 @@ type Record struct {
 type Group interface {
 	// HasAlternative reports whether another endpoint is healthy and has capacity for a call.
 	HasAlternative() bool
+
+	// HasAlternativeForStreams also requires that this endpoint has not recently cut a stream.
+	HasAlternativeForStreams() bool
 }
 
 // Breaker is the interface to the state machine of a circuit breaker.
@@ -148,6 +151,11 @@ func (r *Record) Indispensable() bool { return r.OnlyEndpoint.Load() && r.MinOpe
 
 // HasAlternative reports whether another endpoint of the group can take the calls.
 func (r *Record) HasAlternative() bool { return r.Group != nil && r.Group.HasAlternative() }
+
+// HasAlternativeForStreams reports whether such an endpoint may also keep streams open.
+func (r *Record) HasAlternativeForStreams() bool {
+	return r.Group != nil && r.Group.HasAlternativeForStreams()
+}
 
 // Advice returns the advice in force.
 func (r *Record) Advice() *model.Advice { return r.Shared.Advice() }

@@ -1,0 +1,25 @@
+package evidence
+
+import (
+	"time"
+)
+
+// A 429 and a cut stream are ambiguous. If other endpoints show the same symptom, it belongs to the
+// traffic, as with a throttled customer or a proxy's timeout. Otherwise it belongs to the endpoint.
+
+// symptomMemory is how long an endpoint's symptom excuses the same one at other endpoints.
+const symptomMemory = 5 * time.Minute
+
+// StreamCut records that a stream was cut after RoutineCutAfter or more.
+func (r *Record) StreamCut(now time.Duration) { r.streamCutAt.Store(int64(now)) }
+
+// CutsStreams reports whether that has happened recently.
+func (r *Record) CutsStreams(now time.Duration) bool {
+	return within(symptomMemory, time.Duration(r.streamCutAt.Load()), now)
+}
+
+// Throttles reports whether the endpoint had recently throttled a call when it last served one. The
+// time for which it is excluded does not count, because it then gets no calls that could show a change.
+func (r *Record) Throttles() bool {
+	return within(symptomMemory, time.Duration(r.throttledAt.Load()), time.Duration(r.lastSuccess.Load()))
+}
