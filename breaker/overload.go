@@ -54,7 +54,7 @@ func (b *Breaker) servesOthers(result *attempts.Result, now time.Duration) bool 
 // bypassedForTimeouts reports whether the endpoint is unresponsive, and its group has recently sent
 // calls to a healthier one instead.
 func (b *Breaker) bypassedForTimeouts(now time.Duration) bool {
-	return now-b.record.Evidence.BypassedAt() < model.IdleExpiryInGroup && b.shared.LimiterState(now).NoRetry
+	return now-b.record.Evidence.BypassedAt() < model.IdleExpiryInGroup && b.shared.LimiterState(now).Unresponsive
 }
 
 // limitHelps reports whether timeouts can be left to the concurrency limit. They cannot if this
@@ -63,5 +63,5 @@ func (b *Breaker) bypassedForTimeouts(now time.Duration) bool {
 func (b *Breaker) limitHelps(now time.Duration) bool {
 	w := b.shared.LimiterState(now)
 	sequential := w.InFlight == 0 && w.AdmitRatio == 1 // The attempt that timed out is no longer in flight.
-	return !sequential && !(w.NoRetry && b.record.Standalone && w.Limit > 0) && !b.bypassedForTimeouts(now)
+	return !sequential && !(w.Unresponsive && b.record.Standalone && w.Limit > 0) && !b.bypassedForTimeouts(now)
 }

@@ -99,7 +99,7 @@ func (g *Group) overdueCalls() (n int) {
 	}
 	for _, t := range g.table.Load().targets {
 		w := t.LimiterState()
-		unresponsive := w.NoRetry || t.Advice().Advised().Outage.Down()
+		unresponsive := w.Unresponsive || t.Advice().Advised().Outage.Down()
 		if w.InFlight == 0 || !unresponsive {
 			return 0
 		}

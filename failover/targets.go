@@ -184,5 +184,5 @@ func (r *endpointTable) retryRoute(i int) call.Route {
 	if err != nil {
 		return call.Route{Endpoint: t.Name, Mode: retry.ModeNone, Off: err}
 	}
-	return call.Route{Endpoint: t.Name, Mode: mode, Latency: b.Latency(), Pushback: b.Pushback(), Failing: t.Advice().FailingMembers, Silent: t.Unresponsive()}
+	return call.Route{Endpoint: t.Name, Mode: mode, Latency: b.Latency(), Pushback: b.Pushback(), Failing: t.Advice().FailingMembers, MissingResponses: t.MissingResponses()}
 }

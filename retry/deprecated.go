@@ -136,7 +136,7 @@ type Route struct {
 func (r Route) core() call.Route {
 	return call.Route{
 		Endpoint: r.Endpoint, Mode: r.Mode, Off: r.Off, Latency: r.Latency, Pushback: r.Pushback, Failing: r.Failing,
-		Silent: r.Silent, Moves: r.Elsewhere, Failover: r.Turn,
+		MissingResponses: r.Silent, Moves: r.Elsewhere, Failover: r.Turn,
 	}
 }
 

@@ -3,21 +3,15 @@ package call
 import (
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
-// respondingWithin is how recent a success must be for an endpoint whose responses all exceed the
-// target latency to count as busy rather than unavailable.
-const respondingWithin = 500 * time.Millisecond
-
-// hungAfter is the least time without a success after which missing responses are more than a queue.
-const hungAfter = 5 * time.Second
-
 // Condition is the state of the endpoint at which an attempt has just failed or been rejected. The
 // zero Condition is that of an entry point that knows nothing about its endpoints, such as retry.Do.
 //
-// Its Booleans are separate observations, and several can hold at once. Silent needs no failure, so
+// Its Booleans are separate observations, and several can hold at once. NoRecentSuccess needs no failure, so
 // it is also true of an endpoint that has been idle.
 type Condition struct {
 	Latency      time.Duration // its median latency; 0 if unknown
@@ -26,21 +20,21 @@ type Condition struct {
 	ExpectedHang time.Duration // how long an attempt without any timeout would block, if WouldHang
 	StalledUntil time.Duration // a new call that cannot be repeated is no probe before this
 
-	Serving      bool // something has succeeded in the time that two attempts take to time out
-	Silent       bool // nothing has succeeded for half of an attempt's timeout
-	Unresponsive bool // several responses in a row are missing
-	Hung         bool // the limiter has stopped retries, and not even a late response has come for long
-	Busy         bool // this process has an attempt in flight there
-	Responding   bool // an attempt has just succeeded, if late
-	HighBaseline bool // its latency without load exceeds half of the timeout
-	LongTail     bool // its normal latency is so high that any request can time out
-	Overloaded   bool // the cluster restricts calls, or has just done so
-	Unreached    bool // the last attempt did not reach it
-	Clean        bool // its last attempts have succeeded, or there were none
-	Accepts      bool // its breakers admit calls; valid only if State.WatchesBreaker
-	RetriesOff   bool // by an operator
-	MaySwitch    bool // it is the active one of an active/passive group
-	Settled      bool // waiting would change nothing, as when a test has set its state or a lookup has failed
+	Serving          bool // something has succeeded in the time that two attempts take to time out
+	NoRecentSuccess  bool // nothing has succeeded for half of an attempt's timeout
+	MissingResponses bool // several responses in a row are missing
+	Hung             bool // the limiter has stopped retries, and not even a late response has come for long
+	Busy             bool // this process has an attempt in flight there
+	Responding       bool // an attempt has just succeeded, if late
+	HighBaseline     bool // its latency without load exceeds half of the timeout
+	LongTail         bool // its normal latency is so high that any request can time out
+	Overloaded       bool // the cluster restricts calls, or has just done so
+	Unreached        bool // the last attempt did not reach it
+	Clean            bool // its last attempts have succeeded, or there were none
+	Accepts          bool // its breakers admit calls; valid only if State.WatchesBreaker
+	RetriesOff       bool // by an operator
+	MaySwitch        bool // it is the active one of an active/passive group
+	Settled          bool // waiting would change nothing, as when a test has set its state or a lookup has failed
 }
 
 // Set reduces the state of an endpoint to what a call with the given attempt timeout needs to
@@ -54,12 +48,12 @@ func (c *Condition) Set(f *evidence.Facts, timeout time.Duration) {
 	c.Latency = f.Latency
 	c.Baseline = f.Limiter.Baseline
 	c.Pushback = a.Pushback(f.Now)
-	c.Serving = f.SucceededWithin(2 * timeout)
-	c.Silent = !f.SucceededWithin(timeout / 2)
-	c.Unresponsive = f.Limiter.Unresponsive
-	c.Hung = f.Limiter.NoRetry && !f.SucceededWithin(max(timeout, 2*f.Latency, hungAfter))
+	c.Serving = f.Serving(timeout)
+	c.NoRecentSuccess = f.NoRecentSuccess(timeout)
+	c.MissingResponses = f.Limiter.MissingResponses
+	c.Hung = f.Hung(timeout)
 	c.Busy = f.Limiter.InFlight > 0
-	c.Responding = f.SucceededWithin(respondingWithin)
+	c.Responding = f.Responding()
 	c.HighBaseline = f.Limiter.HighBaseline
 	c.Overloaded = a.Coordinated() && a.Degraded()
 	c.Unreached = f.Unreached
@@ -76,18 +70,17 @@ func hasLongTail(f *evidence.Facts, timeout time.Duration) bool {
 }
 
 // justSlowedDown reports whether even the fastest responses have recently become slow. At a low request
-// rate, the median shows that much later. The threshold is lower than in normallySlow, because the
-// fastest responses of a long-tailed distribution take about half of its median.
+// rate, the median shows that much later.
 func justSlowedDown(f *evidence.Facts, timeout time.Duration) bool {
-	return f.Limiter.SlowedDown && timeout/8 < f.Limiter.Baseline && f.Limiter.Baseline < timeout
+	return f.Limiter.SlowedDown && model.SlowByFastest(f.Limiter.Baseline, timeout) && f.Limiter.Baseline < timeout
 }
 
 // normallySlow reports whether the cluster regards a high latency as normal. Unlike justSlowedDown, it
 // also covers an endpoint that has always been slow.
 func normallySlow(f *evidence.Facts, timeout time.Duration) bool {
-	if f.Advice.SlowFrom <= timeout/2 { // Unless the cluster accepts the latency, a queue may be its cause.
+	if !model.LeavesNoHeadroom(f.Advice.SlowFrom, timeout) { // Unless the cluster accepts the latency, a queue may be its cause.
 		return false
 	}
 	// The cluster's mean includes slow requests that have a longer timeout, so the median must agree.
-	return timeout/4 < f.Latency && f.Latency < timeout
+	return model.SlowByMedian(f.Latency, timeout) && f.Latency < timeout
 }

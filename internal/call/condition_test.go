@@ -55,12 +55,12 @@ func TestConditionFollowsTheLastSuccess(t *testing.T) {
 		want Condition
 	}{
 		{"under half of the default timeout", 499 * ms, Condition{Serving: true, Responding: true}},
-		{"half of the timeout", 500 * ms, Condition{Serving: true, Silent: true}},
-		{"two timeouts", 2 * sec, Condition{Silent: true}},
-		{"five seconds", 5 * sec, Condition{Silent: true, Hung: true}},
+		{"half of the timeout", 500 * ms, Condition{Serving: true, NoRecentSuccess: true}},
+		{"two timeouts", 2 * sec, Condition{NoRecentSuccess: true}},
+		{"five seconds", 5 * sec, Condition{NoRecentSuccess: true, Hung: true}},
 	} {
 		f := evidence.Facts{Now: now, Advice: &model.Advice{}, Summary: evidence.Summary{LastSuccess: now - tc.age, Failed: true}}
-		f.Limiter.NoRetry = true
+		f.Limiter.Unresponsive = true
 		var got Condition
 		if got.Set(&f, 0); got != tc.want {
 			t.Errorf("%s: got %+v, want %+v", tc.name, got, tc.want)
@@ -78,7 +78,7 @@ func TestConditionReportsTheFacts(t *testing.T) {
 		{"latency", func(f *facts) { f.Latency, f.Limiter.Baseline = 2*ms, ms }, Condition{Latency: 2 * ms, Baseline: ms}},
 		{"a long tail", func(f *facts) { f.Latency, f.Advice.SlowFrom = sec/2, sec }, Condition{Latency: sec / 2, LongTail: true}},
 		{"a high baseline", func(f *facts) { f.Limiter.HighBaseline = true }, Condition{HighBaseline: true}},
-		{"a hang", func(f *facts) { f.Limiter.Unresponsive, f.Limiter.InFlight = true, 1 }, Condition{Unresponsive: true, Busy: true}},
+		{"a hang", func(f *facts) { f.Limiter.MissingResponses, f.Limiter.InFlight = true, 1 }, Condition{MissingResponses: true, Busy: true}},
 		{"a closed port", func(f *facts) { f.Unreached = true }, Condition{Unreached: true}},
 		{"no failure", func(f *facts) { f.Failed = false }, Condition{Clean: true}},
 		{"the fleet pauses", func(f *facts) { f.Advice.PushbackUntil = now + sec }, Condition{Pushback: sec}},
@@ -89,7 +89,7 @@ func TestConditionReportsTheFacts(t *testing.T) {
 	} {
 		f := facts{Now: now, Advice: &model.Advice{}, Summary: evidence.Summary{Failed: true}}
 		tc.change(&f)
-		tc.want.Silent = true // Nothing has ever succeeded.
+		tc.want.NoRecentSuccess = true // Nothing has ever succeeded.
 		var got Condition
 		if got.Set(&f, sec); got != tc.want {
 			t.Errorf("%s: got %+v, want %+v", tc.name, got, tc.want)

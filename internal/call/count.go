@@ -59,10 +59,10 @@ func (c *Count) Succeeded(b *budget.Budget) {
 // RepeatsTimeout reports whether the current attempt, which has ended with r, was the retry of a
 // timeout and has timed out too, although its endpoint responds to other requests.
 func (c *Count) RepeatsTimeout(r *attempts.Result, at *Condition) bool {
-	if at.Unresponsive {
+	if at.MissingResponses {
 		return false
 	}
-	if at.Silent && !at.Serving { // With few calls, a healthy endpoint often has no recent response either.
+	if at.NoRecentSuccess && !at.Serving { // With few calls, a healthy endpoint often has no recent response either.
 		return false
 	}
 	return c.afterTimeout && (r.TimedOut || r.Late)

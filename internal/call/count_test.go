@@ -13,9 +13,9 @@ func TestRepeatsTimeout(t *testing.T) {
 		want bool
 	}{
 		{"nothing is known", Condition{}, true},
-		{"another call has succeeded meanwhile", Condition{Silent: true, Serving: true}, true},
-		{"no call has succeeded meanwhile", Condition{Silent: true}, false},
-		{"the endpoint has begun to hang", Condition{Serving: true, Unresponsive: true}, false},
+		{"another call has succeeded meanwhile", Condition{NoRecentSuccess: true, Serving: true}, true},
+		{"no call has succeeded meanwhile", Condition{NoRecentSuccess: true}, false},
+		{"the endpoint has begun to hang", Condition{Serving: true, MissingResponses: true}, false},
 	} {
 		retry := Count{afterTimeout: true}
 		if got := retry.RepeatsTimeout(&timedOut, &tc.at); got != tc.want {

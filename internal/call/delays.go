@@ -61,7 +61,7 @@ func retryDelay(l *Limits, s *State, v *View) (time.Duration, error) {
 	if !v.Moves {
 		d.RetryAfter = max(s.Last.Pause, v.Pause)
 	}
-	if v.Silent { // this lengthens the backoff, but not the time reserved for the response
+	if v.MissingResponses { // this lengthens the backoff, but not the time reserved for the response
 		d.Latency = 2 * d.Reserve
 	}
 	// The shared breaker may have closed by the end of a delay that the program or the server has set.
@@ -94,7 +94,7 @@ func fitsCloseGrace(l *Limits, s *State, delay time.Duration) bool {
 
 // scheduleEnd returns when the call's own attempts and delays would have ended.
 func (s *State) scheduleEnd(l *Limits) time.Duration {
-	hangs := s.Reason == waitqueue.Unavailable && (s.At.Unresponsive || s.Rejection.Partial)
+	hangs := s.Reason == waitqueue.Unavailable && (s.At.MissingResponses || s.Rejection.Partial)
 	switch {
 	case s.paced && s.Released != 0: // the service is back, and the call keeps its place until its turn
 		return s.queuedUntil

@@ -49,7 +49,7 @@ func TestRetryDelay(t *testing.T) {
 		{"doubled by a rejection", func(x *scene) { x.s.unsent++ }, sec},
 		{"doubled if two members see failures", func(x *scene) { x.v.Failing = 2 }, sec},
 		{"up to the latency", func(x *scene) { x.v.Latency = 4 * sec }, 2 * sec},
-		{"up to two timeouts in a hang", func(x *scene) { x.v.Silent, x.l.Timeout = true, 3*sec }, 3 * sec},
+		{"up to two timeouts in a hang", func(x *scene) { x.v.MissingResponses, x.l.Timeout = true, 3*sec }, 3 * sec},
 		{"the upper half in an outage", func(x *scene) { x.s.Outage = true }, 750 * ms},
 		{"the whole range with the full wait", func(x *scene) { x.s.Outage, x.l.Full = true, true }, sec / 2},
 		{"Retry-After and up to a quarter more", func(x *scene) { x.s.Last.Pause = 8 * sec }, 9 * sec},
@@ -85,10 +85,10 @@ func TestWhyARetryIsWithheld(t *testing.T) {
 func TestLengthOfTheSchedule(t *testing.T) {
 	rules[time.Duration]{
 		{"the sum of the delays", unchanged, 2 * sec},
-		{"with the timeouts in a hang", func(x *scene) { x.s.At.Unresponsive = true }, 5 * sec},
+		{"with the timeouts in a hang", func(x *scene) { x.s.At.MissingResponses = true }, 5 * sec},
 		{"the same after a partial rejection", func(x *scene) { x.s.Rejection.Partial = true }, 5 * sec},
-		{"no timeouts to add", func(x *scene) { x.s.At.Unresponsive, x.l.Timeout = true, 0 }, 2 * sec},
-		{"a busy endpoint does not hang", func(x *scene) { x.s.At.Unresponsive, x.s.Reason = true, waitqueue.Limited }, 2 * sec},
+		{"no timeouts to add", func(x *scene) { x.s.At.MissingResponses, x.l.Timeout = true, 0 }, 2 * sec},
+		{"a busy endpoint does not hang", func(x *scene) { x.s.At.MissingResponses, x.s.Reason = true, waitqueue.Limited }, 2 * sec},
 		{"less the timeout that has passed", func(x *scene) { x.s.Last = timedOut }, 4 * sec},
 		{"a released call keeps its place in a paced backlog", func(x *scene) {
 			x.s.paced, x.s.Queued = true, waitqueue.Released

@@ -57,7 +57,7 @@ func (s *State) RetriesUseless(stop error, before int) bool {
 		return true // Not even a wait in the queue has helped.
 	}
 	timedOut := s.Last.TimedOut && !s.Last.AtProxy || s.Last.Late
-	keepsFailing := int(s.Sent)+before > 1 || s.At.Unresponsive && stop != nil
+	keepsFailing := int(s.Sent)+before > 1 || s.At.MissingResponses && stop != nil
 	if timedOut && keepsFailing {
 		if stop == nil || errors.Is(stop, context.DeadlineExceeded) {
 			return true // Another replica of this service would wait just as long.

@@ -133,7 +133,7 @@ func TestPlanKeepsTheLimits(t *testing.T) {
 		const deadline = now + 20*time.Second
 		for at, n := now, 0; n < 1000; n++ {
 			r := results.Draw(t, "result")
-			if s.Record(at, &l, &r, &Condition{Silent: true}); settings.MaxAttempts > 0 && s.reached > settings.MaxAttempts {
+			if s.Record(at, &l, &r, &Condition{NoRecentSuccess: true}); settings.MaxAttempts > 0 && s.reached > settings.MaxAttempts {
 				t.Fatalf("%d requests have reached the server", s.reached)
 			}
 			u := rapid.Float64Range(0, 0.999).Draw(t, "random")
@@ -180,7 +180,7 @@ func TestRuleThatChoosesBetweenQueueAndRetry(t *testing.T) {
 		{"a dependency is down", func(x *scene) { x.s.Reason = waitqueue.Dependency }, 6},
 		{"the server is saturated", func(x *scene) { x.s.Saturated = true }, 6},
 		{"the only endpoint pauses", func(x *scene) { x.s.Last.Pause = sec }, 6},
-		{"the only endpoint hangs", func(x *scene) { x.s.At.Unresponsive = true }, 6},
+		{"the only endpoint hangs", func(x *scene) { x.s.At.MissingResponses = true }, 6},
 		{"the only endpoint is busy", func(x *scene) { x.s.Reason = waitqueue.Limited }, 6},
 		{"one of two endpoints is busy", func(x *scene) { x.s.Reason, x.v.Endpoints = waitqueue.Limited, 2 }, 7},
 		{"no endpoint is healthy", func(x *scene) { x.s.Outage, x.v.Endpoints = true, 2 }, 6},

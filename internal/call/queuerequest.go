@@ -191,7 +191,7 @@ func resendLimit(s *State) int {
 // timedOutAlone reports whether the attempt has just timed out, and nothing shows that others do.
 func (s *State) timedOutAlone() bool {
 	timedOut := !s.rejected() && s.Last.TimedOut && !s.Last.AtProxy
-	return timedOut && !s.At.Unresponsive
+	return timedOut && !s.At.MissingResponses
 }
 
 // overloadDelay returns how long a call backs off after a timeout under load, because the server is

@@ -104,7 +104,7 @@ func (s *State) Record(now time.Duration, l *Limits, r *attempts.Result, c *Cond
 
 	s.Sent++
 	s.Token = budget.Token{}
-	s.afterStall = c.Unresponsive
+	s.afterStall = c.MissingResponses
 	s.attemptState = attemptState{Last: *r, failedAt: now}
 	s.mayBeLost = r.Kind == attempts.TimedOut && !l.LongPoll && !c.Settled
 	s.waitCause = waitCause{Reason: reason, At: *c, awaited: awaited, late: reason == waitqueue.Limited, gated: s.gated}
@@ -169,7 +169,7 @@ func reasonToWait(l *Limits, r *attempts.Result, c *Condition) waitqueue.Reason 
 	case attempts.Spike:
 		return waitqueue.Spike
 	case attempts.Limited:
-		hangs := c.Unresponsive && !c.Responding
+		hangs := c.MissingResponses && !c.Responding
 		if r.Stalled || r.AtLimit && hangs {
 			return waitqueue.Unavailable
 		}
@@ -177,9 +177,9 @@ func reasonToWait(l *Limits, r *attempts.Result, c *Condition) waitqueue.Reason 
 	case attempts.TimedOut: // while others succeed, a timeout shows only that one request takes long
 		switch {
 		case l.LongPoll:
-		case c.TimedOutWhileSlow(r), c.Overloaded && !c.Silent:
+		case c.TimedOutWhileSlow(r), c.Overloaded && !c.NoRecentSuccess:
 			return waitqueue.Limited
-		case c.Silent:
+		case c.NoRecentSuccess:
 			return waitqueue.Unavailable
 		}
 	case attempts.Unknown: // it may be the application's own error
@@ -295,7 +295,7 @@ func (c *Condition) TimedOutWhileSlow(r *attempts.Result) bool {
 
 // WouldHang reports whether the rejection r has kept an attempt from waiting for a late response.
 func (c *Condition) WouldHang(r *attempts.Result) bool {
-	return r.ForLatency || r.Kind == attempts.Open && c.Unresponsive
+	return r.ForLatency || r.Kind == attempts.Open && c.MissingResponses
 }
 
 // WatchesBreaker reports whether Record and Rejected read Condition.Accepts.

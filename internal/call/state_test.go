@@ -38,10 +38,10 @@ func TestReasonToWait(t *testing.T) {
 		{"unknown error", results{unknown}, Condition{}, 0},
 		{"unknown error of a primary", results{unknown}, Condition{MaySwitch: true}, waitqueue.Unavailable},
 		{"one slow request", results{timedOut}, Condition{}, 0},
-		{"timeout in silence", results{timedOut}, Condition{Silent: true}, waitqueue.Unavailable},
+		{"timeout in silence", results{timedOut}, Condition{NoRecentSuccess: true}, waitqueue.Unavailable},
 		{"timeout in overload", results{timedOut}, Condition{Overloaded: true}, waitqueue.Limited},
-		{"limit of a hung endpoint", results{atLimit}, Condition{Unresponsive: true}, waitqueue.Unavailable},
-		{"limit of a slow endpoint", results{atLimit}, Condition{Unresponsive: true, Responding: true}, waitqueue.Limited},
+		{"limit of a hung endpoint", results{atLimit}, Condition{MissingResponses: true}, waitqueue.Unavailable},
+		{"limit of a slow endpoint", results{atLimit}, Condition{MissingResponses: true, Responding: true}, waitqueue.Limited},
 		{"busy, then open", results{atLimit, open}, Condition{}, waitqueue.Limited},
 		{"open, then busy", results{open, atLimit}, Condition{}, waitqueue.Limited},
 		{"open, then invalid", results{open, {Err: errAttempt, Kind: attempts.Invalid}}, Condition{}, 0},
@@ -114,9 +114,9 @@ func TestReasonAfterTheNextResult(t *testing.T) {
 		{"Await covers any failure to connect", func(x *scene) { x.l.Await, x.s.Last.Unreached = sec, true }, down},
 		{"a breaker that a bad certificate has opened", func(x *scene) { x.s.Last = open; x.s.Last.Hopeless = true }, 0},
 		{"the cluster throttles for a hang", func(x *scene) { x.s.Last = atLimit; x.s.Last.Stalled = true }, down},
-		{"it throttles for another reason", func(x *scene) { x.s.Last.Kind, x.s.At.Unresponsive = attempts.Limited, true }, waitqueue.Limited},
-		{"a long poll times out", func(x *scene) { x.s.Last, x.s.At.Silent, x.l.LongPoll = timedOut, true, true }, 0},
-		{"an overloaded endpoint falls silent", func(x *scene) { x.s.Last, x.s.At = timedOut, Condition{Silent: true, Overloaded: true} }, down},
+		{"it throttles for another reason", func(x *scene) { x.s.Last.Kind, x.s.At.MissingResponses = attempts.Limited, true }, waitqueue.Limited},
+		{"a long poll times out", func(x *scene) { x.s.Last, x.s.At.NoRecentSuccess, x.l.LongPoll = timedOut, true, true }, 0},
+		{"an overloaded endpoint falls silent", func(x *scene) { x.s.Last, x.s.At = timedOut, Condition{NoRecentSuccess: true, Overloaded: true} }, down},
 		{"a primary asks for a pause", func(x *scene) { x.s.At.MaySwitch, x.s.Last.Pause = true, sec }, waitqueue.Throttled},
 		{"a primary returns a permanent error", func(x *scene) { x.s.At.MaySwitch, x.s.Last.Permanent = true, true }, 0},
 		{"a second rejection keeps the reason", func(x *scene) { x.after(Condition{}, open); x.s.Last = overridden }, down},
@@ -130,7 +130,7 @@ func TestReasonAfterTheNextResult(t *testing.T) {
 }
 
 func TestUntimedWaitReplacesOnlyAHang(t *testing.T) {
-	hangs := Condition{Unresponsive: true, ExpectedHang: time.Hour}
+	hangs := Condition{MissingResponses: true, ExpectedHang: time.Hour}
 	rules[time.Duration]{
 		{"a hang has opened the breaker", func(x *scene) { x.after(hangs, open) }, sec},
 		{"errors have opened it", func(x *scene) { x.after(Condition{ExpectedHang: time.Hour}, open) }, 0},

@@ -93,13 +93,13 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 		l.missStreak = 0
 		l.lastOnTarget = now
 		l.rate = requestRate{}
-		l.limit = math.Inf(1)
+		l.setLimit(math.Inf(1), Reset)
 		l.spillover = nil
 	}
 	// Pods that serve the same bursts get their limits at different times, and one that has none yet
 	// would receive the overflow of all others.
 	if req.AmongSeveral && l.absorbedLastBurst(now) {
-		l.limit = math.Inf(1)
+		l.setLimit(math.Inf(1), Reset)
 	}
 	l.rate.busyFleet = req.UsualRate*float64(req.FleetSize) >= negligibleFleetRPS
 	l.followOverload(now, &req)
@@ -120,15 +120,7 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 		}
 	}
 	l.checkOverdue(now, req.PeersSucceed)
-	// A limit of one request would delay the recovery from a hang. In an overload, however, the breaker
-	// closes repeatedly, and the raised limits of many processes would fill the queue each time.
-	recoversFromHang := req.Recovering && l.drain == nil
-	if req.Probe || recoversFromHang {
-		l.limit = max(l.limit, probeMinLimit)
-	}
-	if l.fleetAcceptsLatency(now, &req) {
-		l.limit = max(l.limit, l.limitForUsualDemand())
-	}
+	l.setLimit(l.limitForRequest(now, &req))
 	if req.Yields && req.Overloaded {
 		l.backOffSpillover(now, l.timeout)
 	}

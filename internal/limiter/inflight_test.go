@@ -34,7 +34,7 @@ func hangForEver(t *testing.T, every time.Duration) {
 		t.Errorf("%d calls were sent in a minute in which all hang", sent)
 	}
 	back := now
-	for ; w.State(now).AdmitRatio < 1 || w.State(now).Unresponsive; now += every {
+	for ; w.State(now).AdmitRatio < 1 || w.State(now).MissingResponses; now += every {
 		if now > back+20*time.Second {
 			t.Fatalf("the endpoint answers again, and the window is %+v", w.State(now))
 		}

@@ -45,6 +45,7 @@
 // # Files
 //
 //   - limiter.go: the state, and its snapshot
+//   - limit.go: every change of the limit, and its reason
 //   - acquire.go: admission of a request
 //   - release.go: adjustment of the limit and the baseline after a response
 //   - unresponsive.go: detection of an unresponsive endpoint, and its recovery
@@ -61,13 +62,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 const (
-	// targetFraction places the target latency between the baseline (0) and the caller timeout (1).
-	// With a larger value, the queue is already too long when the limiter notices it.
-	targetFraction = 0.5
-
 	limitExpiry      = 30 * time.Second // after the last response above the target
 	refusalMemory    = 2 * time.Second  // how long a refusal shows in the admit ratio
 	sheddingMemory   = 10 * time.Second // how long State.Shedding outlasts the last refusal
@@ -139,6 +138,7 @@ type Limiter struct {
 	fleetSize    int32
 	onlyEndpoint bool
 
+	reason     Reason  // of the last change of the limit
 	admitRatio float64 // share of recent first attempts that were admitted
 }
 
@@ -158,7 +158,7 @@ func New() *Limiter {
 func (l *Limiter) Forget() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.limit = math.Inf(1)
+	l.setLimit(math.Inf(1), Reset)
 	l.lastOnTarget = never
 	l.lastSlow = never
 	l.unresponsive = false
@@ -197,39 +197,24 @@ func (l *Limiter) targetFor(timeout time.Duration) time.Duration {
 }
 
 func targetLatency(baseline, timeout time.Duration) time.Duration {
-	return baseline + time.Duration(targetFraction*float64(max(timeout-baseline, 0)))
-}
-
-// ensureLimit sets a limit just above the recent peak, if there is none yet.
-func (l *Limiter) ensureLimit() {
-	if math.IsInf(l.limit, 1) {
-		l.limit = max(float64(l.tracked+l.untracked()), l.peak) + 1
-	}
-}
-
-// setLimit sets the limit, but not below the minimum that applies.
-func (l *Limiter) setLimit(limit float64) {
-	floor := 1.
-	if l.baseline == 0 {
-		floor = coldStartMinLimit
-	}
-	l.limit = max(limit, floor)
+	return baseline + time.Duration(model.TargetFraction*float64(max(timeout-baseline, 0)))
 }
 
 // State is a snapshot of a Limiter.
 type State struct {
-	Limit           float64       // the concurrency limit; 0 if there is none in effect
-	InFlight        int           // in-flight requests, excluding overtaken and abandoned ones
-	AdmitRatio      float64       // share of recent first attempts that were admitted
-	SpikeAdmitRatio float64       // the admit ratio if a traffic spike is being throttled; otherwise 0
-	Shedding        bool          // most of the latest first attempts were refused; unlike AdmitRatio, it spans a gap between batches
-	Unresponsive    bool          // several responses are missing, and no recent one has met the target
-	Missed          int           // length of the current or last streak of missed responses
-	ToleratesMisses bool          // misses do not yet cut the limit; see harmlessMisses
-	NoRetry         bool          // retries are refused because the endpoint is unresponsive
-	Baseline        time.Duration // latency without load
-	HighBaseline    bool          // the baseline exceeds half the timeout: no time to retry
-	SlowedDown      bool          // the baseline is far above its moving average
+	Limit            float64       // the concurrency limit; 0 if there is none in effect
+	Reason           Reason        // of its last change
+	InFlight         int           // in-flight requests, excluding overtaken and abandoned ones
+	AdmitRatio       float64       // share of recent first attempts that were admitted
+	SpikeAdmitRatio  float64       // the admit ratio if a traffic spike is being throttled; otherwise 0
+	Shedding         bool          // most of the latest first attempts were refused; unlike AdmitRatio, it spans a gap between batches
+	MissingResponses bool          // several responses are missing, and no recent one has met the target
+	Missed           int           // length of the current or last streak of missed responses
+	ToleratesMisses  bool          // misses do not yet cut the limit; see harmlessMisses
+	Unresponsive     bool          // retries are refused because the endpoint is unresponsive
+	Baseline         time.Duration // latency without load
+	HighBaseline     bool          // the baseline exceeds half the timeout: no time to retry
+	SlowedDown       bool          // the baseline is far above its moving average
 }
 
 // State returns a snapshot of the limiter. A nil Limiter has no limit.
@@ -250,14 +235,15 @@ func (l *Limiter) ReadState(now time.Duration, s *State) {
 	l.dropAbandoned(now)
 	s.InFlight = l.tracked + l.untracked()
 	s.Missed = cmp.Or(l.missStreak, int(l.lastMissStreak))
-	s.Unresponsive = l.missStreak > 1 && now-l.lastOnTarget > l.timeout/2
-	s.NoRetry = l.unresponsive
+	s.MissingResponses = l.missStreak > 1 && now-l.lastOnTarget > l.timeout/2
+	s.Unresponsive = l.unresponsive
 	s.ToleratesMisses = l.lastCut <= l.lastOnTarget && l.harmlessMisses() > 0
 	s.Baseline = l.baseline
-	s.HighBaseline = l.baseline > l.timeout/2
+	s.HighBaseline = model.LeavesNoHeadroom(l.baseline, l.timeout)
 	s.SlowedDown = l.baseline > slowdownFactor*l.usualBaseline
 	if !l.unconstrained(now) {
 		s.Limit = max(l.limit, 1)
+		s.Reason = l.reason
 	}
 	if y := l.spillover; y != nil && now-max(l.lastSlow, l.lastRefusal) <= limitExpiry && y.limit < l.limit {
 		s.Limit = max(y.limit, 1)

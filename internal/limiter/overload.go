@@ -1,6 +1,10 @@
 package limiter
 
-import "time"
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+)
 
 // This file has the reaction to an overload that the cluster reports.
 //
@@ -12,11 +16,7 @@ import "time"
 // does not, they raise their limits, and accept its latency as the baseline.
 
 const (
-	// overflowFraction is the share of the timeout above which the mean latency shows that requests
-	// time out in a queue. At a lower mean, they are only the tail of the distribution.
-	overflowFraction = 0.8
-
-	// overflowTimeoutShare and minOverflowTimeouts are the timeouts that confirm this. In a queue, many
+	// overflowTimeoutShare and minOverflowTimeouts are the timeouts that confirm an overflow. In a queue, many
 	// requests time out at once.
 	overflowTimeoutShare = 0.25
 	minOverflowTimeouts  = 2
@@ -27,27 +27,15 @@ const (
 	minLongQueueTimeouts  = 4
 
 	// drainTimeouts is the time, in caller timeouts, within which the endpoint must recover.
-	drainTimeouts = 3
-
-	// verdictTimeouts is the time, in caller timeouts, after which a drain without a recovery has failed.
 	// The last requests of the drain need one more timeout to end.
-	verdictTimeouts = drainTimeouts + 1
+	drainTimeouts = model.TrialTimeouts - 1
 
 	// settleDivisor gives the part of the timeout for which a recovery must last. A few responses often
 	// meet the target by chance.
 	settleDivisor = 2
 
-	// highLatencyDivisor gives the part of the timeout above which a mean latency implies that many
-	// responses miss the target.
-	highLatencyDivisor = 3
-
 	// minAcceptedLimit is the lowest limit at a latency that the cluster accepts. Even rare calls overlap.
 	minAcceptedLimit = 3
-
-	// The result of a drain applies for resultTimeouts caller timeouts, and at least for minResultTime.
-	// That bounds the harm of a wrong result.
-	resultTimeouts = 30
-	minResultTime  = 30 * time.Second
 )
 
 // FleetEvidence is what the members of a cluster have together observed at an endpoint.
@@ -76,7 +64,7 @@ func (e FleetEvidence) showsQueue(timeout time.Duration) bool {
 // overflows reports whether the endpoint's queue appears to be longer than the timeout.
 func (e FleetEvidence) overflows(timeout time.Duration) bool {
 	manyTimeouts := float64(e.Timeouts) >= max(overflowTimeoutShare*float64(e.Requests), minOverflowTimeouts)
-	return manyTimeouts && float64(e.Latency) > overflowFraction*float64(timeout)
+	return manyTimeouts && model.FillsTimeout(e.Latency, timeout)
 }
 
 // mostlyTimeouts reports whether most requests time out.
@@ -85,6 +73,7 @@ func (e FleetEvidence) mostlyTimeouts() bool {
 }
 
 // drain is a period in which the processes of a cluster keep an endpoint's queue short.
+// model.TrialPhase has its transitions.
 type drain struct {
 	baseline  time.Duration // the fleet's
 	latency   time.Duration // the fleet's latest
@@ -92,16 +81,16 @@ type drain struct {
 	began     time.Duration // when it began
 	end       time.Duration // when it stops, unless the endpoint recovers again
 	lastAbove time.Duration // when requests last missed the target
-	unproven  bool          // the endpoint has not recovered since it began, so no other may begin
-	longQueue bool          // this overload has shown a long queue, so load is its cause
+	phase     model.TrialPhase
+	longQueue bool // this overload has shown a long queue, so load is its cause
 }
 
 // update applies the latest evidence. A long queue may empty only after the drain has stopped, which
 // then resumes.
 func (d *drain) update(now time.Duration, e FleetEvidence, timeout time.Duration) {
 	end := now + drainTimeouts*timeout
-	if e.overflows(timeout) && !d.unproven {
-		*d = drain{baseline: e.Baseline, began: now, end: end, unproven: true, longQueue: d.longQueue}
+	if e.overflows(timeout) && d.phase == model.Helped {
+		*d = drain{baseline: e.Baseline, began: now, end: end, phase: model.Measuring, longQueue: d.longQueue}
 	}
 	d.latency = e.Latency
 	if e.overflows(timeout) && e.mostlyTimeouts() {
@@ -110,25 +99,25 @@ func (d *drain) update(now time.Duration, e FleetEvidence, timeout time.Duration
 	if !e.onTarget(timeout) {
 		d.lastAbove = now
 	} else if now-d.lastAbove >= timeout/settleDivisor {
-		d.unproven = false
+		d.phase = model.Helped
 		d.accepted = 0
 		d.end = end
 	}
 }
 
 func (d *drain) expired(now, timeout time.Duration) bool {
-	return now-d.began >= max(resultTimeouts*timeout, minResultTime)
+	return now-d.began >= model.TrialResultTime(timeout)
 }
 
 // failed reports whether the lower load has not helped, and the process has yet to act on that.
 func (d *drain) failed(now, timeout time.Duration) bool {
 	// The baseline of an endpoint that was always slow needs no correction. Its tail keeps missing the
 	// target even when the queue is gone.
-	if d.baseline > timeout/highLatencyDivisor {
+	if model.SlowByMean(d.baseline, timeout) {
 		return false
 	}
-	undecided := d.unproven && !d.longQueue && d.accepted == 0
-	return undecided && now-d.began >= verdictTimeouts*timeout
+	undecided := d.phase == model.Measuring && !d.longQueue
+	return undecided && now-d.began >= model.TrialTimeouts*timeout
 }
 
 // followOverload adjusts the limit to an overload that the cluster reports. A quiet process would need
@@ -143,7 +132,7 @@ func (l *Limiter) followOverload(now time.Duration, req *Request) {
 	}
 	overflows := req.Overloaded && req.Fleet.overflows(l.timeout)
 	if overflows && l.drain == nil {
-		l.drain = new(drain)
+		l.drain = &drain{phase: model.Helped} // The update below begins its first trial.
 	}
 	if l.drain != nil {
 		l.followDrain(now, req)
@@ -179,8 +168,9 @@ func (l *Limiter) judgeDrain(now time.Duration, req *Request) {
 		return
 	}
 	if l.drain.failed(now, l.timeout) {
+		l.drain.phase = model.DidNotHelp
 		l.drain.accepted = l.drain.latency
-		l.limit = max(l.limit, l.limitForUsualDemand())
+		l.setLimit(max(l.limit, l.limitForUsualDemand()), AcceptedLatency)
 	}
 }
 
@@ -188,7 +178,7 @@ func (l *Limiter) judgeDrain(now time.Duration, req *Request) {
 // this process's target. The local baseline is the fastest response, so the limit would keep falling
 // although there is no queue.
 func (l *Limiter) fleetAcceptsLatency(now time.Duration, req *Request) bool {
-	if req.FleetSlowFrom <= l.timeout/highLatencyDivisor {
+	if !model.SlowByMean(req.FleetSlowFrom, l.timeout) {
 		return false
 	}
 	// A streak of missed responses suggests that there is a queue after all.
@@ -211,5 +201,5 @@ func (l *Limiter) limitForUsualDemand() float64 {
 func (l *Limiter) capAtDemand(meanRate float64) {
 	demand := max(l.rate.current(), meanRate)
 	concurrency := max(demand*l.target().Seconds(), 1)
-	l.limit = min(l.limit, concurrency)
+	l.setLimit(min(l.limit, concurrency), Drain)
 }

@@ -108,7 +108,7 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 		// However, it shows that the endpoint responds again, so retries may resume.
 		if l.unresponsive && now-l.lastSlowFailure > queuedProbeBackoffAfter {
 			l.markResponsive(now)
-			l.limit = max(l.limit, 1/retryFraction) // A lower limit has no slot for a retry.
+			l.setLimit(max(l.limit, 1/retryFraction), Recovery) // A lower limit has no slot for a retry.
 		}
 	case r.Latency <= target:
 		l.markResponsive(now)
@@ -118,17 +118,17 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 			l.ensureLimit()
 		}
 		l.dropOvertaken(p)
-		l.adjustLimit(now, p.inFlight(), r.Latency, target)
+		l.setLimit(l.limitAfterResponse(now, p.inFlight(), r.Latency, target))
 	case l.exempt(now):
 		l.missStreak = 0
-		l.limit = math.Inf(1)
+		l.setLimit(math.Inf(1), Negligible)
 	case !overtaken: // an overtaken request has not waited in a queue
 		l.missStreak = 0
 		if l.estimator.latencyRisen(target) {
 			l.lastSlow = now
 			l.ensureLimit()
 		}
-		l.adjustLimit(now, p.inFlight(), r.Latency, target)
+		l.setLimit(l.limitAfterResponse(now, p.inFlight(), r.Latency, target))
 	}
 }
 
@@ -203,15 +203,6 @@ func (l *Limiter) updateBaseline(n, busy int, latency time.Duration) {
 // exempt reports whether any response lifts the limit, because this process's load does not matter.
 func (l *Limiter) exempt(now time.Duration) bool {
 	return l.rate.negligible() && !l.keepsStalling(now)
-}
-
-// adjustLimit moves the limit towards the in-flight count that would meet the target, given the
-// latency that was observed with n requests in flight.
-func (l *Limiter) adjustLimit(now time.Duration, n int, latency, target time.Duration) {
-	if l.exempt(now) {
-		l.limit = math.Inf(1)
-	}
-	l.setLimit(stepLimit(l.limit, n, latency-l.baseline, target-l.baseline, limitStep))
 }
 
 // stepLimit returns a limit that is about step requests nearer to the in-flight count at which the

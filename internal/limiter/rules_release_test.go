@@ -112,7 +112,7 @@ func TestStallAndRecovery(t *testing.T) {
 	}
 	after := func(r Result, state ...given) effect {
 		s := limited(append([]given{silentFor(sec)}, state...)...).end(r).State(t0)
-		return effect{s.Limit, s.NoRetry}
+		return effect{s.Limit, s.Unresponsive}
 	}
 	miss, ownMiss := timedOut(sec), Result{TimedOut: true, Latency: sec, PeersSucceed: true}
 	none, halved := effect{10, false}, effect{5, true}
@@ -178,7 +178,7 @@ func TestShorterTimeoutIsLearned(t *testing.T) {
 	usual, longer := times(1, success(200*ms)), times(1, success(2*sec))
 	checkRules(t, []rule{
 		{"five callers give up", timeout(stopped, times(5, left)), sec},
-		{"they count as missed responses", limited(patient, stopped, times(5, left)).State(t0).NoRetry, true},
+		{"they count as missed responses", limited(patient, stopped, times(5, left)).State(t0).Unresponsive, true},
 		{"four callers give up", timeout(stopped, times(4, left)), configured},
 		{"the longest wait counts", timeout(stopped, times(1, timedOut(2*sec)), times(4, left)), 2 * sec},
 		{"a response restarts the count", timeout(times(4, left), usual, stopped, times(4, left)), configured},

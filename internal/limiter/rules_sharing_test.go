@@ -3,6 +3,8 @@ package limiter
 import (
 	"testing"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 func TestSlotsOfSpillover(t *testing.T) {
@@ -88,7 +90,7 @@ func TestMeaningOfFleetEvidence(t *testing.T) {
 func TestBaselineDuringADrain(t *testing.T) {
 	baseline := func(age time.Duration, state ...given) time.Duration {
 		l := limited(state...)
-		l.drain = new(drain)
+		l.drain = &drain{phase: model.Helped}
 		l.drain.update(t0-age, FleetEvidence{Latency: 900 * ms, Baseline: 100 * ms, Requests: 20, Timeouts: 5}, sec)
 		return l.ask(Request{}).baseline
 	}

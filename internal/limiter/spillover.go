@@ -7,7 +7,7 @@ import (
 
 const (
 	// spilloverTargetFraction places the target latency of spillover traffic between the baseline
-	// (0) and the caller timeout (1). It is below targetFraction, so that spillover traffic backs
+	// (0) and the caller timeout (1). It is below model.TargetFraction, so that spillover traffic backs
 	// off before the endpoint's own callers do.
 	spilloverTargetFraction = 0.1
 

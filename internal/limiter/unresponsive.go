@@ -101,7 +101,7 @@ func (l *Limiter) halveLimit(now time.Duration) {
 	l.onTarget = 0
 	l.lastSlow = now
 	l.lastCut = now
-	l.setLimit(l.limit / 2)
+	l.setLimit(max(l.limit/2, l.minLimit()), NoResponses)
 }
 
 // keepsStalling reports whether the endpoint has recently become unresponsive again after only a few
@@ -132,5 +132,5 @@ func (l *Limiter) RecordDownstreamFailure(now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.markResponsive(now)
-	l.adjustLimit(now, 1, l.baseline, l.target())
+	l.setLimit(l.limitAfterResponse(now, 1, l.baseline, l.target()))
 }

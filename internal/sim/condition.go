@@ -82,7 +82,7 @@ func (c *libraryClient) retryRoute(a *Attempt, at int) call.Route {
 		return call.Route{Mode: coord.RetryNone}
 	}
 	t, adv, is := &a.state, c.eps[at].Advice(), c.condition(at)
-	to := call.Route{Latency: is.Latency, Pushback: is.Pushback, Silent: is.Unresponsive}
+	to := call.Route{Latency: is.Latency, Pushback: is.Pushback, MissingResponses: is.MissingResponses}
 	if !c.options.Unspread {
 		to.Failing = adv.FailingMembers
 	}
@@ -95,7 +95,7 @@ func (c *libraryClient) retryRoute(a *Attempt, at int) call.Route {
 	case adv.ReplacesBreaker():
 		to.Mode = adv.Mode
 		return to
-	case c.eps[at].LimiterState(c.now()).NoRetry:
+	case c.eps[at].LimiterState(c.now()).Unresponsive:
 		off = byLimiter(true)
 	case !is.Accepts:
 		off = c.byBreaker()

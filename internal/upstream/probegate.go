@@ -86,7 +86,7 @@ func (e *Endpoint) InOutage(now time.Duration, a *model.Advice) bool {
 	}
 	w := e.limiter.State(now)
 	gate := &e.tally().gate
-	if !w.Unresponsive && !gate.follows.Load() {
+	if !w.MissingResponses && !gate.follows.Load() {
 		return false
 	}
 	// A pool that the library does not manage may be full of connections to a server that has gone. Each

@@ -53,8 +53,8 @@ func (e *Endpoint) Status(now time.Duration) model.EndpointStatus {
 	f.Streak = recent.cause(now)
 	f.FailedLately = recent.failedLately(now)
 	if f.Limiter.InFlight == 0 && !f.FailedLately { // The limiter learns of a recovery only from the next attempt.
+		f.Limiter.MissingResponses = false
 		f.Limiter.Unresponsive = false
-		f.Limiter.NoRetry = false
 	}
 	state := evidence.Assess(&f)
 	st := model.EndpointStatus{Name: e.name, Cause: state.Cause, Restriction: state.Restriction, Ejected: f.Ejected, Serving: recent.serving(now)}

@@ -1,12 +1,14 @@
 package aggregator
 
-import "time"
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+)
 
 const (
-	// targetFraction places the target latency between the baseline (0) and the caller timeout (1),
-	// as in package limiter.
-	targetFraction = .5
-	// queueingFraction places, on the same scale, the latency above which the endpoint has a queue.
+	// queueingFraction places the latency above which the endpoint has a queue, between the baseline (0)
+	// and the caller timeout (1).
 	queueingFraction = .1
 	// targetUtilization is the share of the capacity to use, so that the queue drains.
 	targetUtilization = .8
@@ -103,54 +105,52 @@ type controller struct {
 
 func newController() controller { return controller{admitRatio: 1} }
 
-// observation summarizes the reports of one tick.
-type observation struct {
-	demand         float64 // calls per second that callers want to make
-	ok             float64 // attempts that succeeded in this tick
-	fast           float64 // attempts that failed quickly
-	slow           float64 // attempts that failed slowly, mostly by timing out
-	latency        float64 // mean latency of the successes, in seconds
-	baseline       float64 // mean latency without a queue, in seconds; 0 if unknown
-	inFlight       float64 // in-flight attempts that are not overdue
-	missing        float64 // attempts that are overdue, or have timed out since the last success
-	succeeding     int     // reporters with a success in this tick, or recently during a stall
-	rejected       int     // reporters with fast failures
-	waiting        int     // reporters with overdue or timed-out attempts
-	present        int     // reporters with recent traffic
-	timeout        float64 // caller timeout, in seconds
-	rebalanced     float64 // share of the calls moved to siblings; see package rebalance
-	effectiveRatio float64 // admit ratio that members apply; see Aggregator.effectiveRatio
-	paced          bool    // the backlog is paced, after an outage or a full queue
+// measurement is what the controller derives from the observation of a tick.
+type measurement struct {
+	demand   float64 // calls per second, above 0
+	floor    float64 // the lowest admit ratio
+	target   float64 // the target latency, in seconds
+	inFlight float64 // in-flight attempts that are neither long-lived nor lost
+	queueing bool    // latency shows a queue
+	draining bool    // the in-flight count falls, and nothing times out
 }
 
-// shortLived returns the in-flight count, capped at twice what Little's law predicts for the
-// throughput. The rest are streams and other long-lived calls.
-func (obs *observation) shortLived(throughput float64) float64 {
-	return min(obs.inFlight, 2*obs.latency*throughput+1)
-}
+// loadState is the state of the endpoint in a tick. classify returns the first one that applies.
+type loadState uint8
 
-// selfLimiting reports whether the average member is busy enough to ignore the admit ratio.
-func (obs *observation) selfLimiting() bool {
-	return obs.demand >= SelfLimitingRPS*float64(obs.present)
-}
-
-// strained reports whether latency is clearly above the baseline.
-func (obs *observation) strained() bool { return obs.latency > saturatedLatencyFactor*obs.baseline }
-
-// queued reports whether latency is so far above the baseline that the endpoint has a queue.
-func (obs *observation) queued() bool {
-	return obs.strained() && obs.latency > obs.baseline+queueingFraction*(obs.timeout-obs.baseline)
-}
-
-// saturated reports whether the endpoint works, but rejects requests because it is full.
-func (obs *observation) saturated() bool {
-	return obs.ok > 0 && obs.fast > minRejectionRate*obs.ok && obs.strained()
-}
+const (
+	loadStalled     loadState = iota // many responses are missing: admit only probes
+	loadNoSuccess                    // too few are missing to tell: back off if there was a queue
+	loadResumed                      // a stall has ended: admit most of the known capacity
+	loadSlowAtFloor                  // even probes are late: accept their latency after a while
+	loadSlowBriefly                  // the queue may be due to a pause, or drains by itself: wait
+	loadOverloaded                   // responses are late: admit what drains the queue
+	loadRecovering                   // they are in time again: admit more
+	loadHealthy                      // all calls are admitted: learn the capacity
+)
 
 // step updates the admit ratio for one tick and returns the reason for its value.
 func (c *controller) step(now time.Duration, obs *observation) Reason {
-	demand := max(obs.demand, .01)
-	dt := Tick.Seconds()
+	m := c.measure(now, obs)
+	c.adoptRatio(now, obs.effectiveRatio, m.floor)
+	if c.resumesAll(now, obs) {
+		return Recovering
+	}
+	if obs.ok > 0 && c.admitRatio == 1 { // the other aggregators have not confirmed a stall
+		c.unresponsiveSince = 0
+	}
+	reason := c.act(now, c.classify(obs, &m), obs, &m)
+	c.admitRatio = min(max(c.admitRatio, m.floor), 1)
+	c.shedding.step(obs)
+	if reason == Healthy && c.shedding.bansRetries() {
+		return Shedding
+	}
+	return reason
+}
+
+// measure updates the controller's estimates, and smooths obs.latency.
+func (c *controller) measure(now time.Duration, obs *observation) measurement {
+	m := measurement{demand: max(obs.demand, .01)}
 	if c.slowedDown(obs) {
 		c.baseline, c.latency = obs.latency, obs.latency
 	}
@@ -158,103 +158,119 @@ func (c *controller) step(now time.Duration, obs *observation) Reason {
 		c.lastSuccess = now
 		c.lastLatency = float32(obs.latency)
 	}
-	floor := c.minRatio(now, demand)
+	m.floor = c.minRatio(now, m.demand)
 	throughput := c.measureThroughput(obs)
 	obs.latency = c.smoothLatency(obs)
 	if obs.ok > 0 && (c.baseline == 0 || obs.latency < c.baseline) {
 		c.baseline = obs.latency
 	}
 	c.followSlowdown(now, obs)
-	target := c.target(obs)
-	queueing := c.baseline + queueingFraction*(obs.timeout-c.baseline)
-	if obs.ok > 0 && obs.latency > queueing {
+	m.target = c.target(obs)
+	m.queueing = obs.latency > c.baseline+queueingFraction*(obs.timeout-c.baseline)
+	if obs.ok > 0 && m.queueing {
 		c.lastQueued = now
 	}
-	inFlight := obs.shortLived(throughput)
-	c.lossRate += (obs.slow/dt - c.lossRate) * 0.1
+	m.inFlight = obs.shortLived(throughput)
+	c.lossRate += (obs.slow/Tick.Seconds() - c.lossRate) * 0.1
 	// If latency is within the target, attempts that get no response are lost rather than queued.
-	if obs.latency <= target {
-		inFlight = max(inFlight-c.lossRate*obs.timeout, 0)
+	if obs.latency <= m.target {
+		m.inFlight = max(m.inFlight-c.lossRate*obs.timeout, 0)
 	}
-	c.admitRatio = obs.effectiveRatio
-	if c.admitRatio > 2*floor {
+	m.draining = obs.inFlight < float64(c.inFlight) && obs.slow == 0
+	c.inFlight = float32(obs.inFlight)
+	return m
+}
+
+// adoptRatio continues from the admit ratio that the members apply.
+func (c *controller) adoptRatio(now time.Duration, ratio, floor float64) {
+	c.admitRatio = ratio
+	if ratio > 2*floor {
 		c.probingSince = 0
 	} else if c.probingSince == 0 {
 		c.probingSince = now
 	}
-	lastInFlight := float64(c.inFlight)
-	c.inFlight = float32(obs.inFlight)
-	reason := Healthy
-	if c.resumesAll(now, obs) {
-		return Recovering
-	}
-	if obs.ok > 0 && c.admitRatio == 1 { // the other aggregators have not confirmed a stall
-		c.unresponsiveSince = 0
-	}
+}
+
+func (c *controller) classify(obs *observation, m *measurement) loadState {
 	// A queue counts even within the target latency if calls are already throttled, or if the
 	// in-flight attempts will exceed the target.
-	queued := obs.latency > queueing && (c.admitRatio < 1 || inFlight > target*throughput)
+	queued := m.queueing && (c.admitRatio < 1 || m.inFlight > m.target*c.throughput)
 	throttlingHelps := obs.rebalanced < rebalancingThreshold && !c.slowdown.active()
-	late := throttlingHelps && (obs.latency > target || queued)
-	// The queue may only be due to a pause, and one that drains without timeouts needs no throttling.
-	draining := obs.inFlight < lastInFlight && obs.slow == 0
-	transient := c.slowTicks < pauseTicks || draining
+	late := throttlingHelps && (obs.latency > m.target || queued)
+	transient := c.slowTicks < pauseTicks || m.draining
 	switch {
 	case obs.ok == 0 && obs.missing >= minSampleSize && hasQuorum(obs.waiting, obs.present):
+		return loadStalled
+	case obs.ok == 0:
+		return loadNoSuccess
+	case c.unresponsiveSince > 0 && obs.latency <= m.target && hasQuorum(obs.succeeding, obs.present):
+		return loadResumed
+	case late && c.probingSince > 0:
+		return loadSlowAtFloor
+	case late && c.admitRatio == 1 && transient:
+		return loadSlowBriefly
+	case late:
+		return loadOverloaded
+	case c.admitRatio < 1:
+		return loadRecovering
+	}
+	return loadHealthy
+}
+
+// act sets the admit ratio for a state, and returns the reason that members are told.
+func (c *controller) act(now time.Duration, state loadState, obs *observation, m *measurement) Reason {
+	switch state {
+	case loadStalled:
 		if c.unresponsiveSince == 0 {
 			c.unresponsiveSince = now
 		}
-		floor = c.minRatio(now, demand)
-		c.admitRatio = floor
-		reason = Unresponsive
+		m.floor = c.minRatio(now, m.demand)
+		c.admitRatio = m.floor
 		c.soleWitness = obs.present == 1
-	case obs.ok == 0:
+		return Unresponsive
+	case loadNoSuccess:
 		if obs.slow > 0 && hasQuorum(obs.waiting, obs.present) && c.stoppedWithQueue() {
 			c.admitRatio *= timeoutBackoff
 		}
 		if c.admitRatio < 1 {
-			reason = Unresponsive
+			return Unresponsive
 		}
-	case c.unresponsiveSince > 0 && obs.latency <= target && hasQuorum(obs.succeeding, obs.present):
+	case loadResumed:
 		c.unresponsiveSince = 0
-		c.admitRatio = max(c.admitRatio, resumeFraction*c.capacity/demand)
-		reason = Recovering
-	case late && c.probingSince > 0:
-		reason = Overloaded
-		if now-c.probingSince > rebaselineAfter+time.Duration(obs.latency*float64(time.Second)) {
-			c.rebaseline(now, obs)
-			reason = Recovering
+		c.admitRatio = max(c.admitRatio, resumeFraction*c.capacity/m.demand)
+		return Recovering
+	case loadSlowAtFloor:
+		if now-c.probingSince <= rebaselineAfter+time.Duration(obs.latency*float64(time.Second)) {
+			return Overloaded
 		}
-	case late && c.admitRatio == 1 && transient:
+		c.rebaseline(now, obs)
+		return Recovering
+	case loadSlowBriefly:
 		c.slowTicks = min(c.slowTicks+1, pauseTicks)
-		reason = Overloaded
-	case late:
-		c.capacity = throughput
-		reason = Overloaded
-		c.admitRatio = (throughput + (targetUtilization*target*throughput-inFlight)/max(1, obs.timeout)) / demand
-	case c.admitRatio < 1:
+		return Overloaded
+	case loadOverloaded:
+		c.capacity = c.throughput
+		spare := targetUtilization*m.target*c.throughput - m.inFlight
+		c.admitRatio = (c.throughput + spare/max(1, obs.timeout)) / m.demand
+		return Overloaded
+	case loadRecovering:
 		growth := fastGrowth
 		// While the capacity is unknown, assume that the endpoint can take all calls.
-		if c.capacity > 0 && c.admitRatio*demand > resumeFraction*c.capacity {
+		if c.capacity > 0 && c.admitRatio*m.demand > resumeFraction*c.capacity {
 			growth = slowGrowth
 		}
-		c.admitRatio *= 1 + (growth-1)*dt/(feedbackDelay+obs.latency)
-		reason = Recovering
-	default:
+		c.admitRatio *= 1 + (growth-1)*Tick.Seconds()/(feedbackDelay+obs.latency)
+		return Recovering
+	case loadHealthy:
 		c.slowTicks = 0
-		c.capacity += (throughput - c.capacity) * .1
+		c.capacity += (c.throughput - c.capacity) * .1
 	}
-	c.admitRatio = min(max(c.admitRatio, floor), 1)
-	c.shedding.step(obs)
-	if reason == Healthy && c.shedding.bansRetries() {
-		reason = Shedding
-	}
-	return reason
+	return Healthy
 }
 
 // target returns the target latency in seconds.
 func (c *controller) target(obs *observation) float64 {
-	return c.baseline + targetFraction*(obs.timeout-c.baseline)
+	return c.baseline + model.TargetFraction*(obs.timeout-c.baseline)
 }
 
 // slowedDown reports whether latency has risen in one step. A queue builds up gradually, and

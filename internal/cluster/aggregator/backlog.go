@@ -7,16 +7,11 @@ import (
 )
 
 const (
-	// overflowFraction is the share of the caller timeout above which the mean latency shows a full queue,
-	// as in package limiter.
-	overflowFraction = 0.8
 	// overflowTimeoutsPerSuccess is the ratio above which timeouts are not only the tail of the latency.
 	overflowTimeoutsPerSuccess = 2
 	// tailTimeoutsPerSuccess is the ratio above which timeouts fill the backlog faster than the lowest
 	// release rate empties it.
 	tailTimeoutsPerSuccess = minReleaseFraction
-	// highBaselineDivisor gives the part of the caller timeout from which a baseline can explain timeouts.
-	highBaselineDivisor = 3
 	// drainMargin is the time, in addition to the caller timeout, until the reports show a drained queue.
 	drainMargin = 2 * time.Second
 
@@ -46,7 +41,7 @@ const (
 	// goodputWeight is the weight of a tick in the smoothed goodput.
 	goodputWeight = 0.4
 	// releaseTargetFraction places the target latency of a draining backlog between the baseline (0)
-	// and the caller timeout (1). It is below targetFraction, so that the backlog yields before new
+	// and the caller timeout (1). It is below model.TargetFraction, so that the backlog yields before new
 	// calls are throttled.
 	releaseTargetFraction = 0.3
 
@@ -135,7 +130,7 @@ func (agg *Aggregator) needsPacing(t *Pool, x *observation, outage model.Outage)
 // queueOverflows reports whether the endpoint's queue appears to be about as long as the caller timeout.
 // The latency alone lags behind a queue that grows quickly, because it omits timeouts.
 func (c *controller) queueOverflows(x *observation) bool {
-	return x.latency > overflowFraction*x.timeout || c.mostlyTimeouts()
+	return model.FillsTimeout(x.latency, x.timeout) || c.mostlyTimeouts()
 }
 
 // mostlyTimeouts reports whether most attempts get no response.
@@ -145,7 +140,7 @@ func (c *controller) mostlyTimeouts() bool {
 
 // respondsSlowly reports whether the endpoint works, but has a high latency even at its best.
 func (c *controller) respondsSlowly(x *observation) bool {
-	return c.baseline >= x.timeout/highBaselineDivisor && !c.mostlyTimeouts()
+	return model.SlowByMean(c.baseline, x.timeout) && !c.mostlyTimeouts()
 }
 
 // onlySlow reports whether timeouts are the tail of a high latency. Pacing would have drained a queue, which

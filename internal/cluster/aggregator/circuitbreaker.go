@@ -239,7 +239,7 @@ func (c *controller) queueExplainsTimeouts(now time.Duration, x *observation) bo
 	silence := now - c.lastSuccess
 	// A slow endpoint needs no sign of a queue, because timeouts begin before its latency has risen much.
 	// Only busy members can drain that queue without the breaker.
-	if c.baseline > x.timeout/2 && x.selfLimiting() {
+	if model.LeavesNoHeadroom(c.baseline, x.timeout) && x.selfLimiting() {
 		return silence < slowQueuedTimeouts*seconds(x.timeout)
 	}
 	return c.stoppedWithQueue() && silence < queuedTimeouts*seconds(x.timeout)

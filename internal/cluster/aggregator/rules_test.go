@@ -181,5 +181,7 @@ func timeoutsAt(members int, n float64) given {
 }
 
 func slowdownAgo(d time.Duration) given {
-	return func(s *scene) { s.controller.slowdown = &slowdownDetector{latency: 0.7, foundAt: t0 - d} }
+	return func(s *scene) {
+		s.controller.slowdown = &slowdownDetector{phase: model.DidNotHelp, latency: 0.7, foundAt: t0 - d}
+	}
 }

@@ -1,14 +1,16 @@
 package aggregator
 
-import "time"
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+)
 
 const (
 	// The smoothed counts cover smoothingTimeouts caller timeouts, and at least minSmoothingPeriod. With a
 	// long timeout, throttling lasts so long that a short average would fall by chance.
 	smoothingTimeouts  = 0.5
 	minSmoothingPeriod = 1500 * time.Millisecond
-	// slowdownTimeouts is the time, in caller timeouts, that throttling needs to drain a queue.
-	slowdownTimeouts = 4
 	// slowdownThroughput is the share of its recent peak below which the throughput shows idle capacity.
 	slowdownThroughput = 0.7
 	// slowdownLatency is the share of the target above which latency has not followed the load. It is
@@ -16,10 +18,6 @@ const (
 	slowdownLatency = 0.9
 	// stallTimeoutsPerSuccess is the ratio above which timeouts show a long queue or a stall.
 	stallTimeoutsPerSuccess = 4
-	// A slowdown is assumed to last for slowdownMemoryTimeouts caller timeouts, and at least for
-	// minSlowdownMemory. That bounds the harm of a wrong result.
-	slowdownMemoryTimeouts = 30
-	minSlowdownMemory      = 30 * time.Second
 )
 
 // recentOutcomes are the smoothed outcomes of a tick. They are 32 bits wide because every endpoint has them.
@@ -46,6 +44,7 @@ func (r *recentOutcomes) latency() float64 {
 // An endpoint with a queue works at its capacity, so throttling lowers its latency and leaves its
 // throughput. If the throughput falls and latency stays, throttling only loses calls.
 type slowdownDetector struct {
+	phase          model.TrialPhase
 	throttledSince time.Duration
 	peakOK         float32 // the most successes per tick since then, smoothed
 
@@ -54,7 +53,7 @@ type slowdownDetector struct {
 }
 
 // active reports whether the endpoint is known to be slow whatever its load. d may be nil.
-func (d *slowdownDetector) active() bool { return d != nil && d.latency > 0 }
+func (d *slowdownDetector) active() bool { return d != nil && d.phase == model.DidNotHelp }
 
 // followSlowdown ends the throttling if load is not the cause of the latency.
 func (c *controller) followSlowdown(now time.Duration, obs *observation) {
@@ -67,7 +66,7 @@ func (c *controller) followSlowdown(now time.Duration, obs *observation) {
 		return
 	}
 	if c.slowdown == nil {
-		c.slowdown = &slowdownDetector{throttledSince: now}
+		c.slowdown = &slowdownDetector{phase: model.Measuring, throttledSince: now}
 	}
 	d := c.slowdown
 	d.peakOK = max(d.peakOK, c.recent.ok)
@@ -91,8 +90,7 @@ func (c *controller) slowdownEnded(now time.Duration, obs *observation) bool {
 		return obs.effectiveRatio == 1 && c.recent.latency() <= c.target(obs)
 	}
 	recovered := obs.latency < d.latency/2
-	memory := max(slowdownMemoryTimeouts*obs.timeout, minSlowdownMemory.Seconds())
-	return recovered || (now-d.foundAt).Seconds() >= memory
+	return recovered || now-d.foundAt >= model.TrialResultTime(seconds(obs.timeout))
 }
 
 // throttlingFailed reports whether throttling has had time to work, and has lowered only the throughput.
@@ -100,7 +98,7 @@ func (c *controller) throttlingFailed(now time.Duration, obs *observation) bool 
 	if !c.canJudgeSlowdown(obs) {
 		return false
 	}
-	if (now - c.slowdown.throttledSince).Seconds() < slowdownTimeouts*obs.timeout {
+	if (now - c.slowdown.throttledSince).Seconds() < model.TrialTimeouts*obs.timeout {
 		return false
 	}
 	idle := c.recent.ok <= slowdownThroughput*c.slowdown.peakOK
@@ -132,6 +130,7 @@ func (c *controller) canJudgeSlowdown(obs *observation) bool {
 
 // acceptSlowdown records a latency, in seconds, that throttling has not lowered.
 func (c *controller) acceptSlowdown(now time.Duration, latency float64) {
+	c.slowdown.phase = model.DidNotHelp
 	c.slowdown.latency = latency
 	c.slowdown.foundAt = now
 	c.capacity = 0 // The throughput under needless throttling is no capacity, and would slow the ramp.

@@ -69,7 +69,7 @@ func (w *twins) limitClosed() bool {
 	if w.cluster == nil {
 		return w.original.status().Window > 0
 	}
-	return w.cluster.endpoint().LimiterState(clock.Now()).NoRetry
+	return w.cluster.endpoint().LimiterState(clock.Now()).Unresponsive
 }
 
 func (w *twins) step(s step) error {

@@ -1,8 +1,8 @@
 // Package evidence holds what a process knows about an endpoint, and derives the endpoint's state.
 //
 // Each attempt adds its outcome to the endpoint's Record. Assess combines a Summary of that record
-// with the breakers, the concurrency limit and the cluster's advice. Routing, the retry rules, the
-// simulator and all views read the resulting State.
+// with the breakers, the concurrency limit and the cluster's advice. Routing, the simulator and all
+// views read the resulting State. The retry rules read the Facts behind it.
 //
 // Nothing here reads the clock or does I/O.
 package evidence

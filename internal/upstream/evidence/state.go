@@ -50,7 +50,7 @@ const (
 func Assess(f *Facts) State {
 	s := State{Use: use(f), Accepts: f.Accepts()}
 	s.Restriction = f.Advice.Restriction(model.LocalState{
-		Breaker: f.Breaker, AdmitRatio: f.Limiter.AdmitRatio, Unresponsive: f.Limiter.NoRetry, InOutage: f.SharedOpen,
+		Breaker: f.Breaker, AdmitRatio: f.Limiter.AdmitRatio, Unresponsive: f.Limiter.Unresponsive, InOutage: f.SharedOpen,
 	})
 	s.Cause = cause(f, &s.Restriction)
 	if s.Accepts && s.Use != Pausing {
@@ -107,7 +107,7 @@ func cause(f *Facts, r *model.Restriction) model.Cause {
 	case r.Shared:
 		return model.CauseUnresponsive
 
-	case limit.Unresponsive && limit.Limit > 0, limit.NoRetry: // 3. Responses are missing.
+	case limit.MissingResponses && limit.Limit > 0, limit.Unresponsive: // 3. Responses are missing.
 		return model.CauseUnresponsive
 
 	case limit.SpikeAdmitRatio > 0: // 4. This process throttles its own spike.

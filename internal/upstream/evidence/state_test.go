@@ -87,11 +87,13 @@ func TestCause(t *testing.T) {
 		want   model.Cause
 	}{
 		{"1: an operator who only stops retries", func(f *Facts) { f.Advice.Source, f.Advice.Mode = model.SourceOperator, coord.RetryNone }, ""},
-		{"2: the shared breaker", func(f *Facts) { f.SharedOpen, f.Advice.Outage.State, f.Limiter.NoRetry = true, model.Failing, true }, model.CauseFailing},
+		{"2: the shared breaker", func(f *Facts) {
+			f.SharedOpen, f.Advice.Outage.State, f.Limiter.Unresponsive = true, model.Failing, true
+		}, model.CauseFailing},
 		{"2: it does not apply to this process", func(f *Facts) { f.Advice.Outage.State = model.Failing }, ""},
-		{"3: missing responses", func(f *Facts) { f.Limiter.Unresponsive, f.Limiter.Limit = true, 1 }, model.CauseUnresponsive},
-		{"3: they have stopped retries", func(f *Facts) { f.Limiter.NoRetry, f.Limiter.SpikeAdmitRatio = true, 0.5 }, model.CauseUnresponsive},
-		{"3: they restrict nothing", func(f *Facts) { f.Limiter.Unresponsive = true }, ""},
+		{"3: missing responses", func(f *Facts) { f.Limiter.MissingResponses, f.Limiter.Limit = true, 1 }, model.CauseUnresponsive},
+		{"3: they have stopped retries", func(f *Facts) { f.Limiter.Unresponsive, f.Limiter.SpikeAdmitRatio = true, 0.5 }, model.CauseUnresponsive},
+		{"3: they restrict nothing", func(f *Facts) { f.Limiter.MissingResponses = true }, ""},
 		{"3: a limit alone", func(f *Facts) { f.Limiter.Limit = 1 }, ""},
 		{"4: a spike", func(f *Facts) { f.Limiter.SpikeAdmitRatio, f.Ejected = 0.5, true }, model.CauseTrafficSpike},
 		{"5: half of the failures are timeouts", throttled(100, 50), model.CauseUnresponsive},

@@ -77,7 +77,7 @@ func (at *Attempt) Context(ctx context.Context) context.Context {
 const renewInterval = time.Second
 
 func (at *Attempt) marked(ctx context.Context) context.Context {
-	if r := at.record; at.Probe || r.Shared.LimiterState(at.Start).Unresponsive {
+	if r := at.record; at.Probe || r.Shared.LimiterState(at.Start).MissingResponses {
 		last := r.renewedAt.Load()
 		if last == 0 || at.Start-time.Duration(last) >= renewInterval {
 			if r.renewedAt.CompareAndSwap(last, int64(at.Start)) { // only one of several concurrent attempts renews

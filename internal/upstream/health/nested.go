@@ -70,7 +70,7 @@ func (at *Attempt) beginNesting() {
 	a := at.advice
 	r.nesting.outer.Add(1)
 	w := r.Shared.LimiterState(at.Start)
-	full := w.Unresponsive || w.Limit > 0 && float64(w.InFlight+1) > w.Limit
+	full := w.MissingResponses || w.Limit > 0 && float64(w.InFlight+1) > w.Limit
 	clusterRejects := throttles(a) || a.Outage.Down()
 	mayReject := full || at.Probe || clusterRejects
 	if mayReject || r.nesting.slots.Load() != 0 {

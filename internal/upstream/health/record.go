@@ -163,9 +163,9 @@ func (r *Record) Advice() *model.Advice { return r.Shared.Advice() }
 // LimiterState returns the state of the concurrency limiter.
 func (r *Record) LimiterState() limiter.State { return r.Shared.LimiterState(clock.Now()) }
 
-// Unresponsive reports whether the limiter considers the endpoint unresponsive.
-func (r *Record) Unresponsive() bool {
-	return !r.Shared.LimiterHealthy() && r.LimiterState().Unresponsive
+// MissingResponses returns that field of the limiter's state.
+func (r *Record) MissingResponses() bool {
+	return !r.Shared.LimiterHealthy() && r.LimiterState().MissingResponses
 }
 
 // HasCapacity reports whether the concurrency limit would admit one more first attempt or retry.

@@ -1,0 +1,45 @@
+package aggregator
+
+// observation summarizes the reports of one tick.
+type observation struct {
+	demand         float64 // calls per second that callers want to make
+	ok             float64 // attempts that succeeded in this tick
+	fast           float64 // attempts that failed quickly
+	slow           float64 // attempts that failed slowly, mostly by timing out
+	latency        float64 // mean latency of the successes, in seconds
+	baseline       float64 // mean latency without a queue, in seconds; 0 if unknown
+	inFlight       float64 // in-flight attempts that are not overdue
+	missing        float64 // attempts that are overdue, or have timed out since the last success
+	succeeding     int     // reporters with a success in this tick, or recently during a stall
+	rejected       int     // reporters with fast failures
+	waiting        int     // reporters with overdue or timed-out attempts
+	present        int     // reporters with recent traffic
+	timeout        float64 // caller timeout, in seconds
+	rebalanced     float64 // share of the calls moved to siblings; see package rebalance
+	effectiveRatio float64 // admit ratio that members apply; see Aggregator.effectiveRatio
+	paced          bool    // the backlog is paced, after an outage or a full queue
+}
+
+// shortLived returns the in-flight count, capped at twice what Little's law predicts for the
+// throughput. The rest are streams and other long-lived calls.
+func (obs *observation) shortLived(throughput float64) float64 {
+	return min(obs.inFlight, 2*obs.latency*throughput+1)
+}
+
+// selfLimiting reports whether the average member is busy enough to ignore the admit ratio.
+func (obs *observation) selfLimiting() bool {
+	return obs.demand >= SelfLimitingRPS*float64(obs.present)
+}
+
+// strained reports whether latency is clearly above the baseline.
+func (obs *observation) strained() bool { return obs.latency > saturatedLatencyFactor*obs.baseline }
+
+// queued reports whether latency is so far above the baseline that the endpoint has a queue.
+func (obs *observation) queued() bool {
+	return obs.strained() && obs.latency > obs.baseline+queueingFraction*(obs.timeout-obs.baseline)
+}
+
+// saturated reports whether the endpoint works, but rejects requests because it is full.
+func (obs *observation) saturated() bool {
+	return obs.ok > 0 && obs.fast > minRejectionRate*obs.ok && obs.strained()
+}

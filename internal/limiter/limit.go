@@ -1,0 +1,69 @@
+package limiter
+
+import (
+	"math"
+	"time"
+)
+
+// Reason says why the limit has last changed.
+type Reason uint8
+
+// The reasons.
+const (
+	Reset           Reason = iota // the evidence was out of date, so the limit was lifted
+	Negligible                    // the load of this process does not matter, so the limit was lifted
+	Onset                         // the first slow responses have set it just above the recent peak
+	Latency                       // a response has moved it towards the target latency
+	NoResponses                   // it was halved, because the endpoint is unresponsive
+	Drain                         // it was lowered to the demand, while the cluster drains a queue
+	AcceptedLatency               // it was raised to the usual demand, because load does not cause the latency
+	Recovery                      // it was raised for the probes or retries after an outage
+)
+
+// setLimit is the only writer of the limit.
+func (l *Limiter) setLimit(limit float64, reason Reason) {
+	if limit != l.limit {
+		l.limit = limit
+		l.reason = reason
+	}
+}
+
+// minLimit returns the limit below which neither slow nor missing responses lower it.
+func (l *Limiter) minLimit() float64 {
+	if l.baseline == 0 {
+		return coldStartMinLimit
+	}
+	return 1
+}
+
+// ensureLimit sets a limit just above the recent peak, if there is none yet.
+func (l *Limiter) ensureLimit() {
+	if math.IsInf(l.limit, 1) {
+		l.setLimit(max(float64(l.tracked+l.untracked()), l.peak)+1, Onset)
+	}
+}
+
+// limitForRequest returns the limit after the floors that the cluster's advice implies. They take
+// precedence over a drain, and over the cuts at an unresponsive endpoint.
+func (l *Limiter) limitForRequest(now time.Duration, req *Request) (float64, Reason) {
+	// A limit of one request would delay the recovery from a hang. In an overload, however, the breaker
+	// closes repeatedly, and the raised limits of many processes would fill the queue each time.
+	recoversFromHang := req.Recovering && l.drain == nil
+	switch {
+	case l.fleetAcceptsLatency(now, req):
+		return max(l.limit, l.limitForUsualDemand()), AcceptedLatency
+	case req.Probe, recoversFromHang:
+		return max(l.limit, probeMinLimit), Recovery
+	}
+	return l.limit, l.reason
+}
+
+// limitAfterResponse returns a limit nearer to the in-flight count that would meet the target, given
+// the latency that was observed with n requests in flight.
+func (l *Limiter) limitAfterResponse(now time.Duration, n int, latency, target time.Duration) (float64, Reason) {
+	if l.exempt(now) {
+		return math.Inf(1), Negligible
+	}
+	limit := stepLimit(l.limit, n, latency-l.baseline, target-l.baseline, limitStep)
+	return max(limit, l.minLimit()), Latency
+}
