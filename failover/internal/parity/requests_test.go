@@ -561,9 +561,11 @@ func forwarded(do func(*http.Client, string) (string, error)) func(*http.Client,
 		}
 		p := httptest.NewServer(&httputil.ReverseProxy{Transport: c.Transport, Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }})
 		defer p.Close()
-		client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+		// Closing any httptest.Server closes the idle connections of http.DefaultTransport, which
+		// can fail a response without a body. So the client needs its own transport.
+		client := p.Client()
+		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 		got, err := do(client, p.URL)
-		client.CloseIdleConnections()
 		return strings.ReplaceAll(got, p.URL, "PROXY"), err
 	}
 }
