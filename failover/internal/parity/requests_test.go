@@ -28,6 +28,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -38,6 +39,7 @@ type shape struct {
 	via   string                                           // the proxy: "open", "closed" or the password that it wants
 	tls   bool                                             // the server speaks https and HTTP/2
 	open2 bool                                             // the server speaks HTTP/2 without TLS
+	timed bool                                             // a timer ends the request, so the shape runs in virtual time
 	do    func(c *http.Client, url string) (string, error) // nil: GET
 }
 
@@ -191,17 +193,17 @@ var shapes = []shape{
 	}},
 	{name: "answer until the end of the connection", serve: raw("HTTP/1.0 200 OK\r\n\r\nall of it")},
 	{name: "not HTTP", serve: raw("SSH-2.0\r\n")},
-	{name: "timeout of the client", serve: func(w http.ResponseWriter, r *http.Request) {
+	{name: "timeout of the client", timed: true, serve: func(w http.ResponseWriter, r *http.Request) {
 		_ = http.NewResponseController(w).Flush()
 		<-r.Context().Done()
 	}, do: func(c *http.Client, url string) (string, error) {
 		c.Timeout = 200 * time.Millisecond
 		return told(c.Get(url))
 	}},
-	{name: "deadline of the caller", serve: never, do: until(func(ctx context.Context) (context.Context, func()) {
+	{name: "deadline of the caller", timed: true, serve: never, do: until(func(ctx context.Context) (context.Context, func()) {
 		return context.WithTimeout(ctx, 200*time.Millisecond)
 	})},
-	{name: "caller who gives up", serve: never, do: until(func(ctx context.Context) (context.Context, func()) {
+	{name: "caller who gives up", timed: true, serve: never, do: until(func(ctx context.Context) (context.Context, func()) {
 		ctx, cancel := context.WithCancel(ctx)
 		time.AfterFunc(200*time.Millisecond, cancel)
 		return ctx, cancel
@@ -228,29 +230,38 @@ func TestRequests(t *testing.T) {
 	for _, tc := range shapes {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			want := tc.run(t, nil, "")
-			for _, by := range groups {
-				got := tc.run(t, func(base *http.Transport, url, host string) http.RoundTripper {
-					by.config.Retry.MaxAttempts = max(by.config.Retry.MaxAttempts, 1) // what is repeated is a documented difference
-					e := failover.Endpoint{URL: url}
-					if by.pod {
-						e.Host = host
-					}
-					by.config.Endpoints = []failover.Endpoint{e}
-					g, err := failover.New("payments", by.config)
-					if err != nil {
-						t.Fatal(err)
-					}
-					if by.around != nil {
-						return failoverhttp.NewTransport(g, by.around(base))
-					}
-					return failoverhttp.NewTransport(g, base)
-				}, by.called)
-				if got != want {
-					t.Errorf("%s:\n%s\nwithout a group:\n%s", by.name, short(got), short(want))
-				}
+			if tc.timed {
+				nettest.OnLoopback(t, tc.compare)
+			} else {
+				tc.compare(t)
 			}
 		})
+	}
+}
+
+// compare runs a shape without a group and with each of the groups.
+func (s *shape) compare(t testing.TB) {
+	want := s.run(t, nil, "")
+	for _, by := range groups {
+		got := s.run(t, func(base *http.Transport, url, host string) http.RoundTripper {
+			by.config.Retry.MaxAttempts = max(by.config.Retry.MaxAttempts, 1) // what is repeated is a documented difference
+			e := failover.Endpoint{URL: url}
+			if by.pod {
+				e.Host = host
+			}
+			by.config.Endpoints = []failover.Endpoint{e}
+			g, err := failover.New("payments", by.config)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if by.around != nil {
+				return failoverhttp.NewTransport(g, by.around(base))
+			}
+			return failoverhttp.NewTransport(g, base)
+		}, by.called)
+		if got != want {
+			t.Errorf("%s:\n%s\nwithout a group:\n%s", by.name, short(got), short(want))
+		}
 	}
 }
 
@@ -286,7 +297,7 @@ func short(s string) string {
 
 // run returns what the server and the caller of a shape got. The caller calls the server by host,
 // or by its address.
-func (s *shape) run(t *testing.T, group func(base *http.Transport, url, host string) http.RoundTripper, host string) string {
+func (s *shape) run(t testing.TB, group func(base *http.Transport, url, host string) http.RoundTripper, host string) string {
 	t.Helper()
 	var mu sync.Mutex
 	var log strings.Builder
@@ -299,7 +310,7 @@ func (s *shape) run(t *testing.T, group func(base *http.Transport, url, host str
 	if serve == nil {
 		serve = func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok") }
 	}
-	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := nettest.NewUnstartedServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		line := fmt.Sprint(r.Proto, " ", r.Method, " ", r.RequestURI, " ", r.Host, " ", headers(r.Header), " ", r.ContentLength, r.TransferEncoding, " close ", r.Close)
 		if s.name != "both ways at once" && !strings.HasSuffix(s.name, "in vain") {
 			b, err := io.ReadAll(r.Body)
@@ -310,6 +321,9 @@ func (s *shape) run(t *testing.T, group func(base *http.Transport, url, host str
 	}))
 	at := srv.Listener.Addr().String()
 	base := &http.Transport{DialContext: loopback}
+	if s.timed {
+		base.DialContext = func(context.Context, string, string) (net.Conn, error) { return nettest.Dial(t, at) }
+	}
 	switch {
 	case s.tls:
 		srv.EnableHTTP2 = true
@@ -493,7 +507,7 @@ func raw(answer string) http.HandlerFunc {
 }
 
 // proxy starts an HTTP proxy that forwards to the server at an address, whatever host is requested.
-func (s *shape) proxy(t *testing.T, at string, note func(string)) *url.URL {
+func (s *shape) proxy(t testing.TB, at string, note func(string)) *url.URL {
 	t.Helper()
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", at)
