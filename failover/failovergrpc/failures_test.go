@@ -325,17 +325,22 @@ func waitForReady(t *testing.T) {
 // TestSeveralReadyAtLast checks that calls and streams wait for any of several endpoints that are
 // all unreachable at first.
 func TestSeveralReadyAtLast(t *testing.T) {
-	t.Parallel()
+	virtualtime.Test(t, severalReadyAtLast)
+}
+
+func severalReadyAtLast(t *testing.T) {
+	network := newMemoryNetwork(t, nil)
 	ready := make(chan struct{})
 	dial := grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 		select {
 		case <-ready:
-			return new(net.Dialer).DialContext(ctx, "tcp", addr)
+			return network.dial(ctx, addr)
 		default:
 			return nil, errors.New("away")
 		}
 	})
-	s := newSetup(t, failover.Config{}, []grpc.DialOption{dial}, newServer(t, nil).addr, newServer(t, nil).addr, newServer(t, nil).addr)
+	s := network.setup(t, failover.Config{}, []grpc.DialOption{dial},
+		network.server(t, nil).addr, network.server(t, nil).addr, network.server(t, nil).addr)
 	var calls sync.WaitGroup
 	for n := range 10 {
 		calls.Go(func() {
