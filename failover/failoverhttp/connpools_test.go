@@ -15,6 +15,7 @@ import (
 	"time"
 
 	xhttp2 "golang.org/x/net/http2"
+	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
@@ -22,29 +23,45 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
+// connID is the context key under which a test server stores the ID of a connection.
+type connID struct{}
+
 // TestUnresponsiveConnections checks that after two attempts have timed out on old connections, no
 // other connection of that age is used for the same endpoint, and that no call fails. Connections
 // to other endpoints are kept.
-func TestUnresponsiveConnections(t *testing.T) {
+func TestUnresponsiveConnections(t *testing.T) { virtualtime.Test(t, unresponsiveConnections) }
+
+func unresponsiveConnections(t *testing.T) {
 	const idle = 10
 	var silent atomic.Bool
-	var old sync.Map // the connections that become unresponsive
-	var met atomic.Int32
+	var met, conns, others atomic.Int32
 	meet := meeting(idle)
-	moved, conns := counting(t, func(_ int, _ http.ResponseWriter, r *http.Request) {
-		if !silent.Load() {
-			old.Store(r.RemoteAddr, true)
-			meet()
-		} else if _, ok := old.Load(r.RemoteAddr); ok {
-			met.Add(1)
-			<-r.Context().Done()
-		}
+	moved := servePipes(t, &http.Server{
+		ConnContext: func(ctx context.Context, _ net.Conn) context.Context {
+			return context.WithValue(ctx, connID{}, conns.Add(1))
+		},
+		Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			time.Sleep(ms) // The transport orders requests by their times, which must differ.
+			if !silent.Load() {
+				meet()
+			} else if r.Context().Value(connID{}).(int32) <= idle {
+				met.Add(1)
+				<-r.Context().Done()
+			}
+		}),
 	})
-	well, others := counting(t, func(int, http.ResponseWriter, *http.Request) {})
-	base := &http.Transport{MaxIdleConnsPerHost: 10}
+	well := pipeServer(t, func(int, http.ResponseWriter, *http.Request) { time.Sleep(ms) })
+	base := &http.Transport{MaxIdleConnsPerHost: idle}
+	base.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr == "well:80" {
+			others.Add(1)
+			return well.DialContext(ctx, network, addr)
+		}
+		return moved.DialContext(ctx, network, addr)
+	}
 	t.Cleanup(base.CloseIdleConnections)
 	c := failover.Config{Retry: retry.Policy{AttemptTimeout: 200 * ms}}
-	a, b := newSetup(t, c, base, moved.URL), newSetup(t, c, base, well.URL)
+	a, b := newSetup(t, c, base, "http://moved"), newSetup(t, c, base, "http://well")
 	t.Cleanup(a.transport.CloseIdleConnections)
 	get := func(s *setup) {
 		t.Helper()
@@ -127,10 +144,10 @@ func together(n int, call func()) {
 // The server is in memory, so that tests can run in virtual time. In real time, a TLS handshake on
 // a busy machine can outlast their attempt timeouts.
 func muted(t *testing.T) (url string, silent *atomic.Pointer[string], base *http.Transport) {
-	type connID struct{}
 	silent = new(atomic.Pointer[string])
 	var conns atomic.Int32
-	srv, plain := memoryServer(t, &http.Server{
+	l := bufconn.Listen(1 << 16) // Unlike HTTP/1 (see pipeServer), HTTP/2 needs no read deadlines.
+	srv := &httptest.Server{Listener: l, Config: &http.Server{
 		ConnContext: func(ctx context.Context, _ net.Conn) context.Context {
 			return context.WithValue(ctx, connID{}, fmt.Sprint(conns.Add(1)))
 		},
@@ -143,11 +160,12 @@ func muted(t *testing.T) (url string, silent *atomic.Pointer[string], base *http
 			w.Header().Set("Conn", id)
 			_, _ = io.WriteString(w, r.Proto+" for "+r.TLS.ServerName)
 		}),
-	})
+	}}
+	t.Cleanup(srv.Close)
 	srv.EnableHTTP2 = true
 	srv.StartTLS()
 	base = srv.Client().Transport.(*http.Transport)
-	base.DialContext = plain.DialContext
+	base.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) { return l.DialContext(ctx) }
 	return "https://127.0.0.1", silent, base
 }
 

@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -15,7 +14,6 @@ import (
 	"testing/synctest"
 
 	"go.uber.org/goleak"
-	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
@@ -92,8 +90,12 @@ func server(tb testing.TB, fn func(n int, w http.ResponseWriter, r *http.Request
 // It uses net.Pipe because a read deadline of bufconn can expire after it has been cleared. An HTTP/1
 // server then cancels the context of every later request on that connection.
 func pipeServer(tb testing.TB, fn func(n int, w http.ResponseWriter, r *http.Request)) *http.Transport {
+	return servePipes(tb, &http.Server{Handler: numbered(fn)})
+}
+
+// servePipes is like pipeServer, but starts a server that the test has configured.
+func servePipes(tb testing.TB, srv *http.Server) *http.Transport {
 	l := make(pipes)
-	srv := &http.Server{Handler: numbered(fn)}
 	go func() { _ = srv.Serve(l) }()
 	base := &http.Transport{DialContext: l.dial}
 	tb.Cleanup(func() {
@@ -108,19 +110,6 @@ func pipeServer(tb testing.TB, fn func(n int, w http.ResponseWriter, r *http.Req
 func numbered(fn func(n int, w http.ResponseWriter, r *http.Request)) http.Handler {
 	var n atomic.Int64
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fn(int(n.Add(1)), w, r) })
-}
-
-// memoryServer returns an unstarted server on an in-memory listener, for tests in virtual time, and
-// a transport that dials it for every address.
-func memoryServer(t *testing.T, config *http.Server) (*httptest.Server, *http.Transport) {
-	listener := bufconn.Listen(1 << 16)
-	srv := &httptest.Server{Listener: listener, Config: config}
-	t.Cleanup(srv.Close)
-	base := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return listener.DialContext(ctx)
-	}}
-	t.Cleanup(base.CloseIdleConnections)
-	return srv, base
 }
 
 // statuses returns a handler that responds with the given statuses in turn, and then repeats the

@@ -51,7 +51,7 @@ func TestRetryHasItsOwnConnection(t *testing.T) {
 		// In real time, a busy machine may not drain a large body within the grace period.
 		virtualtime.Test(t, func(t *testing.T) {
 			var conns, requests atomic.Int32
-			srv, base := memoryServer(t, &http.Server{
+			base := servePipes(t, &http.Server{
 				Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 					if requests.Add(1)%4 != 0 {
 						w.WriteHeader(503)
@@ -64,9 +64,8 @@ func TestRetryHasItsOwnConnection(t *testing.T) {
 					}
 				},
 			})
-			srv.Start()
 			c := failover.Config{Retry: retry.Policy{MaxAttempts: 10, AttemptTimeout: time.Minute}, Budget: retry.BudgetConfig{Burst: 10}}
-			s := newSetup(t, c, base, srv.URL)
+			s := newSetup(t, c, base, "http://pipe")
 			s.transport.DrainBytes = 64 << 10
 			for call := range 3 {
 				if code, _ := read2(s.client.Get("http://svc/"))(t); code != 200 {

@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
@@ -26,7 +23,6 @@ func hangingServer(t *testing.T, http2 bool, posts *atomic.Int32) *http.Transpor
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(!http2)
 	protocols.SetUnencryptedHTTP2(http2)
-	listener := bufconn.Listen(1 << 16)
 	srv := &http.Server{Protocols: protocols, Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
 			posts.Add(1)
@@ -37,11 +33,9 @@ func hangingServer(t *testing.T, http2 bool, posts *atomic.Int32) *http.Transpor
 			panic(http.ErrAbortHandler) // Returning would send a response, which races with the timeout.
 		}
 	})}
-	go func() { _ = srv.Serve(listener) }()
-	t.Cleanup(func() { _ = srv.Close() })
-	return &http.Transport{Protocols: protocols, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return listener.DialContext(ctx)
-	}}
+	base := servePipes(t, srv)
+	base.Protocols = protocols
+	return base
 }
 
 // TestPostThatTimesOutInAWrapper lets a wrapper delay the first attempt of a POST beyond its timeout.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"sync"
 	"testing"
@@ -59,22 +58,17 @@ func slowUploads(t *testing.T) {
 // An attempt times out if the server stops reading the request body, however much is left to
 // send.
 func TestStalledUpload(t *testing.T) {
-	t.Parallel()                               // it waits for most of the time
-	l, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, but they are never read
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() })
 	for name, body := range map[string]io.Reader{
-		"stream": io.MultiReader(&endless{}), "in memory": bytes.NewReader(make([]byte, 64<<20)),
+		"stream": io.MultiReader(&endless{}), "in memory": bytes.NewReader(make([]byte, 1<<20)),
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			const timeout = time.Second // enough to connect on a busy machine
-			s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: timeout}}, nil, "http://"+l.Addr().String())
-			_, err := s.client.Post("http://svc/", "", body)
-			wantTimeout(t, err)
-			s.Want(t, failure)
+			virtualtime.Test(t, func(t *testing.T) {
+				base := pipeServer(t, func(int, http.ResponseWriter, *http.Request) { <-t.Context().Done() })
+				s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: time.Second}}, base, "http://pipe")
+				_, err := s.client.Post("http://svc/", "", body)
+				wantTimeout(t, err)
+				s.Want(t, failure)
+			})
 		})
 	}
 }
