@@ -33,6 +33,7 @@ func TestAllocatesNothing(t *testing.T) {
 // TestCostsAtMostTwice compares a call with one of x/time/rate. The best of several rounds counts,
 // since others use the machine too.
 func TestCostsAtMostTwice(t *testing.T) {
+	testenv.RealTimeOnly(t)
 	if testenv.RaceDetector {
 		t.Skip("the race detector changes what locks cost")
 	}
