@@ -1,0 +1,78 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+)
+
+type options struct {
+	faults            []fault
+	clients           []client
+	repetitions, seed uint64
+	rate              float64 // requests per second without a fault
+	warmup            time.Duration
+	logs              string
+}
+
+func parseFlags(args []string, stderr io.Writer) (options, error) {
+	var o options
+	flags := flag.NewFlagSet("tiers", flag.ContinueOnError)
+	flags.SetOutput(stderr)
+	faultNames := flags.String("fault", "all", fmt.Sprint("comma-separated faults, of ", faults))
+	clientNames := flags.String("client", "all", fmt.Sprint("comma-separated clients, of ", clients))
+	flags.Uint64Var(&o.repetitions, "reps", 5, "repetitions of each fault")
+	flags.Uint64Var(&o.seed, "seed", 1, "seed of the first repetition; each further one adds 1")
+	flags.Float64Var(&o.rate, "rate", 20, "requests per second without a fault")
+	flags.DurationVar(&o.warmup, "warmup", 4*time.Second, "time under load before the fault")
+	length := flags.Duration("length", 0, "measured time (default: depends on the fault)")
+	scale := flags.Float64("quota", 1, "factor for the CPU quotas")
+	flags.StringVar(&o.logs, "logs", "", "`folder` for the logs of the pods and the requests")
+	if err := flags.Parse(args); err != nil {
+		return o, err
+	}
+	if flags.NArg() > 0 {
+		return o, fmt.Errorf("unexpected argument %q; select faults with -fault", flags.Arg(0))
+	}
+	if o.repetitions == 0 || *scale <= 0 {
+		return o, errors.New("-reps and -quota must be positive")
+	}
+	if o.rate < 0 || o.warmup < 0 || *length < 0 {
+		return o, errors.New("-rate, -warmup and -length must not be negative")
+	}
+	var errFaults, errClients error
+	o.faults, errFaults = choose(faults, *faultNames)
+	o.clients, errClients = choose(clients, *clientNames)
+	for i := range o.faults {
+		o.faults[i].quota *= *scale
+		if *length > 0 {
+			o.faults[i].length = *length
+		}
+	}
+	return o, errors.Join(errFaults, errClients)
+}
+
+// choose returns copies of the entries of table that a comma-separated list names.
+func choose[T fmt.Stringer](table []T, names string) ([]T, error) {
+	if names == "all" {
+		return slices.Clone(table), nil
+	}
+	var chosen []T
+	for name := range strings.SplitSeq(names, ",") {
+		matches := func(entry T) bool { return entry.String() == name }
+		i := slices.IndexFunc(table, matches)
+		if i < 0 {
+			return nil, fmt.Errorf("%q is not one of %v", name, table)
+		}
+		if !slices.ContainsFunc(chosen, matches) {
+			chosen = append(chosen, table[i])
+		}
+	}
+	return chosen, nil
+}
