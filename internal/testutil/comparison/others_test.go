@@ -79,6 +79,10 @@ var otherCases = []struct {
 		w.throughput = []float64{25}
 		w.discipline = shedsAtCost
 	}},
+	{"SharedProcessors", plainCalls, shortOfCPU(time.Second)},
+	{"SharedProcessorsWithoutTimeout", plainCalls, shortOfCPU(0)},
+	{"CacheFlush", plainCalls, flushedCache(time.Second)},
+	{"CacheFlushWithoutTimeout", plainCalls, flushedCache(0)},
 }
 
 func besideBusyRoute(f fault) func(*world) {

@@ -42,6 +42,7 @@ type server struct {
 	distance     time.Duration
 	handlers     chan struct{}
 	listener     *listener
+	cache        *lookAside   // shared by all servers; nil unless the fault is a flush
 	inFault      atomic.Int64 // requests and refused connections while the fault was in effect
 
 	mu           sync.Mutex
@@ -56,13 +57,17 @@ type servers map[string]*server
 func startServers(t *testing.T, w world) servers {
 	all := servers{}
 	begins := time.Now().Add(w.before)
+	var cache *lookAside
+	if w.fault == flush {
+		cache = newLookAside(begins)
+	}
 	for i, host := range w.hosts() {
 		own := w
 		if w.throughput != nil {
 			own = w.sizedFor(w.throughput[i])
 		}
 		s := &server{
-			world: own, fault: none, check: w.checkAt(i), begins: begins, ends: begins.Add(w.lasts),
+			world: own, fault: none, check: w.checkAt(i), begins: begins, ends: begins.Add(w.lasts), cache: cache,
 			handlers: make(chan struct{}, own.handlers), listener: newListener(), random: stream(w.seed, host),
 		}
 		if i == 0 || w.fault == overload {
@@ -141,7 +146,12 @@ func (s *server) handle(ctx context.Context, op operation) error {
 	if s.shouldShed() {
 		return s.shed(op)
 	}
+	if err := s.lookUp(ctx); err != nil {
+		return err
+	}
 	switch s.world.discipline {
+	case shares:
+		return shareProcessors(ctx, s.handlers, s.work(op, 1))
 	case works, sheds, shedsAtCost:
 		select {
 		case <-s.enqueue(op, 1):

@@ -89,6 +89,7 @@ const (
 	// Only TestOthers uses these.
 	mostlyFailing fault = "mostly failing" // 80 % of the requests get 503
 	pauses        fault = "pauses"         // like stall, for a pauseLength in each pausePeriod
+	flush         fault = "flush"          // the look-aside cache loses all entries when the fault begins
 )
 
 // A discipline is what a server does with requests that find no free handler.
@@ -99,6 +100,7 @@ const (
 	works       discipline = "works"           // they wait, and are served even if their caller has left
 	sheds       discipline = "sheds"           // like works, but they get 503 if the queue is long
 	shedsAtCost discipline = "sheds at a cost" // like sheds, but a rejection is work too
+	shares      discipline = "shares"          // all requests run at once, and slow each other down
 )
 
 // isOutage reports whether the endpoint serves nothing during the fault.
