@@ -121,6 +121,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	if err != nil {
 		r.Result = g.current().calls.Classify(ctx, at.Own, err)
 		r.Late = at.Own.EndsWithin(timeout / 4) // A server that knows the timeout gives up just before it.
+		r.TooSlow = !r.Mark.Downstream && t.outlastedDeadline(ctx, at.Start)
 	}
 	at.End(ctx, &r.Result)
 	r.admitted = true
@@ -144,4 +145,20 @@ func (t *target) publishAttempt(ctx context.Context, terms *attempts.Terms, at *
 		o.goesOn = o.callerLeft == nil && c.MayMove(r, t.group.singleAttempt(terms))
 	}
 	t.publish(&o, r, released)
+}
+
+// outlastedDeadline reports whether an attempt has used up its call's deadline, apart from the margins
+// that servers leave, while t has served other requests. Some of those must have been slow too,
+// because otherwise this one was probably lost.
+func (t *target) outlastedDeadline(ctx context.Context, began time.Duration) bool {
+	deadline, limited := ctx.Deadline()
+	if !limited {
+		return false
+	}
+	now := clock.Now()
+	took := now - began
+	if time.Until(deadline) > 2*attempts.Margin(took) {
+		return false
+	}
+	return t.Evidence.SucceededWithin(took, now) && t.LimiterState().PeakLatency > took/4
 }

@@ -39,7 +39,9 @@ func (g *Group) reportSuccess(t *target, took time.Duration, released *waitqueue
 	if !q.Watching() && released == nil {
 		return
 	}
-	if q.Succeeded(released, waitqueue.Success{Latency: took, Median: t.Evidence.Latency(), Tail: t.Evidence.Tail()}) && t.MinOpen() == 0 {
+	success := waitqueue.Success{Latency: took, Median: t.Evidence.Latency(), Tail: t.Evidence.Tail()}
+	success.Elsewhere = t.hasOthers && !t.FailedWithin(waitqueue.RejectionMemory, clock.Now())
+	if q.Succeeded(released, success) && t.MinOpen() == 0 {
 		// Probe the other endpoints too, or the first one to recover would get the whole backlog.
 		for _, other := range g.table.Load().targets {
 			other.Hasten(true)

@@ -112,7 +112,7 @@ func sendAttempt[T any](ctx context.Context, l *retryLoop, fn attemptFunc[T], he
 		return h.v
 	}
 	timeout := l.Policy.Timeout
-	if l.step.For == balancer.EjectionProbe && l.Terms.MayRepeat() { // the call can be repeated elsewhere
+	if l.step.For == balancer.EjectionProbe && l.Terms.MayRepeat() && l.at.HasAlternative() { // the call can be repeated elsewhere
 		timeout = l.ProbeTimeout(l.endpointTable, l.step.At, timeout)
 	}
 	return attempt(ctx, l.Terms, l.at, &l.Count, new(l.options(timeout)), fn, r)

@@ -31,7 +31,10 @@ import (
 //	// RecentFailures counts the calls that have failed within the last half minute. Unlike Impact,
 //	// it also shows a low failure rate.
 //	RecentFailures uint64
-//	Endpoints      []EndpointStatus // those in use, in the order of their first use
+//	// SchedulingDelay is how long the goroutines of this process wait for a processor. It is 0 unless
+//	// the process is short of CPU, which slows all its calls.
+//	SchedulingDelay time.Duration
+//	Endpoints       []EndpointStatus // those in use, in the order of their first use
 type Status = model.ServiceStatus
 
 // EndpointStatus is the part of a Status that describes one endpoint.

@@ -40,7 +40,7 @@ var clients = []client{
 
 func withTimeout(d time.Duration) retry.Policy { return retry.Policy{AttemptTimeout: d} }
 func withDefaults(time.Duration) retry.Policy  { return retry.Policy{} }
-func withHedge(time.Duration) retry.Policy     { return retry.Policy{Hedge: &retry.Hedge{}} }
+func withHedge(d time.Duration) retry.Policy   { return retry.Policy{Hedge: &retry.Hedge{Delay: d}} }
 
 // timeoutFraction is each tier's attempt timeout as a share of the request's deadline. It is less
 // than half of the caller's timeout.

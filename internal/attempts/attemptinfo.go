@@ -70,6 +70,8 @@ type serving struct {
 	carrier
 	request *Request // own, unless an outer context has one already
 	own     Request
+
+	ownDeadline bool // see MarkOwnDeadline
 }
 
 // Serve returns the context for serving a request that had n previous attempts; see
@@ -78,6 +80,11 @@ func Serve(ctx context.Context, n int, untrusted bool) context.Context {
 	s := new(serving)
 	t := s.derive(ctx)
 	s.request = cmp.Or(t.Request(), &s.own)
+	if outer := t.serving; outer != nil && outer.ownDeadline {
+		outerDeadline, _ := outer.Deadline()
+		deadline, _ := ctx.Deadline()
+		s.ownDeadline = deadline.Equal(outerDeadline)
+	}
 	t.serving = s
 	t.bounded = nil
 	t.attempt = t.attempt.current()
@@ -98,10 +105,14 @@ func (t *Terms) Request() *Request {
 	return t.serving.request
 }
 
+// MarkOwnDeadline records that the server has chosen the deadline of ctx, which must be a result of
+// Serve that is not in use yet. Otherwise that deadline counts as the client's.
+func MarkOwnDeadline(ctx context.Context) { Of(ctx).serving.ownDeadline = true }
+
 // IsClientDeadline reports whether until, the deadline of the context, is that of the incoming
 // request, and so was chosen by its client.
 func (t *Terms) IsClientDeadline(until time.Time) bool {
-	if t.serving == nil {
+	if t.serving == nil || t.serving.ownDeadline {
 		return false
 	}
 	its, ok := t.serving.Deadline()

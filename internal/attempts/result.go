@@ -46,6 +46,7 @@ type Result struct {
 	Unreached bool // it cannot have reached its endpoint
 	Broke     bool // an established connection broke
 	TimedOut  bool // whatever the Kind: a dial can time out too
+	TooSlow   bool // it used up the deadline while its endpoint served others; a group sets this
 	Late      bool // it failed just before its timeout, as at a server that knows the timeout; a group sets this
 	AtProxy   bool // the timeout is a 504, which a breaker counts as an ordinary failure
 }

@@ -50,7 +50,7 @@ func (l *Loop) Unsent(rejection error) error {
 // they cannot help, and not for a reason that concerns only this call. before is how many attempts
 // the earlier hops had made.
 func (s *State) RetriesUseless(stop error, before int) bool {
-	if s.At.TimedOutWhileSlow(&s.Last) {
+	if s.At.TimedOutWhileSlow(&s.Last) || s.Last.TooSlow {
 		return true
 	}
 	if s.Since != 0 && s.Last.TimedOut {

@@ -49,10 +49,6 @@ const (
 	// set MaxDelay. The backoff spreads out the return of replicas that each have only one or two
 	// waiting calls, which no single queue can pace.
 	maxProbeDelay = 4 * time.Second
-
-	// saturatedProbeDelay replaces firstProbeDelay at a saturated server, where each rejection
-	// costs capacity.
-	saturatedProbeDelay = 4 * time.Second
 )
 
 // queueRequest fills r, which must be zero, with the call's request to the wait queue. It returns
@@ -152,9 +148,6 @@ func lastRelease(s *State, v *View, since time.Duration) time.Duration {
 	if s.awaitsSlot() && s.At.Baseline > 0 {
 		last = deadline - s.At.Baseline - deadlineMargin
 	}
-	if last <= v.Now && !s.rejected() { // the last attempt has failed fast, so there is time for a riskier one
-		last += s.At.Latency
-	}
 	if !s.awaited && v.ClientDeadline {
 		// The client that set the deadline has a target latency of half its timeout. Respond
 		// before that, or its concurrency limit would take this process for the slow one. The
@@ -197,15 +190,12 @@ func (s *State) timedOutAlone() bool {
 // overloadDelay returns how long a call backs off after a timeout under load, because the server is
 // still working on the abandoned attempt. left is how long the call may wait.
 func overloadDelay(l *Limits, s *State, left time.Duration) time.Duration {
-	switch n := min(s.reached-s.excused, budget.CreditMaxAttempts); {
-	case s.At.TimedOutWhileSlow(&s.Last):
-		// Two timeouts let a queue drain. A call with less time waits for half of it, but a prompt
-		// retry could overload an endpoint that is nearly full.
-		return min(max(left/2, l.Timeout/2), 2*l.Timeout)
-	case s.Reason == waitqueue.Limited && n > 1: // one timeout, doubled with each further failure
-		return min(min(l.Timeout, left)<<(n-2), left/2)
+	if !s.At.TimedOutWhileSlow(&s.Last) {
+		return 0
 	}
-	return 0
+	// Two timeouts let a queue drain. A call with less time waits for half of it, but a prompt
+	// retry could overload an endpoint that is nearly full.
+	return min(max(left/2, l.Timeout/2), 2*l.Timeout)
 }
 
 // probeDelay returns the longest backoff before the call may be a probe. left is how long it may
@@ -221,8 +211,6 @@ func probeDelay(l *Limits, s *State, left time.Duration) time.Duration {
 		return 0
 	case !s.rejected() && s.Last.TimedOut: // the server may still have that attempt in its queue
 		base = max(base, 2*l.Timeout)
-	case s.Saturated:
-		base = max(base, saturatedProbeDelay)
 	}
 	longest := freeBackoff(l, base, max(2*base, maxProbeDelay)).Longest(s.failures-1, 0)
 	switch { // spread a limited number of attempts over the wait

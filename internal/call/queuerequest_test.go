@@ -37,7 +37,6 @@ func TestQueueRequest(t *testing.T) {
 		{"slot, unknown baseline", Limits{Queue: true, SlotWait: 9 * s}, results{atLimit}, Condition{Latency: s}, View{Left: 5 * s}, 3*s - 500*ms - deadlineMargin},
 		{"hang", Limits{Queue: true, Timeout: s, Wait: s, HangWait: 3 * s}, results{open}, Condition{MissingResponses: true}, patient, 4 * s},
 		{"deadline", full, results{refused}, Condition{Latency: s}, View{Left: 5 * s}, 3*s - deadlineMargin},
-		{"close deadline", full, results{refused}, Condition{Latency: s}, View{Left: 2 * s}, s - deadlineMargin},
 		{"client's deadline", full, results{refused}, Condition{}, View{Left: 5 * s, ClientDeadline: true}, 2 * s},
 	} {
 		tc.view.Now = now
@@ -157,9 +156,6 @@ func TestMayHurry(t *testing.T) {
 func TestPauseInTheQueue(t *testing.T) {
 	rules[time.Duration]{
 		{"none after one timeout under load", unchanged, 0},
-		{"one timeout after the second", func(x *scene) { x.s.reached = 2 }, sec},
-		{"doubled with each further one", func(x *scene) { x.s.reached, x.s.excused = 5, 1 }, 4 * sec},
-		{"at most half of the wait", func(x *scene) { x.s.reached, x.l.Wait = 4, 6*sec }, 3 * sec},
 		{"none after other failures", func(x *scene) { x.after(Condition{}, unavailable, unavailable) }, 0},
 		{"the fleet's pause", func(x *scene) { x.s.At.Pushback = sec }, sec},
 		{"Retry-After and up to a quarter more", func(x *scene) { x.halfJitter(); x.s.Last.Pause = 8 * sec }, 9 * sec},
@@ -195,7 +191,6 @@ func TestLongestBackoffOfAProbe(t *testing.T) {
 		{"or twice BaseDelay", func(x *scene) { x.s.failures, x.l.Backoff.Base = 20, 3*sec }, 6 * sec},
 		{"or MaxDelay", func(x *scene) { x.s.failures, x.l.Backoff.Max = 20, sec }, sec},
 		{"two timeouts after a timeout", func(x *scene) { x.s.Last = timedOut }, 2 * sec},
-		{"a saturated server", func(x *scene) { x.s.Saturated = true }, 4 * sec},
 		{"Await", func(x *scene) { x.s.awaited = true }, 50 * ms},
 		{"none before a failure", func(x *scene) { x.s.failures = 0 }, 0},
 		{"none after a first rejection", func(x *scene) { x.s.Rejection = open }, 0},

@@ -9,7 +9,7 @@ import (
 const (
 	retryFraction = 0.5 // share of the limit that retries may use
 
-	probeMinLimit = 3 // the lowest limit while the cluster paces the probes, or the recovery after them
+	probeMinLimit = 3 // the lowest limit while the cluster paces the probes
 
 	idleReset = 20 * time.Second // time without requests after which the limit and the rate are reset
 
@@ -36,13 +36,14 @@ type Request struct {
 	UsualRate         float64       // usual requests per second of similar processes; 0 if unknown
 	Moved             bool          // traffic has only moved here from other endpoints
 	Probe             bool          // the cluster paces it as a probe
-	Recovering        bool          // the shared circuit breaker has just closed
 	OnlyEndpoint      bool          // no other endpoint could take the request
+	HasStandby        bool          // a less preferred endpoint could take the request
 	AmongSeveral      bool          // the service has other endpoints, whether or not they are available
 	Lenient           bool          // limit only after a streak of timeouts, and in recovery
 	FleetSize         int           // number of processes that call the endpoint; 0 if unknown
 	Random            float64       // uniform in [0, 1)
 	PauseEnd          time.Duration // when the last process pause ended
+	OwnLatency        time.Duration // what the run queue of this process adds to each request
 }
 
 // Refusal is the reason why a request was not admitted.
@@ -74,18 +75,7 @@ func (l *Limiter) Acquire(now time.Duration, req Request) (Permit, Refusal) {
 
 // acquire is the slow path of Acquire. The caller must hold l.mu.
 func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
-	if req.TimeoutUnset {
-		req.Timeout = max(req.Timeout, l.estimator.assumedTimeout(l.baseline))
-	}
-	req.Timeout = l.estimator.effective(now, req.Timeout)
-	l.timeout = l.estimator.effective(now, l.timeout)
-	// An untrusted client raises the timeout only gradually. Otherwise a few requests with long
-	// timeouts could raise the target so far that no limit is ever set.
-	if req.TimeoutFromClient && l.timeout > 0 {
-		req.Timeout = min(req.Timeout, l.timeout+l.timeout/timeoutSmoothingSamples)
-	}
-	// A longer timeout applies at once, and a shorter one gradually.
-	l.timeout = max(req.Timeout, l.timeout-(l.timeout-req.Timeout)/timeoutSmoothingSamples)
+	l.updateTimeout(now, &req)
 	l.fleetSize = int32(cmp.Or(req.FleetSize, defaultFleetSize))
 	// Start afresh on the first request, after Forget, and after an idle period: the old state may
 	// be hours out of date.
@@ -119,8 +109,8 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 			return 0, Spike
 		}
 	}
-	l.checkOverdue(now, req.PeersSucceed)
-	l.setLimit(l.limitForRequest(now, &req))
+	l.checkOverdue(now, &req)
+	l.setLimit(l.limitForRequest(&req))
 	if req.Yields && req.Overloaded {
 		l.backOffSpillover(now, l.timeout)
 	}
@@ -202,7 +192,7 @@ func (l *Limiter) hasCapacity(now time.Duration, req Request) bool {
 	}
 	// Once the limit is down to one request, the time between probes grows with the outage.
 	from := probeBackoffAfter
-	if req.Queued && !l.keepsStalling(now) {
+	if req.Queued {
 		from = queuedProbeBackoffAfter
 	}
 	if l.unresponsive && limit < 2 && now-l.lastSent < min((now-l.lastOnTarget-from)/2, maxProbeInterval) {

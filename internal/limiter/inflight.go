@@ -65,9 +65,9 @@ func (l *Limiter) ReleaseFast(p Permit, latency time.Duration) bool {
 
 // untracked returns the number of untracked requests in flight, excluding abandoned ones.
 func (l *Limiter) untracked() int {
-	n := int(uint32(l.untrackedCounts.Load()))
+	n := int32(uint32(l.untrackedCounts.Load()))
 	l.abandoned = min(l.abandoned, n)
-	return n - l.abandoned
+	return int(n - l.abandoned)
 }
 
 // track appends a request to the queue. n is the number of requests in flight, including this one.
@@ -128,7 +128,7 @@ func (l *Limiter) dropAbandoned(now time.Duration) {
 	}
 	// Untracked requests have no send time, but all were admitted while the limiter was healthy.
 	if !l.healthy.Load() && now-l.healthChanged > abandonFactor*l.timeout {
-		l.abandoned = int(uint32(l.untrackedCounts.Load()))
+		l.abandoned = int32(uint32(l.untrackedCounts.Load()))
 	}
 }
 

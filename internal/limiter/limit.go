@@ -45,14 +45,11 @@ func (l *Limiter) ensureLimit() {
 
 // limitForRequest returns the limit after the floors that the cluster's advice implies. They take
 // precedence over a drain, and over the cuts at an unresponsive endpoint.
-func (l *Limiter) limitForRequest(now time.Duration, req *Request) (float64, Reason) {
-	// A limit of one request would delay the recovery from a hang. In an overload, however, the breaker
-	// closes repeatedly, and the raised limits of many processes would fill the queue each time.
-	recoversFromHang := req.Recovering && l.drain == nil
+func (l *Limiter) limitForRequest(req *Request) (float64, Reason) {
 	switch {
-	case l.fleetAcceptsLatency(now, req):
+	case l.fleetAcceptsLatency(req):
 		return max(l.limit, l.limitForUsualDemand()), AcceptedLatency
-	case req.Probe, recoversFromHang:
+	case req.Probe:
 		return max(l.limit, probeMinLimit), Recovery
 	}
 	return l.limit, l.reason
@@ -60,8 +57,8 @@ func (l *Limiter) limitForRequest(now time.Duration, req *Request) (float64, Rea
 
 // limitAfterResponse returns a limit nearer to the in-flight count that would meet the target, given
 // the latency that was observed with n requests in flight.
-func (l *Limiter) limitAfterResponse(now time.Duration, n int, latency, target time.Duration) (float64, Reason) {
-	if l.exempt(now) {
+func (l *Limiter) limitAfterResponse(n int, latency, target time.Duration) (float64, Reason) {
+	if l.rate.negligible() {
 		return math.Inf(1), Negligible
 	}
 	limit := stepLimit(l.limit, n, latency-l.baseline, target-l.baseline, limitStep)

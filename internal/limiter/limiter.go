@@ -27,10 +27,9 @@
 //     overtakes nothing, because it may come from a cache.
 //   - If requests are equally slow when few are in flight, their latency becomes the baseline.
 //   - A process with negligible traffic has no limit as long as it gets responses, even slow ones.
-//     In a cluster, the traffic of all members together must be negligible too. The exemption
-//     ends while the endpoint keeps becoming unresponsive, because many such processes may overload it.
+//     In a cluster, the traffic of all members together must be negligible too.
 //   - A process that follows the cluster's admit ratio keeps enough slots for its usual traffic at an
-//     endpoint whose high latency the cluster regards as normal, unless that has just been unresponsive.
+//     endpoint whose high latency the cluster regards as normal, unless that is unresponsive.
 //
 // # Priorities
 //
@@ -80,10 +79,11 @@ const (
 // take a lock-free path that only counts them. The tracked requests are a sufficient sample.
 type Limiter struct {
 	// The fast path uses these fields without the lock.
-	healthy         atomic.Bool   // see Healthy
-	lastTracked     atomic.Int64  // when a request last took the slow path
-	fastPathTarget  atomic.Int64  // the target latency
-	untrackedCounts atomic.Uint64 // untracked requests: in flight (low 32 bits), total (high)
+	healthy          atomic.Bool   // see Healthy
+	usualConcurrency atomic.Uint32 // a float32; see UsualConcurrency
+	lastTracked      atomic.Int64  // when a request last took the slow path
+	fastPathTarget   atomic.Int64  // the target latency
+	untrackedCounts  atomic.Uint64 // untracked requests: in flight (low 32 bits), total (high)
 
 	mu        sync.Mutex
 	limit     float64       // in requests; infinite if there is none. Below 1, requests are spaced out
@@ -92,14 +92,17 @@ type Limiter struct {
 	rate      requestRate
 
 	// In-flight requests; see inflight.go.
-	tracked       int              // tracked requests that still count as in flight
-	peak          float64          // recent peak of the in-flight count
-	queue         []trackedRequest // tracked requests in the order in which they were sent
-	head          int              // index in queue of the oldest request that still counts
-	headSequence  uint64           // sequence number of that request
-	scanSequence  uint64           // sequence number of the oldest one not yet overdue
-	abandoned     int              // untracked requests that were abandoned; see dropAbandoned
-	healthChanged time.Duration    // when healthy last changed
+	tracked            int              // tracked requests that still count as in flight
+	peak               float64          // recent peak of the in-flight count
+	queue              []trackedRequest // tracked requests in the order in which they were sent
+	head               int              // index in queue of the oldest request that still counts
+	headSequence       uint64           // sequence number of that request
+	scanSequence       uint64           // sequence number of the oldest one not yet overdue
+	healthChanged      time.Duration    // when healthy last changed
+	abandoned          int32            // untracked requests that were abandoned; see dropAbandoned
+	concurrencySamples int8             // responses in usualConcurrency, up to averagedResponses
+
+	reason Reason // of the last change of the limit
 
 	// The baseline; see updateBaseline.
 	baseline         time.Duration // latency without load; 0 before the first response
@@ -113,14 +116,15 @@ type Limiter struct {
 	lost           int8  // recent requests that timed out although later ones succeeded; see recordLost
 	timeoutStreak  int8  // timeouts in a row, up to unresponsiveAfter
 	unresponsive   bool  // the endpoint is unresponsive
-	onTarget       int8  // responses within the target since lastCut, up to stableAfter
-	relapsed       bool  // the last streak began before the endpoint had recovered from the one before
+
+	// Copied from the latest Request.
+	onlyEndpoint bool
+	fleetSize    int32
+	pauseEnd     time.Duration // end of the last process pause; earlier waiting does not count
 
 	drain *drain // nil unless the endpoint's queue has overflowed since the limit last expired
 
-	spillover          *spilloverLimit // nil unless the requests yield to the endpoint's own callers
-	usualConcurrency   atomic.Uint32   // a float32; see UsualConcurrency
-	concurrencySamples int8            // responses in it, up to averagedResponses
+	spillover *spilloverLimit // nil unless the requests yield to the endpoint's own callers
 
 	// Times of the latest events.
 	lastOnTarget      time.Duration // a response within the target
@@ -133,12 +137,6 @@ type Limiter struct {
 	lastRefusal       time.Duration // a first attempt was refused
 	lastSpikeRefusal  time.Duration // a first attempt was refused as part of a spike
 
-	// Copied from the latest Request.
-	pauseEnd     time.Duration // end of the last process pause; earlier waiting does not count
-	fleetSize    int32
-	onlyEndpoint bool
-
-	reason     Reason  // of the last change of the limit
 	admitRatio float64 // share of recent first attempts that were admitted
 }
 
@@ -162,7 +160,6 @@ func (l *Limiter) Forget() {
 	l.lastOnTarget = never
 	l.lastSlow = never
 	l.unresponsive = false
-	l.relapsed = false
 	l.estimator = timeoutEstimator{}
 }
 
@@ -170,11 +167,6 @@ func (l *Limiter) Forget() {
 // limitExpiry. The next slow response reinstates it.
 func (l *Limiter) limitExpired(now time.Duration) bool {
 	return now-l.lastSlow > limitExpiry
-}
-
-// unconstrained reports whether the limit is absent, expired, or far above the demand.
-func (l *Limiter) unconstrained(now time.Duration) bool {
-	return math.IsInf(l.limit, 1) || l.limitExpired(now) || l.limit > 2*l.peak && now-max(l.lastSlow, l.lastRefusal) > limitExpiry
 }
 
 // updateFastPath publishes the state that the fast path reads.
@@ -213,6 +205,7 @@ type State struct {
 	ToleratesMisses  bool          // misses do not yet cut the limit; see harmlessMisses
 	Unresponsive     bool          // retries are refused because the endpoint is unresponsive
 	Baseline         time.Duration // latency without load
+	PeakLatency      time.Duration // the highest latency of a success within about a minute
 	HighBaseline     bool          // the baseline exceeds half the timeout: no time to retry
 	SlowedDown       bool          // the baseline is far above its moving average
 }
@@ -239,9 +232,10 @@ func (l *Limiter) ReadState(now time.Duration, s *State) {
 	s.Unresponsive = l.unresponsive
 	s.ToleratesMisses = l.lastCut <= l.lastOnTarget && l.harmlessMisses() > 0
 	s.Baseline = l.baseline
+	s.PeakLatency = l.estimator.peak
 	s.HighBaseline = model.LeavesNoHeadroom(l.baseline, l.timeout)
 	s.SlowedDown = l.baseline > slowdownFactor*l.usualBaseline
-	if !l.unconstrained(now) {
+	if !math.IsInf(l.limit, 1) && !l.limitExpired(now) {
 		s.Limit = max(l.limit, 1)
 		s.Reason = l.reason
 	}

@@ -57,39 +57,6 @@ func TestWaitingCallsCountAsTraffic(t *testing.T) {
 	}
 }
 
-func TestQuietProcessKeepsItsLimitWhileStallsRecur(t *testing.T) {
-	p := newQuietProcess()
-	p.stall()
-	p.succeed(1, usualLatency)
-	if p.limited() {
-		t.Fatal("the limit outlasts a single stall")
-	}
-	p.stall()
-	p.succeed(1, usualLatency)
-	if !p.limited() {
-		t.Fatal("one response lifted the limit after a second stall")
-	}
-	p.succeed(16, usualLatency)
-	if p.limited() {
-		t.Error("the limit remains 30 s after the last stall")
-	}
-}
-
-func TestStallAfterARecoveryIsANewOutage(t *testing.T) {
-	p := newQuietProcess()
-	p.stall()
-	p.now += 2 * time.Second
-	for range 10 {
-		p.now += 2 * usualLatency
-		one(p.limiter, p.now, usualLatency, true)
-	}
-	p.stall()
-	p.succeed(1, usualLatency)
-	if p.limited() {
-		t.Error("the limit outlasts the second outage")
-	}
-}
-
 func TestSlowdownLastsUntilTheLatencyIsUsual(t *testing.T) {
 	p := newQuietProcess()
 	if p.limiter.State(p.now).SlowedDown {
@@ -102,27 +69,5 @@ func TestSlowdownLastsUntilTheLatencyIsUsual(t *testing.T) {
 	p.succeed(200, 6*usualLatency)
 	if p.limiter.State(p.now).SlowedDown {
 		t.Error("the new latency has not become the usual one")
-	}
-}
-
-// queuedProbes offers probes from a wait queue for 10 s, and returns how many are sent. Each times out.
-func (p *quietProcess) queuedProbes() (sent int) {
-	for range 10 {
-		permit, refusal := p.limiter.Acquire(p.now, limiter.Request{Timeout: time.Second, Queued: true, Random: 0.5})
-		p.now += time.Second
-		if refusal == limiter.None {
-			sent++
-			p.limiter.Release(p.now, permit, limiter.Result{Latency: time.Second, Timeout: time.Second})
-		}
-	}
-	return sent
-}
-
-func TestProbesBackOffSoonerWhileStallsRecur(t *testing.T) {
-	p := newQuietProcess()
-	first := p.queuedProbes()
-	p.succeed(1, usualLatency)
-	if second := p.queuedProbes(); second >= first {
-		t.Errorf("the second stall got %d probes, want fewer than the %d of the first", second, first)
 	}
 }

@@ -177,12 +177,8 @@ func (l *Limiter) judgeDrain(now time.Duration, req *Request) {
 // fleetAcceptsLatency reports whether the cluster regards a latency as normal at which many responses miss
 // this process's target. The local baseline is the fastest response, so the limit would keep falling
 // although there is no queue.
-func (l *Limiter) fleetAcceptsLatency(now time.Duration, req *Request) bool {
-	if !model.SlowByMean(req.FleetSlowFrom, l.timeout) {
-		return false
-	}
-	// A streak of missed responses suggests that there is a queue after all.
-	return now-l.lastCut > limitExpiry
+func (l *Limiter) fleetAcceptsLatency(req *Request) bool {
+	return model.SlowByMean(req.FleetSlowFrom, l.timeout) && !l.unresponsive
 }
 
 // limitForUsualDemand returns a limit that fits this process's usual traffic at any latency within the

@@ -229,25 +229,6 @@ func TestOverloadWithoutQueueSetsNoLimit(t *testing.T) {
 	}
 }
 
-func TestRecoveryRaisesLimitUnlessQueueHasOverflowed(t *testing.T) {
-	hang := limiter.FleetEvidence{Latency: 10 * ms, Baseline: 10 * ms, Requests: 20, Timeouts: 20}
-	for name, tc := range map[string]struct {
-		evidence limiter.FleetEvidence
-		want     float64
-	}{
-		"hang":     {hang, 3},
-		"overload": {overflowing, 1},
-	} {
-		l := limiter.New()
-		permit, _ := l.Acquire(time.Hour, limiter.Request{Timeout: time.Second, Overloaded: true, Fleet: tc.evidence})
-		l.Cancel(permit)
-		l.Acquire(time.Hour, limiter.Request{Timeout: time.Second, Recovering: true})
-		if got := l.State(time.Hour).Limit; got != tc.want {
-			t.Errorf("%s: the limit is %.2f, want %v", name, got, tc.want)
-		}
-	}
-}
-
 func TestFailedDrainRaisesLimit(t *testing.T) {
 	const verdict = 4 * time.Second
 	before := stateAfter(t, []phase{{verdict, overflowing}}, false).Limit
@@ -287,18 +268,5 @@ func TestLatencyThatTheClusterAcceptsRaisesTheLimit(t *testing.T) {
 		if got := limit < usualDemand; got != tc.limited {
 			t.Errorf("%s: the limit is %.2f; limited: %v, want %v", name, limit, got, tc.limited)
 		}
-	}
-}
-
-func TestAcceptedLatencyRaisesNoLimitAfterAStall(t *testing.T) {
-	p := newQuietProcess()
-	for range 2 {
-		p.stall()
-		p.succeed(1, usualLatency)
-	}
-	before := p.limiter.State(p.now).Limit
-	p.limiter.Acquire(p.now+usualLatency, limiter.Request{Timeout: time.Second, FleetSlowFrom: 700 * ms})
-	if after := p.limiter.State(p.now).Limit; before == 0 || after != before {
-		t.Errorf("the limit went from %.2f to %.2f, want it to remain", before, after)
 	}
 }

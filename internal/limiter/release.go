@@ -33,6 +33,7 @@ type Result struct {
 	TimedOut     bool          // it was abandoned after clearly more than the usual latency
 	Latency      time.Duration // its latency
 	Timeout      time.Duration // how long its caller would have waited; 0 means as long as others
+	Configured   bool          // that timeout is an AttemptTimeout, which says what latency is normal
 	PeersSucceed bool          // other processes currently get responses from the endpoint
 	PauseEnd     time.Duration // when the last process pause ended
 }
@@ -46,6 +47,9 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 	defer l.mu.Unlock()
 	defer l.updateFastPath(now)
 	l.pauseEnd = r.PauseEnd
+	if r.Configured && l.reason == NoResponses && l.estimator.disprovedBy(&r) {
+		l.setLimit(math.Inf(1), Reset) // Responses were missing only because their callers had left early.
+	}
 	r.Timeout = cmp.Or(r.Timeout, l.timeout)
 	if r.OK {
 		l.timeoutStreak = 0
@@ -79,7 +83,7 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 	busy := l.tracked + l.untracked()
 	overtaken := !untracked && p.sequence() < l.headSequence
 	if r.OK && !untracked && !l.estimator.mayHaveBypassed() {
-		l.updateBaseline(p.inFlight(), busy, r.Latency)
+		l.updateBaseline(now, p.inFlight(), busy, r.Latency)
 	}
 
 	if overtaken && r.TimedOut {
@@ -118,8 +122,8 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 			l.ensureLimit()
 		}
 		l.dropOvertaken(p)
-		l.setLimit(l.limitAfterResponse(now, p.inFlight(), r.Latency, target))
-	case l.exempt(now):
+		l.setLimit(l.limitAfterResponse(p.inFlight(), r.Latency, target))
+	case l.rate.negligible():
 		l.missStreak = 0
 		l.setLimit(math.Inf(1), Negligible)
 	case !overtaken: // an overtaken request has not waited in a queue
@@ -128,14 +132,13 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 			l.lastSlow = now
 			l.ensureLimit()
 		}
-		l.setLimit(l.limitAfterResponse(now, p.inFlight(), r.Latency, target))
+		l.setLimit(l.limitAfterResponse(p.inFlight(), r.Latency, target))
 	}
 }
 
 // markResponsive records that the endpoint responds in time. The caller must hold l.mu.
 func (l *Limiter) markResponsive(now time.Duration) {
 	l.lastOnTarget = now
-	l.onTarget = min(l.onTarget+1, stableAfter)
 	l.missStreak = 0
 	l.unresponsive = false
 }
@@ -169,11 +172,12 @@ func (l *Limiter) queueTooLong(n, busy int, latency, target time.Duration) bool 
 // updateBaseline estimates the endpoint's latency without load. n requests were in flight when this
 // one was sent, and busy are now. Any faster response lowers the baseline. Only a request that had
 // few or no others ahead of it can raise it.
-func (l *Limiter) updateBaseline(n, busy int, latency time.Duration) {
+func (l *Limiter) updateBaseline(now time.Duration, n, busy int, latency time.Duration) {
 	// The first response replaces the guessed timeout at once. Smoothing would take minutes at a low
 	// request rate, and until then the target latency would be too high to detect an overload.
-	if l.baseline == 0 && l.timeout == coldStartTimeout {
-		l.timeout = l.estimator.assumedTimeout(latency)
+	guessed := l.timeout == coldStartTimeout || l.timeout == minColdStartTimeout
+	if l.baseline == 0 && guessed {
+		l.timeout = min(l.timeout, l.estimator.assumedTimeout(now, latency))
 	}
 	alone := busy == 1 && n == 1
 	previous := l.soloLatency
@@ -198,11 +202,6 @@ func (l *Limiter) updateBaseline(n, busy int, latency time.Duration) {
 	}
 	l.usualBaseline = cmp.Or(l.usualBaseline, l.baseline)
 	l.usualBaseline += (l.baseline - l.usualBaseline) / baselineSamples
-}
-
-// exempt reports whether any response lifts the limit, because this process's load does not matter.
-func (l *Limiter) exempt(now time.Duration) bool {
-	return l.rate.negligible() && !l.keepsStalling(now)
 }
 
 // stepLimit returns a limit that is about step requests nearer to the in-flight count at which the

@@ -67,7 +67,6 @@ func TestTimeBetweenRequests(t *testing.T) {
 		{"a higher limit has no pauses", pause(first, stalled, silentFor(5*sec)), none},
 		{"a responsive endpoint has no pauses", pause(first, one, silentFor(5*sec)), none},
 		{"queued probes pause only after 10 s", pause(queued, one, stalled, silentFor(12*sec)), sec},
-		{"queued probes pause sooner after a relapse", pause(queued, one, stalled, relapsed, silentFor(5*sec)), sec},
 		{"a limit of a quarter waits four targets", pause(first, quarter, stalled), 4 * 600 * ms},
 		{"a low class waits as long", pause(Request{Share: 0.5}, quarter), 4 * 600 * ms},
 		{"a cold start waits a quarter of its age", pause(first, quarter, baselineOf(0), silentFor(4*sec)), sec},
@@ -99,7 +98,7 @@ func TestRequestsThatChangeTheLimit(t *testing.T) {
 
 func TestStartingAfresh(t *testing.T) {
 	idle := limited(idleFor(21*sec), silentFor(21*sec), misses(4), spilloverOf(1)).ask(Request{Yields: true})
-	forgot := limited(stalled, relapsed, (*Limiter).Forget)
+	forgot := limited(stalled, (*Limiter).Forget)
 	checkRules(t, []rule{
 		{"idleness ends a streak", idle.State(t0).Missed, 0},
 		{"idleness is no silence", idle.lastOnTarget, t0},
@@ -108,7 +107,6 @@ func TestStartingAfresh(t *testing.T) {
 		{"Forget lifts the limit", forgot.limit, noLimit},
 		{"Forget discards slow responses", forgot.limitExpired(t0), true},
 		{"Forget allows retries", forgot.State(t0).Unresponsive, false},
-		{"Forget discards a relapse", forgot.keepsStalling(t0), false},
 		{"Forget discards the latency", forgot.estimator.median.Value(), time.Duration(0)},
 		{"Forget ends a streak", limited(misses(4), (*Limiter).Forget).ask(Request{}).State(t0).Missed, 0},
 	})

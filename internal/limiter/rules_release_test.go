@@ -31,7 +31,6 @@ func TestResponseMovesTheLimit(t *testing.T) {
 		{"growth at the usual mean sets none", limit(success(400*ms), unlimited, grown), 0},
 		{"a slow success lifts it at negligible traffic", limit(success(sec), rateOf(0.5)), 0},
 		{"a timely success does too", limit(success(200*ms), rateOf(0.5)), 0},
-		{"it stays if stalls recur", limit(success(sec), rateOf(0.5), relapsed), 10},
 	})
 }
 
@@ -56,7 +55,7 @@ func TestBaselineEstimate(t *testing.T) {
 	after := func(responses []response) time.Duration {
 		l := limited()
 		for _, r := range responses {
-			l.updateBaseline(r.inFlightThen, r.inFlightNow, r.latency)
+			l.updateBaseline(t0, r.inFlightThen, r.inFlightNow, r.latency)
 		}
 		return l.baseline
 	}
@@ -157,9 +156,6 @@ func TestCallerTimeoutFollowsRequests(t *testing.T) {
 		{"a shorter one applies gradually", timeout(Request{Timeout: sec - 64*ms}), sec - ms},
 		{"a client raises it gradually", timeout(Request{Timeout: 5 * sec, TimeoutFromClient: true}), sec + sec/64},
 		{"the first client sets it", New().ask(Request{TimeoutFromClient: true}).CallerTimeout(), sec},
-		{"it is 10 s if unset", timeout(Request{TimeoutUnset: true}), 10 * sec},
-		{"it is four latencies at a slow endpoint", timeout(Request{TimeoutUnset: true}, baselineOf(5*sec)), 20 * sec},
-		{"it is 30 s before the first response", timeout(Request{TimeoutUnset: true}, baselineOf(0)), 30 * sec},
 		{"a nil limiter has none", (*Limiter)(nil).CallerTimeout(), time.Duration(0)},
 	})
 }
@@ -211,5 +207,17 @@ func TestMeanGapBetweenResponses(t *testing.T) {
 	checkRules(t, []rule{
 		{"it covers 16 responses", gap(silentFor(170 * ms)), (15*10*ms + 170*ms) / 16},
 		{"it omits an outage", gap(silentFor(sec), outage), 10 * ms},
+	})
+}
+
+func TestReasonForTheLimit(t *testing.T) {
+	reason := func(l *Limiter) Reason { return l.State(t0).Reason }
+	checkRules(t, []rule{
+		{"the first limit", reason(limited(limitOf(noLimit), (*Limiter).ensureLimit)), Onset},
+		{"a slow response", reason(limited().end(success(900 * ms))), Latency},
+		{"missed responses", reason(limited(silentFor(2*sec), pending(8, 2*sec)).ask(Request{})), NoResponses},
+		{"a probe", reason(limited(limitOf(1)).ask(Request{Probe: true})), Recovery},
+		{"a probe that changes nothing", reason(limited().end(success(900 * ms)).ask(Request{Probe: true})), Latency},
+		{"a latency that the cluster accepts", reason(limited().ask(Request{FleetSlowFrom: 500 * ms})), AcceptedLatency},
 	})
 }

@@ -82,7 +82,6 @@ func untrackedRequests(n uint64) given {
 	return func(l *Limiter) { l.untrackedCounts.Store(n<<32 + n) }
 }
 func stalled(l *Limiter)     { l.unresponsive = true }
-func relapsed(l *Limiter)    { l.relapsed, l.lastCut = true, t0-sec }
 func unlimited(l *Limiter)   { l.limit, l.lastSlow = noLimit, never }
 func justStarted(l *Limiter) { l.rate.since = t0 - 5*sec }
 

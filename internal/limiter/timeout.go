@@ -1,17 +1,23 @@
 package limiter
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/quantile"
 )
 
 const (
-	// defaultTimeout is the caller timeout assumed if none is configured. With a shorter one,
-	// inherently slow responses would exceed the target.
-	defaultTimeout       = 10 * time.Second
-	defaultTimeoutFactor = 4                // its minimum, as a multiple of the median latency
-	coldStartTimeout     = 30 * time.Second // the assumed timeout before the first response
+	// A caller without a timeout loses nothing by a slow response, so the timeout that is assumed for
+	// it only has to detect a hang. It is hangFactor times the median latency, between defaultTimeout and
+	// coldStartTimeout, but at least minTimeoutFactor times that latency.
+	defaultTimeout   = 10 * time.Second
+	coldStartTimeout = 3 * time.Minute // This also applies before the first response.
+	hangFactor       = 100
+	minTimeoutFactor = 4
+
+	minColdStartTimeout = 30 * time.Second // the shortest assumed timeout before the first response
+	minClientTimeout    = time.Second      // the shortest timeout that untrusted clients can set
 
 	// minInformativeWait is the shortest wait that counts as evidence of how long other callers
 	// wait.
@@ -45,7 +51,11 @@ type timeoutEstimator struct {
 	lastResponse, gap    time.Duration // time of the last response, and mean gap between responses
 	peak, peakAt         time.Duration // highest recent latency, and when it was observed
 	inferred, inferredAt time.Duration // inferred timeout (0 if none), and when it was last confirmed
+	timedAt              time.Duration // when a caller last had a timeout
 	longestWait          time.Duration // longest wait among the requests of abandonedStreak
+
+	longestAt time.Duration // when longest was observed
+	longest   float32       // the longest recent timeout of a caller in seconds, up to defaultTimeout
 
 	// Each count stops at the value from which it makes no further difference.
 	abandonedStreak int8 // requests that were abandoned since the last response
@@ -53,12 +63,53 @@ type timeoutEstimator struct {
 	proxyTimeouts   int8 // proxy timeouts with no slower response in between
 }
 
-// assumedTimeout returns the caller timeout to assume if the program has configured none.
-func (t *timeoutEstimator) assumedTimeout(baseline time.Duration) time.Duration {
-	if baseline == 0 {
+// assumedTimeout returns the timeout to assume for a caller that has none.
+func (t *timeoutEstimator) assumedTimeout(now, baseline time.Duration) time.Duration {
+	usual := max(t.median.Value(), baseline)
+	least := t.shortestAssumed(baseline)
+	switch {
+	case t.timedAt != 0 && now-t.timedAt <= limitExpiry:
+		return least // A longer queue would cost the callers that do have a timeout.
+	case baseline == 0:
 		return coldStartTimeout
 	}
-	return max(defaultTimeout, defaultTimeoutFactor*max(t.median.Value(), baseline))
+	return max(least, min(hangFactor*usual, coldStartTimeout))
+}
+
+// shortestAssumed returns the lower bound of assumedTimeout.
+func (t *timeoutEstimator) shortestAssumed(baseline time.Duration) time.Duration {
+	if baseline == 0 {
+		return minColdStartTimeout
+	}
+	return max(defaultTimeout, minTimeoutFactor*max(t.median.Value(), baseline))
+}
+
+// updateTimeout adds the timeout of a request to the estimate of the caller timeout.
+func (l *Limiter) updateTimeout(now time.Duration, req *Request) {
+	t := &l.estimator
+	timeout := req.Timeout
+	if req.TimeoutUnset && !req.TimeoutFromClient {
+		timeout = max(timeout, t.assumedTimeout(now, l.baseline))
+	} else {
+		t.timedAt = now
+	}
+	if req.HasStandby { // A call that the limit rejects is not lost, so a hang should be detected early.
+		timeout = min(timeout, max(req.Timeout, t.shortestAssumed(l.baseline)))
+	}
+	seconds := float32(min(timeout, defaultTimeout).Seconds())
+	if seconds >= t.longest || now-t.longestAt > limitExpiry {
+		t.longest, t.longestAt = seconds, now
+	}
+	l.timeout = t.effective(now, l.timeout)
+	if req.TimeoutFromClient {
+		// A few untrusted clients must neither raise the target so far that no limit is ever set, nor
+		// lower it for all others.
+		timeout = max(timeout, time.Duration(float64(t.longest)*float64(time.Second)), minClientTimeout)
+		timeout = min(timeout, cmp.Or(l.timeout+l.timeout/timeoutSmoothingSamples, timeout))
+	}
+	// A longer timeout applies at once, and a shorter one gradually.
+	timeout = t.effective(now, timeout)
+	l.timeout = max(timeout, l.timeout-(l.timeout-timeout)/timeoutSmoothingSamples)
 }
 
 // CallerTimeout returns the estimated caller timeout, or 0 before the first request.
@@ -98,6 +149,11 @@ func (l *Limiter) RecordProxyTimeout(now, latency time.Duration) {
 	t.inferred = max(t.inferred, latency)
 	t.inferredAt = now
 	t.proxyTimeouts = min(t.proxyTimeouts+1, 2)
+}
+
+// disprovedBy reports whether a caller has waited for a response longer than the inferred timeout.
+func (t *timeoutEstimator) disprovedBy(r *Result) bool {
+	return r.OK && t.inferred > 0 && r.Latency > t.inferred
 }
 
 // responsesStopped reports whether the gap since the last response is too long to be chance.

@@ -9,8 +9,6 @@ const (
 	unresponsiveAfter = 5 // missed responses in a row; fewer can be chance
 	peerSuccessFactor = 4 // multiplies unresponsiveAfter while other processes get responses
 
-	stableAfter = 10 // responses within the target after which an unresponsive endpoint has recovered
-
 	lostMemory = 8   // responses over which lost requests are forgotten
 	maxLost    = 100 // the longest streak that they excuse
 
@@ -18,8 +16,7 @@ const (
 	probeBackoffAfter = 3 * time.Second
 
 	// queuedProbeBackoffAfter replaces probeBackoffAfter for the probes of a wait queue. In a short
-	// outage, each pause would cost the calls whose deadlines pass during it. It does not apply
-	// while stalls recur, because frequent probes would then refill the endpoint's queue.
+	// outage, each pause would cost the calls whose deadlines pass during it.
 	queuedProbeBackoffAfter = 10 * time.Second
 
 	// maxProbeInterval is the longest time between requests to an unresponsive endpoint. It is
@@ -39,8 +36,8 @@ const (
 )
 
 // checkOverdue counts the in-flight requests that have exceeded the target as missed responses.
-func (l *Limiter) checkOverdue(now time.Duration, peersSucceed bool) {
-	target := l.target()
+func (l *Limiter) checkOverdue(now time.Duration, req *Request) {
+	target := l.target() + req.OwnLatency
 	// Resume where the last scan ended, because a busy process may have thousands of overdue
 	// requests.
 	for l.scanSequence = max(l.scanSequence, l.headSequence); ; l.scanSequence++ {
@@ -50,7 +47,7 @@ func (l *Limiter) checkOverdue(now time.Duration, peersSucceed bool) {
 		}
 		l.countMiss(&l.queue[i])
 	}
-	l.checkUnresponsive(now, peersSucceed)
+	l.checkUnresponsive(now, req.PeersSucceed)
 }
 
 // countMiss counts a request as a missed response, at most once.
@@ -95,19 +92,9 @@ func (l *Limiter) checkUnresponsive(now time.Duration, peersSucceed bool) {
 
 // halveLimit cuts the limit of an unresponsive endpoint.
 func (l *Limiter) halveLimit(now time.Duration) {
-	if l.lastCut < l.lastOnTarget { // This is the first cut of a streak.
-		l.relapsed = now-l.lastCut <= limitExpiry && l.onTarget < stableAfter
-	}
-	l.onTarget = 0
 	l.lastSlow = now
 	l.lastCut = now
 	l.setLimit(max(l.limit/2, l.minLimit()), NoResponses)
-}
-
-// keepsStalling reports whether the endpoint has recently become unresponsive again after only a few
-// responses. That suggests an overload rather than an outage: the queue refills whenever callers return.
-func (l *Limiter) keepsStalling(now time.Duration) bool {
-	return l.relapsed && now-l.lastCut <= limitExpiry
 }
 
 // harmlessMisses returns how many missed responses are tolerated before the limit is cut. It is 0
@@ -132,5 +119,5 @@ func (l *Limiter) RecordDownstreamFailure(now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.markResponsive(now)
-	l.setLimit(l.limitAfterResponse(now, 1, l.baseline, l.target()))
+	l.setLimit(l.limitAfterResponse(1, l.baseline, l.target()))
 }

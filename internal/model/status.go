@@ -155,13 +155,18 @@ type ServiceStatus struct {
 	// it also shows a low failure rate.
 	RecentFailures uint64 `json:"recent_failures"`
 
+	// SchedulingDelay is how long the goroutines of this process wait for a processor. It is 0 unless
+	// the process is short of CPU, which slows all its calls.
+	SchedulingDelay time.Duration `json:"scheduling_delay,omitzero"`
+
 	Endpoints []EndpointStatus `json:"endpoints"` // those in use, in the order of their first use
 }
 
 // FailedAttempts counts the attempts that have failed within the window of a ServiceStatus.
 type FailedAttempts struct{ TimedOut, Other uint64 }
 
-// Conclude derives the other fields from Service, Calls, RecentFailures, Waiting and Endpoints.
+// Conclude derives the other fields from Service, Calls, RecentFailures, Waiting, SchedulingDelay and
+// Endpoints.
 func (s *ServiceStatus) Conclude(failed FailedAttempts) {
 	var unhealthy []string
 	preferred := false
@@ -190,6 +195,9 @@ func (s *ServiceStatus) Conclude(failed FailedAttempts) {
 	s.Summary = s.sentence(unhealthy)
 	if s.Calls.Failed == 0 && s.RecentFailures > 0 {
 		s.Summary += fmt.Sprintf(", but %d failed in the last half minute", s.RecentFailures)
+	}
+	if s.SchedulingDelay > 0 && (s.Impact == ImpactFailing || s.Impact == ImpactDelayed) {
+		s.Summary += "; this process is short of CPU"
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/procpause"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -81,6 +83,8 @@ func (w *Watcher) Next() {
 	w.at = time.Now()
 	w.tick++
 	w.finishTick()
+	now := clock.Now()
+	w.logCPUShortage(now, procpause.RunQueueDelay(now), &cpuWarnedAt)
 }
 
 // Endpoint is an endpoint in use, together with a Watcher's state for it.

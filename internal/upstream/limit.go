@@ -37,6 +37,7 @@ type Request struct {
 	Probe             bool // Gate has admitted it as one of the fleet's probes
 	Ahead             int  // waiting calls that have precedence over it
 	OnlyEndpoint      bool // no other endpoint could take it
+	HasStandby        bool // see limiter.Request
 	Lenient           bool // see limiter.Request
 	Timeout           time.Duration
 	TimeoutFromClient bool   // a client of this process chose Timeout
@@ -127,9 +128,9 @@ func (e *Endpoint) limiterRequest(now time.Duration, a *model.Advice, as Request
 		Yields: e.yields(a), Overloaded: a.AdmitRatio < model.AdmitAll && a.Coordinated() && a.Evidence.Strained(),
 		Fleet:   limiter.FleetEvidence{Latency: a.Evidence.Latency, Baseline: a.Evidence.Baseline, Requests: a.Evidence.Outcomes, Timeouts: a.Evidence.Silent},
 		Timeout: as.Timeout, TimeoutFromClient: as.TimeoutFromClient, TimeoutUnset: as.TimeoutUnset, Retry: as.Retry, Queued: as.Queued, Ahead: as.Ahead, Share: part, PeersSucceed: a.PeersSucceed,
-		UsualRate: a.UsualRate, FleetSize: a.FleetSize, OnlyEndpoint: as.OnlyEndpoint, Lenient: as.Lenient, Probe: as.Probe, Recovering: a.Outage.State == model.Recovering,
+		UsualRate: a.UsualRate, FleetSize: a.FleetSize, OnlyEndpoint: as.OnlyEndpoint, Lenient: as.Lenient, Probe: as.Probe,
 		Random: float64(as.Spread*0x9e3779b9>>8) / (1 << 24), PauseEnd: procpause.LastEnd(now),
-		FleetSlowFrom: fleetSlowFrom(a),
+		FleetSlowFrom: fleetSlowFrom(a), OwnLatency: procpause.OwnLatency(now), HasStandby: as.HasStandby,
 	}
 }
 
@@ -168,7 +169,7 @@ func (e *Endpoint) Release(now time.Duration, s limiter.Permit, o model.Outcome,
 		e.limiter.Cancel(s)
 	default:
 		a := e.Advice()
-		e.limiter.Release(now, s, limiter.Result{OK: o == model.Success, TimedOut: o == model.Slow, Latency: took, Timeout: timeout, PeersSucceed: a.PeersSucceed, PauseEnd: procpause.LastEnd(now)})
+		e.limiter.Release(now, s, limiter.Result{OK: o == model.Success, TimedOut: o == model.Slow, Latency: took, Timeout: timeout, Configured: !e.untimed.Load(), PeersSucceed: a.PeersSucceed, PauseEnd: procpause.LastEnd(now)})
 	}
 }
 

@@ -3,6 +3,7 @@ package upstream
 import (
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/base/procpause"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
@@ -45,6 +46,7 @@ func (l *overdueCounter) record(now time.Duration, s *model.Sample, untimed bool
 	} else if untimed {
 		l.allowed = max(l.allowed, s.Timeout/2)
 	}
+	l.allowed += procpause.OwnLatency(now)
 	// since can be negative at first, when the snapshot has no real time yet.
 	if since := now - l.sent[0].at; since >= l.allowed/overdueSteps || since < 0 {
 		copy(l.sent[1:], l.sent[:])

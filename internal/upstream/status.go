@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/base/procpause"
 	"github.com/murmuration-go/murmuration/internal/limiter"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
@@ -15,7 +16,7 @@ import (
 // Status returns what the callers of the service experience, with the status of each endpoint in
 // use. It takes the locks of all endpoints, so it is not for the request path.
 func (s *Service) Status(now time.Duration) model.ServiceStatus {
-	st := model.ServiceStatus{Service: s.name, Waiting: s.QueueStatus().Waiting}
+	st := model.ServiceStatus{Service: s.name, Waiting: s.QueueStatus().Waiting, SchedulingDelay: procpause.RunQueueDelay(now)}
 	all := s.Endpoints()
 	st.Endpoints = make([]model.EndpointStatus, 0, len(all))
 	for _, e := range all {

@@ -40,9 +40,10 @@ type tier struct {
 }
 
 // newTier starts a server in memory. With bare it has no interceptors.
-func newTier(tb testing.TB, bare bool, serve func(context.Context) error) *tier {
+func newTier(tb testing.TB, bare bool, serve func(context.Context) error, earlier ...grpc.UnaryServerInterceptor) *tier {
 	tb.Helper()
 	opts := []grpc.ServerOption{
+		grpc.ChainUnaryInterceptor(earlier...),
 		grpc.ChainUnaryInterceptor(retrygrpc.UnaryServerInterceptor),
 		grpc.ChainStreamInterceptor(retrygrpc.StreamServerInterceptor),
 	}

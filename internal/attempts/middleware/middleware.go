@@ -8,6 +8,7 @@ import (
 	"context"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
@@ -25,6 +26,21 @@ func Serve(ctx context.Context, values ...string) context.Context {
 // within a retry.
 func ServeInternal(ctx context.Context, values ...string) context.Context {
 	return attempts.Serve(ctx, readPrevious(values...), false)
+}
+
+// HasOwnDeadline reports whether an outer middleware of the server has set the deadline of ctx. sent
+// says whether the client has sent a timeout. A deadline beyond half of that counts as the client's,
+// because the client expects a response by then.
+func HasOwnDeadline(ctx context.Context, timeout time.Duration, sent bool) bool {
+	deadline, limited := ctx.Deadline()
+	switch {
+	case !limited:
+		return false
+	case !sent:
+		return true
+	}
+	left := time.Until(deadline)
+	return 0 < left && left < timeout/2
 }
 
 // readPrevious reads the number of earlier attempts that another process has sent: decimal

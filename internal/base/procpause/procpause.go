@@ -27,6 +27,8 @@ type detector struct {
 
 	mu     sync.Mutex       // held while due, woke and pauses change
 	pauses [maxPauses]pause // newest first
+
+	runQueue runQueue
 }
 
 type pause struct{ from, to time.Duration }
@@ -46,6 +48,7 @@ func (c *detector) recordCall(now time.Duration) {
 	}
 	c.called.Store(int64(now))
 	if c.due.Load() == 0 {
+		c.runQueue.reset()
 		c.check(0, now)
 	}
 }
@@ -53,7 +56,10 @@ func (c *detector) recordCall(now time.Duration) {
 // check runs the check that was due at d, and schedules the next one.
 func (c *detector) check(d, now time.Duration) {
 	if next := c.observe(d, now); next != 0 {
-		time.AfterFunc(checkInterval, func() { c.check(next, clock.Now()) })
+		time.AfterFunc(checkInterval, func() {
+			c.check(next, clock.Now())
+			c.runQueue.measure(next)
+		})
 	}
 }
 

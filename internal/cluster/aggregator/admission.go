@@ -45,11 +45,6 @@ const (
 	// stalledProbeFraction is that floor as a share of the demand. The larger of the two applies,
 	// but never more than the normal floor.
 	stalledProbeFraction = .05
-	// confirmationRPS is the floor while one success after a stall waits for a second member's, but at
-	// most confirmationFraction of the known capacity, and for at most confirmationPeriod.
-	confirmationRPS      = 12
-	confirmationFraction = 0.25
-	confirmationPeriod   = time.Second
 	// smoothingSamples is the number of responses in a tick below which throughput and latency are
 	// averaged over several ticks.
 	smoothingSamples = 10
@@ -88,7 +83,6 @@ type controller struct {
 	lastRate          float64       // responses per second in the previous tick
 	throughput        float64       // responses per second, smoothed over more ticks if there are few
 	capacity          float64       // throughput when the endpoint last had a queue, or was healthy
-	lossRate          float64       // attempts per second that get no response
 	unresponsiveSince time.Duration // 0 while the endpoint responds
 	lastSuccess       time.Duration // when any reporter last had a success
 	lastQueued        time.Duration // when the latency of successes last showed a queue
@@ -98,7 +92,6 @@ type controller struct {
 	slowdown          *slowdownDetector // nil unless calls are throttled, or a slowdown is known
 	recent            recentOutcomes
 	lastLatency       float32 // of the last tick with successes, without smoothing
-	inFlight          float32 // in-flight attempts in the previous tick
 	slowTicks         int8    // ticks with too long a queue since the endpoint was healthy, up to pauseTicks
 	soleWitness       bool    // the endpoint is unresponsive according to its only reporter
 }
@@ -110,9 +103,8 @@ type measurement struct {
 	demand   float64 // calls per second, above 0
 	floor    float64 // the lowest admit ratio
 	target   float64 // the target latency, in seconds
-	inFlight float64 // in-flight attempts that are neither long-lived nor lost
+	inFlight float64 // in-flight attempts that are not long-lived
 	queueing bool    // latency shows a queue
-	draining bool    // the in-flight count falls, and nothing times out
 }
 
 // loadState is the state of the endpoint in a tick. classify returns the first one that applies.
@@ -122,8 +114,9 @@ const (
 	loadStalled     loadState = iota // many responses are missing: admit only probes
 	loadNoSuccess                    // too few are missing to tell: back off if there was a queue
 	loadResumed                      // a stall has ended: admit most of the known capacity
-	loadSlowAtFloor                  // even probes are late: accept their latency after a while
-	loadSlowBriefly                  // the queue may be due to a pause, or drains by itself: wait
+	loadSlowAtFloor                  // even probes stay late: accept their latency
+	loadDraining                     // they have not been late for long: keep the ratio
+	loadSlowBriefly                  // the queue may be due to a pause: wait
 	loadOverloaded                   // responses are late: admit what drains the queue
 	loadRecovering                   // they are in time again: admit more
 	loadHealthy                      // all calls are admitted: learn the capacity
@@ -132,14 +125,14 @@ const (
 // step updates the admit ratio for one tick and returns the reason for its value.
 func (c *controller) step(now time.Duration, obs *observation) Reason {
 	m := c.measure(now, obs)
-	c.adoptRatio(now, obs.effectiveRatio, m.floor)
+	c.adoptRatio(now, obs, m.floor)
 	if c.resumesAll(now, obs) {
 		return Recovering
 	}
 	if obs.ok > 0 && c.admitRatio == 1 { // the other aggregators have not confirmed a stall
 		c.unresponsiveSince = 0
 	}
-	reason := c.act(now, c.classify(obs, &m), obs, &m)
+	reason := c.act(now, c.classify(now, obs, &m), obs, &m)
 	c.admitRatio = min(max(c.admitRatio, m.floor), 1)
 	c.shedding.step(obs)
 	if reason == Healthy && c.shedding.bansRetries() {
@@ -171,33 +164,26 @@ func (c *controller) measure(now time.Duration, obs *observation) measurement {
 		c.lastQueued = now
 	}
 	m.inFlight = obs.shortLived(throughput)
-	c.lossRate += (obs.slow/Tick.Seconds() - c.lossRate) * 0.1
-	// If latency is within the target, attempts that get no response are lost rather than queued.
-	if obs.latency <= m.target {
-		m.inFlight = max(m.inFlight-c.lossRate*obs.timeout, 0)
-	}
-	m.draining = obs.inFlight < float64(c.inFlight) && obs.slow == 0
-	c.inFlight = float32(obs.inFlight)
 	return m
 }
 
 // adoptRatio continues from the admit ratio that the members apply.
-func (c *controller) adoptRatio(now time.Duration, ratio, floor float64) {
-	c.admitRatio = ratio
-	if ratio > 2*floor {
+func (c *controller) adoptRatio(now time.Duration, obs *observation, floor float64) {
+	c.admitRatio = obs.effectiveRatio
+	draining := obs.slow > obs.ok
+	if c.admitRatio > 2*floor || draining {
 		c.probingSince = 0
 	} else if c.probingSince == 0 {
 		c.probingSince = now
 	}
 }
 
-func (c *controller) classify(obs *observation, m *measurement) loadState {
+func (c *controller) classify(now time.Duration, obs *observation, m *measurement) loadState {
 	// A queue counts even within the target latency if calls are already throttled, or if the
 	// in-flight attempts will exceed the target.
 	queued := m.queueing && (c.admitRatio < 1 || m.inFlight > m.target*c.throughput)
 	throttlingHelps := obs.rebalanced < rebalancingThreshold && !c.slowdown.active()
 	late := throttlingHelps && (obs.latency > m.target || queued)
-	transient := c.slowTicks < pauseTicks || m.draining
 	switch {
 	case obs.ok == 0 && obs.missing >= minSampleSize && hasQuorum(obs.waiting, obs.present):
 		return loadStalled
@@ -205,9 +191,11 @@ func (c *controller) classify(obs *observation, m *measurement) loadState {
 		return loadNoSuccess
 	case c.unresponsiveSince > 0 && obs.latency <= m.target && hasQuorum(obs.succeeding, obs.present):
 		return loadResumed
-	case late && c.probingSince > 0:
+	case late && c.probingSince > 0 && now-c.probingSince > rebaselineAfter+seconds(obs.latency):
 		return loadSlowAtFloor
-	case late && c.admitRatio == 1 && transient:
+	case late && c.probingSince > 0 && obs.latency > m.target:
+		return loadDraining
+	case late && c.admitRatio == 1 && c.slowTicks < pauseTicks:
 		return loadSlowBriefly
 	case late:
 		return loadOverloaded
@@ -240,11 +228,10 @@ func (c *controller) act(now time.Duration, state loadState, obs *observation, m
 		c.admitRatio = max(c.admitRatio, resumeFraction*c.capacity/m.demand)
 		return Recovering
 	case loadSlowAtFloor:
-		if now-c.probingSince <= rebaselineAfter+time.Duration(obs.latency*float64(time.Second)) {
-			return Overloaded
-		}
 		c.rebaseline(now, obs)
 		return Recovering
+	case loadDraining:
+		return Overloaded
 	case loadSlowBriefly:
 		c.slowTicks = min(c.slowTicks+1, pauseTicks)
 		return Overloaded
@@ -298,13 +285,8 @@ func (c *controller) stoppedWithQueue() bool {
 // because two members must see a success to confirm a recovery.
 func (c *controller) minRatio(now time.Duration, demand float64) float64 {
 	n := max(minAdmitRPS, minAdmitFraction*demand)
-	switch {
-	case c.unresponsiveSince == 0:
-	case now-c.lastSuccess > stalledProbeAfter:
+	if c.unresponsiveSince != 0 && now-c.lastSuccess > stalledProbeAfter {
 		n = min(n, max(stalledProbeRPS, stalledProbeFraction*demand))
-	case c.lastSuccess < c.unresponsiveSince, c.stoppedWithQueue():
-	case now-c.lastSuccess < confirmationPeriod:
-		n = max(n, min(confirmationRPS, confirmationFraction*c.capacity))
 	}
 	return min(n/demand, 1)
 }

@@ -43,6 +43,8 @@ type Aggregator struct {
 	baseline baseline // mean latency while the endpoint is healthy
 	timeout  float64  // median of the reporters' caller timeouts, in seconds
 
+	longRunning float64 // attempts that were overdue at the last success
+
 	spillover *spilloverPlan // nil unless the endpoint has a configured capacity
 	breaker   *sharedBreaker // nil unless attempts have failed recently
 	backlog   *backlogPacer  // nil unless waiting calls are paced
@@ -179,7 +181,6 @@ func (agg *Aggregator) observe(t *Pool, rebalanced model.Share) observation {
 	x := observation{
 		rebalanced: rebalanced.Float(), demand: agg.demand.value, timeout: agg.timeout, present: t.present, effectiveRatio: agg.effectiveRatio(now),
 		ok: t.ok, slow: t.slow, fast: t.fast, latency: t.latency.value(), baseline: max(agg.baseline.value, agg.controller.baseline),
-		paced: agg.backlog != nil,
 	}
 	var most quorum.Largest[float64]
 	for r := range t.all {
@@ -213,6 +214,11 @@ func (agg *Aggregator) observe(t *Pool, rebalanced model.Share) observation {
 	if t.present > 1 {
 		x.missing -= most.First - most.Second
 	}
+	// Attempts that are overdue while others succeed are slow by their nature, as long polls are.
+	if t.ok > 0 || x.missing < agg.longRunning {
+		agg.longRunning = x.missing
+	}
+	x.missing -= agg.longRunning
 	return x
 }
 

@@ -47,8 +47,7 @@ const (
 
 	// maxReleaseShare is the share of the backlog per second above which pacing has no effect.
 	maxReleaseShare = 8
-	// backlogMemory is how long pacing goes on without a waiting call. It is also how long a new
-	// aggregator assumes that its predecessor was pacing the backlog that it finds.
+	// backlogMemory is how long pacing goes on without a waiting call.
 	backlogMemory = 2 * time.Second
 )
 
@@ -80,7 +79,8 @@ func (agg *Aggregator) stepBacklog(t *Pool, x *observation, outage model.Outage)
 		return 0
 	}
 	if agg.backlog == nil {
-		if !agg.needsPacing(t, x, outage) {
+		full := waiting > 0 && x.saturated() && x.rejected >= 2
+		if !restricted && !full {
 			return 0
 		}
 		agg.backlog = &backlogPacer{rate: agg.initialReleaseRate(x, waiting), goodput: x.demand, slowSince: t.now}
@@ -107,30 +107,6 @@ func (agg *Aggregator) stepBacklog(t *Pool, x *observation, outage model.Outage)
 		return 0
 	}
 	return roundRate(share)
-}
-
-// needsPacing reports whether pacing should begin.
-func (agg *Aggregator) needsPacing(t *Pool, x *observation, outage model.Outage) bool {
-	if outage.State == model.Recovering {
-		return true
-	}
-	// Throttling alone is no reason, because pacing would starve an endpoint that has only become slow.
-	if agg.controller.admitRatio < 1 && agg.controller.queueOverflows(x) {
-		return true
-	}
-	if t.backlog() == 0 {
-		return false
-	}
-	if t.now-agg.createdAt < backlogMemory && x.ok > 0 {
-		return true
-	}
-	return x.saturated() && x.rejected >= 2
-}
-
-// queueOverflows reports whether the endpoint's queue appears to be about as long as the caller timeout.
-// The latency alone lags behind a queue that grows quickly, because it omits timeouts.
-func (c *controller) queueOverflows(x *observation) bool {
-	return model.FillsTimeout(x.latency, x.timeout) || c.mostlyTimeouts()
 }
 
 // mostlyTimeouts reports whether most attempts get no response.

@@ -63,27 +63,6 @@ func TestPacingEndsWithTheBacklog(t *testing.T) {
 	}
 }
 
-func TestThrottlingStartsPacingOnlyIfTheQueueOverflows(t *testing.T) {
-	for name, test := range map[string]struct {
-		ok, timeouts int
-		latency      time.Duration
-		paced        bool
-	}{
-		"slow responses":           {10, 0, slowLatency, false},
-		"timeouts in the tail":     {7, 2, slowLatency, false},
-		"latency near the timeout": {10, 0, 900 * time.Millisecond, true},
-		"most attempts time out":   {1, 9, slowLatency, true},
-	} {
-		b := throttledBySlowdown(t)
-		for range 10 {
-			b.tickOf(test.ok, test.timeouts, test.latency)
-		}
-		if paced := b.d.ReleaseRate > 0; paced != test.paced {
-			t.Errorf("%s: the release rate is %v; paced: %v, want %v", name, b.d.ReleaseRate, paced, test.paced)
-		}
-	}
-}
-
 // At a slow endpoint, timeouts would fill the backlog faster than the pacer releases it.
 func TestPacingEndsIfTimeoutsAreTheTailOfTheLatency(t *testing.T) {
 	for name, test := range map[string]struct {
@@ -95,8 +74,9 @@ func TestPacingEndsIfTimeoutsAreTheTailOfTheLatency(t *testing.T) {
 		"fast with timeouts":    {load{ok: 4, slow: 1, latency: healthy}, true},
 	} {
 		b := newBench(t, 10)
-		b.setBacklog(30) // A new aggregator paces the backlog that it finds.
-		b.ticks(24, test.load)
+		b.setBacklog(30)
+		b.ticks(12, load{fast: 1}) // Pacing begins after this outage.
+		b.ticks(40, test.load)
 		if paced := b.d.ReleaseRate > 0; paced != test.paced {
 			t.Errorf("%s: the release rate is %v; paced: %v, want %v", name, b.d.ReleaseRate, paced, test.paced)
 		}
@@ -109,15 +89,6 @@ func TestOneFalseBacklogStarvesNoMember(t *testing.T) {
 	want, got := honest.tick(quiet).ReleaseRate, lying.tick(quiet).ReleaseRate
 	if got < want/2 {
 		t.Errorf("the release rate falls from %v to %v", want, got)
-	}
-}
-
-func TestNewAggregatorPacesTheBacklog(t *testing.T) {
-	b := newBench(t, 10)
-	b.setBacklog(30)
-	b.ticks(4, quiet)
-	if b.d.ReleaseRate == 0 || b.d.ReleaseRate > 0.5 {
-		t.Errorf("the release rate is %v, want up to half of the backlog a second", b.d.ReleaseRate)
 	}
 }
 

@@ -16,7 +16,7 @@
 //  1. While latency is within the target, all calls are admitted.
 //  2. If latency exceeds the target, or the in-flight count shows that it will, the admitted rate
 //     drops to the endpoint's throughput, less what is needed to drain its queue within the caller
-//     timeout. Throttling does not begin while the queue shrinks by itself, as after a pause, or
+//     timeout. Throttling does not begin in the first two ticks, which may follow a pause, or
 //     while rebalancing moves calls to the endpoint's siblings.
 //  3. If the endpoint is unresponsive, only a few probes are admitted. As soon as two members get
 //     responses, most of its known capacity is admitted again, or all calls if it has had no queue.

@@ -17,7 +17,6 @@ type observation struct {
 	timeout        float64 // caller timeout, in seconds
 	rebalanced     float64 // share of the calls moved to siblings; see package rebalance
 	effectiveRatio float64 // admit ratio that members apply; see Aggregator.effectiveRatio
-	paced          bool    // the backlog is paced, after an outage or a full queue
 }
 
 // shortLived returns the in-flight count, capped at twice what Little's law predicts for the
@@ -33,11 +32,6 @@ func (obs *observation) selfLimiting() bool {
 
 // strained reports whether latency is clearly above the baseline.
 func (obs *observation) strained() bool { return obs.latency > saturatedLatencyFactor*obs.baseline }
-
-// queued reports whether latency is so far above the baseline that the endpoint has a queue.
-func (obs *observation) queued() bool {
-	return obs.strained() && obs.latency > obs.baseline+queueingFraction*(obs.timeout-obs.baseline)
-}
 
 // saturated reports whether the endpoint works, but rejects requests because it is full.
 func (obs *observation) saturated() bool {

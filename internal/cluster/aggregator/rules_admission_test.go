@@ -17,9 +17,7 @@ func TestAdmitRatioAfterOneTick(t *testing.T) {
 	)
 	slow, queue := latencyOf(0.7), inFlightOf(300)
 	patient := func(s *scene) { s.obs.timeout = 2 }
-	shrinking := func(s *scene) { s.controller.inFlight = 301 }
 	rebalanced := func(s *scene) { s.obs.rebalanced = 0.25 }
-	lossy := func(s *scene) { s.controller.lossRate, s.obs.slow = 100, 25 }
 	soleWitness := func(s *scene) { s.controller.soleWitness = true }
 	peersAdmitAll := func(s *scene) { s.obs.effectiveRatio = 1 }
 	stall, probes := stalledFor(5*sec), admitting(floor)
@@ -28,13 +26,9 @@ func TestAdmitRatioAfterOneTick(t *testing.T) {
 		{"higher latency admits the throughput less the excess queue", ratio(lasting, slow, queue), throttled},
 		{"so does a queue that will exceed the target", ratio(lasting, latencyOf(0.5), queue), throttled},
 		{"any queue counts during throttling", ratio(admitting(0.9), latencyOf(0.5), inFlightOf(fits), demandOf(800)), 0.5},
-		{"lost requests are no queue", ratio(lasting, latencyOf(0.5), queue, lossy), 1},
-		{"above the target they are", ratio(lasting, slow, queue, lossy), throttled},
 		{"a long timeout spreads the drain", ratio(lasting, latencyOf(1.2), inFlightOf(552), patient), (400 - (552-0.8*1.1*400)/2) / 400},
 		{"streams count as at most twice the usual requests", steady(queue).obs.shortLived(400), 2*80 + 1},
 		{"the first slow tick may be a pause", ratio(slow, queue), 1},
-		{"a shrinking queue begins no throttling", ratio(lasting, slow, queue, shrinking), 1},
-		{"one that shrinks by timeouts does", ratio(lasting, slow, queue, shrinking, timeoutsAt(2, 2)), throttled},
 		{"rebalancing comes first", ratio(lasting, slow, queue, rebalanced), 1},
 		{"a known slowdown is not throttled", ratio(lasting, latencyOf(0.9), inFlightOf(400), slowdownAgo(sec)), 1},
 		{"20 missed responses leave only probes", ratio(noSuccess, timeoutsAt(2, 20)), floor},
@@ -50,7 +44,7 @@ func TestAdmitRatioAfterOneTick(t *testing.T) {
 		{"a queue is forgotten after a minute", ratio(stall, probes, queueAgo(61*sec)), 1},
 		{"an unknown capacity resumes nothing", ratio(stall, probes, capacityOf(0)), floor},
 		{"slow responses resume nothing", ratio(stall, probes, slow) <= 12./400, true},
-		{"one member's success only asks for confirmation", ratio(stall, probes, oneSucceeds), 12. / 400},
+		{"one member's success resumes nothing", ratio(stall, probes, oneSucceeds) < 2*floor, true},
 		{"it ends a stall that only one member saw", ratio(stall, probes, oneSucceeds, soleWitness), 1},
 		{"the ratio triples per period below the capacity", ratio(admitting(0.5)), 0.5 * (1 + 2*periods)},
 		{"it triples at an unknown capacity", ratio(admitting(0.5), capacityOf(0)), 0.5 * (1 + 2*periods)},
@@ -88,10 +82,6 @@ func TestLeastAdmittedCallsPerSecond(t *testing.T) {
 		{"a long stall gets a twentieth", floor(20, stall, silent), 1},
 		{"it gets at least a half", floor(2, stall, silent), 0.5},
 		{"it gets no more than usual", floor(100, stall, silent), 3},
-		{"twelve confirm a success", floor(100, stall), 12},
-		{"they use at most a quarter of the capacity", floor(100, stall, capacityOf(20)), 5},
-		{"they last a second", floor(100, stall, successAgo(sec)), 3},
-		{"they are not sent into a queue", floor(100, stall, queueAgo(Tick)), 3},
 	})
 }
 
@@ -123,12 +113,11 @@ func TestLatencyThatBecomesTheBaseline(t *testing.T) {
 
 func TestLifetimeOfASlowdown(t *testing.T) {
 	active := func(state ...given) bool { return stepped(state...).controller.slowdown.active() }
-	slow, probes, found := latencyOf(0.7), admitting(0.01), slowdownAgo(29*sec)
-	paced := func(s *scene) { s.obs.paced = true }
+	slow, found := latencyOf(0.7), slowdownAgo(29*sec)
+	throttled := func(s *scene) { s.controller.slowdown = &slowdownDetector{throttledSince: t0 - 4*sec, peakOK: 150} }
 	checkRules(t, []rule{
-		{"slow probes show one", active(slow, probes, probingFor(2*sec)), true},
-		{"they do not while a backlog drains", active(slow, probes, probingFor(2*sec), paced), false},
-		{"it discards the capacity", stepped(slow, probes, probingFor(2*sec)).controller.capacity, 0},
+		{"slow probes show one", active(slow, admitting(0.01), probingFor(2*sec)), true},
+		{"it discards the capacity", stepped(slow, admitting(0.5), throttled).controller.capacity, 0},
 		{"it lasts while latency stays", active(slow, found), true},
 		{"it expires after 30 s", active(slow, slowdownAgo(30*sec)), false},
 		{"it ends below half the latency", active(latencyOf(0.3), found), false},
@@ -216,6 +205,7 @@ func TestWhenTheBacklogIsPaced(t *testing.T) {
 		{"that needs two members", share(800, closed, strained, full, oneRejected), 0},
 		{"that needs waiting calls", share(0, closed, strained, full), 0},
 		{"an overflowing queue gets the least rate", share(160, closed, latencyOf(0.9), admitting(0.5)), 20. / 160},
+		{"so does any throttling", share(160, closed, admitting(0.5)), 20. / 160},
 		{"so does a stall", share(160, closed, stalledFor(sec), admitting(0.5)), 20. / 160},
 		{"high latency without throttling is not paced", share(160, closed, latencyOf(0.9)), 0},
 		{"pacing outlasts the backlog by 2 s", share(0, closed, pacing(800, 2*sec)), 8},
@@ -263,5 +253,16 @@ func TestLoadSheddingAtTheEndpoint(t *testing.T) {
 		{"each relapse doubles the ban", relapse(shedDetector{ticksLeft: 1, banTicks: 16}).banTicks, int16(32)},
 		{"the ban lasts at most 30 s", relapse(shedDetector{ticksLeft: 1, banTicks: 64}).banTicks, int16(30 * sec / Tick)},
 		{"later rejections start afresh", *relapse(shedDetector{banTicks: 64}), shedDetector{ticksLeft: relapseTicks}},
+	})
+}
+
+func TestLongRunningAttemptsAreNoStall(t *testing.T) {
+	stalls := func(f *fleet, late uint64) bool { return f.tick(saw{late: late}).agg.controller.unresponsiveSince > 0 }
+	polling := func() *fleet { return working().tick(saw{ok: 10, late: 10}) }
+	checkRules(t, []rule{
+		{"newly overdue attempts count", stalls(working(), 10), true},
+		{"those from before a success do not", stalls(polling(), 10), false},
+		{"further ones do", stalls(polling(), 20), true},
+		{"those that have ended excuse no others", stalls(polling().tick(saw{}), 10), true},
 	})
 }

@@ -144,6 +144,8 @@ func TestContentsOfADecision(t *testing.T) {
 }
 
 func TestHealthyLatency(t *testing.T) {
+	paced := fleetOf(2)
+	paced.agg.backlog = &backlogPacer{rate: 5}
 	learned := func(s saw) float64 { return working().run(10*sec, saw{ok: 10}).tick(s).L0.Seconds() }
 	checkRules(t, []rule{
 		{"it starts as a plain mean", fleetOf(2).tick(saw{ok: 1}).tick(saw{ok: 1, latency: 100 * ms}).L0.Seconds(), 0.15},
@@ -151,7 +153,7 @@ func TestHealthyLatency(t *testing.T) {
 		{"a sample counts as at most twice as much", learned(saw{ok: 10, latency: 500 * ms}), 0.202},
 		{"a tick with failures does not count", learned(saw{ok: 10, slow: 1, latency: 300 * ms}), 0.2},
 		{"a tick without successes does not count", learned(saw{}), 0.2},
-		{"a paced backlog does not count", fleetOf(2).tick(saw{ok: 1, backlog: 99}).L0.Seconds(), 0},
+		{"a paced backlog does not count", paced.tick(saw{ok: 1, backlog: 99}).L0.Seconds(), 0},
 		{"a tenth of the timeout more is slow", working().SlowFrom.Seconds(), 0.3},
 		{"eleven times as much is slow", fleetOf(2).tick(saw{ok: 1, latency: ms}).SlowFrom.Seconds(), 0.011},
 		{"a quarter of the timeout is slow until it is known", fleetOf(2).SlowFrom, sec / 4},

@@ -13,10 +13,6 @@ const (
 	// maxSheddingSlope is the slope of the regression, as a fraction of the success rate, below which
 	// the endpoint sheds load. Failures that are unrelated to load give 1.
 	maxSheddingSlope = 0.25
-	// maxQueuedSheddingSlope replaces it while the endpoint has a queue, which also points to load.
-	// Successes earn retries, so the slope of a full endpoint can stay near 0.35 for many seconds.
-	// At 0.5, random errors of a busy endpoint were sometimes mistaken for load shedding.
-	maxQueuedSheddingSlope = 0.4
 	// shedDecay is how much the shed ratio falls in each tick without load shedding.
 	shedDecay = .05
 	// sheddingUtilization is the share of the endpoint's goodput that is admitted while it sheds
@@ -78,11 +74,7 @@ func (d *shedDetector) step(obs *observation) {
 		d.fit.ticks = 0
 	}
 	slope := d.fit.add(obs, share)
-	maxSlope := maxSheddingSlope
-	if obs.queued() {
-		maxSlope = maxQueuedSheddingSlope
-	}
-	atCapacity := slope < maxSlope*(1-share)
+	atCapacity := slope < maxSheddingSlope*(1-share)
 	excess := min(max(1-sheddingUtilization*d.ok/Tick.Seconds()/max(obs.demand, .01), .01), .99)
 	d.ticksLeft = max(d.ticksLeft-1, 0)
 	switch {

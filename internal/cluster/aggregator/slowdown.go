@@ -109,9 +109,6 @@ func (c *controller) throttlingFailed(now time.Duration, obs *observation) bool 
 // because a quiet fleet reaches this ratio before its throughput has fallen far.
 func (c *controller) rebaseline(now time.Duration, obs *observation) {
 	c.baseline = obs.latency
-	if obs.paced { // a small server needs seconds to drain a full queue
-		return
-	}
 	if c.canJudgeSlowdown(obs) {
 		c.acceptSlowdown(now, obs.latency)
 	}

@@ -35,7 +35,7 @@ var mutants = []struct {
 	{"G4", "what has faded is held on to", "cluster/member/advice.go", "gone > holdFor {", "gone > 6*holdFor {", 0},
 	{"G4", "who was only told phi follows it once it is lost", "cluster/member/advice.go", "if v.compact.informational {", "if false {", 0},
 	{"G4", "retries go on while advice fades", "cluster/member/advice.go", "a.Mode = coord.RetryNone", "a.Mode = coord.RetryAll", 0},
-	{"G6", "a hundred times as many probes", "cluster/aggregator/admission.go", "c.admitRatio = floor", "c.admitRatio = 100 * floor", 0},
+	{"G6", "a hundred times as many probes", "cluster/aggregator/admission.go", "c.admitRatio = m.floor", "c.admitRatio = 100 * m.floor", 0},
 	{"G6", "phi rises by leaps", "cluster/aggregator/admission.go", "fastGrowth = 3.", "fastGrowth = 30.", 0},
 	{"G6", "phi rises though nobody is answered", "cluster/aggregator/admission.go", "if c.admitRatio < 1 {\n", "if c.admitRatio < 1 {\n\t\t\tc.admitRatio *= 3\n", 0},
 	{"end", "no window grows", "limiter/release.go", "fits := 2 * limit", "fits := limit", 0},

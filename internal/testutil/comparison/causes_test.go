@@ -194,7 +194,7 @@ func (w world) hasUnevenLatency() bool {
 // maySeemSlow reports whether pod n has no fault, but a latency with a long tail. After one slow
 // response, load balancing can keep a quiet replica's attempts from it for half a minute.
 func (w world) maySeemSlow(n int, sinceFault time.Duration) bool {
-	faulty := n == 0 && w.fault != none && sinceFault >= 0
+	faulty := n == 0 && w.fault != none && w.fault != flush && sinceFault >= 0
 	return w.topology == pods && w.shape == "lognormal" && !faulty
 }
 

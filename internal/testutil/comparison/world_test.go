@@ -50,7 +50,7 @@ const (
 	unusableCheck healthCheck = "unusable" // always gets 401 or UNIMPLEMENTED
 )
 
-// A fault affects only the first endpoint, except for overload.
+// A fault affects only the first endpoint, except for overload and flush.
 type fault string
 
 const (

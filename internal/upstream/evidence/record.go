@@ -14,6 +14,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/balancer/probing"
 	"github.com/murmuration-go/murmuration/internal/base/quantile"
+	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
@@ -27,24 +28,29 @@ type Record struct {
 	tail        quantile.P95    // of the same
 	warmupEnd   atomic.Int64    // when those estimates had enough samples
 	lastSuccess atomic.Int64    // to within successResolution
+	lastLatency atomic.Int64    // of that success
 	gap         quantile.Median // of the times between successes that reach successResolution
 
 	// Missing responses; see responses.go and untimed.go.
 	missed        atomic.Uint32                   // attempts abandoned since the last success
 	cancellations atomic.Uint32                   // distinct cancellations since then
-	cancelledAt   atomic.Int64                    // when a cancelled attempt last counted
-	lostAt        atomic.Int64                    // when a lost connection last counted
 	unreachedAt   atomic.Int64                    // when the last attempt failed to reach the endpoint; 0 if it reached it
 	untimed       atomic.Pointer[untimedFailures] // nil until an attempt without any timeout has failed
 
-	// Ambiguous symptoms; see symptoms.go.
-	streamCutAt atomic.Int64
-	throttledAt atomic.Int64
-
 	bypassedAt atomic.Int64 // when a call last went to another endpoint without asking the breaker
 	failsCheck atomic.Bool
-	trouble    atomic.Pointer[trouble] // nil while the endpoint is healthy
+	rare       atomic.Pointer[rareEvents] // nil until it is needed; see events
+	trouble    atomic.Pointer[trouble]    // nil while the endpoint is healthy
 }
+
+// rareEvents has the times of events that most endpoints never have. Unlike trouble, it outlasts a recovery.
+type rareEvents struct {
+	cancelledAt              atomic.Int64 // when a cancelled attempt last counted
+	lostAt                   atomic.Int64 // when a lost connection last counted
+	streamCutAt, throttledAt atomic.Int64 // see symptoms.go
+}
+
+func (r *Record) events() *rareEvents { return syncutil.LoadOrInit(&r.rare) }
 
 // trouble is the evidence that a healthy endpoint does not need.
 type trouble struct {
@@ -141,11 +147,11 @@ func (r *Record) Clean() bool { return r.streak.Clean() && !r.Unreached() }
 // later.
 func (r *Record) IsNewLoss(now, since time.Duration) bool {
 	for {
-		last := r.lostAt.Load()
+		last := r.events().lostAt.Load()
 		if last != 0 && since <= time.Duration(last) {
 			return false
 		}
-		if r.lostAt.CompareAndSwap(last, int64(now)) {
+		if r.events().lostAt.CompareAndSwap(last, int64(now)) {
 			return true
 		}
 	}

@@ -61,6 +61,12 @@ func (r *Record) succeeded(now time.Duration) {
 	}
 }
 
+// SetLastLatency records the latency of the success that Add has just recorded.
+func (r *Record) SetLastLatency(took time.Duration) { r.lastLatency.Store(int64(took)) }
+
+// lastLatencyMemory is how long the latency of the last success shows what other callers wait for.
+const lastLatencyMemory = 15 * time.Second
+
 // Tail returns the 95th percentile of the latency of successful attempts, or 0 if that is unknown.
 func (r *Record) Tail() time.Duration { return r.tail.Value() }
 
@@ -105,6 +111,9 @@ const maxMissed = 20
 // Until the latency is known, the threshold is half of the allowed time. The whole of it would not
 // work: it is usually the time left until the deadline.
 func (r *Record) Overdue(now, took, thr time.Duration, w TimeLimit) bool {
+	if w.Configured && took < time.Duration(r.lastLatency.Load()) && r.SucceededWithin(lastLatencyMemory, now) {
+		return false // The endpoint still responds within the timeout that the program has set.
+	}
 	long := max(thr, 2*r.tail.Value()) // beyond this, a single attempt counts
 	switch {
 	case long == 0 && !w.Configured && w.Cancelled:
@@ -146,11 +155,11 @@ func (r *Record) DuplicateCancel(now time.Duration) bool {
 	if r.Abandoned() {
 		return false
 	}
-	last := r.cancelledAt.Load()
+	last := r.events().cancelledAt.Load()
 	if within(r.Gap(), time.Duration(last), now) {
 		return true
 	}
-	if !r.cancelledAt.CompareAndSwap(last, int64(now)) {
+	if !r.events().cancelledAt.CompareAndSwap(last, int64(now)) {
 		return true // Another cancellation has just counted.
 	}
 	r.cancellations.Add(1)

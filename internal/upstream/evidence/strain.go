@@ -58,6 +58,7 @@ type queueDetector struct {
 	slow      int // responses in a row
 	slowSince time.Duration
 	fastBegan time.Duration // when the last attempt with a usual latency began
+	unqueued  time.Duration // the highest latency of a request that has not queued
 }
 
 // add records the latency of a response, and reports whether there is a queue.
@@ -73,7 +74,10 @@ func (d *queueDetector) add(now, took time.Duration) bool {
 		return false
 	}
 	if now-took < d.fastBegan {
-		return false // A later request has overtaken it, so it has not queued.
+		d.unqueued = max(d.unqueued, took) // A later request has overtaken it.
+	}
+	if took <= d.unqueued {
+		return false
 	}
 	if d.slow == 0 {
 		d.slowSince = now

@@ -11,15 +11,15 @@ import (
 const symptomMemory = 5 * time.Minute
 
 // StreamCut records that a stream was cut after RoutineCutAfter or more.
-func (r *Record) StreamCut(now time.Duration) { r.streamCutAt.Store(int64(now)) }
+func (r *Record) StreamCut(now time.Duration) { r.events().streamCutAt.Store(int64(now)) }
 
 // CutsStreams reports whether that has happened recently.
 func (r *Record) CutsStreams(now time.Duration) bool {
-	return within(symptomMemory, time.Duration(r.streamCutAt.Load()), now)
+	return within(symptomMemory, time.Duration(r.events().streamCutAt.Load()), now)
 }
 
 // Throttles reports whether the endpoint had recently throttled a call when it last served one. The
 // time for which it is excluded does not count, because it then gets no calls that could show a change.
 func (r *Record) Throttles() bool {
-	return within(symptomMemory, time.Duration(r.throttledAt.Load()), time.Duration(r.lastSuccess.Load()))
+	return within(symptomMemory, time.Duration(r.events().throttledAt.Load()), time.Duration(r.lastSuccess.Load()))
 }

@@ -228,6 +228,7 @@ func (at *Attempt) acquireSlot() error {
 		Probe:             at.shared,
 		Ahead:             int(at.Ahead),
 		OnlyEndpoint:      (r.Indispensable() || r.Standalone) && !r.Evidence.Abandoned(),
+		HasStandby:        r.HasStandby.Load(),
 		Lenient:           r.Standalone && !at.terms.Patient(),
 		Timeout:           at.limit.CallerTimeout,
 		TimeoutFromClient: at.limit.Cancelled,

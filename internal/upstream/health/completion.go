@@ -58,6 +58,7 @@ func (at *Attempt) End(ctx context.Context, result *attempts.Result) {
 	if !r.Evidence.Steady(at.Ended) {
 		r.Evidence.EndRun(at.Start, at.Ended)
 		r.Evidence.Add(at.Ended, model.Success, 0)
+		r.Evidence.SetLastLatency(took)
 	}
 	at.counts.End(model.Success, at.Took)
 	if shared := at.record.Shared; !shared.ReleaseFast(at.slot, at.Took) {
@@ -91,13 +92,7 @@ func (at *Attempt) judge(ctx context.Context, now time.Duration, result *attempt
 	paused := false
 	at.Own.End() // before Classify, which may take long
 	if at.Took >= attempts.MinDownstreamWait {
-		// Time for which this process was paused is not the latency of the endpoint.
-		lost := procpause.PausedWithin(at.Took)
-		at.Took -= lost
-		if at.Took >= attempts.MinDownstreamWait {
-			request.Waited(at.Start, at.Ended)
-		}
-		paused = lost > at.Took
+		paused = at.discountOwnDelay(ctx, now, result)
 	}
 	if err == nil && !r.Classifies && !r.Evidence.Unreached() {
 		if request != nil {
@@ -123,6 +118,26 @@ func (at *Attempt) judge(ctx context.Context, now time.Duration, result *attempt
 	if o == model.Failure && result.AtProxy && beforeDeadline {
 		r.Shared.RecordProxyTimeout(at.Ended, took)
 	}
+}
+
+// discountOwnDelay takes the time for which this process was paused or short of CPU off the latency of
+// the attempt, and reports the rest to the inbound request. It returns whether that time explains an error.
+func (at *Attempt) discountOwnDelay(ctx context.Context, now time.Duration, result *attempts.Result) bool {
+	whole := at.Took
+	paused := procpause.PausedWithin(whole)
+	unusual := max(whole-at.record.Evidence.Latency(), 0)
+	queued := min(procpause.OwnLatency(now), unusual)
+	at.Took -= max(paused, queued)
+	if procpause.RunQueueDelay(now) == 0 { // Otherwise the server is overloaded, which its clients must see.
+		at.terms.Request().Waited(at.Ended-at.Took, at.Ended)
+	}
+	if result.Err == nil {
+		return false
+	}
+	if result.TimedOut || ctx.Err() != nil {
+		return at.Took < whole/2
+	}
+	return paused > whole/2
 }
 
 // Abandon counts a failure unless End has counted the attempt. It is deferred, to cover a panic or

@@ -15,7 +15,7 @@ type Ending struct {
 	attempts.Result
 	Now      time.Duration
 	Took     time.Duration
-	Paused   bool               // this process was paused for most of the attempt
+	Paused   bool               // this process was paused or short of CPU for most of the attempt
 	Limit    evidence.TimeLimit // how long the attempt was allowed to take
 	SlowFrom time.Duration      // of the advice under which it was sent
 	Request  *attempts.Request  // the inbound request that it was made for, or nil

@@ -41,3 +41,9 @@ func (r *Record) Failed(now time.Duration, result *attempts.Result) {
 		r.lastFailure.Store(&failure{redact.Error(result.Err), now, hopeless})
 	}
 }
+
+// FailedWithin reports whether the last error is less than d old.
+func (r *Record) FailedWithin(d, now time.Duration) bool {
+	f := r.lastFailure.Load()
+	return f != nil && now-f.at < d
+}

@@ -39,6 +39,7 @@ type Record struct {
 	Breaker
 
 	OnlyEndpoint atomic.Bool // its group has no other endpoint
+	HasStandby   atomic.Bool // it is a preferred endpoint, and its group has others that are not
 	Evidence     evidence.Record
 	nesting      nesting
 

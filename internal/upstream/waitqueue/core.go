@@ -45,6 +45,10 @@ type Success struct {
 	Latency time.Duration
 	Tail    time.Duration // the 95th percentile of the endpoint's latency; 0 if unknown
 	Median  time.Duration // the endpoint's median latency; 0 if unknown
+
+	// Elsewhere says that only other endpoints have failed within RejectionMemory. This one may be slower
+	// by its nature, so its latency does not show why they fail.
+	Elsewhere bool
 }
 
 // Core makes all decisions of a queue. Its methods take the time, and TakeWoken returns the calls
@@ -115,9 +119,6 @@ func (q *Core) longOutage(now time.Duration) bool {
 	from, outage := q.longFrom()
 	if !outage || now < from {
 		return false
-	}
-	if now-q.lastTrouble > q.MaxOutage {
-		return false // The evidence is old, and the service may have recovered since.
 	}
 	return !q.reachable(now)
 }
@@ -210,6 +211,10 @@ func (q *Core) Join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 	if r.Gated && r.Reason == Unavailable {
 		q.gated = true
 	}
+	if now-q.lastTrouble > q.MaxOutage { // The evidence is old, and the service may have recovered since.
+		q.down = false
+		q.failingSince = 0
+	}
 	q.lastTrouble = max(q.lastTrouble, now)
 	if r.Probing && !q.timedOut && q.retestUntil == 0 {
 		q.retestUntil = now + probeLease
@@ -227,10 +232,6 @@ func (q *Core) Join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 	}
 	if q.Len() == 0 && now-l.periodStart > 2*growthPeriod {
 		l.restartGrowth(now)
-	}
-	if q.Len() == 0 && c.arrival == 0 { // no tick has run meanwhile
-		q.main.standingSince = now
-		q.backoff.standingSince = now
 	}
 	// A new call may have been rejected only because waiting calls have precedence. While nothing
 	// succeeds, the probes alone take the free slots.
@@ -348,7 +349,6 @@ func (q *Core) Tick(now time.Duration) (next time.Duration) {
 		if q.detectOverload(now, l) {
 			l.overloaded = true
 			l.overloadedSince = now
-			l.standingSince = now
 			l.restartGrowth(now)
 			q.evict(l, false)
 		}
@@ -361,9 +361,6 @@ func (q *Core) Tick(now time.Duration) (next time.Duration) {
 // overload.
 func (q *Core) detectOverload(now time.Duration, l *lane) bool {
 	limit := max(q.MaxOutage, l.patience)
-	if l.standing(now, 2*limit) {
-		return true
-	}
 	if !l.endPeriod(now, limit) {
 		return false
 	}

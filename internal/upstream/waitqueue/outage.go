@@ -32,10 +32,11 @@ const (
 	latencyNoise       = time.Millisecond // added to both latency thresholds, since very short latencies vary by more
 	maxLatencyFactor   = 8                // multiple of the baseline at which samples are cut off
 	healthyFailureRate = 0.025            // failure rate up to which the baseline follows the median
-	maxSheddingRate    = 0.5              // failure rate up to which load shedding explains partial failures
 	recoveredStreak    = 32               // successes in a row after which a server no longer counts as saturated
-	rejectionMemory    = 10 * time.Second // for how long a loaded server counts as saturated after a rejection
 )
+
+// RejectionMemory is how long a loaded server counts as saturated after a rejection.
+const RejectionMemory = 10 * time.Second
 
 // health is the outage detector. It distinguishes an outage from random errors, from a single bad
 // request and from a server that is full but working.
@@ -101,7 +102,7 @@ func (h *health) confirmed() bool { return h.down && h.failedCalls >= h.holdAfte
 func (h *health) recordFailure(now, median time.Duration, timedOut bool) {
 	h.recordBaseline(median, h.down)
 	h.failureRate += (1 - h.failureRate) / failureRateSamples
-	if now-h.lastFailed > rejectionMemory {
+	if now-h.lastFailed > RejectionMemory {
 		h.firstFailed = now
 		h.streak = 0
 	}
@@ -140,7 +141,7 @@ func (h *health) recordSuccess(now time.Duration, s Success, draining bool) {
 	h.failureRate -= h.failureRate / failureRateSamples
 	h.rateBefore = h.failureRate
 	h.slowShare -= h.slowShare / latencySamples
-	if h.median > 0 && float64(latency) > saturatedFactor*float64(h.median)+float64(latencyNoise) {
+	if !s.Elsewhere && h.median > 0 && float64(latency) > saturatedFactor*float64(h.median)+float64(latencyNoise) {
 		h.slowShare += 1.0 / latencySamples
 	}
 	if h.latency == 0 {
@@ -191,14 +192,9 @@ func (h *health) saturated(now time.Duration) bool {
 	if h.failedCalls >= maxOutageCalls {
 		return false // A server that is only full would have served some of them.
 	}
-	rejecting := now-h.lastRejection <= rejectionMemory && h.streak < recoveredStreak
+	rejecting := now-h.lastRejection <= RejectionMemory && h.streak < recoveredStreak
 	return rejecting && h.slowShare > saturatedSlowShare
 }
 
-// failsSelectively reports whether only certain requests fail; see partialStreak. A saturated server
-// also rejects some requests and serves others, but it does so by chance. Slow requests can look like
-// saturation, so that explanation is accepted only while most attempts succeed.
-func (h *health) failsSelectively(now time.Duration) bool {
-	sheds := h.saturated(now) && h.failureRate < maxSheddingRate
-	return now < h.partialUntil && !sheds
-}
+// failsSelectively reports whether only certain requests fail; see partialStreak.
+func (h *health) failsSelectively(now time.Duration) bool { return now < h.partialUntil }

@@ -5,23 +5,6 @@ import (
 	"time"
 )
 
-func TestFailsSelectively(t *testing.T) {
-	for _, tc := range []struct {
-		name                   string
-		slowShare, failureRate float64
-		want                   bool
-	}{
-		{"a broken route", 0, 0.3, true},
-		{"load shedding", 1, 0.3, false},
-		{"a busy broken route beside slow calls", 1, 0.8, true},
-	} {
-		h := health{partialUntil: start + partialMemory, lastRejection: start, slowShare: tc.slowShare, failureRate: tc.failureRate}
-		if got := h.failsSelectively(start); got != tc.want {
-			t.Errorf("%s: failsSelectively() = %v, want %v", tc.name, got, tc.want)
-		}
-	}
-}
-
 func TestHoldsNewCalls(t *testing.T) {
 	slowProbe := func(r *rig, c *Call) { r.probeWith(c); r.now += sec }
 	rules[bool]{
@@ -189,4 +172,28 @@ func TestLatencyEstimates(t *testing.T) {
 		{"the average counts at most eight baselines", func(r *rig, c *Call) { r.succeed(nil, sec) }, estimates{55 * ms, 510 * ms}},
 		{"a response that spans an outage predicts nothing", func(r *rig, c *Call) { r.outage(sec); r.succeed(nil, 100*ms) }, estimates{40 * ms, 0}},
 	}.check(t, func(r *rig, c *Call) { r.expected = usual }, func(r *rig, c *Call) estimates { return estimates{r.latency, r.expected} })
+}
+
+func TestSlowSuccessElsewhereIsNoSaturation(t *testing.T) {
+	for elsewhere, want := range map[bool]bool{false: true, true: false} {
+		r := newRig()
+		r.setLoad(1)
+		for range 30 {
+			r.fail(new(Call))
+			r.Succeeded(r.now, nil, Success{Latency: 10 * usual, Median: usual, Elsewhere: elsewhere})
+		}
+		r.lastRejection = r.now
+		if got := r.saturated(r.now); got != want {
+			t.Errorf("Elsewhere = %v: saturated = %v, want %v", elsewhere, got, want)
+		}
+	}
+}
+
+func TestJoinDiscardsOldEvidence(t *testing.T) {
+	rules[Outcome]{
+		{"a long outage", unchanged, Declined},
+		{"recent evidence", func(r *rig, _ *Call) { r.now += r.MaxOutage }, Declined},
+		{"old evidence", func(r *rig, _ *Call) { r.now += r.MaxOutage + ms }, 0},
+		{"another call does not renew it", func(r *rig, c *Call) { r.now += r.MaxOutage + ms; r.join(c, Request{}) }, 0},
+	}.check(t, func(r *rig, _ *Call) { r.outage(60 * sec) }, func(r *rig, _ *Call) Outcome { return r.join(new(Call), Request{}) })
 }

@@ -1,0 +1,70 @@
+package ordinary
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+func TestSlowAPIWithoutTimeouts(t *testing.T) {
+	inVirtualTime(t, "30 to 90 s", func(t *testing.T) {
+		g := newGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
+		var sent atomic.Int64
+		failed := failures(300, time.Second, time.Hour, func(ctx context.Context) error {
+			return g.Do(context.WithoutCancel(ctx), func(ctx context.Context, _ failover.Endpoint) error {
+				return sleep(ctx, time.Duration(30+sent.Add(1)*37%61)*time.Second)
+			})
+		})
+		if failed > 0 {
+			t.Errorf("%d of 300 calls have failed", failed)
+		}
+	})
+}
+
+func TestImpatientCallersCostOthersNothing(t *testing.T) {
+	inVirtualTime(t, "latency rises above their deadline", func(t *testing.T) {
+		g := newGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Retry: retry.Policy{AttemptTimeout: time.Second}})
+		taking := func(latency time.Duration) func(context.Context) error {
+			return func(ctx context.Context) error {
+				return g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error { return sleep(ctx, latency) })
+			}
+		}
+		failures(300, 50*ms, 250*ms, taking(20*ms))
+		var impatient sync.WaitGroup
+		impatient.Go(func() { failures(600, 50*ms, 250*ms, taking(350*ms)) })
+		if failed := failures(60, 503*ms, 5*time.Second, taking(350*ms)); failed > 0 {
+			t.Errorf("%d of 60 patient calls have failed", failed)
+		}
+		impatient.Wait()
+	})
+}
+
+func TestSlowerSiblingTakesOver(t *testing.T) {
+	for _, status := range []int{http.StatusTooManyRequests, http.StatusServiceUnavailable} {
+		inVirtualTime(t, http.StatusText(status), func(t *testing.T) {
+			g := newGroup(t, failover.Config{
+				Endpoints: []failover.Endpoint{{URL: "http://fast"}, {URL: "http://slow"}},
+				Retry:     retry.Policy{AttemptTimeout: time.Second},
+			})
+			faultBegins := time.Now().Add(10 * time.Second)
+			via := failoverhttp.NewTransport(g, respond(func(r *http.Request) int {
+				if r.URL.Host == "slow" {
+					time.Sleep(200 * ms)
+				} else if time.Now().After(faultBegins) {
+					return status
+				}
+				return http.StatusOK
+			}))
+			if failed := failures(2000, 20*ms, 5*time.Second, request(via, http.MethodGet)); failed > 0 {
+				t.Errorf("%d of 2000 calls have failed", failed)
+			}
+		})
+	}
+}

@@ -1,0 +1,76 @@
+package procpause
+
+import (
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+)
+
+// A Go server that is short of CPU has no queue in front of its handlers. Its requests wait in the
+// scheduler's run queue, largely within their outgoing calls. This file measures that wait.
+
+const (
+	// runQueueSamples is the number of checks whose median counts, so that a single pause does not.
+	runQueueSamples = 5
+
+	// minRunQueueDelay is the delay from which the process is short of CPU. The scheduler lets one
+	// goroutine run for up to 20 ms.
+	minRunQueueDelay = 25 * time.Millisecond
+
+	// handoffs is how often a request waits in the run queue: for the goroutines that write it, poll the
+	// network, read the response, and have made the call.
+	handoffs = 4
+)
+
+// runQueue estimates how long a goroutine that is ready waits for a processor.
+type runQueue struct {
+	delay atomic.Int64 // 0 if it is below minRunQueueDelay
+
+	mu      sync.Mutex
+	samples [runQueueSamples]time.Duration // newest first
+}
+
+// measure takes a sample in the goroutine of a timer that was due at the given time. The scheduler runs
+// such a goroutine ahead of others, so it must first go to the back of the queue.
+func (q *runQueue) measure(due time.Duration) {
+	runtime.Gosched()
+	q.add(clock.Now() - due)
+}
+
+func (q *runQueue) add(delay time.Duration) {
+	if delay < minRunQueueDelay {
+		delay = 0
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	copy(q.samples[1:], q.samples[:])
+	q.samples[0] = delay
+	sorted := q.samples
+	slices.Sort(sorted[:])
+	q.delay.Store(int64(sorted[runQueueSamples/2]))
+}
+
+func (q *runQueue) reset() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	clear(q.samples[:])
+	q.delay.Store(0)
+}
+
+// RunQueueDelay returns how long goroutines wait for a processor, or 0 unless the process is short of CPU.
+func RunQueueDelay(now time.Duration) time.Duration {
+	if now < clock.MinRealTime {
+		return 0
+	}
+	if process.due.Load() == 0 {
+		return 0 // The samples are old.
+	}
+	return time.Duration(process.runQueue.delay.Load())
+}
+
+// OwnLatency returns how much of a request's latency the run queue of this process explains.
+func OwnLatency(now time.Duration) time.Duration { return handoffs * RunQueueDelay(now) }

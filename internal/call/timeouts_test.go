@@ -1,0 +1,17 @@
+package call
+
+import (
+	"errors"
+	"testing"
+)
+
+func TestTooSlowEndsRetries(t *testing.T) {
+	for tooSlow, want := range map[bool]error{false: nil, true: ErrNoTime} {
+		x := newScene(Limits{}, unknown)
+		x.s.Last.TooSlow = tooSlow
+		_, err := retryDelay(&x.l, &x.s, &x.v)
+		if useless := x.s.RetriesUseless(ErrNoTime, 0); !errors.Is(err, want) || useless != tooSlow {
+			t.Errorf("TooSlow = %v: error %v, RetriesUseless = %v", tooSlow, err, useless)
+		}
+	}
+}

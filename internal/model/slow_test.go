@@ -1,0 +1,44 @@
+package model
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestSlownessThresholds(t *testing.T) {
+	const timeout = 120 * time.Second
+	for name, tc := range map[string]struct {
+		slow  func(latency, timeout time.Duration) bool
+		above time.Duration
+	}{
+		"FillsTimeout":     {FillsTimeout[time.Duration], 96 * time.Second},
+		"LeavesNoHeadroom": {LeavesNoHeadroom[time.Duration], 60 * time.Second},
+		"SlowByMean":       {SlowByMean[time.Duration], 40 * time.Second},
+		"SlowByMedian":     {SlowByMedian[time.Duration], 30 * time.Second},
+		"SlowByFastest":    {SlowByFastest[time.Duration], 15 * time.Second},
+	} {
+		if tc.slow(tc.above, timeout) || !tc.slow(tc.above+time.Millisecond, timeout) {
+			t.Errorf("%s: the threshold is not %v of %v", name, tc.above, timeout)
+		}
+	}
+}
+
+func TestSummaryNamesCPUShortage(t *testing.T) {
+	for _, tc := range []struct {
+		calls CallCounts
+		delay time.Duration
+		want  bool
+	}{
+		{CallCounts{Failed: 50}, time.Second, true},
+		{CallCounts{Succeeded: 50, Waited: 50}, time.Second, true},
+		{CallCounts{Succeeded: 50}, time.Second, false},
+		{CallCounts{Failed: 50}, 0, false},
+	} {
+		s := ServiceStatus{Calls: tc.calls, SchedulingDelay: tc.delay}
+		s.Conclude(FailedAttempts{})
+		if strings.Contains(s.Summary, "short of CPU") != tc.want {
+			t.Errorf("%+v: %q", tc, s.Summary)
+		}
+	}
+}

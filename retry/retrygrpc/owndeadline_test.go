@@ -1,0 +1,59 @@
+package retrygrpc_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
+)
+
+func TestWhoseDeadline(t *testing.T) {
+	for name, tc := range map[string]struct {
+		client, server time.Duration // 0 means no timeout
+		fromClient     bool
+	}{
+		"only the client's":                {10 * time.Second, 0, true},
+		"only the server's":                {0, time.Second, false},
+		"the server's is far shorter":      {10 * time.Second, 4 * time.Second, false},
+		"the server's is a little shorter": {10 * time.Second, 6 * time.Second, true},
+		"the server's is longer":           {10 * time.Second, time.Minute, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
+				ctx := servedContext(t, tc.client, tc.server)
+				deadline, limited := ctx.Deadline()
+				if got := attempts.Of(ctx).IsClientDeadline(deadline); !limited || got != tc.fromClient {
+					t.Errorf("has a deadline: %v; IsClientDeadline = %v, want %v", limited, got, tc.fromClient)
+				}
+			})
+		})
+	}
+}
+
+func optionalTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	if d == 0 {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, d)
+}
+
+// servedContext returns a handler's context. The server applies its timeout before our middleware.
+func servedContext(t *testing.T, client, server time.Duration) context.Context {
+	served := make(chan context.Context, 1)
+	ctx, cancel := optionalTimeout(t.Context(), client)
+	defer cancel()
+	limit := func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+		ctx, end := optionalTimeout(ctx, server)
+		defer end()
+		return next(ctx, req)
+	}
+	s := newTier(t, false, func(ctx context.Context) error { served <- ctx; return nil }, limit)
+	if err := check(ctx, s.client(t, true)); err != nil {
+		t.Fatal(err)
+	}
+	return <-served
+}
