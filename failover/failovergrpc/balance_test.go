@@ -6,13 +6,17 @@ import (
 	testpb "google.golang.org/grpc/interop/grpc_testing"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestOpenStreamCounts checks that a stream still counts as an in-flight request after its first
 // response, so that other calls go to the other endpoint until it ends.
-func TestOpenStreamCounts(t *testing.T) {
-	one, two := newServer(t, nil), newServer(t, nil)
-	s := newSetup(t, failover.Config{}, nil, one.addr, two.addr)
+func TestOpenStreamCounts(t *testing.T) { virtualtime.Test(t, openStreamCounts) }
+
+func openStreamCounts(t *testing.T) {
+	network := newMemoryNetwork(t, nil)
+	one, two := network.server(t, nil), network.server(t, nil)
+	s := network.setup(t, failover.Config{}, nil, one.addr, two.addr)
 	if err := s.group.Update([]failover.Endpoint{{Name: "a", URL: one.addr}, {Name: "b", URL: two.addr}}); err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +39,7 @@ func TestOpenStreamCounts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n, _ := busy.seen(); n > 10 { // half of them would, if the stream did not count; a few may on a busy machine
+	if n, _ := busy.seen(); n > 10 { // half of them would, if the stream did not count
 		t.Errorf("%d of 50 calls went to the server with an open stream", n-1)
 	}
 	if err := st.CloseSend(); err != nil {

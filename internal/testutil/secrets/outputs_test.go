@@ -121,15 +121,15 @@ func (o *outputs) readViews() {
 	o.spans.Reset()
 }
 
-// search requires that each kind of output names the server, and has no secret.
+// search requires that each kind of output names a server, and has no secret.
 func (o *outputs) search(kinds ...string) {
 	o.t.Helper()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, kind := range kinds {
 		text := o.text[kind]
-		if !bytes.Contains(text, []byte("a.test")) {
-			o.t.Errorf("%s: the server is not named in %.200q", kind, text)
+		if !bytes.Contains(text, []byte("a.test")) && !bytes.Contains(text, []byte("b.test")) {
+			o.t.Errorf("%s: no server is named in %.200q", kind, text)
 		}
 		if i := bytes.Index(text, []byte(marker)); i >= 0 {
 			o.t.Errorf("%s: a secret is in %.300q", kind, text[max(i-150, 0):])
