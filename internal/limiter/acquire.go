@@ -9,7 +9,7 @@ import (
 const (
 	retryFraction = 0.5 // share of the limit that retries may use
 
-	probeMinLimit = 3 // the lowest limit while the cluster paces the probes
+	probeMinLimit = 3 // the lowest limit while the cluster paces the probes, or the recovery after them
 
 	idleReset = 20 * time.Second // time without requests after which the limit and the rate are reset
 
@@ -36,6 +36,7 @@ type Request struct {
 	UsualRate         float64       // usual requests per second of similar processes; 0 if unknown
 	Moved             bool          // traffic has only moved here from other endpoints
 	Probe             bool          // the cluster paces it as a probe
+	Recovering        bool          // the shared circuit breaker has just closed
 	OnlyEndpoint      bool          // no other endpoint could take the request
 	HasStandby        bool          // a less preferred endpoint could take the request
 	AmongSeveral      bool          // the service has other endpoints, whether or not they are available

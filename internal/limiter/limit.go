@@ -46,10 +46,13 @@ func (l *Limiter) ensureLimit() {
 // limitForRequest returns the limit after the floors that the cluster's advice implies. They take
 // precedence over a drain, and over the cuts at an unresponsive endpoint.
 func (l *Limiter) limitForRequest(req *Request) (float64, Reason) {
+	// A limit of one request would delay the recovery from a hang. In an overload, however, the breaker
+	// closes repeatedly, and the raised limits of many processes would fill the queue each time.
+	recoversFromHang := req.Recovering && l.drain == nil
 	switch {
 	case l.fleetAcceptsLatency(req):
 		return max(l.limit, l.limitForUsualDemand()), AcceptedLatency
-	case req.Probe:
+	case req.Probe, recoversFromHang:
 		return max(l.limit, probeMinLimit), Recovery
 	}
 	return l.limit, l.reason

@@ -45,6 +45,11 @@ const (
 	// stalledProbeFraction is that floor as a share of the demand. The larger of the two applies,
 	// but never more than the normal floor.
 	stalledProbeFraction = .05
+	// confirmationRPS is the floor while one success after a stall waits for a second member's, but at
+	// most confirmationFraction of the known capacity, and for at most confirmationPeriod.
+	confirmationRPS      = 12
+	confirmationFraction = 0.25
+	confirmationPeriod   = time.Second
 	// smoothingSamples is the number of responses in a tick below which throughput and latency are
 	// averaged over several ticks.
 	smoothingSamples = 10
@@ -285,8 +290,13 @@ func (c *controller) stoppedWithQueue() bool {
 // because two members must see a success to confirm a recovery.
 func (c *controller) minRatio(now time.Duration, demand float64) float64 {
 	n := max(minAdmitRPS, minAdmitFraction*demand)
-	if c.unresponsiveSince != 0 && now-c.lastSuccess > stalledProbeAfter {
+	switch {
+	case c.unresponsiveSince == 0:
+	case now-c.lastSuccess > stalledProbeAfter:
 		n = min(n, max(stalledProbeRPS, stalledProbeFraction*demand))
+	case c.lastSuccess < c.unresponsiveSince, c.stoppedWithQueue():
+	case now-c.lastSuccess < confirmationPeriod:
+		n = max(n, min(confirmationRPS, confirmationFraction*c.capacity))
 	}
 	return min(n/demand, 1)
 }

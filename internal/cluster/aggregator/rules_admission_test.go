@@ -44,7 +44,7 @@ func TestAdmitRatioAfterOneTick(t *testing.T) {
 		{"a queue is forgotten after a minute", ratio(stall, probes, queueAgo(61*sec)), 1},
 		{"an unknown capacity resumes nothing", ratio(stall, probes, capacityOf(0)), floor},
 		{"slow responses resume nothing", ratio(stall, probes, slow) <= 12./400, true},
-		{"one member's success resumes nothing", ratio(stall, probes, oneSucceeds) < 2*floor, true},
+		{"one member's success only asks for confirmation", ratio(stall, probes, oneSucceeds), 12. / 400},
 		{"it ends a stall that only one member saw", ratio(stall, probes, oneSucceeds, soleWitness), 1},
 		{"the ratio triples per period below the capacity", ratio(admitting(0.5)), 0.5 * (1 + 2*periods)},
 		{"it triples at an unknown capacity", ratio(admitting(0.5), capacityOf(0)), 0.5 * (1 + 2*periods)},
