@@ -229,6 +229,25 @@ func TestOverloadWithoutQueueSetsNoLimit(t *testing.T) {
 	}
 }
 
+func TestRecoveryRaisesLimitUnlessQueueHasOverflowed(t *testing.T) {
+	hang := limiter.FleetEvidence{Latency: 10 * ms, Baseline: 10 * ms, Requests: 20, Timeouts: 20}
+	for name, tc := range map[string]struct {
+		evidence limiter.FleetEvidence
+		want     float64
+	}{
+		"hang":     {hang, 3},
+		"overload": {overflowing, 1},
+	} {
+		l := limiter.New()
+		permit, _ := l.Acquire(time.Hour, limiter.Request{Timeout: time.Second, Overloaded: true, Fleet: tc.evidence})
+		l.Cancel(permit)
+		l.Acquire(time.Hour, limiter.Request{Timeout: time.Second, Recovering: true})
+		if got := l.State(time.Hour).Limit; got != tc.want {
+			t.Errorf("%s: the limit is %.2f, want %v", name, got, tc.want)
+		}
+	}
+}
+
 func TestFailedDrainRaisesLimit(t *testing.T) {
 	const verdict = 4 * time.Second
 	before := stateAfter(t, []phase{{verdict, overflowing}}, false).Limit

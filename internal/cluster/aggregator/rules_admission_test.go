@@ -82,6 +82,10 @@ func TestLeastAdmittedCallsPerSecond(t *testing.T) {
 		{"a long stall gets a twentieth", floor(20, stall, silent), 1},
 		{"it gets at least a half", floor(2, stall, silent), 0.5},
 		{"it gets no more than usual", floor(100, stall, silent), 3},
+		{"twelve confirm a success", floor(100, stall), 12},
+		{"they use at most a quarter of the capacity", floor(100, stall, capacityOf(20)), 5},
+		{"they last a second", floor(100, stall, successAgo(sec)), 3},
+		{"they are not sent into a queue", floor(100, stall, queueAgo(Tick)), 3},
 	})
 }
 
