@@ -77,7 +77,7 @@ func (a *application) startPod(ctx context.Context, name string, config podConfi
 	// This path leads to the running program even if a new build has replaced its file.
 	cmd := exec.CommandContext(context.WithoutCancel(ctx), "/proc/self/exe")
 	cmd.Args = []string{"tiers", config.Client, name} // only for process listings
-	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", podVariable+"="+string(text))
+	cmd.Env = append(os.Environ(), fmt.Sprint("GOMAXPROCS=", max(config.Procs, 1)), podVariable+"="+string(text))
 	// Where Linux schedules by session, a pod then competes for the cores as a container does.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setsid: true}
 	var logFile string

@@ -90,15 +90,15 @@ func (c client) connect(p podConfig, cluster *gossip.Cluster, log *slog.Logger) 
 	return conn, nil
 }
 
-func connectGRPC(addrs []string) (*grpc.ClientConn, error) {
+func connectGRPC(addrs []string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	var state resolver.State
 	for _, addr := range addrs {
 		state.Addresses = append(state.Addresses, resolver.Address{Addr: addr})
 	}
 	pods := manual.NewBuilderWithScheme("pods")
 	pods.InitialState(state)
-	conn, err := grpc.NewClient("pods:///localhost", plaintext,
-		grpc.WithResolvers(pods), grpc.WithDefaultServiceConfig(grpcServiceConfig))
+	opts = append(opts, plaintext, grpc.WithResolvers(pods), grpc.WithDefaultServiceConfig(grpcServiceConfig))
+	conn, err := grpc.NewClient("pods:///localhost", opts...)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -19,6 +20,7 @@ type options struct {
 	rate              float64 // requests per second without a fault
 	warmup            time.Duration
 	logs              string
+	cost              costOptions
 }
 
 func parseFlags(args []string, stderr io.Writer) (options, error) {
@@ -34,19 +36,26 @@ func parseFlags(args []string, stderr io.Writer) (options, error) {
 	length := flags.Duration("length", 0, "measured time (default: depends on the fault)")
 	scale := flags.Float64("quota", 1, "factor for the CPU quotas")
 	flags.StringVar(&o.logs, "logs", "", "`folder` for the logs of the pods and the requests")
+	flags.BoolVar(&o.cost.enabled, "cost", false, "measure the CPU of healthy callers instead of running faults")
+	protocolNames := flags.String("protocol", "all", fmt.Sprint("for -cost: comma-separated protocols, of ", protocols))
+	loadNames := flags.String("load", "all", fmt.Sprint("for -cost: comma-separated loads, of ", loads))
+	flags.IntVar(&o.cost.procs, "procs", 1, "for -cost: GOMAXPROCS of each caller")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
 	if flags.NArg() > 0 {
 		return o, fmt.Errorf("unexpected argument %q; select faults with -fault", flags.Arg(0))
 	}
-	if o.repetitions == 0 || *scale <= 0 {
-		return o, errors.New("-reps and -quota must be positive")
+	if o.repetitions == 0 || *scale <= 0 || o.cost.procs <= 0 {
+		return o, errors.New("-reps, -quota and -procs must be positive")
 	}
 	if o.rate < 0 || o.warmup < 0 || *length < 0 {
 		return o, errors.New("-rate, -warmup and -length must not be negative")
 	}
-	var errFaults, errClients error
+	var errFaults, errClients, errProtocols, errLoads error
+	o.cost.protocols, errProtocols = choose(protocols, *protocolNames)
+	o.cost.loads, errLoads = choose(loads, *loadNames)
+	o.cost.length = cmp.Or(*length, 15*time.Second)
 	o.faults, errFaults = choose(faults, *faultNames)
 	o.clients, errClients = choose(clients, *clientNames)
 	for i := range o.faults {
@@ -55,7 +64,7 @@ func parseFlags(args []string, stderr io.Writer) (options, error) {
 			o.faults[i].length = *length
 		}
 	}
-	return o, errors.Join(errFaults, errClients)
+	return o, errors.Join(errFaults, errClients, errProtocols, errLoads)
 }
 
 // choose returns copies of the entries of table that a comma-separated list names.

@@ -4,8 +4,9 @@
 // application has three tiers of gRPC services, and Redis in front of PostgreSQL.
 //
 //	go run ./tiers [-fault all] [-client all] [-reps 5] [-seed 1] [-logs DIR]
+//	go run ./tiers -cost
 //
-// README.md describes the method.
+// With -cost, it measures the CPU of healthy callers instead. README.md describes the method.
 package main
 
 import (
@@ -27,6 +28,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	o, err := parseFlags(args, stderr)
 	if err != nil {
 		return err
+	}
+	if o.cost.enabled {
+		return measureCosts(ctx, o, stdout)
 	}
 	tools, err := findTools()
 	if err != nil {

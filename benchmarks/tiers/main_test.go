@@ -56,3 +56,14 @@ func TestSmoke(t *testing.T) {
 		t.Errorf("a child process remains: wait4 returned %v", err)
 	}
 }
+
+func TestCostSmoke(t *testing.T) {
+	testenv.SlowOnly(t, "it starts dozens of processes")
+	var table strings.Builder
+	if err := run(t.Context(), []string{"-cost", "-warmup=0s", "-length=1s"}, &table, t.Output()); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := strings.Count(table.String(), "%"), len(protocols)*len(loads)*len(costClients); got != want {
+		t.Errorf("the table has %d figures, want %d:\n%s", got, want, &table)
+	}
+}

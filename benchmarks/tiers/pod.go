@@ -26,6 +26,10 @@ type podConfig struct {
 	Work, Deadline  time.Duration
 	Next, Seeds     []string // addresses of the next tier, and of the cluster's members
 	Cache, Database string
+
+	// Only -cost sets these.
+	Protocol protocol
+	Procs    int
 }
 
 // podStatus is what a pod prints when it is ready.
@@ -39,6 +43,9 @@ func servePod(ctx context.Context, config string, stdout, stderr io.Writer) erro
 	var p podConfig
 	if err := json.Unmarshal([]byte(config), &p); err != nil {
 		return err
+	}
+	if p.Protocol != "" {
+		return serveCostPod(ctx, p, stdout, slog.New(slog.NewTextHandler(stderr, nil)))
 	}
 	chosen, err := choose(clients, p.Client)
 	if err != nil {
