@@ -32,6 +32,11 @@ type attemptResult struct {
 	refusedAt time.Duration
 }
 
+// isFinalResponse reports whether the error of the attempt is a proper response, such as "not found".
+func (r *attemptResult) isFinalResponse() bool {
+	return r.admitted && r.verdict.Outcome == model.Success && !r.Repeat
+}
+
 // attempt runs fn with the endpoint t and records the outcome, unless the spillover limit, the
 // breaker or the concurrency limit refuses the attempt. It sets r, which must be zero. terms are
 // those of ctx.

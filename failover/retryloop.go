@@ -141,6 +141,9 @@ func (l *retryLoop) goesOn(ctx context.Context, r *attemptResult) bool {
 	if now == 0 {
 		now = clock.Now()
 	}
+	if g.standalone != nil && !r.isFinalResponse() {
+		g.standalone.Alert()
+	}
 	l.record(ctx, now, r)
 	switch {
 	case g.hasLeft(t) && !l.needsTokenToMove(r): // the failure says nothing about the new active endpoint

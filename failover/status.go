@@ -121,7 +121,7 @@ func (l *retryLoop) countFailure(ctx context.Context, err error) {
 
 func (g *Group) notifyFailed(ctx context.Context, err error) {
 	if g.standalone != nil {
-		g.standalone.Wake() // The ticks that log the failure stop during a long call.
+		g.standalone.Alert()
 	}
 	if h := g.current().Hooks.Failed; h != nil {
 		h(ctx, g.service, err)

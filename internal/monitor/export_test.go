@@ -14,5 +14,4 @@ func (w *Watcher) LogRestriction(now time.Duration, e *Endpoint, a *model.Advice
 func (w *Watcher) LogEjection(now time.Duration, e *Endpoint)   { w.logEjection(now, e) }
 func (w *Watcher) LogDependency(now time.Duration, e *Endpoint) { w.logDependency(now, e) }
 func (w *Watcher) LoggedDependencies() int                      { return len(w.dependencies) }
-func (s *Service) HasProblem() bool                             { return s.problem != nil }
 func (e *Endpoint) HasHistory() bool                            { return e.history != nil }

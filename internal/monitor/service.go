@@ -76,6 +76,9 @@ type Service struct {
 	*problem // nil while the service is healthy
 }
 
+// HasProblem reports whether anything has recently been wrong with the service.
+func (s *Service) HasProblem() bool { return s.problem != nil }
+
 // countCalls returns the cumulative calls to the service as of the previous tick and of this one.
 func (s *Service) countCalls(tick uint16, now time.Duration) (before, calls model.CallCounts) {
 	calls = s.Calls(now)

@@ -29,7 +29,7 @@ const (
 	idleRefresh    = 5 * time.Second  // between allocations while the fleet makes no retries
 	callerExpiry   = 10 * time.Second // without a report, after which a member is no longer a caller
 	smallFleet     = 128              // members up to which a tick allocates nothing
-	negligibleRate = 0.05             // retries per second below which the fleet counts as making none
+	NegligibleRate = 0.05             // retries per second below which the fleet counts as making none
 )
 
 // RetryReport is the part of a Report that only retry budgets have. The first four fields are sums
@@ -252,7 +252,7 @@ func (p *RetryPool) Tick(now time.Duration, send func(member string, a Allocatio
 	// demand rises just as the members stop earning.
 	level := maxMinLevel(wants, max(p.free(now), 0)/leaseSeconds)
 	every := idleRefresh
-	if p.spent.value(now)+p.denied.value(now) > negligibleRate {
+	if p.spent.value(now)+p.denied.value(now) > NegligibleRate {
 		every = refreshInterval
 	}
 	for _, b := range p.members.All() {

@@ -2,7 +2,7 @@
 // concurrency limits make the decisions (see package limiter). This package samples them on a
 // timer, and reports them as advice, log lines and incident records.
 //
-// The timer stops while the service gets no calls.
+// The timer slows down while the service is healthy, and stops while it gets no calls.
 package standalone
 
 import (
@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
-	"github.com/murmuration-go/murmuration/internal/base/procpause"
 	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
@@ -20,6 +19,8 @@ import (
 
 const (
 	tickInterval      = 250 * time.Millisecond // between samples
+	quietInterval     = time.Second            // replaces it while the service is healthy
+	quietAfter        = 10 * time.Second       // without a sign of a problem, after which the service is healthy
 	idleTimeout       = 10 * time.Second       // without a call, after which ticking stops
 	endpointRetention = 10 * time.Second       // how long an unused endpoint is kept
 	throttleExpiry    = time.Second            // without a new call, after which no throttling is reported
@@ -29,9 +30,14 @@ const (
 type Cluster struct {
 	service *upstream.Service
 	ticking atomic.Bool // a tick is scheduled or running
+	alerted atomic.Bool // Alert has been called since the last tick
 
 	mu         sync.Mutex // guards the fields below
 	closed     bool
+	quiet      bool // the timer is set to quietInterval
+	timer      *time.Timer
+	tickedAt   time.Duration
+	alertUntil time.Duration
 	reporter   *reporter     // nil if there are no listeners
 	activity   uint64        // sum of demand, sent and in-flight attempts, as of the last tick
 	activityAt time.Duration // when that last changed
@@ -48,7 +54,7 @@ func New(service string, a Listeners) *Cluster {
 // CoordService implements upstream.Cluster.
 func (c *Cluster) CoordService(string) coord.Service { return c.service }
 
-// Wake starts the ticks if they have stopped. It must be called when a call begins or fails.
+// Wake starts the ticks if they have stopped. It must be called when a call begins.
 func (c *Cluster) Wake() {
 	if !c.ticking.Load() {
 		c.startTicking()
@@ -66,28 +72,53 @@ func (c *Cluster) startTicking() {
 	if c.reporter != nil {
 		c.reporter.Next()
 	}
-	after(random.N(tickInterval), c.tick)
+	c.timer = time.AfterFunc(random.N(tickInterval), c.tick)
 }
 
-// after calls f after d. It records how late the timer fires, to detect process pauses.
-func after(d time.Duration, f func()) {
-	due := clock.Now() + d
-	time.AfterFunc(d, func() {
-		procpause.RecordDelay(clock.Now(), clock.Now()-due)
-		f()
-	})
+// Alert makes the ticks run at their full rate. It must be called when an attempt or a call fails.
+func (c *Cluster) Alert() {
+	c.Wake()
+	if c.alerted.Load() {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.alerted.Store(true)
+	if !c.quiet {
+		return
+	}
+	c.quiet = false
+	if pending := c.timer.Stop(); pending {
+		c.timer.Reset(tickInterval - (clock.Now()-c.tickedAt)%tickInterval)
+	}
 }
 
 // tick runs one step and schedules the next tick, unless the Cluster is closed or idle.
 func (c *Cluster) tick() {
 	c.mu.Lock()
-	again := !c.closed && c.step(clock.Now())
+	c.quiet = false
+	c.tickedAt = clock.Now()
+	again := !c.closed && c.step(c.tickedAt)
 	if !again {
 		c.stopTicking()
 	}
 	c.unlockAndNotify(c.reporter)
 	if again {
-		after(tickInterval, c.tick)
+		c.scheduleTick()
+	}
+}
+
+func (c *Cluster) scheduleTick() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if alerted := c.alerted.Swap(false); alerted {
+		c.alertUntil = c.tickedAt + quietAfter
+	}
+	c.quiet = c.tickedAt >= c.alertUntil
+	if c.quiet {
+		c.timer.Reset(quietInterval)
+	} else {
+		c.timer.Reset(tickInterval)
 	}
 }
 
@@ -120,6 +151,9 @@ func (c *Cluster) step(now time.Duration) bool {
 		}
 		active += s.Totals.Demand + s.Flow.Sent + s.Flow.InFlight
 		demand += s.Totals.Demand
+		if !e.LimiterHealthy() || r.hasProblem() {
+			c.alerted.Store(true)
+		}
 	}
 	if demand != c.demand {
 		c.demand, c.demandAt = demand, now

@@ -95,3 +95,6 @@ func (r *reporter) end(now time.Duration, active bool) {
 		r.Release(e)
 	}
 }
+
+// hasProblem reports whether the log follows a problem, whose duration it counts in ticks.
+func (r *reporter) hasProblem() bool { return r != nil && r.service.HasProblem() }

@@ -105,7 +105,7 @@ func (t *Transport) pump() {
 
 // Sockets reports whether the transport uses real sockets.
 func (t *Transport) Sockets() bool {
-	_, ok := t.inner.(*memberlist.NetTransport)
+	_, ok := t.inner.(*network.SocketTransport)
 	return ok
 }
 

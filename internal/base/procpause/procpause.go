@@ -12,21 +12,27 @@ import (
 )
 
 const (
-	checkInterval  = 100 * time.Millisecond // how often a timer checks the clock while calls are made
+	checkInterval  = 100 * time.Millisecond // how often the clock is checked while calls are made
+	timerSlack     = 100 * time.Millisecond // how much longer the timer waits for a call to do that
 	pauseThreshold = 100 * time.Millisecond // timer delay that is a pause; load causes a few ms
 	idleTimeout    = 10 * time.Second       // time without calls after which the checks stop
+	alertPeriod    = 2 * time.Second        // time after a slow attempt in which only the timer checks
 	maxPauses      = 4                      // number of pauses that are remembered
 )
 
-// A detector finds the pauses of a process by a periodic timer that fires late. It finds none in a
-// test's virtual time.
+// A detector finds the pauses of a process by a watchdog timer that fires late. Waking a process is
+// expensive, so calls keep postponing the timer. After a slow attempt they let it fire, because only
+// then can it measure the run queue. The detector finds no pause in a test's virtual time.
 type detector struct {
-	called atomic.Int64 // when a call last began, to within a second
-	due    atomic.Int64 // when the next check is due; 0 if no timer is running
-	woke   atomic.Int64 // when the last pause ended
+	called     atomic.Int64 // when a call last began, to within checkInterval
+	alertUntil atomic.Int64
+	due        atomic.Int64 // when the timer fires; 0 if it is not running
+	woke       atomic.Int64 // when the last pause ended
 
-	mu     sync.Mutex       // held while due, woke and pauses change
-	pauses [maxPauses]pause // newest first
+	mu      sync.Mutex // held while due, woke and the fields below change
+	timer   *time.Timer
+	checked time.Duration
+	pauses  [maxPauses]pause // newest first
 
 	runQueue runQueue
 }
@@ -37,48 +43,79 @@ var process detector
 
 // RecordCall records that a call begins. Pauses are detected for ten seconds from then on.
 func RecordCall(now time.Duration) {
-	if now-time.Duration(process.called.Load()) >= time.Second {
+	if now-time.Duration(process.called.Load()) >= checkInterval/2 {
 		process.recordCall(now)
 	}
 }
+
+// RecordExcess records by how much an attempt has exceeded its usual latency.
+func RecordExcess(now, excess time.Duration) {
+	if now >= clock.MinRealTime && excess >= minRunQueueDelay {
+		process.alertUntil.Store(int64(now + alertPeriod))
+	}
+}
+
+func (c *detector) alert(now time.Duration) bool { return int64(now) < c.alertUntil.Load() }
 
 func (c *detector) recordCall(now time.Duration) {
 	if now < clock.MinRealTime {
 		return
 	}
 	c.called.Store(int64(now))
+	if !c.mu.TryLock() {
+		return // A healthy call waits for no other service.
+	}
+	defer c.mu.Unlock()
 	if c.due.Load() == 0 {
 		c.runQueue.reset()
-		c.check(0, now)
+	} else if c.alert(now) {
+		return
 	}
+	c.check(now)
 }
 
-// check runs the check that was due at d, and schedules the next one.
-func (c *detector) check(d, now time.Duration) {
-	if next := c.observe(d, now); next != 0 {
-		time.AfterFunc(checkInterval, func() {
-			c.check(next, clock.Now())
-			c.runQueue.measure(next)
-		})
-	}
-}
-
-// observe records a pause if the check that was due at d is late. It returns when the next check is
-// due, or 0.
-func (c *detector) observe(d, now time.Duration) (next time.Duration) {
+// fire is the function of the timer.
+func (c *detector) fire() {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	if int64(d) != c.due.Load() {
-		return 0 // another goroutine has started the timer
+	due := time.Duration(c.due.Load())
+	c.check(clock.Now())
+	c.mu.Unlock()
+	if due == 0 {
+		return // A call has reset the timer just as it fired for the last time.
 	}
+	c.runQueue.measure(due)
+	RecordExcess(clock.Now(), time.Duration(c.runQueue.delay.Load())) // Only further samples can end a shortage.
+}
+
+// check looks for a pause, and sets the timer. The caller holds mu.
+func (c *detector) check(now time.Duration) {
+	if due := time.Duration(c.due.Load()); due != 0 {
+		RecordDelay(now, now-due)
+	}
+	switch next := c.observe(now); {
+	case next == 0:
+	case c.timer == nil:
+		c.timer = time.AfterFunc(next-now, c.fire)
+	default:
+		c.timer.Reset(next - now)
+	}
+}
+
+// observe records a pause if the check is late. It returns when the timer is due next, or 0.
+func (c *detector) observe(now time.Duration) (next time.Duration) {
 	if c.overdue(now) {
 		copy(c.pauses[1:], c.pauses[:])
-		c.pauses[0] = pause{d, now}
+		c.pauses[0] = pause{c.checked + checkInterval, now}
 		c.woke.Store(int64(now))
 	}
-	if now-time.Duration(c.called.Load()) <= idleTimeout {
+	switch {
+	case now-time.Duration(c.called.Load()) > idleTimeout:
+	case c.alert(now):
 		next = now + checkInterval
+	default:
+		next = now + checkInterval + timerSlack
 	}
+	c.checked = now
 	c.due.Store(int64(next))
 	return next
 }
@@ -123,7 +160,7 @@ func (c *detector) pausedWithin(now, period time.Duration) (paused time.Duration
 	defer c.mu.Unlock()
 	start := now - period
 	if c.overdue(now) {
-		paused = now - max(time.Duration(c.due.Load()), start)
+		paused = now - max(c.checked+checkInterval, start)
 	}
 	for _, p := range c.pauses {
 		paused += max(min(p.to, now)-max(p.from, start), 0)

@@ -13,9 +13,10 @@ func TestPauses(t *testing.T) {
 	var c detector
 	at := func(ms int) time.Duration { return clock.MinRealTime + time.Duration(ms)*time.Millisecond }
 	c.called.Store(int64(at(0)))
-	next := c.observe(0, at(0))
+	c.alertUntil.Store(int64(at(60_000)))
+	next := c.observe(at(0))
 	for i := range 10 {
-		next = c.observe(next, next+time.Duration(i)*time.Millisecond)
+		next = c.observe(next + time.Duration(i)*time.Millisecond)
 	}
 	if c.lastEnd(next) != 0 || c.pausedWithin(next, time.Second) != 0 {
 		t.Errorf("a pause without any: %v", c.pauses)
@@ -33,16 +34,12 @@ func TestPauses(t *testing.T) {
 		}
 	}
 	check("before it has looked")
-	old := next
-	next = c.observe(next, stood)
+	c.observe(stood)
 	check("afterwards")
-	if c.observe(old, stood) != 0 {
-		t.Error("two look")
-	}
 	if lost := c.pausedWithin(stood+checkInterval, checkInterval); lost != 0 {
 		t.Errorf("%v were lost after it", lost)
 	}
-	if next = c.observe(next, at(0)+idleTimeout+time.Second); next != 0 || c.lastEnd(at(0)+time.Hour) != at(0)+idleTimeout+time.Second {
+	if next = c.observe(at(0) + idleTimeout + time.Second); next != 0 || c.lastEnd(at(0)+time.Hour) != at(0)+idleTimeout+time.Second {
 		t.Errorf("it looks at %v, without a call", next)
 	}
 }
@@ -57,4 +54,20 @@ func TestVirtualTime(t *testing.T) {
 			t.Errorf("lost %v, awake since %v", PausedWithin(now-began), LastEnd(now))
 		}
 	})
+}
+
+func TestCallsPostponeTheTimerUnlessAnAttemptWasSlow(t *testing.T) {
+	c := detector{timer: time.NewTimer(time.Hour)}
+	const start, ms = clock.MinRealTime, time.Millisecond
+	dueAfterCall := func(at time.Duration) time.Duration {
+		c.recordCall(start + at)
+		return time.Duration(c.due.Load()) - start
+	}
+	if first, second := dueAfterCall(0), dueAfterCall(150*ms); first != 200*ms || second != 350*ms {
+		t.Errorf("the timer was due at %v and then at %v, want 200ms and 350ms", first, second)
+	}
+	c.alertUntil.Store(int64(start + alertPeriod))
+	if due := dueAfterCall(300 * ms); due != 350*ms {
+		t.Errorf("after a slow attempt, a call has moved the timer to %v", due)
+	}
 }

@@ -27,7 +27,7 @@
 //  4. Each member relays a change once, when it first sees it.
 //  5. Aggregators know their peers' verdicts about every endpoint that is not CLOSED, whether or
 //     not they use the service. Otherwise they could not tell what is in force.
-//  6. Reports are sent at a fixed rate, whatever the outcomes. Only a quota report may be sent
+//  6. Reports are sent at most once per tick, whatever the outcomes. Only a quota report may be sent
 //     between two ticks.
 //  7. No member can fabricate names to crowd out those that this member uses or that two other
 //     members mention.

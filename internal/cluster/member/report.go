@@ -28,6 +28,7 @@ type usage struct {
 	own          bool   // this member uses the endpoint
 	selfLimiting bool   // it has enough traffic to find its own concurrency limit
 	seenTraffic  bool
+	pending      bool // the last sample was not at rest
 	unreported   bool // the totals have changed since they were reported
 }
 
@@ -276,10 +277,13 @@ const ejectedPollTicks = ticks(4 * time.Second / aggregator.Tick)
 // traffic reports whether the sample must be reported, because there was recent traffic or this
 // member needs fresh verdicts.
 func (v *view) traffic(now time.Duration, e *model.Sample) bool {
+	pendingBefore := v.pending
+	v.pending = !v.atRest(e)
 	if e.Totals == v.lastTotals {
 		v.quiet++
 		if v.seenTraffic && v.quiet <= trailingTicks {
-			return true
+			// The first repetition makes up for a lost report, and the others keep the member present.
+			return v.quiet == 1 || v.quiet%pollIntervalTicks == 0 || v.pending || pendingBefore
 		}
 		needsVerdicts := v.advice.InForce() && (v.quiet <= pollDurationTicks || v.advice.Outage.Down())
 		return needsVerdicts && v.quiet%pollIntervalTicks == 0
@@ -292,6 +296,12 @@ func (v *view) traffic(now time.Duration, e *model.Sample) bool {
 	v.seenTraffic = true
 	v.unreported = true
 	return true
+}
+
+// atRest reports whether nothing in a sample can change before the next call.
+func (v *view) atRest(e *model.Sample) bool {
+	pending := e.Flow.InFlight > 0 || e.Flow.Backlog > 0 || e.Pushback.Left > 0
+	return !pending && !v.advice.InForce() && v.advice.Eject == 0
 }
 
 // presentTicks is how long after its last traffic a member still counts as a reporter: until 5 s

@@ -116,9 +116,9 @@ func TestConstantWork(t *testing.T) {
 		}
 	}
 	for tick, n := range counts["ok"] {
-		want := 3
-		if tick >= 28 { // 2 s after the last call
-			want = 0
+		want := 0
+		if tick <= 20 || tick == 23 || tick == 27 { // The last report is repeated after a tick, 1 s and 2 s.
+			want = 3
 		}
 		if n != want {
 			t.Errorf("tick %d: %d messages, want %d", tick, n, want)

@@ -7,6 +7,7 @@ package network
 import (
 	"context"
 	"log"
+	"net"
 
 	"github.com/hashicorp/memberlist"
 )
@@ -40,12 +41,10 @@ func Sockets(host string, port int, logger *log.Logger) (memberlist.Transport, i
 	}
 	var err error
 	for range tries {
-		var t *memberlist.NetTransport
-		t, err = memberlist.NewNetTransport(&memberlist.NetTransportConfig{
-			BindAddrs: []string{host}, BindPort: port, Logger: logger,
-		})
+		var t *SocketTransport
+		t, err = listen(host, port, logger)
 		if err == nil {
-			return t, t.GetAutoBindPort(), nil
+			return t, t.tcp.Addr().(*net.TCPAddr).Port, nil
 		}
 	}
 	return nil, 0, err

@@ -32,6 +32,7 @@ const (
 	figuresExpiry  = 15 * time.Second       // how long its statistics of the fleet are valid
 	refusalMemory  = 100 * time.Millisecond // after a denial, during which retries do not ask again
 	fallbackPeriod = 5 * time.Second        // how long local rules apply after a request without a response
+	idleInterval   = time.Second            // between the reports of an idle member while the fleet makes no retries
 	centi          = 100                    // limiter units per token, since a limiter's burst is a whole number
 )
 
@@ -58,6 +59,7 @@ type Share struct {
 	want, earning    float64 // tokens per second
 	earned           budget.Tokens
 	tickedAt         time.Duration
+	sentAt           time.Duration // when Tick last had news
 	reported         quota.RetryReport
 	lent             budget.Tokens // the account's total at the last report
 	short            uint64        // requests that were not granted in full
@@ -119,8 +121,9 @@ func (s *Share) Tick(now time.Duration) (r quota.Report, news bool) {
 	s.account.Lend(now)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	earned := s.account.Totals().Earned
+	idle := earned == s.earned
 	if elapsed := quota.Since(now, s.tickedAt); elapsed > 0 {
-		earned := s.account.Totals().Earned
 		weight := 1 - quota.Decay(elapsed, wantSeconds)
 		s.want += weight * (s.wanted/elapsed - s.want)
 		s.earning += weight * ((earned-s.earned).Float()/elapsed - s.earning)
@@ -135,7 +138,19 @@ func (s *Share) Tick(now time.Duration) (r quota.Report, news bool) {
 	was := s.reported
 	r = s.report()
 	needsAllocation := !s.established || now < s.fallbackUntil
-	return r, s.hasFleet() && (r.Retries != was || needsAllocation)
+	if idle && now-s.sentAt < idleInterval && !s.fleetNeedsTokens() {
+		was.Lent = r.Retries.Lent // Its stipend can wait for the next report.
+	}
+	news = s.hasFleet() && (r.Retries != was || needsAllocation)
+	if news {
+		s.sentAt = now
+	}
+	return r, news
+}
+
+// fleetNeedsTokens reports whether any aggregator has recently seen retries.
+func (s *Share) fleetNeedsTokens() bool {
+	return slices.ContainsFunc(s.allocations, func(a received) bool { return a.Spent+a.Denied > quota.NegligibleRate })
 }
 
 // Urgent returns a report that asks for tokens, or false if no retry waits for one to be sent.

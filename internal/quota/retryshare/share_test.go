@@ -154,3 +154,15 @@ func TestDeferralsAreLimitedInEachShortage(t *testing.T) {
 		t.Errorf("%d retries were deferred under a hard limit, want none", got)
 	}
 }
+
+func TestIdleMemberReportsOnceASecond(t *testing.T) {
+	f := newFleet(3, budget.Rules{})
+	const ticks = int(10 * time.Minute / quota.Tick)
+	before := f.seq
+	for range ticks {
+		f.tick()
+	}
+	if n := f.seq - before; n == 0 || n > 3*600+3 {
+		t.Errorf("three idle members have sent %d reports in 600 s", n)
+	}
+}

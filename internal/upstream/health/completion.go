@@ -126,6 +126,7 @@ func (at *Attempt) discountOwnDelay(ctx context.Context, now time.Duration, resu
 	whole := at.Took
 	paused := procpause.PausedWithin(whole)
 	unusual := max(whole-at.record.Evidence.Latency(), 0)
+	procpause.RecordExcess(now, unusual)
 	queued := min(procpause.OwnLatency(now), unusual)
 	at.Took -= max(paused, queued)
 	if procpause.RunQueueDelay(now) == 0 { // Otherwise the server is overloaded, which its clients must see.
