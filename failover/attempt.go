@@ -130,6 +130,9 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	}
 	at.End(ctx, &r.Result)
 	r.admitted = true
+	if err == nil {
+		t.usefulness.Served()
+	}
 	if err == nil || g.endsStall(&r.Result) {
 		g.stall.reset()
 	}

@@ -2,6 +2,7 @@ package failover
 
 import (
 	"context"
+	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
@@ -38,6 +39,12 @@ func attemptWithHedge[T any](ctx context.Context, terms *attempts.Terms, g *Grou
 		other, route = r.hedgeRoute(at)
 		return route
 	}}
+	h.Grace = func(ofHedge bool) time.Duration {
+		if ofHedge {
+			return r.targets[other].graceFor(ctx, r.targets[at])
+		}
+		return r.targets[at].graceFor(ctx, r.targets[other])
+	}
 	v, hedge, _ := call.Hedged(ctx, h, &count, func(ctx context.Context, c *call.Count) (v T, _ attempts.Result) {
 		t, terms := r.targets[at], terms
 		result := &results[c.Sent]

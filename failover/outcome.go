@@ -31,6 +31,9 @@ type outcome struct {
 	callerTimeout time.Duration // how long its caller would have waited; 0 if there is no limit
 }
 
+// excused reports whether an attempt that has returned an error to a waiting caller is no failure.
+func (o *outcome) excused() bool { return !o.Failed() && !o.broke && o.callerLeft == nil }
+
 // needsSuccesses reports whether publish would do anything for the endpoint with a success.
 func (t *target) needsSuccesses() bool { return t.Evidence.Troubled() || t.pod != nil }
 
@@ -49,6 +52,9 @@ func (t *target) publish(o *outcome, r *attempts.Result, released *waitqueue.Cal
 			Opened: o.Failed() && t.State() != model.StateClosed, OwnRule: g.current().ownBreakerRule(),
 		})
 		t.addLoadEvidence(o, r)
+	}
+	if t.hasOthers && r.Err != nil && o.excused() {
+		t.recordError(o, r)
 	}
 	if g.switcher != nil {
 		g.switcher.observe(t, o, r)

@@ -51,6 +51,11 @@ type switcher struct {
 
 	callers evidence.CallerTimeouts // guarded by mu
 
+	// usual has the responses of proven entries, and trial those of the entry in use until it is proven.
+	// mu guards them.
+	usual, trial evidence.Usefulness
+	served       bool // usual includes a useful response
+
 	tenure atomic.Pointer[tenure] // of the entry in use
 	hold   atomic.Pointer[hold]   // nil while calls may be sent; written with Group.mu held
 	called atomic.Bool            // a call has met a hold
@@ -104,6 +109,9 @@ func (s *switcher) configure(entries []entry) {
 // useChoice selects the entry for the group's next refresh, and holds calls if the machine cannot
 // vouch for it. The caller holds Group.mu and s.mu.
 func (s *switcher) useChoice() {
+	if s.inUse != s.machine.Active() {
+		s.trial = evidence.Usefulness{}
+	}
 	s.inUse = s.machine.Active()
 	if !s.machine.Ready() {
 		s.hold.CompareAndSwap(nil, &hold{began: clock.Now(), over: make(chan struct{})})

@@ -27,10 +27,13 @@ func (s *switcher) observe(t *target, o *outcome, r *attempts.Result) {
 	defer s.mu.Unlock()
 	switch {
 	case s.inUse != s.machine.Active(): // The machine has switched, and the group has yet to follow.
+	case o.Proper() && r.Err != nil && s.expectsUsefulResponses() && s.machine.OnTrial(o.ended):
+		s.observeErrorOnTrial(o)
 	case o.Proper():
-		s.machine.Succeeded(o.ended)
-		s.callers.Add(o.callerTimeout)
-	case r.Mark.InWrapper && s.reliesOnWrappers():
+		s.observeResponse(o, r)
+	case r.Mark.Unprepared && s.machine.OnTrial(o.ended):
+		s.machine.Failed(o.ended, false, o.retry)
+	case r.Mark.Unprepared && s.reliesOnWrappers():
 		s.machine.Suspected(o.ended, o.began, o.retry)
 	case !o.Failed():
 	case s.config.OneWay && o.broke && t.mayBeRoutineCut(r, o.ended):
@@ -38,6 +41,31 @@ func (s *switcher) observe(t *target, o *outcome, r *attempts.Result) {
 		s.machine.Suspected(o.ended, o.began, o.retry)
 	default:
 		s.machine.Failed(o.ended, o.Outcome == model.Slow, o.retry)
+	}
+}
+
+func (s *switcher) observeResponse(o *outcome, r *attempts.Result) {
+	s.machine.Succeeded(o.ended)
+	s.callers.Add(o.callerTimeout)
+	if r.Err == nil {
+		s.usual.Served()
+		s.served = true
+	} else {
+		s.usual.Erred(true)
+	}
+}
+
+// expectsUsefulResponses reports whether most responses have been useful ones.
+func (s *switcher) expectsUsefulResponses() bool { return s.served && s.usual.ErrorShare() < 0.5 }
+
+// observeErrorOnTrial records a final error at an entry that has served no call since the failover.
+func (s *switcher) observeErrorOnTrial(o *outcome) {
+	s.trial.Erred(true)
+	switch {
+	case s.trial.ServesNothing(&s.usual):
+		s.machine.Failed(o.ended, false, o.retry)
+	case s.trial.Doubtful(&s.usual):
+		s.machine.Suspected(o.ended, o.began, o.retry)
 	}
 }
 
@@ -54,7 +82,7 @@ func (s *switcher) gaveUpEarly(o *outcome) bool {
 	return s.callers.Outlast(o.took)
 }
 
-// reliesOnWrappers reports whether timeouts in a wrapper count. The wrapper may wait for a service
+// reliesOnWrappers reports whether errors and timeouts in a wrapper count. The wrapper may wait for a service
 // that all endpoints share, so a health check is the better witness.
 func (s *switcher) reliesOnWrappers() bool {
 	return !s.config.OneWay && s.group.current().healthCheck().Check == nil

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/balancer/outlier"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
@@ -15,6 +16,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream"
+	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -63,6 +65,7 @@ type endpointStats struct {
 	group       *Group
 	breaker     *breaker.Breaker
 	tailLatency quantile.P95 // recorded only if calls are hedged
+	usefulness  evidence.Usefulness
 }
 
 // newEndpointTable sorts targets, nearest first, and returns their table.
@@ -149,6 +152,7 @@ func (r *endpointTable) EjectedFor(i int) time.Duration {
 }
 func (r *endpointTable) Latency(i int) time.Duration { return r.targets[i].breaker.Latency() }
 func (r *endpointTable) Unreachable(i int) bool      { return r.targets[i].RecentlyUnreached() }
+func (r *endpointTable) ErrorShare(i int) float64    { return r.targets[i].usefulness.ErrorShare() }
 func (r *endpointTable) Clean(i int) bool            { return r.targets[i].Evidence.Clean() }
 func (r *endpointTable) Restricted(i int) bool       { return r.targets[i].restricted() }
 func (r *endpointTable) Slow(i int) bool             { return r.targets[i].LimiterState().HighBaseline }
@@ -185,4 +189,21 @@ func (r *endpointTable) retryRoute(i int) call.Route {
 		return call.Route{Endpoint: t.Name, Mode: retry.ModeNone, Off: err}
 	}
 	return call.Route{Endpoint: t.Name, Mode: mode, Latency: b.Latency(), Pushback: b.Pushback(), Failing: t.Advice().FailingMembers, MissingResponses: t.MissingResponses()}
+}
+
+// followHint returns the step for the first attempt of a call with a hint. usual is the balancer's choice.
+func (g *Group) followHint(h *attempts.Hint, r *endpointTable, usual balancer.Step) balancer.Step {
+	suits := func(t *target) bool {
+		if h.Avoid {
+			return t.Name != h.Endpoint && !t.disabled && t.isAlternative(clock.Now())
+		}
+		return t.Name == h.Endpoint && !t.disabled
+	}
+	if h.Group != g || suits(r.targets[usual.At]) {
+		return usual
+	}
+	if at := slices.IndexFunc(r.targets, suits); at >= 0 {
+		return balancer.Step{Do: balancer.Send, At: at}
+	}
+	return usual
 }

@@ -10,7 +10,8 @@ import (
 // Hedge makes a call send a second attempt while its first one is still running. The call takes the
 // first success. It cancels the other attempt, with ErrSuperseded as the cause, and returns once
 // both have ended. If one attempt fails, the call waits for the other, unless the error is not
-// retryable: such an error ends the call.
+// retryable: such an error ends the call. In a failover.Group, the other attempt gets a grace period
+// first if its endpoint rarely returns such errors.
 //
 // Only the first attempt of a call can be hedged. The hedge counts towards MaxAttempts as attempt
 // 2, and costs a token of the Budget like a retry. No hedge is sent if the budget has no token, if

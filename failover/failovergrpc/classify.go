@@ -41,6 +41,26 @@ func isFailure(code codes.Code) bool {
 	}
 }
 
+// waitsIfSelected reports whether RetryCode makes a code a reason to wait.
+func waitsIfSelected(code codes.Code) bool {
+	switch code {
+	case codes.Unavailable, codes.ResourceExhausted, codes.DeadlineExceeded: // These have their own rules.
+		return false
+	case codes.NotFound, codes.AlreadyExists, codes.Internal, codes.Unknown: // These concern one request.
+		return false
+	default:
+		return true
+	}
+}
+
+// failsOn reports whether a code counts against the endpoint only because of Conn.FailCode.
+func (c *call) failsOn(a *attempt, code codes.Code) bool {
+	if c.owner == nil || c.owner.FailCode == nil {
+		return false
+	}
+	return a.saw(seenStatus) && !isFailure(code) && c.owner.FailCode(code)
+}
+
 // classify turns the error of an attempt into a StatusError, and marks it for the retry loop and
 // the breaker: whether and when it may be retried, and whether it counts against the endpoint.
 func (c *call) classify(loop context.Context, a *attempt, at stage, err error) error {
@@ -62,7 +82,7 @@ func (c *call) classify(loop context.Context, a *attempt, at stage, err error) e
 	awaitedCredentials := a.timedOutInCredentials(loop, err)
 	queued := !awaitedCredentials && a.timedOutInQueue(loop)
 	if queued && a.link != nil {
-		a.link.links.renew(a.link)
+		a.link.renewTentatively()
 	}
 	e := &StatusError{Method: c.method, Endpoint: a.endpoint, status: status.Convert(err), err: err}
 	switch code := e.status.Code(); {
@@ -80,6 +100,7 @@ func (c *call) classify(loop context.Context, a *attempt, at stage, err error) e
 	case a.failedLocally(e.status):
 		out = breaker.Neutral(e)
 		m = attempts.Mark{NoFault: true} // Without the mark it would stand for a proper response.
+	case c.failsOn(a, code):
 	case !isFailure(code):
 		out = breaker.Neutral(e)
 	case a.internal && retrygrpc.FaultBelow(a.trailer):
@@ -99,7 +120,7 @@ func (c *call) classify(loop context.Context, a *attempt, at stage, err error) e
 		// The call may have reached the server. The remaining cases explain why it has not.
 	case awaitedCredentials, loop.Err() == nil && a.connectedWithoutStream():
 		// There is a connection, but no credentials were available.
-		m = attempts.Mark{NoFault: true}
+		m = attempts.Mark{NoFault: true, Unprepared: true}
 	case queued: // it waited behind other calls of this process, which is not the server's fault
 		m = attempts.Mark{NoFault: true}
 	case waited, c.waitsInConn(), waitDeferred:
@@ -116,15 +137,17 @@ func (c *call) classify(loop context.Context, a *attempt, at stage, err error) e
 	m.Unavailable = code == codes.Unavailable
 	m.Throttled = code == codes.ResourceExhausted && !a.failedLocally(e.status)
 	m.Postponed = m.Downstream && slices.Contains(a.trailer[attempts.RetryTrailer], attempts.RetryLater) && access.To(c.group).MayWait(c.ctx)
-	out = m.On(out)
 	wait, hasPushback := pushback(a, e.status)
 	if m.Postponed && wait < 0 {
 		wait, hasPushback = 0, false
 	}
+	retries := c.shouldRetry(a, at, e.status, hasPushback)
+	m.Selected = retries && a.saw(seenStatus) && waitsIfSelected(code)
+	out = m.On(out)
 	switch {
 	case hasPushback && wait < 0 && a.internal:
 		return retry.After(out, -1)
-	case hasPushback && wait < 0, !c.shouldRetry(a, at, e.status, hasPushback):
+	case hasPushback && wait < 0, !retries:
 		return retry.Permanent(out)
 	case hasPushback:
 		return retry.After(out, wait)
@@ -140,6 +163,7 @@ func (c *call) shouldRetry(a *attempt, at stage, s *status.Status, hasPushback b
 	case at == stageCommitted, a.saw(seenMessage):
 		// The reply has been written; gRPC's own retries stop here too.
 		return false
+	case c.failsOn(a, code):
 	case c.retryCode != nil && a.saw(seenStatus) && !a.refusedUnprocessed(s):
 		if !c.retryCode(code) {
 			return false

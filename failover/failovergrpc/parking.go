@@ -107,7 +107,7 @@ func (c *Conn) checkLink(l *link, outage bool) bool {
 	}
 	l.parked.Store(false)
 	if state == connectivity.TransientFailure && outage && !c.awaitsReady() {
-		c.links.replace(l, true, l.name)
+		c.links.replace(l, true, l.name, nil)
 	}
 	return state == connectivity.TransientFailure || state == connectivity.Connecting
 }

@@ -87,7 +87,7 @@ func (l *link) renameIfRejected(ctx context.Context) {
 	if !isNameMismatch(err) {
 		return
 	}
-	l.links.replace(l, false, serverName{own: !l.name.own, keepUntil: now + renameInterval})
+	l.links.replace(l, false, serverName{own: !l.name.own, keepUntil: now + renameInterval}, nil)
 	l.links.firstRename.Do(func() { l.links.onRename(l.key.name, err) })
 }
 

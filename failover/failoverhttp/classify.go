@@ -49,6 +49,24 @@ func isTransient(code int) bool {
 	return code == http.StatusTooManyRequests || isGateway(code)
 }
 
+// concernsOneRequest reports whether a status says nothing about the next seconds of the server, so that
+// it is no reason to wait even if the program retries it.
+func concernsOneRequest(code int) bool {
+	switch code {
+	case http.StatusNotFound, http.StatusConflict, http.StatusGone, http.StatusInternalServerError:
+		return true
+	}
+	return false
+}
+
+// failsOn reports whether a status counts against the endpoint only because of FailStatus.
+func (t *Transport) failsOn(code int) bool {
+	if t.FailStatus == nil || code < http.StatusBadRequest {
+		return false
+	}
+	return !isFailure(code) && !isTransient(code) && t.FailStatus(code)
+}
+
 // isGateway reports whether a status may concern only one of several servers behind an address.
 func isGateway(code int) bool {
 	return code == http.StatusBadGateway || code == http.StatusServiceUnavailable || code == http.StatusGatewayTimeout
@@ -95,7 +113,13 @@ func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, intern
 		err = fmt.Errorf("gRPC status %s: %w", status, err)
 	}
 	m := attempts.Mark{Cause: chain, Unavailable: isGateway(code), Throttled: code == http.StatusTooManyRequests, Holder: a.exchange}
+	unusable := a.t.failsOn(code)
+	retryable := unusable || a.selects(code, wanted)
+	repeatable := a.idempotent && a.rewindable(true)
+	m.Selected = retryable && repeatable && !isTransient(code) && !concernsOneRequest(code)
+	retryable = retryable || a.conflictsWithEarlierAttempt(code) || isFailure(code) && a.serverTimedOut(sent)
 	switch {
+	case unusable:
 	case !isFailure(code):
 		err = breaker.Neutral(err)
 	case httpheader.FaultBelow(resp.Header):
@@ -107,14 +131,12 @@ func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, intern
 	if forbidsRetry && !a.callerGone() {
 		return retry.After(err, -1) // A negative delay means that the server wants no retry.
 	}
-	retryable := a.isRetryable(code, wanted, sent)
 	if retryable || isTransient(code) {
 		if d, ok := retryafter.Read(resp.Header, time.Now()); ok {
 			// Even if this call cannot be retried, because other members honor it too.
 			err = retry.After(err, d)
 		}
 	}
-	repeatable := a.idempotent && a.rewindable(true)
 	if !retryable || !repeatable || a.callerGone() {
 		return retry.Permanent(err)
 	}
@@ -123,20 +145,16 @@ func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, intern
 	return err
 }
 
-// isRetryable reports whether a response with this status is worth another attempt. wanted is the
+// selects reports whether the settings ask for a retry of a response with this status. wanted is the
 // choice of RetryResponse or, if that is not set, of a transport in the base.
-func (a *attempt) isRetryable(code int, wanted bool, sent http.Header) bool {
-	selected := isTransient(code) || wanted
+func (a *attempt) selects(code int, wanted bool) bool {
 	switch {
 	case a.t.RetryResponse != nil:
-		selected = wanted
+		return wanted
 	case a.t.RetryStatus != nil:
-		selected = a.t.RetryStatus(code)
+		return a.t.RetryStatus(code)
 	}
-	if selected || a.conflictsWithEarlierAttempt(code) {
-		return true
-	}
-	return isFailure(code) && a.serverTimedOut(sent)
+	return isTransient(code) || wanted
 }
 
 // recordExternalWait records the part of an attempt's latency that its endpoint did not cause: the
@@ -212,7 +230,7 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 	case held:
 		err, kind = timeoutError(context.Cause(a.loop), err), errorRewritten
 		m.NoFault = true
-		m.InWrapper = true
+		m.Unprepared = true
 	case a.loop.Err() != nil:
 		err, kind = timeoutError(context.Cause(a.loop), err), errorRewritten
 		m.Unreached = a.trace.dialTimedOut(a.loop)
@@ -227,6 +245,7 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 		return localError(err)
 	case a.trace.neverAsked(a.pools.untraced()):
 		m.NoFault = true
+		m.Unprepared = true
 	case errors.Is(err, context.Canceled):
 		// net/http may close a connection for one request after handing it to the next.
 		err, kind = fmt.Errorf("%w (%s)", errConnClosedByOther, err.Error()), errorRewritten

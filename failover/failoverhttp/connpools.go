@@ -24,6 +24,7 @@ import (
 //   - A breaker's probe also replaces the endpoint's connections.
 //   - If an attempt gets a 502, 503 or 504, the next attempt of the call at that endpoint gets a
 //     new connection.
+//   - If no new connection can be made, requests return to the open ones; see renewal.go.
 //
 // New pools are copies of the base, which must therefore be an *http.Transport. It must not have a
 // MaxConnsPerHost either, because each copy would allow that many connections again. Without
@@ -45,8 +46,8 @@ type connPools struct {
 
 	checks atomic.Pointer[http.Transport] // see forChecks
 
-	renewed syncutil.CopyOnWriteMap[string, *http.Transport] // the latest copy for each endpoint that has one
-	hosts   syncutil.CopyOnWriteMap[string, *connPools]      // by failover.Endpoint.Host; see forHost
+	renewed syncutil.CopyOnWriteMap[string, *renewedPool] // the latest copy for each endpoint that has one
+	hosts   syncutil.CopyOnWriteMap[string, *connPools]   // by failover.Endpoint.Host; see forHost
 }
 
 // connHealth tracks whether the reused connections to an endpoint are responsive. Both times are
@@ -55,6 +56,7 @@ type connHealth struct {
 	lastResponse atomic.Int64 // of the latest request that got a response
 	lastTimeout  atomic.Int64 // of the latest request that timed out while no other got a response
 	closeNext    atomic.Bool  // the next request must ask for a new connection
+	dialFailed   atomic.Bool  // the next attempt must make do with the open connections
 
 	check checkHistory
 }
@@ -197,36 +199,6 @@ const http2 = "h2"
 // hasCopies reports whether copies of the base are in use.
 func (c *connPools) hasCopies() bool { return c.renewed.All() != nil }
 
-// forEndpoint returns the RoundTripper for an endpoint: the base or its latest copy.
-func (c *connPools) forEndpoint(endpoint string) http.RoundTripper {
-	if t := c.renewed.All()[endpoint]; t != nil {
-		return t
-	}
-	return c.base
-}
-
-// renew makes later requests to an endpoint use new connections, and returns the RoundTripper for
-// them. used is the RoundTripper whose connections are abandoned; if it has already been replaced,
-// renew changes nothing. In-flight requests continue on the old connections.
-func (c *connPools) renew(endpoint string, used http.RoundTripper) http.RoundTripper {
-	if !c.canCopy() {
-		if c.httpTransport != nil && !c.sharedBase {
-			c.httpTransport.CloseIdleConnections()
-		}
-		return c.base
-	}
-	c.renewed.Update(func(all map[string]*http.Transport) {
-		if c.forEndpoint(endpoint) != used {
-			return
-		}
-		if old := all[endpoint]; old != nil {
-			old.CloseIdleConnections()
-		}
-		putBounded(all, endpoint, clone(c.httpTransport))
-	})
-	return c.forEndpoint(endpoint)
-}
-
 // unpooled returns a RoundTripper that opens a new connection for each request.
 func (c *connPools) unpooled() http.RoundTripper {
 	if !c.canCopy() {
@@ -251,6 +223,7 @@ func (c *connPools) closeCopies() {
 	}
 	for _, t := range c.renewed.All() {
 		t.CloseIdleConnections()
+		c.closeCopy(t.previous.Load())
 	}
 	for _, h := range c.hosts.All() {
 		h.httpTransport.CloseIdleConnections()

@@ -328,6 +328,9 @@ func (c *connPools) recordResponse(s *connTrace, health *connHealth) {
 	if s.endpoint != nil && p.askedEndpoint && !s.endpoint.direct.Load() {
 		s.endpoint.direct.Store(true)
 	}
+	if p.got && !p.reused {
+		health.dialFailed.Store(false)
+	}
 	if p.got && p.reused && health.lastResponse.Load() < int64(p.gotAt) {
 		health.lastResponse.Store(int64(p.gotAt))
 	}

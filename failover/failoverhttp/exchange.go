@@ -141,8 +141,8 @@ func await(done <-chan struct{}, within time.Duration) bool {
 	}
 }
 
-// sendOnce sends the request for the nth time in this attempt. resend means that the server refused
-// it unprocessed, and that it can be sent again.
+// sendOnce sends the request for the nth time in this attempt. resend means that no server has
+// processed it, and that it should be sent again at once.
 func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int) (_ *http.Response, resend bool, _ error) {
 	r, base := x.newRequest(), x.t.parsed(e).forRequest(x.req.URL)
 	to, host, err := x.t.target(x.req, e, base, &r.url)
@@ -215,11 +215,13 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 		if errors.Is(err, errNoServerName) && !a.trace.connected() {
 			return nil, a.rewindable(false), &attempts.UnsentError{Err: err}
 		}
+		passedOver := a.settleRenewal(err, fresh)
 		err = a.classifyError(out, a.pools.explainHost(err, e))
-		return nil, a.resend, err
+		return nil, a.resend || passedOver && nth == 1, err
 	case resp == nil:
 		return nil, false, localError(nilResponseError(a.via))
 	}
+	a.pools.commit(e.Name, a.via)
 	if a.trace != nil {
 		a.pools.recordResponse(a.trace, a.health)
 		r.body.trace = a.trace
@@ -231,12 +233,17 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 		_ = resp.Body.Close()
 		return nil, false, a.classifyError(out, context.Cause(loop))
 	}
+	guard := x.t.guardAgainstStall(resp, life.CancelFunc())
 	if claimed {
 		x.hold(resp, &r.body, &life, e.Name)
 		return resp, false, nil
 	}
 	has := x.t.scanHeaders(resp)
 	closeOnPanic(resp.Body, func() { err = a.classifyResponse(resp, out.Header, e.Internal, has.reserved) })
+	if guard.hasStalled() {
+		_ = guard.Close()
+		return nil, false, a.stallError()
+	}
 	resp.Request = x.callerRequest(resp)
 	if has.references {
 		x.translate(resp, e, to, host)
@@ -277,26 +284,6 @@ func (a *attempt) transmit(out *http.Request, h *handoff, e *failover.Endpoint) 
 		a.t.claims.CompareAndSwap(claimsNone, claimsAll)
 	}
 	return resp, claimant != nil, err
-}
-
-// choosePool returns the RoundTripper for an attempt, and whether the attempt needs a new
-// connection.
-func (a *attempt) choosePool() (via http.RoundTripper, fresh bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, r := range a.responses {
-		if r.resp != nil && r.endpoint == a.endpoint && isGateway(r.resp.StatusCode) {
-			return a.pools.unpooled(), true
-		}
-	}
-	via = a.pools.forEndpoint(a.endpoint)
-	switch {
-	case attempts.IsProbe(a.loop, a.ctx):
-		return a.pools.renew(a.endpoint, via), true
-	case a.attempts > 0 && a.pools.canCopy() && a.health.isSuspect():
-		return a.pools.unpooled(), true
-	}
-	return via, false
 }
 
 // samePointer reports whether a and b are the same pointer. It is false for other kinds of values,
@@ -359,9 +346,6 @@ func (x *exchange) watchBody(resp *http.Response, b *responseBody, life *lifetim
 	b.upgraded = upgraded
 	b.cancel = end
 	b.inFlight = access.To(x.group).TrackInFlight(endpoint)
-	if d := x.t.StallTimeout; d > 0 && !upgraded {
-		b.inner = &stallGuard{resp.Body, d, end}
-	}
 	if !isFailure(resp.StatusCode) && !upgraded {
 		b.call, b.endpoint = x, endpoint
 		b.endless = isEventStream(resp)

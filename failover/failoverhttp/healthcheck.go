@@ -157,6 +157,7 @@ func (t *Transport) checkRequest(e *failover.Endpoint, path string, asAlias bool
 	if strings.HasPrefix(path, "/") || base.escaped == "" {
 		req.URL = req.URL.ResolveReference(&url.URL{Path: "/"}).ResolveReference(ref)
 	}
+	base.query.addTo(req.URL)
 	return req, nil
 }
 
@@ -203,7 +204,7 @@ func (c *addressCheck) run(ctx context.Context) error {
 	history.failed.Store(false)
 	if !c.connsInUse() || clock.Now() >= time.Duration(history.nextRenewal.Load()) {
 		history.nextRenewal.Store(int64(clock.Now() + minRenewInterval))
-		c.pools.renew(c.endpoint.Name, callPool)
+		c.pools.commit(c.endpoint.Name, c.pools.renew(c.endpoint.Name, callPool))
 	}
 	return nil
 }

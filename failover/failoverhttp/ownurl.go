@@ -129,7 +129,7 @@ func (t *Transport) urlAt(b *baseURL, from, storage *url.URL) *url.URL {
 		u.Opaque = requestPath(from)
 	}
 	u.Scheme, u.Host = b.scheme, b.host
-	owner.removeCredentials(u)
+	t.removeCredentials(owner, u)
 	if owner.prefix == b.escaped {
 		return u
 	}
@@ -157,18 +157,15 @@ func (b *baseURL) takesWholePath(u *url.URL) bool {
 	return below && (sameHost(u, b.scheme, b.host) || sameHost(u, b.scheme, b.name))
 }
 
-// removeCredentials removes the login and the query parameters that u has from o. An endpoint with
-// either is unusable, but the group may choose another one.
-func (o *ownURL) removeCredentials(u *url.URL) {
-	if o.User != nil {
+// removeCredentials removes the login that u has from its owner, and the query parameters of all endpoints
+// at that host, which may differ in nothing else.
+func (t *Transport) removeCredentials(owner *ownURL, u *url.URL) {
+	if owner.User != nil {
 		u.User = nil
 	}
-	if o.RawQuery == "" {
-		return
+	for _, o := range t.ownURLs.Load().byHost[canonicalName(owner.Hostname())] {
+		u.RawQuery = endpointQuery(o.RawQuery).removeFrom(u.RawQuery)
 	}
-	own := strings.Split(o.RawQuery, "&")
-	kept := slices.DeleteFunc(strings.Split(u.RawQuery, "&"), func(pair string) bool { return slices.Contains(own, pair) })
-	u.RawQuery = strings.Join(kept, "&")
 }
 
 // removeForeignHeaders removes the headers of out that an http.Client has derived from the URL of

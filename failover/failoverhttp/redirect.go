@@ -8,13 +8,15 @@ import (
 	"strings"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/access"
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
 )
 
 // An endpoint redirects to URLs with its own host, but the http.Client follows them as if they came
 // from the host that the caller requested. So a Location under the endpoint's URL is rewritten to
-// one under the caller's URL. The next request then goes to the group again, and may reach any of
-// its endpoints. An absolute URL stays absolute, because clients that poll such a URL require that.
+// one under the caller's URL. The next request then goes to the group again, and tries that
+// endpoint first. An absolute URL stays absolute, because clients that poll such a URL require that.
 // The exception is a Location that names the Host which the caller has set: it becomes a path, so
 // that the Client keeps that Host.
 //
@@ -28,6 +30,38 @@ type outsideKey struct{ t *Transport }
 
 // markerKey is the context key of the Transport that has set the latest such mark.
 type markerKey struct{}
+
+// namedKey is the context key, in Response.Request, of the endpoint that a redirect within the group names.
+type namedKey struct{ t *Transport }
+
+// endpointNamed returns the endpoint to which a Location from e refers, or "" if it names only the service.
+func (x *exchange) endpointNamed(location string, e *failover.Endpoint, sent *url.URL, host string) string {
+	u, err := sent.Parse(location)
+	if err != nil {
+		return ""
+	}
+	if x.t.parsed(e).forRequest(x.req.URL).matches(u, host) {
+		return e.Name
+	}
+	for _, other := range access.To(x.group).Endpoints() {
+		b := x.t.parsed(&failover.Endpoint{URL: other.URL, Host: other.Host}).forRequest(x.req.URL)
+		if b.matches(u, b.header) {
+			return other.Name
+		}
+	}
+	return ""
+}
+
+// followRedirect makes a redirected request begin at the endpoint that the redirect has named.
+func (x *exchange) followRedirect() {
+	from := x.req.Response.Request
+	if from == nil {
+		return
+	}
+	if name, ok := from.Context().Value(namedKey{x.t}).(string); ok {
+		x.ctx = attempts.With(x.ctx, func(t *attempts.Terms) { t.Hint = &attempts.Hint{Group: x.group, Endpoint: name} })
+	}
+}
 
 // leftGroup reports whether a request follows a redirect out of the group, directly or after
 // others.
@@ -86,10 +120,14 @@ func (t *Transport) sendOutside(req *http.Request) (*http.Response, error) {
 // sent and host are the URL and the Host header of the attempt.
 func (x *exchange) translate(resp *http.Response, e *failover.Endpoint, sent *url.URL, host string) {
 	if l := resp.Header["Location"]; len(l) > 0 && l[0] != "" {
+		location := l[0]
 		var stays bool
 		l[0], stays = x.translateRef(l[0], e, sent, host)
 		if !stays {
 			resp.Request = x.t.markOutside(x.req)
+		} else if resp.StatusCode/100 == 3 && access.To(x.group).HasSeveralEndpoints() {
+			ctx := context.WithValue(resp.Request.Context(), namedKey{x.t}, x.endpointNamed(location, e, sent, host))
+			resp.Request = resp.Request.WithContext(ctx)
 		}
 	}
 	if l := resp.Header["Content-Location"]; len(l) > 0 && l[0] != "" {
@@ -176,6 +214,15 @@ func inDomain(host, domain string) bool {
 // translateRef rewrites an endpoint's URL reference for the caller, and reports whether it leads to
 // the group.
 func (x *exchange) translateRef(ref string, e *failover.Endpoint, sent *url.URL, host string) (string, bool) {
+	ref, stays := x.translatePath(ref, e, sent, host)
+	if stays {
+		ref = x.t.parsed(e).query.removeFromRef(ref)
+	}
+	return ref, stays
+}
+
+// translatePath is translateRef without regard to the query.
+func (x *exchange) translatePath(ref string, e *failover.Endpoint, sent *url.URL, host string) (string, bool) {
 	u, err := url.Parse(ref)
 	if err != nil {
 		return ref, true // the http.Client reports the error

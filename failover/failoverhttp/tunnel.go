@@ -60,7 +60,7 @@ func (a *attempt) tunnelStatus(err error) int {
 		}
 	}
 	if a.pools.canCopy() && a.pools.httpTransport.Proxy != nil {
-		a.pools.renew(a.endpoint, a.pools.base)
+		a.pools.commit(a.endpoint, a.pools.renew(a.endpoint, a.pools.base))
 	}
 	return 0
 }

@@ -21,8 +21,9 @@ type baseURL struct {
 	header       string // the Host header: the endpoint's Host, or host
 	// The host in URLs that the endpoint returns: header, plus the port if missing.
 	name            string
-	prefix, escaped string      // the path without a trailing slash, decoded and escaped
-	slash           string      // the trailing slash, if there is one
+	prefix, escaped string // the path without a trailing slash, decoded and escaped
+	slash           string // the trailing slash, if there is one
+	query           endpointQuery
 	addr            string      // host and port, as net/http reports them to httptrace
 	direct          atomic.Bool // a response has come from addr directly, and not through a proxy
 	problem         string      // why the URL is unusable, if it is
@@ -100,10 +101,12 @@ func parseBase(raw string) *baseURL {
 		return &baseURL{problem: "has a port above 65535"}
 	case u.User != nil:
 		return &baseURL{problem: "contains a user name, which would not be sent; remove it, and set the Authorization header of the requests"}
-	case u.RawQuery != "" || u.ForceQuery || u.Fragment != "":
-		return &baseURL{problem: "has a query or a fragment, which a base URL cannot have"}
+	case strings.Contains(u.RawQuery, " "):
+		return &baseURL{problem: "has a space in its query; write %20 instead"}
+	case u.Fragment != "":
+		return &baseURL{problem: "has a fragment, which a base URL cannot have"}
 	}
-	b := &baseURL{scheme: u.Scheme, host: u.Host, header: u.Host, name: u.Host, prefix: u.Path, escaped: u.EscapedPath()}
+	b := &baseURL{scheme: u.Scheme, host: u.Host, header: u.Host, name: u.Host, prefix: u.Path, escaped: u.EscapedPath(), query: endpointQuery(u.RawQuery)}
 	port := u.Port()
 	if port == "" {
 		port = map[string]string{"http": "80", "https": "443"}[u.Scheme]
@@ -121,6 +124,7 @@ func parseBase(raw string) *baseURL {
 // payments:8080/v1.
 func isHost(raw string) bool {
 	host, _, _ := strings.Cut(raw, "/")
+	host, _, _ = strings.Cut(host, "?")
 	if !strings.Contains(host, ":") {
 		return host != ""
 	}
@@ -174,7 +178,9 @@ func (t *Transport) target(r *http.Request, e *failover.Endpoint, b *baseURL, st
 	if !t.PreserveHost && host == r.URL.Host {
 		host = b.header
 	}
-	return t.urlAt(b, r.URL, storage), host, nil
+	u := t.urlAt(b, r.URL, storage)
+	b.query.addTo(u)
+	return u, host, nil
 }
 
 // join sets u to the URL at the endpoint for a request to from, and returns u. It does not clean

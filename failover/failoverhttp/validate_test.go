@@ -16,7 +16,7 @@ func TestUnusableURLIsReportedAtStartup(t *testing.T) {
 		"https://payments":     "",
 		"hxxp://payments":      "does not begin with http://",
 		"payments:80800":       "port above 65535",
-		"http://payments?k=1":  "query",
+		"http://payments#k":    "fragment",
 		"http://u:secret@host": "user name",
 	} {
 		var log strings.Builder
@@ -50,8 +50,8 @@ func TestReconfigureRejectsUnusableURL(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = g.Close() })
 	transport := failoverhttp.NewTransport(g, new(internet))
-	if err := g.Reconfigure(config("http://b.invalid/?key=1")); err == nil || !strings.Contains(err.Error(), "has a query") {
-		t.Errorf("got %v, want an error about the query", err)
+	if err := g.Reconfigure(config("http://b.invalid/#key")); err == nil || !strings.Contains(err.Error(), "has a fragment") {
+		t.Errorf("got %v, want an error about the fragment", err)
 	}
 	if got := statusOf(t, transport, "http://svc/"); got != 200 {
 		t.Errorf("got status %d from the old endpoint", got)

@@ -187,7 +187,7 @@ func (r *Result) FromServer() bool {
 	if r.Kind > Hopeless || r.Mark.Hopeless {
 		return false // The error is known to have another cause.
 	}
-	if r.Mark.Unavailable || r.Pause != 0 {
+	if r.Mark.Unavailable || r.Mark.Selected || r.Pause != 0 {
 		return false // The server cannot serve requests now.
 	}
 	if r.Unreached || r.Broke || r.Mark.LostConnAt != 0 {

@@ -45,6 +45,7 @@ type CallOptions struct {
 	WaitForReady bool          // gRPC's option: the call waits for an open local breaker until its context ends
 	Stopwatch    *Stopwatch    // nil: all of an attempt's time counts
 	Pin          *Pin          // nil unless the call is part of a health check
+	Hint         *Hint         // nil unless an earlier response suggests where the call begins
 	until        *Until
 	serving      *serving
 	renew        *atomic.Bool // see Renew; nil if no new connection is needed
@@ -53,6 +54,14 @@ type CallOptions struct {
 // Pin sends the calls of one group straight to one endpoint. Its fields are a *failover.Group and a
 // *failover.Endpoint.
 type Pin struct{ Group, Endpoint any }
+
+// Hint names the endpoint of a call's first attempt, or with Avoid one that it should pass over. Group is
+// the *failover.Group of the call.
+type Hint struct {
+	Group    any
+	Endpoint string
+	Avoid    bool
+}
 
 type termsKey struct{}
 

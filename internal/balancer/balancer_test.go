@@ -65,6 +65,7 @@ func (k *known) Unreachable(i int) bool           { return k.lost&(1<<i) != 0 }
 func (k *known) RetriesPaused(i int) bool         { return k.alone&(1<<i) != 0 }
 func (k *known) Slow(int) bool                    { return false }
 func (k *known) Restricted(i int) bool            { return k.trouble&(1<<i) != 0 }
+func (*known) ErrorShare(int) float64             { return 0 }
 func (k *known) AcceptsSpillover(i int) bool      { return k.takes&(1<<i) != 0 }
 func (k *known) OpenFor(i int) time.Duration      { return k.openFor[i] }
 

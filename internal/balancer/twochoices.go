@@ -51,6 +51,18 @@ func (t *Table) bestOfTwo(v View, set uint64, one int) int {
 			return one
 		}
 	}
+	other := t.lessBusy(v, set, one, sum)
+	if other != one && v.ErrorShare(other) > v.ErrorShare(one)+errorShareMargin {
+		return one // The other endpoint is less busy because errors take less time.
+	}
+	return other
+}
+
+// errorShareMargin is the difference between two shares of errors that chance rarely explains.
+const errorShareMargin = .25
+
+// lessBusy returns one, or an endpoint of set that is likely to respond sooner. sum is the total weight of set.
+func (t *Table) lessBusy(v View, set uint64, one int, sum float64) int {
 	if v.RebalanceShare(one) > 0 {
 		one = t.rebalance(v, notEjected(v, set), one)
 	}

@@ -20,6 +20,10 @@ type Hedge struct {
 	Tail   *quantile.P95 // latency at the endpoint of the first attempt; nil if unknown
 	Budget *Budget
 	To     func() Route // called just before the hedge is sent; a Mode other than RetryAll prevents it
+
+	// Grace returns how long the other attempt may go on after a final error of the hedge or of the
+	// first attempt. Nil means not at all.
+	Grace func(ofHedge bool) time.Duration
 }
 
 // delay returns how long the first attempt runs alone, or 0 if it gets no hedge.

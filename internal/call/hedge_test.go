@@ -149,7 +149,7 @@ func TestHedgeMeasuresTheFirstAttempt(t *testing.T) {
 		{"a success without a hedge", -1, [2]leg{{takes: sec}}, sec},
 		{"not a failure", -1, [2]leg{{sec, unknown}}, 0},
 		{"until the hedge overtakes it", sec, [2]leg{{time.Hour, unknown}, {takes: sec}}, 2 * sec},
-		{"not if an error cancels it", sec, [2]leg{{time.Hour, unknown}, {sec, permanent}}, 0},
+		{"or cancels it with an error", sec, [2]leg{{time.Hour, unknown}, {sec, permanent}}, 2 * sec},
 	} {
 		virtualtime.Test(t, func(t *testing.T) {
 			h := Hedge{Delay: tc.delay, Tail: new(quantile.P95), To: anyRoute}

@@ -23,10 +23,11 @@ import (
 //  2. The timer's goroutine ends before the caller's goroutine continues, even if that
 //     panics.
 //  3. An attempt that decides the call cancels the other one. A success decides the call, and so
-//     does an error that is not retryable.
+//     does an error that is not retryable, after Hedge.Grace.
 type race struct {
 	count  Count // the hedge's own
 	budget *Budget
+	grace  func(ofHedge bool) time.Duration
 	took   time.Duration // duration of the first attempt
 	ended  sync.WaitGroup
 
@@ -34,6 +35,7 @@ type race struct {
 	firstDone bool                    // the first attempt has ended
 	cancel    context.CancelCauseFunc // cancels the hedge; nil until that is sent
 	decided   int                     // number of the attempt that decided the call, or 0
+	oneEnded  chan struct{}           // receives a value when either attempt has ended; nil until the hedge is sent
 
 	// Only the hedge writes the fields below. Read them after it has ended.
 	sent     bool
@@ -60,7 +62,7 @@ type runner = func(context.Context, *Count) attempts.Result
 // race returns. The attempt whose result race does not return is counted in c. A panic of the hedge
 // continues on the caller's goroutine.
 func (h *Hedge) race(ctx context.Context, c *Count, run runner) (hedge bool, res attempts.Result) {
-	r, tail := &race{count: Count{Sent: 1, HedgedAfter: h.delay()}, budget: h.Budget}, h.Tail
+	r, tail := &race{count: Count{Sent: 1, HedgedAfter: h.delay()}, budget: h.Budget, grace: h.Grace}, h.Tail
 	res = r.run(ctx, c, h.To, run)
 	if r.panicked != nil {
 		panic(r.panicked)
@@ -69,7 +71,7 @@ func (h *Hedge) race(ctx context.Context, c *Count, run runner) (hedge bool, res
 		runtime.Goexit()
 	}
 	// A cancelled attempt would have taken even longer.
-	overtaken := r.finish == cancelledFirst && r.result.Err == nil
+	overtaken := r.finish == cancelledFirst
 	if tail != nil && (res.Err == nil || overtaken) {
 		tail.Add(r.took)
 	}
@@ -107,6 +109,7 @@ func (r *race) run(ctx context.Context, c *Count, to func() Route, run runner) (
 	res = run(first, c)
 	r.took = clock.Now() - start
 	decides = !res.Repeat
+	r.awaitOther(&res, false)
 	return res
 }
 
@@ -161,14 +164,36 @@ func (r *race) begin(cancel context.CancelCauseFunc) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.cancel = cancel
+	r.oneEnded = make(chan struct{}, 2)
 	return !r.firstDone
+}
+
+// awaitOther gives the other attempt its grace period if res is a final error.
+func (r *race) awaitOther(res *attempts.Result, ofHedge bool) {
+	if r.grace == nil || res.Err == nil || res.Repeat {
+		return
+	}
+	r.mu.Lock()
+	otherEnded := r.oneEnded
+	r.mu.Unlock()
+	if otherEnded == nil {
+		return
+	}
+	if grace := r.grace(ofHedge); grace > 0 {
+		select {
+		case <-otherEnded:
+		case <-time.After(grace):
+		}
+	}
 }
 
 func (r *race) hedgeEnded(res attempts.Result, cancelFirst context.CancelCauseFunc) {
 	r.sent, r.result = res.Ran(), res
 	decides := r.sent && !res.Repeat
+	r.awaitOther(&res, true)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.oneEnded <- struct{}{}
 	if r.firstDone {
 		r.finish = outlastedFirst
 	}
@@ -185,6 +210,9 @@ func (r *race) firstEnded(decides bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.firstDone = true
+	if r.oneEnded != nil {
+		r.oneEnded <- struct{}{}
+	}
 	if decides && r.decided == 0 {
 		r.decided = 1
 		if r.cancel != nil {

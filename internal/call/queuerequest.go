@@ -169,6 +169,7 @@ func slotWait(l *Limits, v *View) time.Duration {
 // resendLimit returns how often a call from the queue may reach a server outside an outage.
 func resendLimit(s *State) int {
 	switch {
+	case s.Last.Mark.Selected && s.Last.Pause == 0:
 	case s.Reason == waitqueue.Throttled:
 		return maxThrottledAttempts
 	case s.At.TimedOutWhileSlow(&s.Last):

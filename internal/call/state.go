@@ -159,6 +159,9 @@ func reasonToWait(l *Limits, r *attempts.Result, c *Condition) waitqueue.Reason 
 	if c.Settled || r.Hopeless {
 		return 0
 	}
+	if r.Mark.Selected && r.Kind == attempts.Unknown {
+		return waitqueue.Unavailable
+	}
 	switch r.Kind {
 	case attempts.Unreachable, attempts.Unavailable, attempts.Open, attempts.SharedOpen:
 		return waitqueue.Unavailable
@@ -188,7 +191,7 @@ func reasonToWait(l *Limits, r *attempts.Result, c *Condition) waitqueue.Reason 
 		}
 	default:
 	}
-	if r.Pause > 0 {
+	if r.Pause > 0 || r.Mark.Selected && r.Kind == attempts.Responded { // Unlike an outage, this holds no other call.
 		return waitqueue.Throttled
 	}
 	return 0

@@ -262,11 +262,28 @@ func (m *Machine) inHoldDown(now time.Duration) bool {
 	return m.choice.Reason == model.SwitchFailure && now-m.since < holdDown
 }
 
+// OnTrial reports whether the fleet has just failed over, has had no success since, and may return.
+func (m *Machine) OnTrial(now time.Duration) bool {
+	return !m.config.OneWay && m.inHoldDown(now) && m.choice.Origin != ID{}
+}
+
+// searches reports whether the hold-down ends early, because failovers have produced no success, and
+// only calls can find an endpoint that works. Each stay lasts half as long as the search before it.
+func (m *Machine) searches(now time.Duration) bool {
+	if m.config.OneWay || m.searchingSince == 0 {
+		return false
+	}
+	if m.view.Checks || m.evidence.streak.weak {
+		return m.OnTrial(now) // One return is enough, since the fault may lie with the calls.
+	}
+	return now-m.moved >= (m.moved-m.searchingSince)/2
+}
+
 // standby returns the entry to fail over to, or -1: the first eligible one, or else the next one
 // that cannot be checked or whose check is broken (rule 7).
 func (m *Machine) standby(now time.Duration, p *poll, f *findings) int {
 	held := func(i int) bool {
-		return m.inHoldDown(now) && (i < m.active || i == m.previous())
+		return m.inHoldDown(now) && !m.searches(now) && (i < m.active || i == m.previous())
 	}
 	// Unless the checks detect this outage, a passing check elsewhere proves nothing.
 	detected := f.failedChecks > 0 && !f.passes

@@ -43,4 +43,5 @@
 //  1. The epoch of a member never decreases.
 //  2. Members that can exchange messages converge on one Choice.
 //  3. While no endpoint works, the fleet returns to one that it has left at most once in holdDown.
+//     Without OneWay it begins sooner; see Machine.searches.
 package switchover

@@ -1,6 +1,7 @@
 package switchover
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -76,12 +77,13 @@ type Machine struct {
 	firstAt time.Duration // since when
 	hurried bool          // a call could not wait for a majority
 
-	choice      Choice
-	since       time.Duration // when the Choice was made
-	adopted     time.Duration // when this member learned of it
-	moved       time.Duration // when this member last changed its entry, as it does after a veto
-	listedUntil time.Duration // until when a peer is taken to list its server
-	nextGossip  time.Duration
+	choice         Choice
+	since          time.Duration // when the Choice was made
+	adopted        time.Duration // when this member learned of it
+	moved          time.Duration // when this member last changed its entry, as it does after a veto
+	searchingSince time.Duration // the first change of entry since a success; 0 if there was none
+	listedUntil    time.Duration // until when a peer is taken to list its server
+	nextGossip     time.Duration
 
 	evidence     evidence
 	checks       map[ID]checkState
@@ -315,6 +317,7 @@ func (m *Machine) inherit(c *Choice) {
 
 // commit records that a call has succeeded since the switch, which deposes the entry that was left.
 func (m *Machine) commit(now time.Duration) {
+	m.searchingSince = 0
 	if c := &m.choice; c.Origin != (ID{}) && !m.choiceUnknown() {
 		c.Origin, c.Deposed = ID{}, with(c.Deposed, c.Origin)
 		m.revise(now)
@@ -353,6 +356,9 @@ func (m *Machine) adopt(now time.Duration, c Choice, since time.Duration) {
 	m.selectActive(was)
 	if !sameEntry {
 		m.moved = now
+		if c.Reason == model.SwitchFailure {
+			m.searchingSince = cmp.Or(m.searchingSince, now)
+		}
 	} else if m.evidence.succeeded {
 		m.commit(now)
 	}

@@ -33,7 +33,8 @@ const (
 // pause is a run of requests for a pause, with no proper response in between.
 type pause struct {
 	attempts    int
-	calls       int // different calls among them; see Record.CallThrottled
+	unprepared  bool // see Record.AddUnprepared
+	calls       int  // different calls among them; see Record.CallThrottled
 	first, last time.Duration
 	requested   time.Duration // when the longest requested pause ends
 	shared      time.Duration // the value of requested that the fleet has been told
@@ -69,9 +70,22 @@ func (r *Record) updatePause(now time.Duration, o model.Outcome, requested time.
 	if o.Proper() {
 		*p = pause{}
 	}
-	if o != model.Paused {
-		return
+	if o == model.Paused {
+		p.add(now, requested)
+		p.unprepared = false
 	}
+}
+
+// AddUnprepared records that no request could be prepared for the endpoint, as when its credentials have
+// expired. Like a 429, that may concern only one customer, so the same rule applies.
+func (r *Record) AddUnprepared(now time.Duration) {
+	t := r.lockTrouble()
+	defer r.unlockTrouble(t, now)
+	t.pause.add(now, 0)
+	t.pause.unprepared = true
+}
+
+func (p *pause) add(now, requested time.Duration) {
 	if p.idle() || now >= p.end()+pauseMemory {
 		*p = pause{first: now, requested: now, shared: now}
 	}

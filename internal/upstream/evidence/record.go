@@ -201,4 +201,7 @@ func (r *Record) Summarize(now time.Duration, s *Summary) {
 	s.Unwell = !t.probes.Healthy(now)
 	s.Strained = now < t.strain.until || s.Pause == InPause && t.pause.calls >= minThrottledCalls
 	s.Bypassed = t.probes.BypassCause(now, r.BypassedAt())
+	if s.Pause != NoPause && t.pause.unprepared {
+		s.Bypassed = model.CauseFailing
+	}
 }

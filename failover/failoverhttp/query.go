@@ -1,0 +1,65 @@
+package failoverhttp
+
+import (
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// endpointQuery is the raw query of an endpoint's URL. It may hold a key, so no other server may get it.
+// Its methods keep the order and the escaping of all other parameters.
+type endpointQuery string
+
+// addTo adds the parameters to u, in place of those with the same names.
+func (q endpointQuery) addTo(u *url.URL) {
+	if q == "" {
+		return
+	}
+	rest := q.filter(u.RawQuery, func(a, b parameter) bool { return a.name == b.name })
+	u.RawQuery = strings.TrimSuffix(string(q)+"&"+rest, "&")
+}
+
+// removeFrom returns a raw query without the parameters that have the same names and values.
+func (q endpointQuery) removeFrom(raw string) string {
+	if q == "" {
+		return raw
+	}
+	return q.filter(raw, func(a, b parameter) bool { return a == b })
+}
+
+// removeFromRef is removeFrom for a URL reference, in which a server may have repeated its query.
+func (q endpointQuery) removeFromRef(ref string) string {
+	if q == "" {
+		return ref
+	}
+	u, err := url.Parse(ref)
+	if err != nil || u.RawQuery == "" {
+		return ref
+	}
+	u.RawQuery = q.removeFrom(u.RawQuery)
+	u.ForceQuery = u.Path == "" // An empty reference would keep the query of the request.
+	return u.String()
+}
+
+// filter returns a raw query without the parameters that match one of q.
+func (q endpointQuery) filter(raw string, match func(a, b parameter) bool) string {
+	kept := strings.Split(raw, "&")
+	for pair := range strings.SplitSeq(string(q), "&") {
+		own := parseParameter(pair)
+		kept = slices.DeleteFunc(kept, func(other string) bool { return match(own, parseParameter(other)) })
+	}
+	return strings.Join(kept, "&")
+}
+
+type parameter struct{ name, value string }
+
+func parseParameter(pair string) parameter {
+	unescape := func(s string) string {
+		if plain, err := url.QueryUnescape(s); err == nil {
+			return plain
+		}
+		return s
+	}
+	name, value, _ := strings.Cut(pair, "=")
+	return parameter{unescape(name), unescape(value)}
+}

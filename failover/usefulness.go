@@ -1,0 +1,48 @@
+package failover
+
+import (
+	"context"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+)
+
+// This file keeps an endpoint that only returns errors, such as 401 or 404, from displacing one that
+// serves the calls.
+
+const (
+	// For each doubtful error in a row, the other attempt of a hedged call may go on for graceTails times
+	// its tail latency, but at least for minGrace.
+	graceTails    = 4
+	minGrace      = 500 * time.Millisecond
+	maxGraceSteps = 20
+)
+
+// recordError records an error that is not the fault of t.
+func (t *target) recordError(o *outcome, r *attempts.Result) {
+	t.usefulness.Erred(o.Proper())
+	if r.Mark.Unprepared {
+		t.Evidence.AddUnprepared(o.ended)
+	}
+	for _, other := range t.group.table.Load().targets {
+		if other.MinOpen() == 0 && t.usefulness.ServesNothing(&other.usefulness) {
+			other.Hasten(true) // Its calls are lost here, so a probe costs them nothing.
+		}
+	}
+}
+
+// graceFor returns how long a hedged call's attempt at other may go on after a final error at t.
+func (t *target) graceFor(ctx context.Context, other *target) time.Duration {
+	if !other.Evidence.SucceededWithin(workingServerWithin, clock.Now()) {
+		return 0
+	}
+	if !t.usefulness.Doubtful(&other.usefulness) {
+		return 0
+	}
+	grace := time.Duration(min(t.usefulness.Streak(), maxGraceSteps)) * max(minGrace, graceTails*other.Evidence.Tail())
+	if deadline, ok := ctx.Deadline(); ok {
+		grace = min(grace, time.Until(deadline)/2) // The error may be the right response.
+	}
+	return grace
+}

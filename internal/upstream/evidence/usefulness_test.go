@@ -1,0 +1,40 @@
+package evidence
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestUsefulness(t *testing.T) {
+	after := func(responses string) *Usefulness { // . is useful, x a final error, and t throttled
+		u := new(Usefulness)
+		for _, r := range responses {
+			if r == '.' {
+				u.Served()
+			} else {
+				u.Erred(r == 'x')
+			}
+		}
+		return u
+	}
+	half := strings.Repeat("x.", 50)
+	for _, c := range []struct {
+		own, other              string
+		doubtful, servesNothing bool
+	}{
+		{"x", "...", true, false},
+		{"xxxx", "...", true, false},
+		{"xxxxx", "...", true, true},
+		{"xxxxx.", "...", false, false},
+		{"ttttt", "...", false, false},
+		{"xxxxx", "xxxxx", false, false},
+		{"xxx", half, false, false},
+		{"xxxxxx", half, true, false},
+		{"xxxxxxxxxx", half, true, true},
+	} {
+		own, other := after(c.own), after(c.other)
+		if own.Doubtful(other) != c.doubtful || own.ServesNothing(other) != c.servesNothing {
+			t.Errorf("%+v: got %v and %v", c, own.Doubtful(other), own.ServesNothing(other))
+		}
+	}
+}
