@@ -37,7 +37,11 @@ func (c *snapshot) explainPolicy() string {
 	if l.SlotWait > l.Wait {
 		waiting += "; for a slot: " + explainSlotWait(&l)
 	}
-	return fmt.Sprintf("attempts: %s, with %s\ndelays: up to %s at first, doubling to %s\nwaiting: %s", count, timeout,
+	least := ""
+	if l.Backoff.Min > 0 {
+		least = "at least " + clock.Format(l.Backoff.Min) + "; "
+	}
+	return fmt.Sprintf("attempts: %s, with %s\ndelays: %sup to %s at first, doubling to %s\nwaiting: %s", count, timeout, least,
 		clock.Format(l.Backoff.Longest(1, 0)), clock.Format(l.Backoff.Longest(l.Attempts-1, 0)), waiting)
 }
 

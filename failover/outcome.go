@@ -122,6 +122,9 @@ func (g *Group) Report(endpoint string, err error) {
 	r := attempts.Classify(context.Background(), err, false, nil)
 	hasResponded := t.Evidence.Latency() > 0 // Otherwise the program reports something other than a response.
 	t.publish(&outcome{Outcome: t.Broke(r, now), ended: now, broke: hasResponded, goesOn: !hasResponded}, &r, nil)
+	if r.Mark.Resumable {
+		return
+	}
 	if breaker.DefaultClassify(err) == breaker.OutcomeFailure || r.Mark.NoFault {
 		g.shared.CallBroke()
 		g.notifyFailed(context.Background(), err)

@@ -118,6 +118,7 @@ func (c Config) withChangeable(from *Config) Config {
 	c.Retry.MaxAttempts = p.MaxAttempts
 	c.Retry.AttemptTimeout = p.AttemptTimeout
 	c.Retry.BaseDelay = p.BaseDelay
+	c.Retry.MinDelay = p.MinDelay
 	c.Retry.MaxDelay = p.MaxDelay
 	c.Retry.MaxRetryAfter = p.MaxRetryAfter
 	c.Retry.Hedge = nil

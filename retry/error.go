@@ -23,7 +23,7 @@ var ErrRetriesOff = call.ErrRetriesOff
 
 // ErrSuperseded is the cause with which the context of an attempt ends when the other
 // attempt of a hedged call has decided the call (see Hedge). It counts as a cancellation.
-// Calls never return it.
+// Package lastgood uses it too, for a load whose value another one has delivered. Calls never return it.
 var ErrSuperseded = call.ErrSuperseded
 
 // Error is what Do returns if it has made at least one attempt and none succeeded.

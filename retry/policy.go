@@ -43,6 +43,10 @@ type Policy struct {
 	// caller's deadline allows.
 	BaseDelay, MaxDelay time.Duration
 
+	// MinDelay is the shortest delay before a retry, also from the wait queue. For a fixed delay, set
+	// MaxDelay to the same value. It delays neither a hedge nor an immediate move to another endpoint.
+	MinDelay time.Duration
+
 	// MaxRetryAfter is the longest delay that an endpoint may request by Retry-After or gRPC's
 	// retry pushback (see After). If it requests more, the call ends at once, unless there is
 	// another endpoint to try. A pause that the cluster shares is not subject to this limit. The
@@ -90,6 +94,12 @@ func (p Policy) Validate() error {
 	}
 	if p.MaxDelay > 0 && p.BaseDelay > p.MaxDelay {
 		bad("BaseDelay", "is %v, which is longer than MaxDelay (%v)", p.BaseDelay, p.MaxDelay)
+	}
+	if p.MinDelay < 0 {
+		bad("MinDelay", "is %v; it cannot be negative (0 means none)", p.MinDelay)
+	}
+	if p.MaxDelay > 0 && p.MinDelay > p.MaxDelay {
+		bad("MinDelay", "is %v, which is longer than MaxDelay (%v)", p.MinDelay, p.MaxDelay)
 	}
 	if h := p.Hedge; h != nil {
 		if h.Delay < 0 {
@@ -156,7 +166,7 @@ func (p *Policy) core() call.Policy {
 }
 
 func (p *Policy) backoff() backoff.Backoff {
-	return backoff.Backoff{Base: p.BaseDelay, Max: p.MaxDelay, MaxRetryAfter: p.MaxRetryAfter}
+	return backoff.Backoff{Min: min(max(p.MinDelay, 0), call.Forever/2), Base: p.BaseDelay, Max: p.MaxDelay, MaxRetryAfter: p.MaxRetryAfter}
 }
 
 // Mode says which retries the cluster allows.

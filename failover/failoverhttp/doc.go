@@ -17,7 +17,7 @@
 // A request is retried after a response with status 429, 502, 503 or 504 (see
 // Transport.RetryStatus) and after a transport error, if one of these is true:
 //
-//   - Its method is GET, HEAD, OPTIONS or TRACE, or it has an Idempotency-Key or X-Idempotency-Key
+//   - Its method is GET, HEAD, OPTIONS, TRACE or QUERY, or it has an Idempotency-Key or X-Idempotency-Key
 //     header. This is the rule of net/http.
 //   - It is marked by WithResend or by Transport.Resend.
 //   - No part of it can have been sent.

@@ -229,7 +229,11 @@ func (p *PerHost) RoundTrip(req *http.Request) (*http.Response, error) {
 	if inner != nil {
 		return httpquota.Send(p.base, req, h.transport.quotasBeyond(inner, req))
 	}
-	return h.transport.RoundTrip(req)
+	resp, err := h.transport.RoundTrip(req)
+	if err == nil {
+		resumeVia(p, resp) // The host may be evicted during a long download.
+	}
+	return resp, err
 }
 
 // addsTo reports whether the Default settings may affect the attempt of an outer transport.

@@ -55,7 +55,7 @@ func (x *exchange) endpointNamed(location string, e *failover.Endpoint, sent *ur
 // followRedirect makes a redirected request begin at the endpoint that the redirect has named.
 func (x *exchange) followRedirect() {
 	from := x.req.Response.Request
-	if from == nil {
+	if from == nil || attempts.Of(x.ctx).Hint != nil {
 		return
 	}
 	if name, ok := from.Context().Value(namedKey{x.t}).(string); ok {

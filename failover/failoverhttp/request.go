@@ -43,7 +43,7 @@ func (r *request) copyFrom(ctx context.Context, cut context.CancelFunc, from *ht
 // WithResend, or by Transport.Resend.
 func (t *Transport) mayRepeat(r *http.Request) bool {
 	switch r.Method {
-	case "", http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace:
+	case "", http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace, "QUERY":
 		return true
 	}
 	if hasIdempotencyKey(r) || r.Context().Value(resendKey{}) != nil {

@@ -35,6 +35,7 @@ func TestResend(t *testing.T) {
 		{name: "GET", method: "GET", again: true},
 		{name: "GET with body", method: "GET", body: "b", again: true},
 		{name: "OPTIONS", method: "OPTIONS", again: true},
+		{name: "QUERY", method: "QUERY", body: "q", again: true},
 		{name: "TRACE", method: "TRACE", again: true},
 		{name: "POST", method: "POST", body: "b"},
 		{name: "POST without body", method: "POST"},

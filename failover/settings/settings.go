@@ -65,6 +65,7 @@ type Retry struct {
 	MaxAttempts    int      `json:"max_attempts,omitempty" yaml:"max_attempts,omitempty" range:"1,100"`
 	AttemptTimeout Duration `json:"attempt_timeout,omitempty" yaml:"attempt_timeout,omitempty" range:"1ms,24h,off"`
 	BaseDelay      Duration `json:"base_delay,omitempty" yaml:"base_delay,omitempty" range:"100us,1h,off"`
+	MinDelay       Duration `json:"min_delay,omitempty" yaml:"min_delay,omitempty" range:"1ms,1h"`
 	MaxDelay       Duration `json:"max_delay,omitempty" yaml:"max_delay,omitempty" range:"1ms,1h"`
 	MaxRetryAfter  Duration `json:"max_retry_after,omitempty" yaml:"max_retry_after,omitempty" range:"1ms,24h,off"`
 }
@@ -126,6 +127,7 @@ func (s Settings) Config(base failover.Config) failover.Config {
 		c.Retry.AttemptTimeout = 0 // which means none in a retry.Policy
 	}
 	set(&c.Retry.BaseDelay, time.Duration(s.Retry.BaseDelay))
+	set(&c.Retry.MinDelay, time.Duration(s.Retry.MinDelay))
 	set(&c.Retry.MaxDelay, time.Duration(s.Retry.MaxDelay))
 	set(&c.Retry.MaxRetryAfter, time.Duration(s.Retry.MaxRetryAfter))
 

@@ -116,5 +116,5 @@ func (t *Terms) IsClientDeadline(until time.Time) bool {
 		return false
 	}
 	its, ok := t.serving.Deadline()
-	return ok && !until.Before(its)
+	return ok && until.Equal(its)
 }

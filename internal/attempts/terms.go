@@ -109,6 +109,11 @@ func With(ctx context.Context, change func(*Terms)) context.Context {
 	return c
 }
 
+// Detach returns a context with the values of ctx, but without its Terms and its cancellation.
+func Detach(ctx context.Context) context.Context {
+	return context.WithValue(context.WithoutCancel(ctx), termsKey{}, &defaultTerms)
+}
+
 // IsDefault reports whether t are the Terms of a context that has none.
 func (t *Terms) IsDefault() bool { return t == &defaultTerms }
 

@@ -68,7 +68,7 @@ func retryDelay(l *Limits, s *State, v *View) (time.Duration, error) {
 		d.Latency = 2 * d.Reserve
 	}
 	// The shared breaker may have closed by the end of a delay that the program or the server has set.
-	explicitDelay := d.RetryAfter > 0 || l.Backoff.Base > 0 && !l.Queue
+	explicitDelay := d.RetryAfter > 0 || max(l.Backoff.Base, l.Backoff.Min) > 0 && !l.Queue
 	mayOutlastOutage := v.Down && explicitDelay
 	if v.Mode == coord.RetryNone && !mayOutlastOutage {
 		return 0, cmp.Or(v.Off, ErrRetriesOff)
@@ -86,6 +86,14 @@ func retryDelay(l *Limits, s *State, v *View) (time.Duration, error) {
 		return 0, fmt.Errorf("retry: the endpoint asked for a wait of %v, which is longer than Policy.MaxRetryAfter", d.RetryAfter)
 	}
 	return 0, ErrNoTime
+}
+
+// minDelayLeft returns how much longer MinDelay keeps the call from being sent again.
+func (s *State) minDelayLeft(l *Limits, now time.Duration) time.Duration {
+	if s.Sent == 0 || l.Backoff.Min == 0 {
+		return 0
+	}
+	return max(l.Backoff.Min-(now-s.failedAt), 0)
 }
 
 // fitsCloseGrace reports whether a retry after the given delay is made even if the client is closed.
@@ -125,7 +133,7 @@ func holdDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 	default:
 		return 0, false
 	}
-	delay := max(holdInterval/2, s.failedAt+pause-v.Now) + v.upTo(holdInterval)
+	delay := max(holdInterval/2, s.failedAt+pause-v.Now, s.minDelayLeft(l, v.Now)) + v.upTo(holdInterval)
 	return delay, v.Now+delay <= until && delay < v.remaining()-v.Latency-holdInterval
 }
 
@@ -151,7 +159,7 @@ func rejectionDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 	if n >= l.Attempts {
 		return 0, false
 	}
-	delay := v.upperHalf(l.Backoff.Longest(n, 0))
+	delay := max(v.upperHalf(l.Backoff.Longest(n, 0)), l.Backoff.Min)
 	return delay, v.Now+delay <= s.began+l.Wait && delay < v.remaining()
 }
 
@@ -166,11 +174,12 @@ func (s *State) beganInLongOutage(l *Limits, now time.Duration) bool {
 func keepTryingDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 	pause, _ := l.Backoff.MinDelay(s.Latest().Pause)
 	pause = max(pause, v.Pushback)
-	if delay := pause + v.upperHalf(freeBackoff(l, keepTryingBase, 0).Longest(s.rounds+1, v.Latency)); delay < v.remaining() {
+	backoff := v.upperHalf(freeBackoff(l, keepTryingBase, 0).Longest(s.rounds+1, v.Latency))
+	if delay := max(pause+backoff, l.Backoff.Min); delay < v.remaining() {
 		return delay, true
 	}
 	delay := v.remaining() / 2 // one last attempt fits if it comes sooner than usual
-	return delay, delay >= max(pause, keepTryingBase/2)
+	return delay, delay >= max(pause, keepTryingBase/2, l.Backoff.Min)
 }
 
 // freeBackoff returns the backoff of attempts that cost no token. longest applies unless the program

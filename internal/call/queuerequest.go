@@ -131,6 +131,9 @@ func queueRequest(l *Limits, s *State, v *View, r *waitqueue.Request) bool {
 			r.NotBefore = now + pause + v.upTo(min(pause/4, (r.Until-now-pause-cmp.Or(l.Timeout, coord.DefaultAttemptTimeout))/2))
 		}
 	}
+	if left := s.minDelayLeft(l, now); left > 0 {
+		r.NotBefore = max(r.NotBefore, now+left)
+	}
 	r.ProbeAt = max(now+v.upperHalf(probeDelay(l, s, r.Until-now)), s.At.StalledUntil)
 	ownPace := l.Backoff.Base > 0 || l.Sends != unlimited || s.awaited
 	heldBack := s.gated || s.At.StalledUntil > now

@@ -4,6 +4,7 @@ package recipes
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -19,6 +20,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/otel"
 	"github.com/murmuration-go/murmuration/retry"
+	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
 // suggestions returns the fallback if the service has no usable response within 300 ms.
@@ -47,6 +49,57 @@ func getJSON(ctx context.Context, client *http.Client, url string, into any) err
 		return fmt.Errorf("unexpected status %s", resp.Status)
 	}
 	return json.NewDecoder(resp.Body).Decode(into)
+}
+
+// poll calls ready every second until it reports true, fails, or the deadline is near.
+func poll(ctx context.Context, ready func(context.Context) (bool, error)) error {
+	policy := retry.Policy{MinDelay: time.Second, MaxDelay: time.Second, KeepTrying: true}
+	return retry.Do(ctx, policy, func(ctx context.Context) error {
+		done, err := ready(ctx)
+		if done || err != nil {
+			return retry.Permanent(err)
+		}
+		return errors.New("not ready yet")
+	})
+}
+
+// withBulkhead allows n attempts in flight and n calls in the queue, and rejects further calls.
+func withBulkhead(config *failover.Config, name string, n int) error {
+	slots, err := quota.New(name, quota.Config{Limit: quota.Limit{Count: float64(n)}, MaxWait: -1})
+	if err != nil {
+		return err
+	}
+	config.Quotas = append(config.Quotas, slots)
+	config.Queue.MaxCalls = n
+	return nil
+}
+
+type roundTripFunc func(*http.Request) (*http.Response, error)
+
+func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) {
+	return f(r)
+}
+
+// belowCache returns the transport to give to the cache. guarded is the group's transport.
+func belowCache(guarded http.RoundTripper) http.RoundTripper {
+	return roundTripFunc(func(r *http.Request) (*http.Response, error) {
+		return guarded.RoundTrip(r.WithContext(retry.WithFailFast(r.Context())))
+	})
+}
+
+// withFaults responds with 503 to the attempts that inject selects.
+func withFaults(base http.RoundTripper, inject func(*http.Request) bool) http.RoundTripper {
+	return failoverhttp.Wrap(base, func(next http.RoundTripper) http.RoundTripper {
+		return roundTripFunc(func(r *http.Request) (*http.Response, error) {
+			if !inject(r) {
+				return next.RoundTrip(r)
+			}
+			if r.Body != nil {
+				_ = r.Body.Close()
+			}
+			return &http.Response{StatusCode: http.StatusServiceUnavailable, Header: http.Header{}, Body: http.NoBody, Request: r}, nil
+		})
+	})
 }
 
 // signer signs each attempt. Its function sign may set headers, and reads the body from GetBody.

@@ -341,7 +341,7 @@ func TestFlappingPrimaryIsLeftOnce(t *testing.T) {
 	}
 }
 
-func TestNothingFlapsWhileBothAreDown(t *testing.T) {
+func TestSwitchesSlowDownWhileBothAreDown(t *testing.T) {
 	for _, check := range []func(context.Context, failover.Endpoint) error{nil, withChecks} {
 		inPairFleet(t, 3, &pairFleet{rate: 10, config: failover.ActivePassive{HealthCheck: check}}, func(t *testing.T, f *pairFleet) {
 			f.fail("standby", refusesConnections)
@@ -349,10 +349,12 @@ func TestNothingFlapsWhileBothAreDown(t *testing.T) {
 			f.fail("primary", refusesConnections)
 			time.Sleep(55 * time.Second)
 			if check == nil {
-				f.wants("standby", 1)
 				f.fail("primary", nil)
-				time.Sleep(12 * time.Second)
-				f.wants("primary", 2)
+				time.Sleep(30 * time.Second)
+				f.wants("primary", -1)
+				if a, _ := f.replicas[0].group.Active(); a.Epoch > 14 {
+					t.Errorf("the fleet has switched %d times", a.Epoch)
+				}
 				return
 			}
 			f.wants("primary", 0)

@@ -156,7 +156,7 @@ func TestDeferralsAreLimitedInEachShortage(t *testing.T) {
 }
 
 func TestIdleMemberReportsOnceASecond(t *testing.T) {
-	f := newFleet(3, budget.Rules{})
+	f := newFleet(3, budget.Rules{MaxMembers: 3})
 	const ticks = int(10 * time.Minute / quota.Tick)
 	before := f.seq
 	for range ticks {

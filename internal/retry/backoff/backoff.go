@@ -18,6 +18,8 @@ type Backoff struct {
 	// Max is the longest delay before any retry. The default is DefaultMaxDelay, or Base if that is
 	// longer.
 	Max time.Duration
+	// Min is the shortest delay before any retry. It takes precedence over Base and Max.
+	Min time.Duration
 	// MaxRetryAfter is the longest delay that an endpoint may request. If it requests more, there
 	// is no retry. The default is DefaultMaxRetryAfter, or Max if that is longer. A negative value
 	// means that the endpoint's request is ignored.
@@ -30,6 +32,11 @@ type Backoff struct {
 // Longest returns the longest delay before the n-th retry, counting from 1. latency is the
 // endpoint's median latency, or 0 if unknown; the base is at least that.
 func (b Backoff) Longest(n int, latency time.Duration) time.Duration {
+	return max(b.exponential(n, latency), b.Min)
+}
+
+// exponential is Longest without Min.
+func (b Backoff) exponential(n int, latency time.Duration) time.Duration {
 	base, limit := b.Base, b.maxDelay()
 	switch {
 	case base < 0:
@@ -47,9 +54,9 @@ func (b Backoff) Longest(n int, latency time.Duration) time.Duration {
 // Total returns the sum of the longest delays before the first n retries at an endpoint of unknown
 // latency, or limit if that is less.
 func (b Backoff) Total(n int, limit time.Duration) (sum time.Duration) {
-	delay, longest := b.Longest(1, 0), b.maxDelay()
+	delay, longest := b.exponential(1, 0), b.maxDelay()
 	for range n {
-		sum += min(delay, limit-sum)
+		sum += min(max(delay, b.Min), limit-sum)
 		delay += min(delay, longest-delay)
 	}
 	return sum

@@ -22,5 +22,8 @@ func (b Backoff) Values(v coord.Values) coord.Values {
 	if limit := b.maxRetryAfter(); limit != b.defaultMaxRetryAfter() {
 		v = v.Number("asked", float64(limit))
 	}
+	if b.Min > 0 {
+		v = v.Number("minimum delay", float64(b.Min))
+	}
 	return v
 }

@@ -56,6 +56,7 @@ func (d Delay) Draw(u, v float64) (wait time.Duration, ok bool) {
 		}
 		wait = retryAfter + draw(max(min(retryAfter/4, (max(remaining-d.Reserve, 0)-retryAfter)/2, NoDeadline-retryAfter), 0), u)
 	}
+	wait = max(wait, d.Backoff.Min)
 	return wait, ok && wait < d.Remaining
 }
 

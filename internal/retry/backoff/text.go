@@ -12,5 +12,8 @@ func (b Backoff) String() string {
 	if limit := b.maxRetryAfter(); limit != b.defaultMaxRetryAfter() {
 		s += fmt.Sprintf(" asked %v", max(limit, 0))
 	}
+	if b.Min > 0 {
+		s += fmt.Sprintf(" at least %v", b.Min)
+	}
 	return s
 }

@@ -64,6 +64,7 @@ var options = []struct {
 		"RejoinInterval": {"gossip DefaultRejoinInterval"},
 	}},
 	{"quota.Config", nil},
+	{"lastgood.Config", map[string][]string{"MaxWait": {"retry/lastgood defaultMaxWait"}}},
 	{"console.Options", nil},
 }
 

@@ -60,6 +60,7 @@ type world struct {
 	write           bool // calls must not be repeated
 	dnsDownFrom     time.Duration
 	sign            func(host string, at time.Duration) error
+	around          func(call) call
 
 	start     time.Time
 	listeners map[string]*bufconn.Listener
@@ -213,7 +214,11 @@ func (w *world) run(t testing.TB, protocol string, members []*gossip.Cluster, ca
 	w.serve(t, protocol, "b.test")
 	var clients []call
 	for _, m := range members {
-		clients = append(clients, w.client(t, protocol, m))
+		c := w.client(t, protocol, m)
+		if w.around != nil {
+			c = w.around(c)
+		}
+		clients = append(clients, c)
 	}
 	w.start = time.Now()
 	var mu sync.Mutex

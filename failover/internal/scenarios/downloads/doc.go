@@ -1,0 +1,2 @@
+// Package downloads tests failoverhttp.Transport.Resume against http.ServeContent and nginx.
+package downloads

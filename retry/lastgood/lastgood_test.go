@@ -1,0 +1,161 @@
+package lastgood
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+const ms, sec = time.Millisecond, time.Second
+
+var errDown, errGone, errPanic = errors.New("down"), errors.New("gone"), errors.New("panic")
+
+var usual = Config{FreshFor: 5 * sec, StaleFor: time.Minute, Definitive: func(err error) bool { return err == errGone }}
+
+// response is how a load ends. Its value is the number of the load, from 1.
+type response struct {
+	after time.Duration
+	err   error
+}
+
+// event is a Get that must return want, which is "value source latency". Without want it is a Forget.
+type event struct {
+	at       time.Duration
+	want     string
+	timeout  time.Duration
+	failFast bool
+}
+
+func TestRules(t *testing.T) {
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(t.Output())
+	first := event{want: "1 loaded 0s"}
+	for name, c := range map[string]struct {
+		loads  []response
+		events []event
+	}{
+		"a fresh value needs no load":                   {[]response{{}}, []event{first, {at: 4 * sec, want: "1 fresh 0s"}}},
+		"a healthy server causes no stale value":        {[]response{{}, {after: 100 * ms}}, []event{first, {at: 6 * sec, want: "2 loaded 100ms"}, {at: 6050 * ms, want: "2 shared 50ms"}}},
+		"a slow server still refreshes":                 {[]response{{}, {after: 400 * ms}}, []event{first, {at: 6 * sec, want: "1 stale 250ms"}, {at: 6300 * ms, want: "1 stale 0s"}, {at: 7 * sec, want: "2 fresh 0s"}}},
+		"a refresh outlives its caller":                 {[]response{{}, {after: 200 * ms}}, []event{first, {at: 6 * sec, timeout: 40 * ms, want: "1 stale 10ms"}, {at: 7 * sec, want: "2 fresh 0s"}}},
+		"a refresh has 30 s":                            {[]response{{}, {after: time.Hour}, {}}, []event{first, {at: 6 * sec, want: "1 stale 250ms"}, {at: 35 * sec, want: "1 stale 0s"}, {at: 37 * sec, want: "3 loaded 0s"}}},
+		"a refresh may panic":                           {[]response{{}, {err: errPanic}, {}}, []event{first, {at: 6 * sec, want: "1 stale 0s"}, {at: 7 * sec, want: "3 loaded 0s"}}},
+		"failures extend no life":                       {[]response{{}, {err: errDown}, {err: errDown}}, []event{first, {at: 64 * sec, want: "1 stale 0s"}, {at: 66 * sec, want: "down failed 0s"}}},
+		"a definitive error removes the value":          {[]response{{}, {err: errGone}, {err: errDown}}, []event{first, {at: 6 * sec, want: "gone loaded 0s"}, {at: 7 * sec, want: "down failed 0s"}}},
+		"it is shared":                                  {[]response{{sec, errGone}}, []event{{want: "gone loaded 1s"}, {at: 500 * ms, want: "gone shared 500ms"}}},
+		"other errors are not":                          {[]response{{sec, errDown}, {}}, []event{{want: "down failed 1s"}, {at: 500 * ms, want: "2 loaded 500ms"}}},
+		"nor is a deadline":                             {[]response{{after: sec}, {}}, []event{{timeout: 200 * ms, want: "context deadline exceeded failed 200ms"}, {at: 100 * ms, want: "2 loaded 100ms"}}},
+		"a caller waits for a quarter of its time":      {[]response{{after: time.Hour}, {}}, []event{{want: "2 shared 3s"}, {at: sec, timeout: 8 * sec, want: "2 loaded 2s"}}},
+		"or for MaxWait if it fails fast":               {[]response{{after: time.Hour}, {}}, []event{{want: "2 shared 1.25s"}, {at: sec, failFast: true, want: "2 loaded 250ms"}}},
+		"a forgotten load is neither joined nor stored": {[]response{{after: sec}, {}}, []event{{want: "1 loaded 1s"}, {at: ms}, {at: 2 * ms, want: "2 loaded 0s"}, {at: 2 * sec, want: "2 fresh 0s"}}},
+		"a forgotten value is no fallback":              {[]response{{}, {100 * ms, errDown}, {}}, []event{first, {at: 6 * sec, want: "3 loaded 100ms"}, {at: 6050 * ms}}},
+		"300 callers cause one load":                    {[]response{{after: 400 * ms}}, append([]event{{want: "1 loaded 400ms"}}, slices.Repeat([]event{{at: 100 * ms, want: "1 shared 300ms"}}, 299)...)},
+	} {
+		t.Run(name, func(t *testing.T) { virtualtime.Test(t, func(t *testing.T) { play(t, c.loads, c.events) }) })
+	}
+}
+
+func play(t *testing.T, loads []response, events []event) {
+	type sourceKey struct{}
+	var count atomic.Int32
+	config := usual
+	config.OnResult = func(ctx context.Context, source string) { *ctx.Value(sourceKey{}).(*string) = source }
+	c, _ := New(func(ctx context.Context, _ string) (int32, error) {
+		n := count.Add(1)
+		select {
+		case <-ctx.Done():
+			return 0, ctx.Err()
+		case <-time.After(loads[n-1].after):
+		}
+		if loads[n-1].err == errPanic {
+			panic(errPanic)
+		}
+		return n, loads[n-1].err
+	}, config)
+	var all sync.WaitGroup
+	start := time.Now()
+	for _, e := range events {
+		if wait := e.at - time.Since(start); wait > 0 {
+			time.Sleep(wait)
+		}
+		if e.want == "" {
+			c.Forget("k")
+			continue
+		}
+		all.Go(func() {
+			var source string
+			ctx, cancel := context.WithTimeout(context.WithValue(t.Context(), sourceKey{}, &source), cmp.Or(e.timeout, time.Minute))
+			defer cancel()
+			if e.failFast {
+				ctx = retry.WithFailFast(ctx)
+			}
+			v, stale, err := c.Get(ctx, "k")
+			if got := fmt.Sprintf("%v %s %v", cmp.Or[any](err, v), source, time.Since(start)-e.at); got != e.want || stale != (source == "stale") {
+				t.Errorf("at %v: got %q (stale: %v), want %q", e.at, got, stale, e.want)
+			}
+		})
+	}
+	all.Wait()
+	if int(count.Load()) != len(loads) || len(c.flights) != 0 {
+		t.Errorf("%d loads, want %d; %d flights remain", count.Load(), len(loads), len(c.flights))
+	}
+}
+
+func echo(_ context.Context, key float64) (float64, error) { return key, nil }
+
+func TestMemoryIsBounded(t *testing.T) {
+	c, _ := New(echo, Config{FreshFor: time.Hour, MaxEntries: 10})
+	var all sync.WaitGroup
+	for range 4 {
+		all.Go(func() {
+			for i := range 1000 {
+				if v, _, _ := c.Get(t.Context(), float64(i)); v != float64(i) {
+					t.Errorf("key %d has the value %v", i, v)
+				}
+				c.Get(t.Context(), math.NaN())
+				c.Forget(float64(i / 2))
+			}
+		})
+	}
+	all.Wait()
+	if n := len(c.values.entries); n != 10 || c.values.order.Len() != n || len(c.flights) != 0 {
+		t.Errorf("%d values, %d places and %d flights", n, c.values.order.Len(), len(c.flights))
+	}
+}
+
+func TestAValueInUseIsNotEvicted(t *testing.T) {
+	s := store[int, int]{limit: 3, entries: map[int]*entry[int, int]{}}
+	for i := range 20 {
+		s.put(i, i)
+		if s.get(0) == nil {
+			t.Fatalf("key %d has evicted it", i)
+		}
+	}
+}
+
+func TestAFreshHitAllocatesNothing(t *testing.T) {
+	c, _ := New(echo, Config{FreshFor: time.Hour})
+	if n := testing.AllocsPerRun(100, func() { c.Get(t.Context(), 1) }); n != 0 {
+		t.Errorf("%v allocations", n)
+	}
+}
+
+func TestInvalidSettingsAreNamed(t *testing.T) {
+	for field, c := range map[string]Config{"FreshFor": {FreshFor: -1}, "StaleFor": {StaleFor: -1}, "MaxWait": {MaxWait: -1}, "MaxEntries": {MaxEntries: -1}, "Definitive": {StaleFor: 1}} {
+		if _, err := New(echo, c); err == nil || !strings.Contains(err.Error(), "Config."+field) {
+			t.Errorf("%s: %v", field, err)
+		}
+	}
+}
