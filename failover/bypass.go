@@ -42,7 +42,7 @@ func (s *endpointStats) anyOther(f func(*target) bool) bool {
 // HasAlternative implements health.Group.
 func (s *endpointStats) HasAlternative() bool {
 	now := clock.Now()
-	return s.anyOther(func(t *target) bool { return t.isAlternative(now) && !t.usefulness.ServesNothing(&s.usefulness) })
+	return s.anyOther(func(t *target) bool { return t.isAlternative(now) && !t.deniesCallsOf(s) })
 }
 
 // HasAlternativeForStreams implements health.Group.

@@ -54,7 +54,10 @@ type switcher struct {
 	// usual has the responses of proven entries, and trial those of the entry in use until it is proven.
 	// mu guards them.
 	usual, trial evidence.Usefulness
-	served       bool // usual includes a useful response
+
+	// Since the last response, requests could not be prepared for the proven entry, and then neither for
+	// the one on trial. mu guards both.
+	unprepared, unpreparedEverywhere bool
 
 	tenure atomic.Pointer[tenure] // of the entry in use
 	hold   atomic.Pointer[hold]   // nil while calls may be sent; written with Group.mu held

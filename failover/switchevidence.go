@@ -27,13 +27,16 @@ func (s *switcher) observe(t *target, o *outcome, r *attempts.Result) {
 	defer s.mu.Unlock()
 	switch {
 	case s.inUse != s.machine.Active(): // The machine has switched, and the group has yet to follow.
-	case o.Proper() && r.Err != nil && s.expectsUsefulResponses() && s.machine.OnTrial(o.ended):
-		s.observeErrorOnTrial(o)
+	case o.Proper() && r.Mark.Denied && s.expectsUsefulResponses() && s.machine.OnTrial():
+		s.observeDenialOnTrial(o)
 	case o.Proper():
 		s.observeResponse(o, r)
-	case r.Mark.Unprepared && s.machine.OnTrial(o.ended):
-		s.machine.Failed(o.ended, false, o.retry)
+	case r.Mark.Unprepared && s.unprepared && s.machine.OnTrial():
+		s.unpreparedEverywhere = true
+		s.machine.FailedTrial(o.ended)
+	case r.Mark.Unprepared && s.unpreparedEverywhere:
 	case r.Mark.Unprepared && s.reliesOnWrappers():
+		s.unprepared = !s.machine.OnTrial()
 		s.machine.Suspected(o.ended, o.began, o.retry)
 	case !o.Failed():
 	case s.config.OneWay && o.broke && t.mayBeRoutineCut(r, o.ended):
@@ -47,19 +50,20 @@ func (s *switcher) observe(t *target, o *outcome, r *attempts.Result) {
 func (s *switcher) observeResponse(o *outcome, r *attempts.Result) {
 	s.machine.Succeeded(o.ended)
 	s.callers.Add(o.callerTimeout)
-	if r.Err == nil {
+	s.unprepared = false
+	s.unpreparedEverywhere = false
+	if !r.Mark.Denied {
 		s.usual.Served()
-		s.served = true
 	} else {
 		s.usual.Erred(true)
 	}
 }
 
-// expectsUsefulResponses reports whether most responses have been useful ones.
-func (s *switcher) expectsUsefulResponses() bool { return s.served && s.usual.ErrorShare() < 0.5 }
+// expectsUsefulResponses reports whether most responses have been no denials.
+func (s *switcher) expectsUsefulResponses() bool { return s.usual.ErrorShare() < 0.5 }
 
-// observeErrorOnTrial records a final error at an entry that has served no call since the failover.
-func (s *switcher) observeErrorOnTrial(o *outcome) {
+// observeDenialOnTrial records a denial at an entry that has served no call since the failover.
+func (s *switcher) observeDenialOnTrial(o *outcome) {
 	s.trial.Erred(true)
 	switch {
 	case s.trial.ServesNothing(&s.usual):

@@ -66,6 +66,7 @@ type endpointStats struct {
 	breaker     *breaker.Breaker
 	tailLatency quantile.P95 // recorded only if calls are hedged
 	usefulness  evidence.Usefulness
+	denies      atomic.Bool // its last error was attempts.Mark.Denied
 }
 
 // newEndpointTable sorts targets, nearest first, and returns their table.

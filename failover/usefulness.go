@@ -12,35 +12,43 @@ import (
 // serves the calls.
 
 const (
-	// For each doubtful error in a row, the other attempt of a hedged call may go on for graceTails times
-	// its tail latency, but at least for minGrace.
-	graceTails    = 4
-	minGrace      = 500 * time.Millisecond
-	maxGraceSteps = 20
+	// After a doubtful error, the other attempt of a hedged call may go on for graceTails times its tail
+	// latency, and at least for minGrace. After a denial it gets deniedGraceFactor times as long.
+	graceTails        = 4
+	minGrace          = 500 * time.Millisecond
+	deniedGraceFactor = 20
 )
 
 // recordError records an error that is not the fault of t.
 func (t *target) recordError(o *outcome, r *attempts.Result) {
 	t.usefulness.Erred(o.Proper())
+	t.denies.Store(r.Mark.Denied)
 	if r.Mark.Unprepared {
 		t.Evidence.AddUnprepared(o.ended)
 	}
 	for _, other := range t.group.table.Load().targets {
 		if other.MinOpen() == 0 && t.usefulness.ServesNothing(&other.usefulness) {
-			other.Hasten(true) // Its calls are lost here, so a probe costs them nothing.
+			other.Hasten(true) // bypass still spares the calls that a probe would cost.
 		}
 	}
 }
 
+// deniesCallsOf reports whether t refuses all calls, although the other endpoint used to serve them.
+func (t *target) deniesCallsOf(other *endpointStats) bool {
+	return t.denies.Load() && t.usefulness.ServesNothing(&other.usefulness)
+}
+
 // graceFor returns how long a hedged call's attempt at other may go on after a final error at t.
 func (t *target) graceFor(ctx context.Context, other *target) time.Duration {
-	if !other.Evidence.SucceededWithin(workingServerWithin, clock.Now()) {
-		return 0
-	}
 	if !t.usefulness.Doubtful(&other.usefulness) {
 		return 0
 	}
-	grace := time.Duration(min(t.usefulness.Streak(), maxGraceSteps)) * max(minGrace, graceTails*other.Evidence.Tail())
+	grace := max(minGrace, graceTails*other.Evidence.Tail())
+	if t.denies.Load() {
+		grace *= deniedGraceFactor
+	} else if !other.Evidence.SucceededWithin(workingServerWithin, clock.Now()) {
+		return 0
+	}
 	if deadline, ok := ctx.Deadline(); ok {
 		grace = min(grace, time.Until(deadline)/2) // The error may be the right response.
 	}

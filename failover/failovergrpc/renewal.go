@@ -38,10 +38,10 @@ func (l *link) settleRenewal(err error) {
 }
 
 // acquirePrevious returns the fallback with a new reference if l cannot connect, and otherwise nil.
-func (l *link) acquirePrevious() *link {
+func (l *link) acquirePrevious(a *attempt) *link {
 	l.settleRenewal(nil)
 	previous := l.previous.Load()
-	if previous == nil || previous.unresponsive.Load() {
+	if previous == nil {
 		return nil
 	}
 	state := l.state()
@@ -49,9 +49,21 @@ func (l *link) acquirePrevious() *link {
 	if state != connectivity.TransientFailure && !overdue {
 		return nil
 	}
+	if previous.unresponsive.Load() && !previous.retestsWith(a) {
+		return nil
+	}
 	l.Connect() // A parked link would never try.
 	if !previous.acquire() {
 		return nil
 	}
 	return previous
+}
+
+// retestsWith reports whether an attempt tests an unresponsive link. Every second probe does, unless its
+// call would be lost on a dead connection.
+func (l *link) retestsWith(a *attempt) bool {
+	if !a.probe || !a.call.MayRepeat() {
+		return false
+	}
+	return l.probes.Add(1)%2 == 0
 }

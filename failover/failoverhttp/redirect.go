@@ -40,16 +40,25 @@ func (x *exchange) endpointNamed(location string, e *failover.Endpoint, sent *ur
 	if err != nil {
 		return ""
 	}
+	if u.String() == sent.String() {
+		return "" // A server that is draining asks for another try, which should not come back to it.
+	}
 	if x.t.parsed(e).forRequest(x.req.URL).matches(u, host) {
 		return e.Name
 	}
-	for _, other := range access.To(x.group).Endpoints() {
-		b := x.t.parsed(&failover.Endpoint{URL: other.URL, Host: other.Host}).forRequest(x.req.URL)
-		if b.matches(u, b.header) {
-			return other.Name
+	name, _ := x.t.endpointAt(u)
+	return name
+}
+
+// endpointAt returns the first endpoint with the scheme and the host of u. b is nil if there is none.
+func (t *Transport) endpointAt(u *url.URL) (name string, b *baseURL) {
+	for _, e := range access.To(t.group).Endpoints() {
+		b := t.parsed(&failover.Endpoint{URL: e.URL, Host: e.Host}).forRequest(u)
+		if u.Scheme == b.scheme && b.matches(u, b.header) {
+			return e.Name, b
 		}
 	}
-	return ""
+	return "", nil
 }
 
 // followRedirect makes a redirected request begin at the endpoint that the redirect has named.
@@ -103,6 +112,10 @@ func (t *Transport) sendOutside(req *http.Request) (*http.Response, error) {
 	out := t.markOutside(req)
 	out.Header = x.header(req.Context(), false, false) // without the number of earlier attempts
 	t.removeForeignHeaders(req, out)
+	if _, b := t.endpointAt(req.URL); b != nil {
+		out.URL = new(*req.URL)
+		b.query.addTo(out.URL)
+	}
 	resp, err := t.base.RoundTrip(out)
 	if err != nil {
 		awaitCancel(req)
@@ -215,10 +228,20 @@ func inDomain(host, domain string) bool {
 // the group.
 func (x *exchange) translateRef(ref string, e *failover.Endpoint, sent *url.URL, host string) (string, bool) {
 	ref, stays := x.translatePath(ref, e, sent, host)
-	if stays {
-		ref = x.t.parsed(e).query.removeFromRef(ref)
+	query := x.t.parsed(e).query
+	if query != "" && (stays || x.t.namesEndpoint(ref)) {
+		ref = query.removeFromRef(ref)
 	}
 	return ref, stays
+}
+
+func (t *Transport) namesEndpoint(ref string) bool {
+	u, err := url.Parse(ref)
+	if err != nil {
+		return false
+	}
+	_, b := t.endpointAt(u)
+	return b != nil
 }
 
 // translatePath is translateRef without regard to the query.

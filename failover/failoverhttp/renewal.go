@@ -128,8 +128,9 @@ func (a *attempt) settleRenewal(err error, fresh bool) (resend bool) {
 		return false
 	}
 	suspect := a.health.isSuspect()
-	if suspect && !attempts.DescribesLocalDialFailure(err.Error()) {
-		return false // The server is gone, so the open connections are dead.
+	mayRetest := attempts.DescribesLocalDialFailure(err.Error()) || a.idempotent && attempts.IsProbe(a.loop, a.ctx)
+	if suspect && !mayRetest {
+		return false // The server may be gone, and a request on a dead connection would be lost.
 	}
 	a.health.dialFailed.Store(true)
 	rolledBack := a.pools.rollBack(a.endpoint, a.via)

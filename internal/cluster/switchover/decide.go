@@ -262,9 +262,9 @@ func (m *Machine) inHoldDown(now time.Duration) bool {
 	return m.choice.Reason == model.SwitchFailure && now-m.since < holdDown
 }
 
-// OnTrial reports whether the fleet has just failed over, has had no success since, and may return.
-func (m *Machine) OnTrial(now time.Duration) bool {
-	return !m.config.OneWay && m.inHoldDown(now) && m.choice.Origin != ID{}
+// OnTrial reports whether the fleet has failed over, has had no success since, and may return.
+func (m *Machine) OnTrial() bool {
+	return !m.config.OneWay && m.choice.Reason == model.SwitchFailure && m.choice.Origin != ID{}
 }
 
 // searches reports whether the hold-down ends early, because failovers have produced no success, and
@@ -274,7 +274,7 @@ func (m *Machine) searches(now time.Duration) bool {
 		return false
 	}
 	if m.view.Checks || m.evidence.streak.weak {
-		return m.OnTrial(now) // One return is enough, since the fault may lie with the calls.
+		return m.OnTrial() // One return is enough, since the fault may lie with the calls.
 	}
 	return now-m.moved >= (m.moved-m.searchingSince)/2
 }
