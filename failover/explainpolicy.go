@@ -3,6 +3,7 @@ package failover
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 
@@ -57,6 +58,22 @@ func explainSlotWait(l *call.Limits) string {
 		return "up to " + clock.Format(l.SlotWait) + byDefault
 	}
 	return "up to " + clock.Format(l.SlotWait)
+}
+
+// logShortWait says that a setting has ended the full wait, unless that was so before, which is nil for a
+// new group.
+func (g *Group) logShortWait(before *snapshot) {
+	c := g.current()
+	logger := c.listeners().Log
+	if logger == nil || c.calls.Basis(0) != call.BySchedule {
+		return
+	}
+	if before != nil && before.calls.Basis(0) == call.BySchedule {
+		return
+	}
+	logger.LogAttrs(context.Background(), slog.LevelInfo,
+		"failover: a setting shortens the wait in an outage to the retry schedule; set Queue.MaxWait (queue.max_wait) to keep the full wait",
+		slog.String("service", g.service), slog.String("settings", strings.Join(c.scheduleSettings(), ", ")))
 }
 
 // scheduleSettings names the settings because of which calls wait only as long as their retry schedule.

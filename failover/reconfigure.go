@@ -64,10 +64,11 @@ func (g *Group) Reconfigure(c Config) error {
 	}
 	g.mu.Lock()
 	newEndpoints := hashEndpoints(c.Endpoints) != g.endpointsHash
-	alreadyWarned := g.current().lacksCheck()
+	before := g.current()
 	err := g.reconfigure(c, newEndpoints)
 	g.mu.Unlock()
-	if !alreadyWarned {
+	g.logShortWait(before)
+	if !before.lacksCheck() {
 		g.warnIfCheckIsMissing()
 	}
 	if err == nil && newEndpoints {

@@ -19,6 +19,8 @@ type Policy struct {
 	// MaxAttempts is the maximum number of attempts per call, including the first. The default is
 	// 3, or 5 if successes earn tokens (see BudgetConfig.Ratio). 1 or a negative value means no
 	// retries.
+	//
+	// In a failover.Group, any value shortens the wait in an outage unless Queue.MaxWait is set too.
 	MaxAttempts int
 
 	// KeepTrying makes Do and Value go on until the context ends, where they would otherwise give
@@ -41,6 +43,8 @@ type Policy struct {
 	// With a Budget, the base is at least the median latency observed so far. In a cluster
 	// in which m members see failures, the base is 1 + log2(m) times as long, as far as the
 	// caller's deadline allows.
+	//
+	// In a failover.Group, any value shortens the wait in an outage unless Queue.MaxWait is set too.
 	BaseDelay, MaxDelay time.Duration
 
 	// MinDelay is the shortest delay before a retry, also from the wait queue. For a fixed delay, set
@@ -60,6 +64,8 @@ type Policy struct {
 
 	// Budget limits the retries of all calls together. If it is nil, only MaxAttempts
 	// limits them.
+	//
+	// In a failover.Group, any value shortens the wait in an outage unless Queue.MaxWait is set too.
 	Budget *Budget
 
 	// Retryable reports whether an error should be retried. If it is nil, every error is, except

@@ -3,56 +3,54 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 )
 
-// matrix prints the runs as Markdown tables, with a row per run and a column per strategy.
-// Scenarios with one server, two zones, pods and tiers have separate tables, with different
-// figures.
+// A tableMeasure is one table of the matrix.
+type tableMeasure struct {
+	title string
+	fits  func(*Report) bool
+	cell  func(*Result) string
+}
+
+func oneServer(r *Report) bool { return !r.Zoned && !hasPods(r) && !isChain(r) }
+func hasZones(r *Report) bool  { return r.Zoned }
+func hasPods(r *Report) bool   { return r.Pods > 0 }
+func isChain(r *Report) bool   { return r.Tiers > 0 }
+func hasNoPods(r *Report) bool { return !hasPods(r) }
+
+var tableMeasures = []tableMeasure{
+	{"calls that succeed, %", hasNoPods, func(x *Result) string { return fmt.Sprintf("%.0f", 100*x.Goodput) }},
+	{"seconds until recovery", hasNoPods, recovered},
+	{"attempts per call", oneServer, func(x *Result) string { return fmt.Sprintf("%.2f", x.Amplification) }},
+	{"calls lost although the server would have responded, %", oneServer, func(x *Result) string { return fmt.Sprintf("%.0f", 100*(x.Needless+x.Unretried)) }},
+	{"zone B's own calls that succeed, %", hasZones, func(x *Result) string { return fmt.Sprintf("%.0f", 100*x.Own) }},
+	{"peak load at zone B, % of its capacity", hasZones, func(x *Result) string { return fmt.Sprintf("%.0f", 100*x.PeakB) }},
+	{"calls that succeed, %", hasPods, func(x *Result) string { return fmt.Sprintf("%.2f", x.succeeded()) }},
+	{"p99 latency, ms", hasPods, func(x *Result) string { return fmt.Sprintf("%.0f", x.P99All) }},
+	{"attempts at the bad pod after the first 2 s", hasPods, func(x *Result) string { return fmt.Sprint(x.AttemptsBad) }},
+	{"successes before, during and after the fault / seconds until recovery / attempts per call at the last tier / seconds for which each tier was restricted", isChain, chainCell},
+}
+
+// matrix prints a Markdown table for each measure, with a row per run and a column per strategy.
 func matrix(w io.Writer, reports []Report) error {
 	var out strings.Builder
-	for _, t := range []struct {
-		fits   func(*Report) bool
-		legend string
-		cell   func(*Result) string
-	}{
-		{func(r *Report) bool { return !r.Zoned && r.Pods == 0 && r.Tiers == 0 }, "Goodput from the onset to the end of the run / seconds until recovered / attempts per call / harm (calls in a hundred that were refused, or\n" +
-			"failed and were not retried, though the server would have responded in time):",
-			func(x *Result) string {
-				return fmt.Sprintf("%.2f / %s / %.2f / %.0f", x.Goodput, recovered(x), x.Amplification, 100*(x.Needless+x.Unretried))
-			}},
-		{func(r *Report) bool { return r.Zoned }, "With two zones: goodput from the onset to the end of the run / seconds until recovered / share of zone B's own users' calls\n" +
-			"that succeeded / most attempts of a second at zone B over its capacity:",
-			func(x *Result) string {
-				return fmt.Sprintf("%.2f / %s / %.2f / %.2f", x.Goodput, recovered(x), x.Own, x.PeakB)
-			}},
-		{func(r *Report) bool { return r.Pods > 0 }, "Share of the calls that succeed, in % / 99th percentile of how long calls take, in ms / attempts at the bad pod from\n" +
-			"2 s after the onset on:",
-			func(x *Result) string {
-				return fmt.Sprintf("%.2f / %.0f / %d", x.succeeded(), x.P99All, x.AttemptsBad)
-			}},
-		{func(r *Report) bool { return r.Tiers > 0 }, "Share of the calls that succeed before, during and after the fault / seconds until recovered / attempts at the last tier in\n" +
-			"the fault, for each call that needs it / seconds for which each tier was restricted, the first one first:", chainCell},
-	} {
-		begun := false
+	severalSeeds := slices.ContainsFunc(reports, func(r Report) bool { return r.Seed != reports[0].Seed })
+	for _, m := range tableMeasures {
+		var columns []Result
 		for i := range reports {
 			r := &reports[i]
-			if !t.fits(r) {
+			if !m.fits(r) {
 				continue
 			}
-			if !begun {
-				head(&out, t.legend, r.Results)
-				begun = true
+			if !slices.EqualFunc(columns, r.Results, func(a, b Result) bool { return a.Strategy == b.Strategy }) {
+				columns = r.Results
+				head(&out, m.title, columns)
 			}
-			fmt.Fprintf(&out, "| %s, %d", r.Scenario, r.Seed)
-			if r.Tiers > 0 {
-				fmt.Fprintf(&out, ", %s", r.timeouts())
-			}
-			if r.Invalid != "" {
-				out.WriteString(" (INVALID)")
-			}
+			fmt.Fprintf(&out, "| %s", rowName(r, severalSeeds))
 			for i := range r.Results {
-				fmt.Fprintf(&out, " | %s", t.cell(&r.Results[i]))
+				fmt.Fprintf(&out, " | %s", m.cell(&r.Results[i]))
 			}
 			out.WriteString(" |\n")
 		}
@@ -66,11 +64,25 @@ func matrix(w io.Writer, reports []Report) error {
 	return err
 }
 
-func head(out *strings.Builder, legend string, results []Result) {
+func rowName(r *Report, withSeed bool) string {
+	name := r.Title
+	if withSeed {
+		name += fmt.Sprint(", seed ", r.Seed)
+	}
+	if isChain(r) {
+		name += ", " + r.timeouts()
+	}
+	if r.Invalid != "" {
+		name += " (INVALID)"
+	}
+	return name
+}
+
+func head(out *strings.Builder, title string, results []Result) {
 	if out.Len() > 0 {
 		out.WriteString("\n")
 	}
-	fmt.Fprintf(out, "%s\n\n| scenario, seed", legend)
+	fmt.Fprintf(out, "| %s", title)
 	for _, x := range results {
 		fmt.Fprintf(out, " | %s", x.Strategy)
 	}

@@ -192,11 +192,12 @@ func TestMatrix(t *testing.T) {
 	if err := matrix(&b, []Report{*steadily("F1r", 29*sec), *steadily("S2", 27*sec), *late}); err != nil {
 		t.Fatal(err)
 	}
-	one, two, _ := strings.Cut(b.String(), "With two zones: ")
-	if !strings.Contains(one, "| scenario, seed | none |\n|---|---|\n| S2, 1 | 1.00 / 0.0 / 1.00 / 0 |\n| S2, 2 (INVALID) | 1.00 / 0.0 / 1.00 / 0 |\n\n") {
-		t.Errorf("the table is\n%s", one)
-	}
-	if !strings.Contains(two, "| scenario, seed | none |\n|---|---|\n| F1r, 1 | 1.00 / 0.0 / 0.00 / 0.00 |") {
-		t.Errorf("the table with zones is\n%s", two)
+	for _, want := range []string{
+		"| attempts per call | none |\n|---|---|\n| " + late.Title + ", seed 1 | 1.00 |\n| " + late.Title + ", seed 2 (INVALID) | 1.00 |\n\n",
+		"| calls that succeed, % | none |\n|---|---|\n| zone A refuses for 12 s, seed 1 | 100 |",
+	} {
+		if !strings.Contains(b.String(), want) {
+			t.Errorf("no %q in\n%s", want, &b)
+		}
 	}
 }

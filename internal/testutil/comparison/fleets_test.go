@@ -137,7 +137,7 @@ func (f fleetTotals) requestRatio(l layout) float64 {
 // String returns a Markdown table.
 func (f fleetTotals) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "| %d worlds | failed calls | worlds ahead of separate replicas | worlds behind | requests during the fault |\n", f.worlds)
+	fmt.Fprintf(&b, "| %d random faults | failed calls | faults with fewer losses than separate replicas | faults with more | requests during the fault |\n", f.worlds)
 	fmt.Fprintln(&b, "|---|--:|--:|--:|--:|")
 	for i, sum := range f.layouts {
 		l := layout(i)
