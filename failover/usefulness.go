@@ -13,10 +13,10 @@ import (
 
 const (
 	// After a doubtful error, the other attempt of a hedged call may go on for graceTails times its tail
-	// latency, and at least for minGrace. After a denial it gets deniedGraceFactor times as long.
-	graceTails        = 4
-	minGrace          = 500 * time.Millisecond
-	deniedGraceFactor = 20
+	// latency, and at least for minGrace. It gets that for each denial in a row, up to maxGraceSteps.
+	graceTails    = 4
+	minGrace      = 500 * time.Millisecond
+	maxGraceSteps = 20
 )
 
 // recordError records an error that is not the fault of t.
@@ -45,7 +45,7 @@ func (t *target) graceFor(ctx context.Context, other *target) time.Duration {
 	}
 	grace := max(minGrace, graceTails*other.Evidence.Tail())
 	if t.denies.Load() {
-		grace *= deniedGraceFactor
+		grace *= time.Duration(min(t.usefulness.Streak(), maxGraceSteps))
 	} else if !other.Evidence.SucceededWithin(workingServerWithin, clock.Now()) {
 		return 0
 	}

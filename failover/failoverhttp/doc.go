@@ -18,7 +18,7 @@
 // Transport.RetryStatus) and after a transport error, if one of these is true:
 //
 //   - Its method is GET, HEAD, OPTIONS, TRACE or QUERY, or it has an Idempotency-Key or X-Idempotency-Key
-//     header. This is the rule of net/http.
+//     header. Apart from QUERY, this is the rule of net/http.
 //   - It is marked by WithResend or by Transport.Resend.
 //   - No part of it can have been sent.
 //

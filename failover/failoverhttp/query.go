@@ -1,6 +1,8 @@
 package failoverhttp
 
 import (
+	"context"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -62,4 +64,32 @@ func parseParameter(pair string) parameter {
 	}
 	name, value, _ := strings.Cut(pair, "=")
 	return parameter{unescape(name), unescape(value)}
+}
+
+// queryOwnerKey is the context key, in Response.Request, of the endpoint whose query a request gets that
+// was redirected out of the group.
+type queryOwnerKey struct{ t *Transport }
+
+// carryQuery handles a redirect from an endpoint's host that leaves the group, but leads to such a host
+// again. The query travels beside the Location, which the http.Client puts into errors and the Referer.
+func (t *Transport) carryQuery(resp *http.Response, from *baseURL, sent *url.URL) {
+	location := resp.Header.Get("Location")
+	u, err := sent.Parse(location)
+	if location == "" || err != nil {
+		return
+	}
+	to := from
+	if !from.hosts(u) {
+		_, to = t.endpointAt(u)
+	}
+	if to == nil {
+		return
+	}
+	resp.Header.Set("Location", from.query.removeFromRef(location))
+	resp.Request = resp.Request.WithContext(context.WithValue(resp.Request.Context(), queryOwnerKey{t}, to))
+}
+
+// hosts reports whether u has the scheme and the host of b, which may be nil.
+func (b *baseURL) hosts(u *url.URL) bool {
+	return b != nil && u.Scheme == b.scheme && b.matches(u, b.header)
 }

@@ -54,7 +54,7 @@ func (x *exchange) endpointNamed(location string, e *failover.Endpoint, sent *ur
 func (t *Transport) endpointAt(u *url.URL) (name string, b *baseURL) {
 	for _, e := range access.To(t.group).Endpoints() {
 		b := t.parsed(&failover.Endpoint{URL: e.URL, Host: e.Host}).forRequest(u)
-		if u.Scheme == b.scheme && b.matches(u, b.header) {
+		if b.hosts(u) {
 			return e.Name, b
 		}
 	}
@@ -112,9 +112,10 @@ func (t *Transport) sendOutside(req *http.Request) (*http.Response, error) {
 	out := t.markOutside(req)
 	out.Header = x.header(req.Context(), false, false) // without the number of earlier attempts
 	t.removeForeignHeaders(req, out)
-	if _, b := t.endpointAt(req.URL); b != nil {
+	owner, _ := req.Response.Request.Context().Value(queryOwnerKey{t}).(*baseURL)
+	if owner.hosts(req.URL) {
 		out.URL = new(*req.URL)
-		b.query.addTo(out.URL)
+		owner.query.addTo(out.URL)
 	}
 	resp, err := t.base.RoundTrip(out)
 	if err != nil {
@@ -125,6 +126,9 @@ func (t *Transport) sendOutside(req *http.Request) (*http.Response, error) {
 		delete(resp.Header, httpheader.Waited)
 		delete(resp.Header, httpheader.Because)
 		resp.Request = t.markOutside(req)
+		if owner.hosts(req.URL) {
+			t.carryQuery(resp, owner, req.URL)
+		}
 	}
 	return resp, err
 }
@@ -138,6 +142,7 @@ func (x *exchange) translate(resp *http.Response, e *failover.Endpoint, sent *ur
 		l[0], stays = x.translateRef(l[0], e, sent, host)
 		if !stays {
 			resp.Request = x.t.markOutside(x.req)
+			x.t.carryQuery(resp, x.t.parsed(e).forRequest(x.req.URL), sent)
 		} else if resp.StatusCode/100 == 3 && access.To(x.group).HasSeveralEndpoints() {
 			ctx := context.WithValue(resp.Request.Context(), namedKey{x.t}, x.endpointNamed(location, e, sent, host))
 			resp.Request = resp.Request.WithContext(ctx)
@@ -228,20 +233,10 @@ func inDomain(host, domain string) bool {
 // the group.
 func (x *exchange) translateRef(ref string, e *failover.Endpoint, sent *url.URL, host string) (string, bool) {
 	ref, stays := x.translatePath(ref, e, sent, host)
-	query := x.t.parsed(e).query
-	if query != "" && (stays || x.t.namesEndpoint(ref)) {
-		ref = query.removeFromRef(ref)
+	if stays {
+		ref = x.t.parsed(e).query.removeFromRef(ref)
 	}
 	return ref, stays
-}
-
-func (t *Transport) namesEndpoint(ref string) bool {
-	u, err := url.Parse(ref)
-	if err != nil {
-		return false
-	}
-	_, b := t.endpointAt(u)
-	return b != nil
 }
 
 // translatePath is translateRef without regard to the query.

@@ -39,7 +39,7 @@ func (r *request) copyFrom(ctx context.Context, cut context.CancelFunc, from *ht
 	return &r.Request, nil
 }
 
-// mayRepeat reports whether the request may be sent more than once: by the rule of net/http, by
+// mayRepeat reports whether the request may be sent more than once: by its method or its key, by
 // WithResend, or by Transport.Resend.
 func (t *Transport) mayRepeat(r *http.Request) bool {
 	switch r.Method {

@@ -43,6 +43,7 @@ type download struct {
 	endpoint          string // that of part; empty outside the group
 	broken            error  // the error of part, which the next Read handles
 	err               error  // the final error
+	callFailed        bool   // no endpoint has served the last continuation, which the group has counted
 
 	mu   sync.Mutex // guards writes of part against Close
 	part io.ReadCloser
@@ -130,7 +131,7 @@ func (d *download) repair() error {
 		return nil
 	}
 	err := fmt.Errorf("%w (failoverhttp: the download cannot be resumed: %w)", cause, reason)
-	if d.unfit == nil && d.ctx.Err() == nil { // So far only the attempt has counted as failed.
+	if d.unfit == nil && !d.callFailed { // So far only the attempt has counted as failed.
 		d.group.Report(d.endpoint, attempts.Mark{NoFault: true, Expired: true}.On(err))
 	}
 	return err
@@ -150,7 +151,7 @@ func (d *download) resume() error {
 	d.resumedAt = d.offset
 	last := d.endpoint
 	err := d.continueAt(&attempts.Hint{Group: d.group, Endpoint: last, Avoid: true})
-	if err != nil && access.To(d.group).HasSeveralEndpoints() {
+	if err != nil && !d.callFailed && access.To(d.group).HasSeveralEndpoints() {
 		return d.continueAt(&attempts.Hint{Group: d.group, Endpoint: last})
 	}
 	return err
@@ -161,6 +162,7 @@ func (d *download) continueAt(hint *attempts.Hint) error {
 	from := d.offset - int64(len(d.tail))
 	ctx := attempts.With(d.ctx, func(t *attempts.Terms) { t.Hint = hint })
 	resp, err := d.via.RoundTrip(d.content.request(ctx, d.req, from))
+	d.callFailed = err != nil || isTransient(resp.StatusCode)
 	if err != nil {
 		return err
 	}

@@ -26,12 +26,32 @@ type load[V any] struct {
 	place  *list.Element
 }
 
-// newest returns the latest load that is running, or nil if f is nil.
+// errEnded is the cause with which the context of a load ends after the function has returned.
+var errEnded = fmt.Errorf("lastgood: the load has ended: %w", context.Canceled)
+
+// abandoned reports whether the caller of the load has left before there was an answer.
+func (l *load[V]) abandoned() bool {
+	cause := context.Cause(l.ctx)
+	return cause != nil && cause != errEnded && l.flight.answer == nil
+}
+
+// await waits until the load has ended or is superseded, or until ctx ends.
+func (l *load[V]) await(ctx context.Context) {
+	select {
+	case <-l.ctx.Done():
+	case <-ctx.Done():
+	}
+}
+
+// newest returns the latest load that is running, or nil if f is nil or that load is abandoned.
 func (f *flight[V]) newest() *load[V] {
 	if f == nil {
 		return nil
 	}
-	return f.loads.Back().Value.(*load[V])
+	if l := f.loads.Back().Value.(*load[V]); !l.abandoned() {
+		return l
+	}
+	return nil
 }
 
 // begin registers a load, which the caller must pass to run. The caller holds mu.
@@ -84,7 +104,7 @@ func (c *Cache[K, V]) isDefinitive(ctx context.Context, err error) bool {
 
 // end records the result of a load, and returns that for its caller.
 func (c *Cache[K, V]) end(key K, l *load[V], r result[V]) result[V] {
-	defer l.cancel(nil)
+	defer l.cancel(errEnded)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f := l.flight

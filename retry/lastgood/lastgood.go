@@ -139,13 +139,17 @@ func (c *Cache[K, V]) fetch(ctx context.Context, key K) result[V] {
 	if stored.source == sourceStale {
 		wait = min(wait, c.config.MaxWait-time.Since(l.began))
 	}
-	select {
-	case <-l.ctx.Done(): // The load has ended, or another one has superseded it.
-	case <-time.After(wait):
-	case <-ctx.Done():
-	}
+	waiting, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	l.await(waiting)
 
 	c.mu.Lock()
+	if next := c.flights[key].newest(); l.abandoned() && next != nil { // One successor is enough for all who wait.
+		l = next
+		c.mu.Unlock()
+		l.await(waiting)
+		c.mu.Lock()
+	}
 	r := c.stored(key) // Meanwhile the value may have expired, or been forgotten.
 	switch {
 	case l.flight.answer != nil:

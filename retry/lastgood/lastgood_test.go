@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -158,4 +159,27 @@ func TestInvalidSettingsAreNamed(t *testing.T) {
 			t.Errorf("%s: %v", field, err)
 		}
 	}
+}
+
+func TestOneLoadReplacesAnAbandonedOne(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		var loads atomic.Int32
+		c, _ := New(func(ctx context.Context, key int) (int, error) {
+			loads.Add(1)
+			time.Sleep(400 * ms)
+			return key, ctx.Err()
+		}, Config{})
+		ctx, cancel := context.WithTimeout(t.Context(), 200*ms)
+		defer cancel()
+		go c.Get(ctx, 1)
+		synctest.Wait()
+		var all sync.WaitGroup
+		for range 300 {
+			all.Go(func() { c.Get(t.Context(), 1) })
+		}
+		all.Wait()
+		if n := loads.Load(); n != 2 {
+			t.Errorf("%d loads, want 2", n)
+		}
+	})
 }

@@ -91,3 +91,24 @@ func TestStallTimeoutLimitsRetryResponse(t *testing.T) {
 		getTenTimes(t, via, "http://svc/")
 	})
 }
+
+func TestQueryFollowsNoRedirectOfAnotherHost(t *testing.T) {
+	next := map[string]string{
+		"http://a.test/v1/?key=a":    "/files?key=a",
+		"http://b.test/v1/?key=b":    "http://a.test/files?key=b",
+		"http://a.test/files?key=a":  "/files/?key=a",
+		"http://a.test/files/?key=a": "http://cdn.test/",
+		"http://cdn.test/":           "http://b.test/admin",
+	}
+	getTenTimes(t, transport(t, "http://a.test/v1?key=a", "http://b.test/v1?key=b", func(r *http.Request) (*http.Response, error) {
+		switch to := next[r.URL.String()]; {
+		case strings.Contains(r.Referer(), "key"):
+			t.Errorf("%v got the Referer %s", r.URL, r.Referer())
+		case to != "":
+			return response(302, to)
+		case r.URL.String() != "http://b.test/admin":
+			t.Errorf("got a request for %v", r.URL)
+		}
+		return response(200, "")
+	}), "http://svc/")
+}
