@@ -93,7 +93,7 @@ func carries(f *Facts) bool {
 }
 
 // cause returns what is wrong with an endpoint. The first rule that applies decides. The numbers are
-// those of docs/how-it-works.md.
+// those of docs/states.md.
 func cause(f *Facts, r *model.Restriction) model.Cause {
 	a := f.Advice
 	limit := &f.Limiter
