@@ -80,6 +80,7 @@ linters:
             - "${config-path}/internal/quota/**"
             - "${config-path}/failover/internal/discovery/**"
             - "!${config-path}/internal/balancer/outlier/**"
+            - "!${config-path}/internal/cluster/network/**"
             - "!${config-path}/internal/quota/quotaqueue/**"
             - "!${config-path}/internal/quota/retryshare/**"
           deny:

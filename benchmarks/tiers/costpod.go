@@ -132,7 +132,7 @@ func leavesOverHTTP(p podConfig, cluster *gossip.Cluster, log *slog.Logger) (dep
 		}
 		return remoteHTTP(failoverhttp.NewTransport(group, base), p.Next[0]), nil
 	case failsafeClient:
-		return remoteHTTP(failsafehttp.NewRoundTripper(base, withBreaker(failsafehttp.NewRetryPolicyBuilder())...), p.Next...), nil
+		return remoteHTTP(failsafehttp.NewRoundTripper(base, withBreaker(failsafehttp.NewRetryPolicyBuilder())...), p.Next...), nil //nolint:bodyclose // A builder is no response.
 	}
 	return remoteHTTP(base, p.Next...), nil
 }

@@ -29,7 +29,9 @@ const (
 	idleRefresh    = 5 * time.Second  // between allocations while the fleet makes no retries
 	callerExpiry   = 10 * time.Second // without a report, after which a member is no longer a caller
 	smallFleet     = 128              // members up to which a tick allocates nothing
-	NegligibleRate = 0.05             // retries per second below which the fleet counts as making none
+
+	// NegligibleRate is the number of retries per second below which the fleet counts as making none.
+	NegligibleRate = 0.05
 )
 
 // RetryReport is the part of a Report that only retry budgets have. The first four fields are sums
