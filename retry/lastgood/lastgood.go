@@ -144,7 +144,11 @@ func (c *Cache[K, V]) fetch(ctx context.Context, key K) result[V] {
 	l.await(waiting)
 
 	c.mu.Lock()
-	if next := c.flights[key].newest(); l.abandoned() && next != nil { // One successor is enough for all who wait.
+	for l.abandoned() && waiting.Err() == nil { // One successor is enough for all who wait.
+		next := c.flights[key].newest()
+		if next == nil {
+			break
+		}
 		l = next
 		c.mu.Unlock()
 		l.await(waiting)

@@ -183,3 +183,29 @@ func TestOneLoadReplacesAnAbandonedOne(t *testing.T) {
 		}
 	})
 }
+
+func TestLoadsStayCoalescedAfterSeveralCancellations(t *testing.T) {
+	type cancelKey struct{}
+	virtualtime.Test(t, func(t *testing.T) {
+		var loads atomic.Int32
+		c, _ := New(func(ctx context.Context, key int) (int, error) {
+			time.Sleep(10 * ms)
+			if loads.Add(1) <= 3 {
+				ctx.Value(cancelKey{}).(context.CancelFunc)()
+			}
+			return key, ctx.Err()
+		}, Config{})
+		var all sync.WaitGroup
+		for range 100 {
+			all.Go(func() {
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				c.Get(context.WithValue(ctx, cancelKey{}, cancel), 1)
+			})
+		}
+		all.Wait()
+		if n := loads.Load(); n != 4 {
+			t.Errorf("%d loads, want 4", n)
+		}
+	})
+}
