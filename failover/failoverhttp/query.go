@@ -78,6 +78,10 @@ func (t *Transport) carryQuery(resp *http.Response, from *baseURL, sent *url.URL
 	if location == "" || err != nil {
 		return
 	}
+	if from.isDowngrade(u) {
+		u.Scheme, u.Host = from.scheme, from.name
+		location = u.String()
+	}
 	to := from
 	if !from.hosts(u) {
 		_, to = t.endpointAt(u)
@@ -87,6 +91,12 @@ func (t *Transport) carryQuery(resp *http.Response, from *baseURL, sent *url.URL
 	}
 	resp.Header.Set("Location", from.query.removeFromRef(location))
 	resp.Request = resp.Request.WithContext(context.WithValue(resp.Request.Context(), queryOwnerKey{t}, to))
+}
+
+// isDowngrade reports whether u would take the query of b, which may be nil, to its host under another scheme.
+// A server behind a TLS proxy issues such redirects.
+func (b *baseURL) isDowngrade(u *url.URL) bool {
+	return b != nil && b.query != "" && u.Scheme != b.scheme && b.matches(u, b.header)
 }
 
 // hosts reports whether u has the scheme and the host of b, which may be nil.

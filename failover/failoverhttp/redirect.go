@@ -233,10 +233,20 @@ func inDomain(host, domain string) bool {
 // the group.
 func (x *exchange) translateRef(ref string, e *failover.Endpoint, sent *url.URL, host string) (string, bool) {
 	ref, stays := x.translatePath(ref, e, sent, host)
-	if stays {
+	if stays || x.t.namesEndpoint(ref) {
 		ref = x.t.parsed(e).query.removeFromRef(ref)
 	}
 	return ref, stays
+}
+
+// namesEndpoint reports whether ref has the host of one of the group's endpoints.
+func (t *Transport) namesEndpoint(ref string) bool {
+	u, err := url.Parse(ref)
+	if err != nil {
+		return false
+	}
+	_, b := t.endpointAt(u)
+	return b != nil
 }
 
 // translatePath is translateRef without regard to the query.

@@ -112,3 +112,35 @@ func TestQueryFollowsNoRedirectOfAnotherHost(t *testing.T) {
 		return response(200, "")
 	}), "http://svc/")
 }
+
+func TestQueryIsNeverDowngradedToPlainHTTP(t *testing.T) {
+	next := map[string]string{"/v1/": "/files", "/files": "/files/"}
+	getTenTimes(t, transport(t, "https://a.test/v1?key=a", "https://b.test/v1?key=b", func(r *http.Request) (*http.Response, error) {
+		if r.URL.Scheme != "https" || !r.URL.Query().Has("key") {
+			t.Errorf("got a request for %v", r.URL)
+		}
+		if path := next[r.URL.Path]; path != "" {
+			return response(302, "http://"+r.URL.Host+path+"?"+r.URL.RawQuery)
+		}
+		return response(200, "")
+	}), "http://svc/")
+}
+
+func TestQueryStaysOutOfLinks(t *testing.T) {
+	via := transport(t, "http://a.test/v1?key=a", "http://b.test/v1?key=b", func(r *http.Request) (*http.Response, error) {
+		ref := "/v2/items?" + r.URL.RawQuery
+		header := http.Header{"Link": {"<" + ref + ">; rel=next"}, "Content-Location": {ref}}
+		return &http.Response{StatusCode: http.StatusOK, Header: header, Body: http.NoBody}, nil
+	})
+	req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://svc/", nil)
+	resp, err := via.RoundTrip(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	for _, name := range []string{"Link", "Content-Location"} {
+		if value := resp.Header.Get(name); !strings.Contains(value, "/v2/items") || strings.Contains(value, "key") {
+			t.Errorf("%s is %q", name, value)
+		}
+	}
+}
