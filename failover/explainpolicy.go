@@ -64,7 +64,7 @@ func explainSlotWait(l *call.Limits) string {
 // new group.
 func (g *Group) logShortWait(before *snapshot) {
 	c := g.current()
-	logger := c.listeners().Log
+	logger := g.logger()
 	if logger == nil || c.calls.Basis(0) != call.BySchedule {
 		return
 	}

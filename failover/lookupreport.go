@@ -7,8 +7,6 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/base/address"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
-	"github.com/murmuration-go/murmuration/internal/monitor"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -28,10 +26,7 @@ type lookupReporter struct {
 }
 
 func (g *Group) newLookupReporter(s *source) *lookupReporter {
-	r := &lookupReporter{status: upstream.Lookup{Service: g.service, Entry: s.name}, log: g.current().listeners().Log}
-	if c, ok := coord.As[loggingMember](g.current().Cluster); ok && g.standalone == nil {
-		r.log = c.CoordLogger()
-	}
+	r := &lookupReporter{status: upstream.Lookup{Service: g.service, Entry: s.name}, log: g.logger()}
 	r.remove = g.shared.AddLookup(&r.status)
 	return r
 }
@@ -63,10 +58,4 @@ func (r *lookupReporter) write(s *source, now time.Duration, level slog.Level, m
 		slog.Duration("failed_for", (now - r.since).Round(time.Second)),
 	}
 	r.log.LogAttrs(context.Background(), level, msg, append(attrs, more...)...)
-}
-
-// loggingMember is a member that has a logger.
-type loggingMember interface {
-	coord.Member
-	CoordLogger() monitor.Logger
 }

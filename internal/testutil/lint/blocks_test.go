@@ -54,7 +54,7 @@ var importable = func() map[string]string {
 	}
 	for _, p := range strings.Fields(`
 		breaker failover failover/failovergrpc failover/failoverhttp failover/settings gossip gossip/console gossip/gossiptest otel
-		retry retry/priority retry/quota retry/quota/quotahttp retry/retrygrpc retry/retryhttp`) {
+		retry retry/lastgood retry/priority retry/quota retry/quota/quotahttp retry/retrygrpc retry/retryhttp`) {
 		all[path.Base(p)] = module + "/" + p
 	}
 	return all
