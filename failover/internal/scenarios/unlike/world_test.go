@@ -102,7 +102,7 @@ func (w *world) serve(t testing.TB, protocol, host string) {
 		return
 	}
 	s := &http.Server{Protocols: httpProtocols(protocol), Handler: http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) { rw.WriteHeader(w.respond(r.Context(), host)) })}
-	go s.Serve(l)
+	go s.Serve(pipedListener{l})
 	t.Cleanup(func() { s.Close() })
 }
 
