@@ -57,7 +57,7 @@ func TestRules(t *testing.T) {
 		"a definitive error removes the value":          {[]response{{}, {err: errGone}, {err: errDown}}, []event{first, {at: 6 * sec, want: "gone loaded 0s"}, {at: 7 * sec, want: "down failed 0s"}}},
 		"it is shared":                                  {[]response{{sec, errGone}}, []event{{want: "gone loaded 1s"}, {at: 500 * ms, want: "gone shared 500ms"}}},
 		"other errors are not":                          {[]response{{sec, errDown}, {}}, []event{{want: "down failed 1s"}, {at: 500 * ms, want: "2 loaded 500ms"}}},
-		"nor is a deadline":                             {[]response{{after: sec}, {}}, []event{{timeout: 200 * ms, want: "context deadline exceeded failed 200ms"}, {at: 100 * ms, want: "2 loaded 100ms"}}},
+		"nor is a deadline":                             {[]response{{after: sec}, {after: 50 * ms}}, []event{{timeout: 200 * ms, want: "context deadline exceeded failed 200ms"}, {at: 100 * ms, want: "2 loaded 150ms"}}},
 		"a caller waits for a quarter of its time":      {[]response{{after: time.Hour}, {}}, []event{{want: "2 shared 3s"}, {at: sec, timeout: 8 * sec, want: "2 loaded 2s"}}},
 		"or for MaxWait if it fails fast":               {[]response{{after: time.Hour}, {}}, []event{{want: "2 shared 1.25s"}, {at: sec, failFast: true, want: "2 loaded 250ms"}}},
 		"a forgotten load is neither joined nor stored": {[]response{{after: sec}, {}}, []event{{want: "1 loaded 1s"}, {at: ms}, {at: 2 * ms, want: "2 loaded 0s"}, {at: 2 * sec, want: "2 fresh 0s"}}},
