@@ -55,9 +55,8 @@ type switcher struct {
 	// mu guards them.
 	usual, trial evidence.Usefulness
 
-	// Since the last response, requests could not be prepared for the proven entry, and then neither for
-	// the one on trial. mu guards both.
-	unprepared, unpreparedEverywhere bool
+	unprepared *unpreparedStreak // nil if there is none; guarded by mu
+	probing    bool              // probeCredentials is running; guarded by mu
 
 	tenure atomic.Pointer[tenure] // of the entry in use
 	hold   atomic.Pointer[hold]   // nil while calls may be sent; written with Group.mu held
@@ -114,6 +113,7 @@ func (s *switcher) configure(entries []entry) {
 func (s *switcher) useChoice() {
 	if s.inUse != s.machine.Active() {
 		s.trial = evidence.Usefulness{}
+		s.unprepared = nil
 	}
 	s.inUse = s.machine.Active()
 	if !s.machine.Ready() {

@@ -27,17 +27,12 @@ func (s *switcher) observe(t *target, o *outcome, r *attempts.Result) {
 	defer s.mu.Unlock()
 	switch {
 	case s.inUse != s.machine.Active(): // The machine has switched, and the group has yet to follow.
-	case o.Proper() && r.Mark.Denied && s.expectsUsefulResponses() && s.machine.OnTrial():
+	case o.Proper() && r.Mark.Denied && s.countsDenials():
 		s.observeDenialOnTrial(o)
 	case o.Proper():
 		s.observeResponse(o, r)
-	case r.Mark.Unprepared && s.unprepared && s.machine.OnTrial():
-		s.unpreparedEverywhere = true
-		s.machine.FailedTrial(o.ended)
-	case r.Mark.Unprepared && s.unpreparedEverywhere:
 	case r.Mark.Unprepared && s.reliesOnWrappers():
-		s.unprepared = !s.machine.OnTrial()
-		s.machine.Suspected(o.ended, o.began, o.retry)
+		s.observeUnprepared(o)
 	case !o.Failed():
 	case s.config.OneWay && o.broke && t.mayBeRoutineCut(r, o.ended):
 	case s.gaveUpEarly(o):
@@ -50,8 +45,7 @@ func (s *switcher) observe(t *target, o *outcome, r *attempts.Result) {
 func (s *switcher) observeResponse(o *outcome, r *attempts.Result) {
 	s.machine.Succeeded(o.ended)
 	s.callers.Add(o.callerTimeout)
-	s.unprepared = false
-	s.unpreparedEverywhere = false
+	s.unprepared = nil
 	if !r.Mark.Denied {
 		s.usual.Served()
 	} else {
@@ -59,8 +53,8 @@ func (s *switcher) observeResponse(o *outcome, r *attempts.Result) {
 	}
 }
 
-// expectsUsefulResponses reports whether most responses have been no denials.
-func (s *switcher) expectsUsefulResponses() bool { return s.usual.ErrorShare() < 0.5 }
+// countsDenials reports whether the entry in use is on trial, and denials were unusual before.
+func (s *switcher) countsDenials() bool { return s.machine.OnTrial() && s.usual.ErrorShare() < 0.5 }
 
 // observeDenialOnTrial records a denial at an entry that has served no call since the failover.
 func (s *switcher) observeDenialOnTrial(o *outcome) {
@@ -86,8 +80,8 @@ func (s *switcher) gaveUpEarly(o *outcome) bool {
 	return s.callers.Outlast(o.took)
 }
 
-// reliesOnWrappers reports whether errors and timeouts in a wrapper count. The wrapper may wait for a service
-// that all endpoints share, so a health check is the better witness.
+// reliesOnWrappers reports whether errors and timeouts in a wrapper can count; see switchprobe.go.
+// A health check passes through the same wrappers, and makes that unnecessary.
 func (s *switcher) reliesOnWrappers() bool {
 	return !s.config.OneWay && s.group.current().healthCheck().Check == nil
 }

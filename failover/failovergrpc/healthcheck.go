@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -48,7 +49,10 @@ var (
 
 // sendCheck implements checker.Transport.Send.
 func (c *Conn) sendCheck(ctx context.Context, r checker.Request) error {
-	if !r.GRPC || !c.begin() {
+	if !r.GRPC && !r.Probe {
+		return checker.ErrNoTransport
+	}
+	if !c.begin() {
 		return checker.ErrNoTransport
 	}
 	defer c.calls.Done()
@@ -75,10 +79,23 @@ func (c *Conn) checkHealth(ctx context.Context, r checker.Request) error {
 		return err
 	}
 	defer l.release()
+	if r.Probe {
+		return l.probe(ctx)
+	}
 	if r.Port != 0 {
 		return l.checkOtherPort(ctx, r)
 	}
 	return l.checkAddress(ctx, r.Resource, reused)
+}
+
+// probe returns nil if a call of the health service reaches the server, which need not implement it.
+func (l *link) probe(ctx context.Context) error {
+	var server peer.Peer
+	err := l.askHealth(ctx, "", grpc.Peer(&server))
+	if server.Addr != nil { // gRPC has opened a stream, for which it needs the credentials.
+		return nil
+	}
+	return err
 }
 
 // checkAddress checks the endpoint of l. It uses l until a check fails on its established
@@ -133,12 +150,12 @@ func (l *link) checkOtherPort(ctx context.Context, r checker.Request) error {
 }
 
 // askHealth calls the health service, and returns nil if the status is SERVING.
-func (l *link) askHealth(ctx context.Context, service string) error {
+func (l *link) askHealth(ctx context.Context, service string, opts ...grpc.CallOption) error {
 	// The wrappers are encoded like the messages of the health service. Importing these would make a
 	// program panic at start-up if it has its own copy of health.proto.
 	var reply wrapperspb.Int32Value
-	err := l.Invoke(ctx, healthMethod, wrapperspb.String(service), &reply,
-		grpc.WaitForReady(false), grpc.ForceCodec(healthCodec{}), grpc.CallContentSubtype(""))
+	opts = append(opts, grpc.WaitForReady(false), grpc.ForceCodec(healthCodec{}), grpc.CallContentSubtype(""))
+	err := l.Invoke(ctx, healthMethod, wrapperspb.String(service), &reply, opts...)
 	if lacksHealthService(status.Convert(err)) {
 		return checker.Rejected(fmt.Errorf("%w: the server has no standard health service: %w", healthcheck.ErrCannotRun, err))
 	}

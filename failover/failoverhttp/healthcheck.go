@@ -84,6 +84,9 @@ func (t *Transport) sendCheck(ctx context.Context, r checker.Request) error {
 	if r.GRPC {
 		return checker.ErrNoTransport
 	}
+	if r.Probe { // A server may reject it, so it must not settle which name the checks use.
+		return t.sendCheckAs(ctx, r, false)
+	}
 	first := t.firstOrigin.Load()
 	if first == nil || !first.isAlias || !t.PreserveHost {
 		return t.sendCheckAs(ctx, r, false)
@@ -119,6 +122,9 @@ func (t *Transport) sendCheckAs(ctx context.Context, r checker.Request, asAlias 
 	}
 	req.URL.Host = r.Address(req.URL.Host)
 	httpstack.Tag(req, httpstack.HealthCheckTag)
+	if r.Probe {
+		return t.newAddressCheck(e, req).probe(ctx)
+	}
 	err = t.newAddressCheck(e, req).run(ctx)
 	// After this error, a nameFallback is one stage closer to the transport that can name the server.
 	for range testingInitial {
@@ -209,6 +215,30 @@ func (c *addressCheck) run(ctx context.Context) error {
 	return nil
 }
 
+// probe sends the check as OPTIONS, which has no effect at a server; see checker.Request.Probe.
+func (c *addressCheck) probe(ctx context.Context) error {
+	req := c.req.Clone(ctx)
+	req.Method = http.MethodOptions
+	resp, err := c.send(req, c.pools.forEndpoint(c.endpoint.Name))
+	if err == nil && resp.Body != nil {
+		_ = resp.Body.Close()
+	}
+	return err
+}
+
+// send passes a request to the base, which sends it through a pool.
+func (c *addressCheck) send(req *http.Request, pool http.RoundTripper) (*http.Response, error) {
+	h := &handoff{from: c.transport, pools: c.pools, via: pool, host: c.endpoint.Host, routed: c.endpoint.URL != ""}
+	resp, err := h.send(req)
+	if err != nil {
+		return nil, c.pools.explainHost(err, c.endpoint)
+	}
+	if resp == nil {
+		return nil, nilResponseError(c.transport.base)
+	}
+	return resp, nil
+}
+
 // getOnNewConn sends the check on a connection of its own. If the base cannot provide one, it closes
 // the one that it gets, so that a later check has a new one.
 func (c *addressCheck) getOnNewConn(ctx context.Context) error {
@@ -234,13 +264,9 @@ func (c *addressCheck) get(ctx context.Context, pool http.RoundTripper, closeCon
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(conn httptrace.GotConnInfo) { reused.Store(conn.Reused) }})
 	req := c.req.Clone(ctx)
 	req.Close = closeConn
-	h := &handoff{from: c.transport, pools: c.pools, via: pool, host: c.endpoint.Host, routed: c.endpoint.URL != ""}
-	resp, err := h.send(req)
+	resp, err := c.send(req, pool)
 	if err != nil {
-		return reused.Load(), c.pools.explainHost(err, c.endpoint)
-	}
-	if resp == nil {
-		return reused.Load(), nilResponseError(c.transport.base)
+		return reused.Load(), err
 	}
 	if resp.Body != nil {
 		defer time.AfterFunc(checkBodyTimeout, cancel).Stop()

@@ -28,6 +28,10 @@ type Request struct {
 	GRPC     bool
 	Resource string // the HTTP path, or the name of the gRPC service
 	Port     int    // replaces the port of the endpoint unless it is 0; Send sets it
+
+	// Probe asks a transport of either protocol only whether a request gets through the program's wrappers
+	// and credentials. It passes with any response.
+	Probe bool
 }
 
 // ParsePath parses the path of an HTTP check, which may have a query.

@@ -283,7 +283,8 @@ func (m *Machine) searches(now time.Duration) bool {
 // that cannot be checked or whose check is broken (rule 7).
 func (m *Machine) standby(now time.Duration, p *poll, f *findings) int {
 	held := func(i int) bool {
-		return m.inHoldDown(now) && !m.searches(now) && (i < m.active || i == m.previous())
+		returns := i < m.active || i == m.previous()
+		return returns && m.inHoldDown(now) && !m.searches(now)
 	}
 	// Unless the checks detect this outage, a passing check elsewhere proves nothing.
 	detected := f.failedChecks > 0 && !f.passes

@@ -93,15 +93,6 @@ func (m *Machine) Suspected(now, began time.Duration, retry bool) {
 	}
 }
 
-// FailedTrial records that the fault which caused a failover is there at the new endpoint too. That
-// needs neither a grace period nor further failures.
-func (m *Machine) FailedTrial(now time.Duration) {
-	e := &m.evidence
-	e.add(now, e.significant(1))
-	e.streak.calls++
-	e.streak.first = min(e.streak.first, now-max(m.config.Grace, longGrace))
-}
-
 // Hanging records that calls without a timeout get no response from the active endpoint.
 func (m *Machine) Hanging(now time.Duration, calls int) {
 	e := &m.evidence

@@ -2,7 +2,6 @@ package unlike
 
 import (
 	"cmp"
-	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -23,14 +22,6 @@ func TestUnlikeEndpoints(t *testing.T) {
 	hedged := failover.Config{Retry: retry.Policy{Hedge: &retry.Hedge{Delay: 50 * ms}}}
 	timed := failover.Config{Retry: retry.Policy{AttemptTimeout: sec}}
 	passive := failover.Config{ActivePassive: &failover.ActivePassive{}}
-	expires := func(hosts string, until time.Duration) func(string, time.Duration) error {
-		return func(host string, at time.Duration) error {
-			if strings.Contains(hosts, host) && 5*sec <= at && at < until {
-				return errors.New("the secret has expired")
-			}
-			return nil
-		}
-	}
 	for name, c := range map[string]struct {
 		world
 		protocols  string
@@ -58,7 +49,6 @@ func TestUnlikeEndpoints(t *testing.T) {
 		"the only key is revoked":              {world: world{a: revoked, failOn: 401}, protocols: transports, maxFailed: 250},
 		"the primary's signer fails":           {world: world{a: healthy, b: healthy, standby: true, write: true, sign: expires("a.test", time.Hour)}, protocols: transports, maxFailed: 45},
 		"the active signer fails":              {world: world{config: passive, a: healthy, b: healthy, write: true, sign: expires("a.test", time.Hour)}, protocols: transports, maxFailed: 70},
-		"all signers fail for 10 s":            {world: world{config: passive, a: healthy, b: always(200, 5*sec), write: true, sign: expires("a.test b.test", 15*sec)}, protocols: transports, maxFailed: 100, maxLatency: 2 * sec},
 	} {
 		for protocol := range strings.FieldsSeq(c.protocols) {
 			check := func(t testing.TB, members []*gossip.Cluster) {

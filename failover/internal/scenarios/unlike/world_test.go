@@ -59,7 +59,7 @@ type world struct {
 	retryOn, failOn int  // statuses for RetryStatus and FailStatus
 	write           bool // calls must not be repeated
 	dnsDownFrom     time.Duration
-	sign            func(host string, at time.Duration) error
+	sign            signer
 	around          func(call) call
 
 	start     time.Time
@@ -122,7 +122,7 @@ func (w *world) overHTTP(t testing.TB, protocol string, g *failover.Group) call 
 	if w.sign != nil {
 		base = failoverhttp.Wrap(base, func(next http.RoundTripper) http.RoundTripper {
 			return roundTripper(func(r *http.Request) (*http.Response, error) {
-				if err := w.sign(r.URL.Host, time.Since(w.start)); err != nil {
+				if err := w.sign(r.Context(), r.URL.Host, time.Since(w.start)); err != nil {
 					return nil, err
 				}
 				return next.RoundTrip(r)
@@ -150,11 +150,11 @@ func (w *world) overHTTP(t testing.TB, protocol string, g *failover.Group) call 
 
 func (*world) RequireTransportSecurity() bool { return false }
 
-func (w *world) GetRequestMetadata(_ context.Context, uri ...string) (map[string]string, error) {
+func (w *world) GetRequestMetadata(ctx context.Context, uri ...string) (map[string]string, error) {
 	if w.sign == nil {
 		return nil, nil
 	}
-	return nil, w.sign(strings.Split(uri[0], "/")[2], time.Since(w.start))
+	return nil, w.sign(ctx, strings.Split(uri[0], "/")[2], time.Since(w.start))
 }
 
 func (w *world) overGRPC(t testing.TB, g *failover.Group) call {
