@@ -70,7 +70,7 @@ func servesHigherClassesFirst(t testing.TB) {
 	awhile(15 * time.Second)
 	plus, usual, spare := share[0](), share[1](), share[2]()
 	t.Logf("%.3f of the critical-plus, %.3f of the critical and %.3f of the sheddable calls succeed", plus, usual, spare)
-	if plus < .95 || usual < .6 || spare > .2 { // the figures in docs/priorities.md
+	if plus < .95 || usual < .6 || spare > .2 {
 		t.Error("out of bounds")
 	}
 }

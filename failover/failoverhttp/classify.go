@@ -117,8 +117,10 @@ func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, intern
 	unusable := a.t.failsOn(code)
 	retryable := unusable || a.selects(code, wanted)
 	repeatable := a.idempotent && a.rewindable(true)
-	m.Selected = retryable && repeatable && !isTransient(code) && !concernsOneRequest(code)
-	retryable = retryable || a.conflictsWithEarlierAttempt(code) || isFailure(code) && a.serverTimedOut(sent)
+	waitsIfSelected := !isTransient(code) && !concernsOneRequest(code)
+	m.Selected = retryable && repeatable && waitsIfSelected
+	timedOutAtServer := isFailure(code) && a.serverTimedOut(sent)
+	retryable = retryable || a.conflictsWithEarlierAttempt(code) || timedOutAtServer
 	switch {
 	case unusable:
 	case !isFailure(code):

@@ -96,7 +96,10 @@ func (t *Transport) carryQuery(resp *http.Response, from *baseURL, sent *url.URL
 // isDowngrade reports whether u would take the query of b, which may be nil, to its host under another scheme.
 // A server behind a TLS proxy issues such redirects.
 func (b *baseURL) isDowngrade(u *url.URL) bool {
-	return b != nil && b.query != "" && u.Scheme != b.scheme && b.matches(u, b.header)
+	if b == nil || b.query == "" {
+		return false
+	}
+	return u.Scheme != b.scheme && b.matches(u, b.header)
 }
 
 // hosts reports whether u has the scheme and the host of b, which may be nil.

@@ -135,5 +135,6 @@ func (a *attempt) settleRenewal(err error, fresh bool) (resend bool) {
 	a.health.dialFailed.Store(true)
 	rolledBack := a.pools.rollBack(a.endpoint, a.via)
 	passedOver := rolledBack || fresh && a.pools.canCopy()
-	return passedOver && !suspect && a.loop.Err() == nil && a.rewindable(false)
+	hasWorkingConns := passedOver && !suspect
+	return hasWorkingConns && a.loop.Err() == nil && a.rewindable(false)
 }

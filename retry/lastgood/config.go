@@ -28,7 +28,7 @@ type Config struct {
 	// evicted. The default is 10,000.
 	MaxEntries int
 
-	// Definitive reports whether an error is the server's answer, such as 401, 403, 404 or 410. Such an
+	// Definitive reports whether an error is a final response, such as 401, 403, 404 or 410. Such an
 	// error removes the value, and is shared with the callers that wait. StaleFor requires this function.
 	// It must be safe for concurrent use.
 	Definitive func(error) bool

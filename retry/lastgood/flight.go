@@ -14,7 +14,7 @@ import (
 // flight is the overlapping loads of one key. Cache.mu guards it.
 type flight[V any] struct {
 	loads  list.List  // those that are running, oldest first
-	answer *result[V] // the first value or definitive error; nil until there is one
+	result *result[V] // the first value or definitive error; nil until there is one
 }
 
 // load is one call of the program's function.
@@ -29,10 +29,10 @@ type load[V any] struct {
 // errEnded is the cause with which the context of a load ends after the function has returned.
 var errEnded = fmt.Errorf("lastgood: the load has ended: %w", context.Canceled)
 
-// abandoned reports whether the caller of the load has left before there was an answer.
+// abandoned reports whether the caller of the load has left before there was a result.
 func (l *load[V]) abandoned() bool {
 	cause := context.Cause(l.ctx)
-	return cause != nil && cause != errEnded && l.flight.answer == nil
+	return cause != nil && cause != errEnded && l.flight.result == nil
 }
 
 // await waits until the load has ended or is superseded, or until ctx ends.
@@ -110,8 +110,8 @@ func (c *Cache[K, V]) end(key K, l *load[V], r result[V]) result[V] {
 	f := l.flight
 	f.loads.Remove(l.place)
 	switch {
-	case f.answer != nil:
-		r = *f.answer
+	case f.result != nil:
+		r = *f.result
 		r.source = sourceShared
 	case r.source == sourceLoaded:
 		c.settle(key, f, r)
@@ -121,9 +121,9 @@ func (c *Cache[K, V]) end(key K, l *load[V], r result[V]) result[V] {
 	return r
 }
 
-// settle makes r the answer of a flight. The caller holds mu.
+// settle makes r the result of a flight. The caller holds mu.
 func (c *Cache[K, V]) settle(key K, f *flight[V], r result[V]) {
-	f.answer = &r
+	f.result = &r
 	for e := f.loads.Front(); e != nil; e = e.Next() {
 		e.Value.(*load[V]).cancel(retry.ErrSuperseded)
 	}

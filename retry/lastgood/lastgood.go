@@ -135,7 +135,7 @@ func (c *Cache[K, V]) fetch(ctx context.Context, key K) result[V] {
 	}
 	c.mu.Unlock()
 
-	wait := c.patience(ctx)
+	wait := c.waitLimit(ctx)
 	if stored.source == sourceStale {
 		wait = min(wait, c.config.MaxWait-time.Since(l.began))
 	}
@@ -156,8 +156,8 @@ func (c *Cache[K, V]) fetch(ctx context.Context, key K) result[V] {
 	}
 	r := c.stored(key) // Meanwhile the value may have expired, or been forgotten.
 	switch {
-	case l.flight.answer != nil:
-		r = *l.flight.answer
+	case l.flight.result != nil:
+		r = *l.flight.result
 		r.source = source
 	case r.source != "":
 	case ctx.Err() != nil:
@@ -169,8 +169,8 @@ func (c *Cache[K, V]) fetch(ctx context.Context, key K) result[V] {
 	return r
 }
 
-// patience returns how long a caller waits for a load that does not have its context.
-func (c *Cache[K, V]) patience(ctx context.Context) time.Duration {
+// waitLimit returns how long a caller waits for a load that does not have its context.
+func (c *Cache[K, V]) waitLimit(ctx context.Context) time.Duration {
 	left := refreshTimeout
 	if deadline, ok := ctx.Deadline(); ok {
 		left = time.Until(deadline)

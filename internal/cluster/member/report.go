@@ -283,7 +283,8 @@ func (v *view) traffic(now time.Duration, e *model.Sample) bool {
 		v.quiet++
 		if v.seenTraffic && v.quiet <= trailingTicks {
 			// The first repetition makes up for a lost report, and the others keep the member present.
-			return v.quiet == 1 || v.quiet%pollIntervalTicks == 0 || v.pending || pendingBefore
+			repeats := v.quiet == 1 || v.quiet%pollIntervalTicks == 0
+			return repeats || v.pending || pendingBefore
 		}
 		needsVerdicts := v.advice.InForce() && (v.quiet <= pollDurationTicks || v.advice.Outage.Down())
 		return needsVerdicts && v.quiet%pollIntervalTicks == 0

@@ -139,7 +139,7 @@ func (s *Share) Tick(now time.Duration) (r quota.Report, news bool) {
 	r = s.report()
 	needsAllocation := !s.established || now < s.fallbackUntil
 	if idle && now-s.sentAt < idleInterval && !s.fleetNeedsTokens() {
-		was.Lent = r.Retries.Lent // Its stipend can wait for the next report.
+		was.Lent = r.Retries.Lent // The tokens that it has lent can wait for the next report.
 	}
 	news = s.hasFleet() && (r.Retries != was || needsAllocation)
 	if news {

@@ -73,7 +73,7 @@ func healthyFacts() *Facts {
 	return f
 }
 
-// TestCause follows the numbered table in docs/how-it-works.md.
+// TestCause follows the numbered table in docs/states.md.
 func TestCause(t *testing.T) {
 	throttled := func(failures, silent uint64) func(*Facts) {
 		return func(f *Facts) {
