@@ -211,6 +211,9 @@ func retryIsFutile(s *State) bool {
 	if s.GaveUp {
 		return true // It has had its wait.
 	}
+	if s.Queued != 0 && s.Saturated {
+		return true // A retry would bypass the queue of a saturated server.
+	}
 	return s.Queued == waitqueue.Declined && s.Blameless // The queue does not wait for this outage.
 }
 

@@ -193,6 +193,7 @@ func TestRuleThatChoosesBetweenQueueAndRetry(t *testing.T) {
 		{"an inner call was rejected", func(x *scene) { x.s.Last.Rejected = true }, 8},
 		{"it has had its wait", func(x *scene) { x.s.Queued, x.s.GaveUp = waitqueue.Expired, true }, 10},
 		{"the queue is full", func(x *scene) { x.s.Queued, x.s.Blameless = waitqueue.Full, true }, 7},
+		{"the same at a saturated server", func(x *scene) { x.s.Queued, x.s.Saturated = waitqueue.Full, true }, 10},
 		{"a schedule at a saturated server", func(x *scene) { x.l.Full, x.s.Saturated = false, true }, 7},
 		{"declined in an outage", func(x *scene) { x.s.Queued, x.s.Blameless = waitqueue.Declined, true }, 10},
 		{"declined after a chance failure", func(x *scene) { x.s.Queued = waitqueue.Declined }, 7},

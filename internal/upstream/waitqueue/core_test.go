@@ -313,6 +313,26 @@ func TestSaturatedServerGetsFewRetries(t *testing.T) {
 	}
 }
 
+// TestShedCallsKeepTheirTurn alternates successes and rejections after an outage. At the usual
+// latency that points to broken requests, but at a high one to load shedding.
+func TestShedCallsKeepTheirTurn(t *testing.T) {
+	for latency, want := range map[time.Duration]bool{usual: false, 4 * usual: true} {
+		r := newRig()
+		for range 12 {
+			r.fail(new(Call))
+			r.now += 2 * DefaultProbeInterval
+			r.succeed(nil, latency)
+		}
+		c := new(Call)
+		r.fail(c)
+		r.succeed(nil, latency)
+		r.Join(r.now, c, Request{Reason: Unavailable, Resent: true, LastChance: true, Until: r.now + urgency}, false)
+		if got := r.Urgent(r.now); got != want {
+			t.Errorf("latency %v: an expiring call gets the turn of a new one: %v, want %v", latency, got, want)
+		}
+	}
+}
+
 // TestInvariants checks the bounds of the package comment in random histories.
 func TestInvariants(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {

@@ -32,6 +32,7 @@ const (
 	latencyNoise       = time.Millisecond // added to both latency thresholds, since very short latencies vary by more
 	maxLatencyFactor   = 8                // multiple of the baseline at which samples are cut off
 	healthyFailureRate = 0.025            // failure rate up to which the baseline follows the median
+	maxSheddingRate    = 0.5              // failure rate up to which load shedding explains partial failures
 	recoveredStreak    = 32               // successes in a row after which a server no longer counts as saturated
 )
 
@@ -196,5 +197,10 @@ func (h *health) saturated(now time.Duration) bool {
 	return rejecting && h.slowShare > saturatedSlowShare
 }
 
-// failsSelectively reports whether only certain requests fail; see partialStreak.
-func (h *health) failsSelectively(now time.Duration) bool { return now < h.partialUntil }
+// failsSelectively reports whether only certain requests fail; see partialStreak. A saturated server
+// also rejects some requests and serves others, but it does so by chance. Slow requests can look like
+// saturation, so that explanation is accepted only while most attempts succeed.
+func (h *health) failsSelectively(now time.Duration) bool {
+	sheds := h.saturated(now) && h.failureRate < maxSheddingRate
+	return now < h.partialUntil && !sheds
+}
