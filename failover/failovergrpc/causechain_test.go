@@ -27,6 +27,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/attempts/middleware"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -95,7 +96,7 @@ func linkWith(t *testing.T, protocol, service string, c failover.Config, serve s
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	}))}
-	go func() { _ = s.Serve(l) }()
+	go func() { _ = s.Serve(nettest.PipeDeadlines(l)) }()
 	t.Cleanup(func() { _ = s.Close() })
 	base := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) }}
 	t.Cleanup(base.CloseIdleConnections)

@@ -26,6 +26,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/failover/internal/testserver"
 	"github.com/murmuration-go/murmuration/failover/settings"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -112,7 +113,7 @@ func (s *server) serveHTTP(t *testing.T) *http.Transport {
 			<-r.Context().Done()
 		}
 	})}
-	go func() { _ = web.ServeTLS(s, "", "") }()
+	go func() { _ = web.ServeTLS(nettest.PipeDeadlines(s), "", "") }()
 	t.Cleanup(func() { _ = web.Close() })
 	return &http.Transport{
 		TLSClientConfig: s.client, ForceAttemptHTTP2: true,

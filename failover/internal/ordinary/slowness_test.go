@@ -28,6 +28,30 @@ func TestSlowAPIWithoutTimeouts(t *testing.T) {
 	})
 }
 
+// Until it ends, a slow response looks like a hang. A program without timeouts must still fail over.
+func TestHangWithoutTimeoutsCausesASwitch(t *testing.T) {
+	for latency, within := range map[time.Duration]time.Duration{20 * ms: 15 * time.Second, 2 * time.Second: 105 * time.Second} {
+		inVirtualTime(t, latency.String(), func(t *testing.T) {
+			g := newGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{}})
+			hangsFrom := time.Now().Add(20 * time.Second)
+			untimed, cancel := context.WithCancel(t.Context())
+			defer time.AfterFunc(20*time.Second+within+5*time.Second, cancel).Stop()
+			failed := failures(20+int(within.Seconds()), time.Second, time.Hour, func(context.Context) error {
+				return g.Do(untimed, func(ctx context.Context, e failover.Endpoint) error {
+					if e.Name == "a" && time.Now().After(hangsFrom) {
+						return sleep(ctx, time.Hour)
+					}
+					return sleep(ctx, latency)
+				})
+			})
+			wantActive(t, g, "b")
+			if failed > 0 {
+				t.Errorf("%d calls have failed", failed)
+			}
+		})
+	}
+}
+
 func TestImpatientCallersCostOthersNothing(t *testing.T) {
 	inVirtualTime(t, "latency rises above their deadline", func(t *testing.T) {
 		g := newGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Retry: retry.Policy{AttemptTimeout: time.Second}})

@@ -19,6 +19,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/base/random"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -83,7 +84,7 @@ func overBothProtocols(t *testing.T, test func(t *testing.T, serve func(http.Han
 				p.SetHTTP1(!http2)
 				p.SetUnencryptedHTTP2(http2)
 				s := &http.Server{Handler: h, Protocols: p}
-				go s.Serve(l)
+				go s.Serve(nettest.PipeDeadlines(l))
 				t.Cleanup(func() { s.Close() })
 				return &http.Transport{Protocols: p, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return l.DialContext(ctx) }}
 			})

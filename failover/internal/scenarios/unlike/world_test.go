@@ -25,6 +25,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -102,7 +103,7 @@ func (w *world) serve(t testing.TB, protocol, host string) {
 		return
 	}
 	s := &http.Server{Protocols: httpProtocols(protocol), Handler: http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) { rw.WriteHeader(w.respond(r.Context(), host)) })}
-	go s.Serve(pipedListener{l})
+	go s.Serve(nettest.PipeDeadlines(l))
 	t.Cleanup(func() { s.Close() })
 }
 

@@ -1,12 +1,14 @@
-package unlike
+package nettest
 
 import (
 	"io"
 	"net"
 )
 
-// pipedListener gives accepted connections the deadlines of net.Pipe. A deadline of bufconn can fire after
+// PipeDeadlines gives accepted connections the deadlines of net.Pipe. A deadline of bufconn can fire after
 // it was cleared, and an HTTP/1 server then cancels all further requests on that connection.
+func PipeDeadlines(l net.Listener) net.Listener { return pipedListener{l} }
+
 type pipedListener struct{ net.Listener }
 
 func (l pipedListener) Accept() (net.Conn, error) {
