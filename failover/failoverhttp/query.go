@@ -82,6 +82,9 @@ func (t *Transport) carryQuery(resp *http.Response, from *baseURL, sent *url.URL
 		u.Scheme, u.Host = from.scheme, from.name
 		location = u.String()
 	}
+	if from.hosts(u) || t.namesEndpoint(u.String()) {
+		resp.Header.Set("Location", from.query.removeFromRef(location))
+	}
 	to := from
 	if !from.hosts(u) {
 		_, to = t.endpointAt(u)
@@ -89,7 +92,6 @@ func (t *Transport) carryQuery(resp *http.Response, from *baseURL, sent *url.URL
 	if to == nil {
 		return
 	}
-	resp.Header.Set("Location", from.query.removeFromRef(location))
 	resp.Request = resp.Request.WithContext(context.WithValue(resp.Request.Context(), queryOwnerKey{t}, to))
 }
 

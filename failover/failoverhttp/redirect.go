@@ -239,14 +239,25 @@ func (x *exchange) translateRef(ref string, e *failover.Endpoint, sent *url.URL,
 	return ref, stays
 }
 
-// namesEndpoint reports whether ref has the host of one of the group's endpoints.
+// namesEndpoint reports whether ref has the host name of one of the group's endpoints. It ignores the scheme
+// and the port, because a server behind a TLS proxy gets those wrong.
 func (t *Transport) namesEndpoint(ref string) bool {
 	u, err := url.Parse(ref)
 	if err != nil {
 		return false
 	}
-	_, b := t.endpointAt(u)
-	return b != nil
+	for _, e := range access.To(t.group).Endpoints() {
+		b := t.parsed(&failover.Endpoint{URL: e.URL, Host: e.Host}).forRequest(u)
+		if b == nil {
+			continue
+		}
+		for _, host := range []string{b.host, b.name, b.header} {
+			if strings.EqualFold(u.Hostname(), (&url.URL{Host: host}).Hostname()) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // translatePath is translateRef without regard to the query.

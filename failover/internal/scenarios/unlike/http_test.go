@@ -144,3 +144,20 @@ func TestQueryStaysOutOfLinks(t *testing.T) {
 		}
 	}
 }
+
+func TestQueryFollowsNoRedirectToAnotherSchemeOrPort(t *testing.T) {
+	for _, origin := range []string{"http://b.test", "http://a.test:443", "http://a.test:8080"} {
+		getTenTimes(t, transport(t, "https://a.test/v1?key=a", "https://b.test/v1?key=b", func(r *http.Request) (*http.Response, error) {
+			if r.URL.Scheme != "https" && r.URL.Query().Has("key") {
+				t.Errorf("got a request for %v", r.URL)
+			}
+			switch r.URL.Path {
+			case "/v1/":
+				return response(302, "/files")
+			case "/files":
+				return response(302, origin+"/done?"+r.URL.RawQuery)
+			}
+			return response(200, "")
+		}), "http://svc/")
+	}
+}
