@@ -153,6 +153,9 @@ func (t *target) publishAttempt(ctx context.Context, terms *attempts.Terms, at *
 		o.goesOn = o.callerLeft == nil && c.MayMove(r, t.group.singleAttempt(terms))
 	}
 	t.publish(&o, r, released)
+	if r.Mark.Unprepared && t.group.switcher != nil {
+		t.group.switcher.observeUnprepared(ctx, t, &o)
+	}
 }
 
 // outlastedDeadline reports whether an attempt has used up its call's deadline, apart from the margins

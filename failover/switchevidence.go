@@ -31,8 +31,6 @@ func (s *switcher) observe(t *target, o *outcome, r *attempts.Result) {
 		s.observeDenialOnTrial(o)
 	case o.Proper():
 		s.observeResponse(o, r)
-	case r.Mark.Unprepared && s.reliesOnWrappers():
-		s.observeUnprepared(o)
 	case !o.Failed():
 	case s.config.OneWay && o.broke && t.mayBeRoutineCut(r, o.ended):
 	case s.gaveUpEarly(o):

@@ -1,71 +1,86 @@
 package failover
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
 // This file finds out whether errors in a wrapper or in the credentials concern only the active entry.
 // They may also come from a token service that all endpoints share, or from one customer's key, and a
 // switch would then not help. Calls cannot show the difference, because a passive entry gets none.
 
-// credentialProbeInterval is how long such errors must last before each round of probes. It is also the
-// timeout of a probe.
-const credentialProbeInterval = 2 * time.Second
+const (
+	credentialProbeInterval   = 2 * time.Second // the shortest time between two rounds of probes
+	minCredentialProbeTimeout = time.Second     // A passive entry needs a new connection and a new token.
+)
 
 // unpreparedStreak is a period without a response in which requests could not be prepared for the entry
 // in use. switcher.mu guards it.
-type unpreparedStreak struct {
-	began      time.Duration
-	nextProbe  time.Duration
-	onlyActive bool // the latest probes have reached another entry, but not this one
-}
+type unpreparedStreak struct{ began, nextProbe time.Duration }
 
-// observeUnprepared records an attempt whose request could not be prepared. The caller holds s.mu.
-func (s *switcher) observeUnprepared(o *outcome) {
+// observeUnprepared records an attempt at t whose request could not be prepared. ctx is that of its call.
+func (s *switcher) observeUnprepared(ctx context.Context, t *target, o *outcome) {
+	if t.group.hasLeft(t) || !s.reliesOnWrappers() {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.unprepared == nil {
-		s.unprepared = &unpreparedStreak{began: o.began, nextProbe: o.ended + credentialProbeInterval}
+		roundTime := 2 * o.took // A round probes this entry twice.
+		s.unprepared = &unpreparedStreak{began: o.began, nextProbe: o.began + conclusiveWait - roundTime}
 	}
-	streak := s.unprepared
-	if streak.onlyActive {
-		s.machine.Suspected(o.ended, streak.began, o.retry)
-	}
-	if s.probing || o.ended < streak.nextProbe {
+	if s.probing || o.ended < s.unprepared.nextProbe {
 		return
 	}
 	s.probing = true
-	streak.nextProbe = o.ended + credentialProbeInterval
-	go s.probeCredentials(streak, s.inUse)
+	s.unprepared.nextProbe = o.ended + credentialProbeInterval
+	go s.probeCredentials(attempts.Detach(ctx), s.unprepared, s.inUse) // A wrapper may need the call's values.
 }
 
-// probeCredentials runs one round of probes, and stores the result in streak.
-func (s *switcher) probeCredentials(streak *unpreparedStreak, active string) {
-	onlyActive := s.reachesOnlyOthers(active)
+// probeCredentials runs one round of probes. Its result counts only if streak still lasts.
+func (s *switcher) probeCredentials(ctx context.Context, streak *unpreparedStreak, active string) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.life, cancel)()
+	onlyActive := s.reachesOnlyOthers(ctx, active)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.probing = false
-	streak.onlyActive = onlyActive
+	current := s.unprepared == streak && active == s.machine.Active()
+	if onlyActive && current {
+		s.machine.Unusable(clock.Now(), streak.began)
+	}
 }
 
-func (s *switcher) reachesOnlyOthers(active string) bool {
-	if s.reaches(active) {
+func (s *switcher) reachesOnlyOthers(ctx context.Context, active string) bool {
+	defer func() {
+		if v := recover(); v != nil { // Its text may have a secret.
+			s.group.logForTransport(slog.LevelError, "failover: a wrapper has panicked in a probe of the credentials", fmt.Errorf("panic of type %T", v))
+		}
+	}()
+	timeout := cmp.Or(s.group.current().Retry.AttemptTimeout, conclusiveWait)
+	probe := HealthCheck{Check: sendProbe, Timeout: max(timeout, minCredentialProbeTimeout)}
+	reaches := func(entry string) bool {
+		return ctx.Err() == nil && s.checkEntry(ctx, probe, entry) == nil
+	}
+	if reaches(active) {
 		return false
 	}
 	others := slices.DeleteFunc(s.status().Endpoints, func(name string) bool { return name == active })
-	if !slices.ContainsFunc(others, s.reaches) {
+	if !slices.ContainsFunc(others, reaches) {
 		return false
 	}
-	return !s.reaches(active) // A shared token service may have recovered meanwhile.
+	return !reaches(active) // A shared token service may have recovered meanwhile.
 }
 
-// reaches reports whether a probe gets through the wrappers to a server of an entry.
-func (s *switcher) reaches(entry string) bool {
-	defer func() { _ = recover() }() // A wrapper may rely on a value that only the contexts of calls have.
-	probe := HealthCheck{Timeout: credentialProbeInterval, Check: func(ctx context.Context, e Endpoint) error {
-		return checker.Request{Endpoint: e.forTransport(), Probe: true}.Send(ctx)
-	}}
-	return s.life.Err() == nil && s.checkEntry(s.life, probe, entry) == nil
+func sendProbe(ctx context.Context, e Endpoint) error {
+	return checker.Request{Endpoint: e.forTransport(), Probe: true}.Send(ctx)
 }

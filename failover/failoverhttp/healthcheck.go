@@ -217,6 +217,9 @@ func (c *addressCheck) run(ctx context.Context) error {
 
 // probe sends the check as OPTIONS, which has no effect at a server; see checker.Request.Probe.
 func (c *addressCheck) probe(ctx context.Context) error {
+	// The context has the values of a call, whose trace must see neither the request nor its dial.
+	ctx = context.WithValue(ctx, traceKey, nil)
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{ConnectStart: func(string, string) {}})
 	req := c.req.Clone(ctx)
 	req.Method = http.MethodOptions
 	resp, err := c.send(req, c.pools.forEndpoint(c.endpoint.Name))

@@ -61,6 +61,7 @@ func TestBulkhead(t *testing.T) {
 				go func() { fetch(t, via); held.Add(-1) }()
 				time.Sleep(10 * time.Millisecond)
 			}
+			synctest.Wait()
 			if n := held.Load(); n < 10 || n > 20 {
 				t.Errorf("%d callers are held", n)
 			}

@@ -93,6 +93,15 @@ func (m *Machine) Suspected(now, began time.Duration, retry bool) {
 	}
 }
 
+// Unusable records proof that this member has been unable to use the active endpoint since the given
+// time. It needs no further failures.
+func (m *Machine) Unusable(now, since time.Duration) {
+	e := &m.evidence
+	e.add(now, e.significant(1))
+	e.streak.calls++
+	e.streak.first = min(e.streak.first, max(since, e.lastSuccess))
+}
+
 // Hanging records that calls without a timeout get no response from the active endpoint.
 func (m *Machine) Hanging(now time.Duration, calls int) {
 	e := &m.evidence

@@ -36,7 +36,13 @@ func TestASignerCausesASwitchOnlyIfThatHelps(t *testing.T) {
 	}
 	needsCustomer := func(ctx context.Context, host string, at time.Duration) error {
 		_ = ctx.Value(customerKey{}).(string)
-		return shared(ctx, host, at)
+		return active(ctx, host, at)
+	}
+	hangs := func(ctx context.Context, host string, at time.Duration) error {
+		if active(ctx, host, at) != nil {
+			<-ctx.Done()
+		}
+		return ctx.Err()
 	}
 	withCustomer := func(c call) call {
 		return func(ctx context.Context) error { return c(context.WithValue(ctx, customerKey{}, "1")) }
@@ -52,10 +58,11 @@ func TestASignerCausesASwitchOnlyIfThatHelps(t *testing.T) {
 		"a shared token service":    {sign: shared},
 		"its recovery during the probes": {sign: func(ctx context.Context, host string, at time.Duration) error {
 			time.Sleep(300 * ms)
-			return expires("a.test b.test", 11500*ms)(ctx, host, at)
+			return expires("a.test b.test", 9550*ms)(ctx, host, at)
 		}},
-		"one customer's key":               {sign: oneCustomer},
-		"a signer that panics for a probe": {sign: needsCustomer},
+		"one customer's key":                    {sign: oneCustomer},
+		"a hang at the active endpoint":         {sign: hangs, switches: 1},
+		"a signer that needs the call's values": {sign: needsCustomer, switches: 1},
 	} {
 		for _, protocol := range []string{"HTTP", "gRPC"} {
 			t.Run(name+"/"+protocol, func(t *testing.T) {
@@ -64,6 +71,7 @@ func TestASignerCausesASwitchOnlyIfThatHelps(t *testing.T) {
 					var switches atomic.Int32
 					w := world{a: healthy, b: healthy, write: true, sign: c.sign, around: withCustomer}
 					w.config.ActivePassive = &failover.ActivePassive{OneWay: c.oneWay}
+					w.config.Retry.AttemptTimeout = sec
 					w.config.Hooks.Switched = func(failover.Active) { switches.Add(1) }
 					w.run(t, protocol, []*gossip.Cluster{nil}, 300, 100*ms)
 					if n := switches.Load(); n != c.switches {
