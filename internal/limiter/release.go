@@ -47,7 +47,7 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 	defer l.mu.Unlock()
 	defer l.updateFastPath(now)
 	l.pauseEnd = r.PauseEnd
-	if r.Configured && l.reason == NoResponses && l.estimator.disprovedBy(&r) {
+	if l.reason == NoResponses && l.estimator.disprovedBy(&r) {
 		l.setLimit(math.Inf(1), Reset) // Responses were missing only because their callers had left early.
 	}
 	r.Timeout = cmp.Or(r.Timeout, l.timeout)

@@ -56,7 +56,7 @@ func TestResponseDisprovesInferredTimeout(t *testing.T) {
 	lifted := func(reason Reason, inferred time.Duration, r Result) bool {
 		l := limited()
 		l.reason, l.estimator.inferred, l.estimator.inferredAt = reason, inferred, t0
-		r.Configured = true
+		l.estimator.leftEarly = true
 		return l.end(r).limit == noLimit
 	}
 	checkRules(t, []rule{
@@ -65,5 +65,20 @@ func TestResponseDisprovesInferredTimeout(t *testing.T) {
 		{"a failure does not", lifted(NoResponses, 150*ms, failure(200*ms)), false},
 		{"no timeout was inferred", lifted(NoResponses, 0, success(200*ms)), false},
 		{"latency has set the limit", lifted(Latency, 150*ms, success(200*ms)), false},
+	})
+}
+
+func TestOnlyCallersThatLeftEarlyAreDisproved(t *testing.T) {
+	disproved := func(timeout time.Duration, configured bool) bool {
+		var e timeoutEstimator
+		for range unresponsiveAfter {
+			e.recordFailure(t0, &Result{TimedOut: true, Latency: sec, Timeout: timeout, Configured: configured}, 5*sec)
+		}
+		return e.disprovedBy(new(success(2 * sec)))
+	}
+	checkRules(t, []rule{
+		{"they left before their AttemptTimeout", disproved(4*sec, true), true},
+		{"their AttemptTimeout expired", disproved(sec, true), false},
+		{"they had none", disproved(4*sec, false), false},
 	})
 }

@@ -57,6 +57,8 @@ type timeoutEstimator struct {
 	longestAt time.Duration // when longest was observed
 	longest   float32       // the longest recent timeout of a caller in seconds, up to defaultTimeout
 
+	leftEarly bool // the callers from which the timeout was inferred left well before their AttemptTimeout
+
 	// Each count stops at the value from which it makes no further difference.
 	abandonedStreak int8 // requests that were abandoned since the last response
 	fastStreak      int8 // responses in a row that were much faster than the median
@@ -151,8 +153,11 @@ func (l *Limiter) RecordProxyTimeout(now, latency time.Duration) {
 	t.proxyTimeouts = min(t.proxyTimeouts+1, 2)
 }
 
-// disprovedBy reports whether a caller has waited for a response longer than the inferred timeout.
+// disprovedBy reports whether a caller has waited for a response longer than the callers that left early.
 func (t *timeoutEstimator) disprovedBy(r *Result) bool {
+	if !t.leftEarly {
+		return false // Their attempts have really timed out, whatever a slower kind of request may take.
+	}
 	return r.OK && t.inferred > 0 && r.Latency > t.inferred
 }
 
@@ -230,6 +235,7 @@ func (t *timeoutEstimator) recordFailure(now time.Duration, r *Result, target ti
 		return false
 	}
 	t.inferred = t.longestWait
+	t.leftEarly = r.Configured && r.Latency < r.Timeout*3/4
 	t.inferredAt = now
 	if t.proxyTimeouts == 1 {
 		t.proxyTimeouts = 2 // The streak confirms a single proxy timeout; see effective.
