@@ -233,6 +233,10 @@ func (q *Core) Join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 	if q.Len() == 0 && now-l.periodStart > 2*growthPeriod {
 		l.restartGrowth(now)
 	}
+	if q.Len() == 0 && c.arrival == 0 { // no tick has run meanwhile
+		q.main.standingSince = now
+		q.backoff.standingSince = now
+	}
 	// A new call may have been rejected only because waiting calls have precedence. While nothing
 	// succeeds, the probes alone take the free slots.
 	isNew := c.arrival == 0 && !r.Resent
@@ -349,6 +353,7 @@ func (q *Core) Tick(now time.Duration) (next time.Duration) {
 		if q.detectOverload(now, l) {
 			l.overloaded = true
 			l.overloadedSince = now
+			l.standingSince = now
 			l.restartGrowth(now)
 			q.evict(l, false)
 		}
@@ -361,6 +366,9 @@ func (q *Core) Tick(now time.Duration) (next time.Duration) {
 // overload.
 func (q *Core) detectOverload(now time.Duration, l *lane) bool {
 	limit := max(q.MaxOutage, l.patience)
+	if l.standing(now, 2*limit) {
+		return true
+	}
 	if !l.endPeriod(now, limit) {
 		return false
 	}

@@ -29,8 +29,10 @@ type lane struct {
 	lastRelease time.Duration
 	window
 
-	missRate   float64       // moving share of the calls that have missed, among those that have missed or succeeded
-	lastMissed time.Duration // when it last missed a call; see miss
+	standingSince time.Duration // since when the lane has not been found empty
+	missRate      float64       // moving share of the calls that have missed, among those that have missed or succeeded
+	lastServed    time.Duration // when a call from it last succeeded
+	lastMissed    time.Duration // when it last missed a call; see miss
 
 	// patience is how long the latest call at a busy endpoint was prepared to wait, or 0 if it had no
 	// deadline to show that. An overload that is shorter than this is a brief one to its callers.
@@ -124,6 +126,19 @@ func (l *lane) miss(now time.Duration, c *Call) {
 	l.missed++
 	l.lastMissed = now
 	l.missRate += (1 - l.missRate) / missSamples
+}
+
+// standing reports whether calls still expire in a lane that has not been empty for the time limit.
+// That shows an overload in which short stalls keep restarting the measurement of growth. Nested calls
+// can sustain such a queue at a healthy server, because the outer ones hold the slots.
+func (l *lane) standing(now, limit time.Duration) bool {
+	if len(l.calls) == 0 {
+		l.standingSince = now
+	}
+	if l.missRate < minMissRate {
+		return false // A pool of workers never empties the lane, and loses a call now and then.
+	}
+	return now-l.standingSince > limit && now-l.lastMissed < growthPeriod && now-l.lastServed < overloadCalm
 }
 
 // declines records a request to wait, and reports whether a lasting overload rules it out.

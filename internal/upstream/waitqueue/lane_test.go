@@ -54,6 +54,7 @@ func TestWhenAnOverloadIsLasting(t *testing.T) {
 		{name: "a gap is no outage", arrive: 20, each: func(r *rig) { r.main.rate, r.downtime = 1, sec }, want: 11 * sec},
 		{name: "an earlier outage explains nothing", arrive: 20, each: func(r *rig) { r.downtime = 2 * sec }, want: 11 * sec},
 		{name: "stalls restart the measurement", arrive: 20, expire: 1, each: func(r *rig) { r.markDown(r.now-sec, time.Hour) }, want: never},
+		{name: "calls keep expiring between stalls", arrive: 20, expire: 3, each: func(r *rig) { r.markDown(r.now-sec, time.Hour) }, want: 21 * sec},
 	} {
 		r := newRig()
 		r.main.inFlight = math.MaxInt32 // Only the test releases calls.
@@ -84,6 +85,19 @@ func TestWhenAnOverloadIsLasting(t *testing.T) {
 			t.Errorf("%s: calls were evicted after %v, want %v", tc.name, got, tc.want)
 		}
 	}
+}
+
+func TestStandingQueue(t *testing.T) {
+	rules[bool]{
+		{"calls expire while others are served", unchanged, true},
+		{"the lane is empty", func(r *rig, c *Call) { r.close() }, false},
+		{"no call has expired lately", func(r *rig, c *Call) { r.main.lastMissed -= sec }, false},
+		{"no call is served", func(r *rig, c *Call) { r.main.lastServed -= 2 * sec }, false},
+	}.check(t, func(r *rig, c *Call) {
+		r.join(c, Request{})
+		r.now += 21 * sec
+		r.main.missRate, r.main.lastMissed, r.main.lastServed = 0.1, r.now, r.now
+	}, func(r *rig, c *Call) bool { return r.main.standing(r.now, 20*sec) })
 }
 
 func TestCallsThatALastingOverloadEnds(t *testing.T) {

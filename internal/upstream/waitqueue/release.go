@@ -45,6 +45,7 @@ func (q *Core) Succeeded(now time.Duration, c *Call, s Success) (recovered bool)
 		q.endAttempt(c)
 		c.lane.served++
 		c.lane.missRate -= c.lane.missRate / missSamples
+		c.lane.lastServed = now
 		// A success releases calls of its own lane, unless only the main lane has any.
 		if len(c.lane.calls) > 0 || len(l.calls) == 0 {
 			l = c.lane
