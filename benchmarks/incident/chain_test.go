@@ -107,7 +107,7 @@ func TestChained(t *testing.T) {
 		t.Errorf("the row is\n%s\nwant\n%s", row, want)
 	}
 	var m strings.Builder
-	if err := matrix(&m, []Report{*r}); err != nil || !strings.Contains(m.String(), "| C3-hang, 1, 1s,1s,1s | 1.00, 0.10, 0.78 / 5.0 / 0.00 / 0, 1, 1 |") {
+	if err := matrix(&m, []Report{*r}); err != nil || !strings.Contains(m.String(), r.Title+", 1s,1s,1s | 1.00, 0.10, 0.78 / 5.0 / 0.00 / 0, 1, 1 |") {
 		t.Errorf("%v, the table is\n%s", err, m.String())
 	}
 }

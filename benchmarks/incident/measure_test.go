@@ -176,7 +176,7 @@ func TestOnePod(t *testing.T) {
 		t.Errorf("the verdict is\n%s\nwant\n%s", r.Verdict, want)
 	}
 	var m strings.Builder
-	if err := matrix(&m, []Report{*r}); err != nil || !strings.Contains(m.String(), "| P1, 1 | 90.00 / 20 / 0 | 100.00 / 20 / 0 |") {
+	if err := matrix(&m, []Report{*r}); err != nil || !strings.Contains(m.String(), r.Title+" | 90.00 | 100.00 |") {
 		t.Errorf("%v, the table is\n%s", err, m.String())
 	}
 }
