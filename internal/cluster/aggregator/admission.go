@@ -88,6 +88,7 @@ type controller struct {
 	lastRate          float64       // responses per second in the previous tick
 	throughput        float64       // responses per second, smoothed over more ticks if there are few
 	capacity          float64       // throughput when the endpoint last had a queue, or was healthy
+	lossRate          float64       // attempts per second that get no response
 	unresponsiveSince time.Duration // 0 while the endpoint responds
 	lastSuccess       time.Duration // when any reporter last had a success
 	lastQueued        time.Duration // when the latency of successes last showed a queue
@@ -108,7 +109,7 @@ type measurement struct {
 	demand   float64 // calls per second, above 0
 	floor    float64 // the lowest admit ratio
 	target   float64 // the target latency, in seconds
-	inFlight float64 // in-flight attempts that are not long-lived
+	inFlight float64 // in-flight attempts that are neither long-lived nor lost
 	queueing bool    // latency shows a queue
 }
 
@@ -169,6 +170,11 @@ func (c *controller) measure(now time.Duration, obs *observation) measurement {
 		c.lastQueued = now
 	}
 	m.inFlight = obs.shortLived(throughput)
+	c.lossRate += (obs.slow/Tick.Seconds() - c.lossRate) * 0.1
+	// If latency is within the target, attempts that get no response are lost rather than queued.
+	if obs.latency <= m.target {
+		m.inFlight = max(m.inFlight-c.lossRate*obs.timeout, 0)
+	}
 	return m
 }
 
