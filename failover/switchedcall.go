@@ -92,11 +92,12 @@ func (t *target) movesAtFailover(terms *attempts.Terms, timeout time.Duration) b
 type tenure struct {
 	context.Context //nolint:containedctx // it is a context itself
 	end             context.CancelFunc
+	afterFailover   bool // it began because the previous entry had failed
 }
 
-func newTenure() *tenure {
+func newTenure(afterFailover bool) *tenure {
 	ctx, end := context.WithCancel(context.Background())
-	return &tenure{ctx, end}
+	return &tenure{ctx, end, afterFailover}
 }
 
 // errFailedOver is the cause with which an attempt at the previous entry is cancelled.
@@ -106,10 +107,15 @@ var errFailedOver = fmt.Errorf("failover: the attempt was cancelled because its 
 // dead endpoint until its call's deadline. Call stop when the attempt is over.
 func (s *switcher) untilFailover(ctx context.Context, t *target) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	unwatch := context.AfterFunc(s.tenure.Load(), func() {
+	cancelIfLeft := func() {
 		if t.group.hasLeft(t) { // attempts at the new entry may begin before the old tenure has ended
 			cancel(errFailedOver)
 		}
-	})
+	}
+	current := s.tenure.Load()
+	if current.afterFailover { // The call may have chosen t just before that.
+		cancelIfLeft()
+	}
+	unwatch := context.AfterFunc(current, cancelIfLeft)
 	return ctx, func() { unwatch(); cancel(nil) }
 }

@@ -77,7 +77,7 @@ func newSwitcher(g *Group) (*switcher, error) {
 			return nil, &ConfigError{Field: "ActivePassive", Problem: "is set, but " + err.Error()}
 		}
 	}
-	s.tenure.Store(newTenure())
+	s.tenure.Store(newTenure(false))
 	s.life, s.stop = context.WithCancel(context.Background())
 	return s, nil
 }
@@ -248,8 +248,9 @@ func (s *switcher) applyOutput() bool {
 		s.useActiveEntry()
 	}
 	if is.Endpoint != cmp.Or(was.Endpoint, is.Endpoint) {
-		old := s.tenure.Swap(newTenure())
-		if is.Reason == SwitchFailure {
+		failedOver := is.Reason == SwitchFailure
+		old := s.tenure.Swap(newTenure(failedOver))
+		if failedOver {
 			old.end() // This cancels the attempts that hang at the old entry; see untilFailover.
 		}
 	}

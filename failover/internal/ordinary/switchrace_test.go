@@ -1,0 +1,47 @@
+package ordinary
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/failover"
+)
+
+// preempted stands in for the scheduler. It delays a call once between the choice of its endpoint and
+// its attempt, which is where the group first reads the deadline.
+type preempted struct {
+	context.Context //nolint:containedctx // it is a context itself
+	delay           time.Duration
+	delayed         atomic.Bool
+}
+
+func (c *preempted) Deadline() (time.Time, bool) {
+	if !c.delayed.Swap(true) {
+		time.Sleep(c.delay)
+	}
+	return c.Context.Deadline()
+}
+
+func TestCallThatRacesWithASwitchMoves(t *testing.T) {
+	inVirtualTime(t, "without a timeout", func(t *testing.T) {
+		g := newGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{}})
+		hangsFrom := time.Now().Add(20 * time.Second)
+		untimed, cancel := context.WithCancel(t.Context())
+		defer time.AfterFunc(2*time.Minute, cancel).Stop()
+		serve := func(ctx context.Context, e failover.Endpoint) error {
+			if e.Name == "a" && time.Now().After(hangsFrom) {
+				return sleep(ctx, time.Hour)
+			}
+			return sleep(ctx, 20*ms)
+		}
+		result := make(chan error, 1)
+		time.AfterFunc(19500*ms, func() { result <- g.Do(&preempted{Context: untimed, delay: 15 * time.Second}, serve) })
+		failures(35, time.Second, time.Hour, func(context.Context) error { return g.Do(untimed, serve) })
+		wantActive(t, g, "b")
+		if err := <-result; err != nil {
+			t.Error(err)
+		}
+	})
+}
