@@ -79,6 +79,9 @@ const (
 // admit ratio.
 const SelfLimitingRPS = 2.5
 
+// lossSmoothing is the weight of one tick in the moving average of the loss rate.
+const lossSmoothing = 0.1
+
 // controller is the admission controller, which sets the admit ratio. The package comment has its
 // rules.
 type controller struct {
@@ -170,7 +173,7 @@ func (c *controller) measure(now time.Duration, obs *observation) measurement {
 		c.lastQueued = now
 	}
 	m.inFlight = obs.shortLived(throughput)
-	c.lossRate += (obs.slow/Tick.Seconds() - c.lossRate) * 0.1
+	c.lossRate += (obs.slow/Tick.Seconds() - c.lossRate) * lossSmoothing
 	// If latency is within the target, attempts that get no response are lost rather than queued.
 	if obs.latency <= m.target {
 		m.inFlight = max(m.inFlight-c.lossRate*obs.timeout, 0)

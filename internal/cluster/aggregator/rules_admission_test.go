@@ -18,6 +18,7 @@ func TestAdmitRatioAfterOneTick(t *testing.T) {
 	slow, queue := latencyOf(0.7), inFlightOf(300)
 	patient := func(s *scene) { s.obs.timeout = 2 }
 	rebalanced := func(s *scene) { s.obs.rebalanced = 0.25 }
+	lossy := func(s *scene) { s.controller.lossRate, s.obs.slow = 100, 25 }
 	soleWitness := func(s *scene) { s.controller.soleWitness = true }
 	peersAdmitAll := func(s *scene) { s.obs.effectiveRatio = 1 }
 	stall, probes := stalledFor(5*sec), admitting(floor)
@@ -26,6 +27,8 @@ func TestAdmitRatioAfterOneTick(t *testing.T) {
 		{"higher latency admits the throughput less the excess queue", ratio(lasting, slow, queue), throttled},
 		{"so does a queue that will exceed the target", ratio(lasting, latencyOf(0.5), queue), throttled},
 		{"any queue counts during throttling", ratio(admitting(0.9), latencyOf(0.5), inFlightOf(fits), demandOf(800)), 0.5},
+		{"lost requests are no queue", ratio(lasting, latencyOf(0.5), queue, lossy), 1},
+		{"above the target they are", ratio(lasting, slow, queue, lossy), throttled},
 		{"a long timeout spreads the drain", ratio(lasting, latencyOf(1.2), inFlightOf(552), patient), (400 - (552-0.8*1.1*400)/2) / 400},
 		{"streams count as at most twice the usual requests", steady(queue).obs.shortLived(400), 2*80 + 1},
 		{"the first slow tick may be a pause", ratio(slow, queue), 1},
