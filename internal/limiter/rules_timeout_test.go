@@ -82,3 +82,21 @@ func TestOnlyCallersThatLeftEarlyAreDisproved(t *testing.T) {
 		{"they had none", disproved(4*sec, false), false},
 	})
 }
+
+func TestCacheHitsBetweenTimeoutsFormNoStreak(t *testing.T) {
+	bypassed := func(between Result) bool {
+		var e timeoutEstimator
+		for range 100 {
+			e.recordResponse(t0, 100*ms, 100*ms, true)
+		}
+		for range bypassStreak {
+			e.recordFailure(t0, &between, sec)
+			e.recordResponse(t0, ms, 100*ms, false)
+		}
+		return e.mayHaveBypassed()
+	}
+	checkRules(t, []rule{
+		{"between timeouts they have bypassed the queue", bypassed(Result{TimedOut: true, Latency: sec}), true},
+		{"between fast errors they show that there is none", bypassed(failure(ms)), false},
+	})
+}

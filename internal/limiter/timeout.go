@@ -228,7 +228,7 @@ func (t *timeoutEstimator) recordFailure(now time.Duration, r *Result, target ti
 	if !r.TimedOut && !slowFailure {
 		return false
 	}
-	t.fastStreak = 0
+	t.fastStreak = 0 // Cache hits between timeouts do not show that there is no queue.
 	t.abandonedStreak = min(t.abandonedStreak+1, unresponsiveAfter)
 	t.longestWait = max(t.longestWait, r.Latency)
 	if t.abandonedStreak < unresponsiveAfter || !t.responsesStopped(now) || t.longestWait > target {

@@ -269,9 +269,7 @@ func (agg *Aggregator) decide(t *Pool, reason Reason, outage model.Outage, missi
 	if outage.State == model.Unresponsive {
 		d.CallerTimeout = seconds(agg.timeout)
 	}
-	if reason != Overridden {
-		d.Back = model.ShareOf(agg.controller.shedding.shedRatio)
-	}
+	d.Back = model.ShareOf(agg.controller.shedding.shedRatio)
 	e := agg.evidence(t, &w, &d, count(missing))
 	d.Failures = e.failures
 	d.Outcomes = e.outcomes

@@ -115,6 +115,19 @@ func TestUrgentCallTakesTheNextProbe(t *testing.T) {
 	}
 }
 
+func TestCallNearItsDeadlineTakesNoTurnAtASlowServer(t *testing.T) {
+	for _, slow := range []bool{false, true} {
+		r := newRig()
+		end := r.now + 500*ms
+		old, _ := r.add(Request{Reason: Unavailable, ProbeAt: end, Until: end, Deadline: end, MayHurry: true, Late: slow})
+		old.since -= 500 * ms // It has used half of its time.
+		due, _ := r.add(Request{Reason: Unavailable})
+		if got := r.mayTakeTurn(r.now, old, due); got == slow {
+			t.Errorf("the server is slow: %v; the call may take the turn: %v", slow, got)
+		}
+	}
+}
+
 func TestBadRequestTakesFewTurns(t *testing.T) {
 	r := newRig()
 	end := r.now + time.Minute
