@@ -20,6 +20,11 @@ import (
 const (
 	credentialProbeInterval   = 2 * time.Second // the shortest time between two rounds of probes
 	minCredentialProbeTimeout = time.Second     // A passive entry needs a new connection and a new token.
+
+	// A shared token service with intermittent errors can fail only the active entry by chance, in up to a
+	// quarter of the comparisons. A round therefore repeats them, as far as that hardly delays the switch.
+	credentialComparisons    = 6
+	credentialComparisonTime = time.Second
 )
 
 // unpreparedStreak is a period without a response in which requests could not be prepared for the entry
@@ -34,7 +39,7 @@ func (s *switcher) observeUnprepared(ctx context.Context, t *target, o *outcome)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.unprepared == nil {
-		roundTime := 2 * o.took // A round probes this entry twice.
+		roundTime := 2 * o.took // A round probes this entry at least twice.
 		s.unprepared = &unpreparedStreak{began: o.began, nextProbe: o.began + conclusiveWait - roundTime}
 	}
 	if s.probing || o.ended < s.unprepared.nextProbe {
@@ -71,14 +76,23 @@ func (s *switcher) reachesOnlyOthers(ctx context.Context, active string) bool {
 	reaches := func(entry string) bool {
 		return ctx.Err() == nil && s.checkEntry(ctx, probe, entry) == nil
 	}
+	began := clock.Now()
 	if reaches(active) {
 		return false
 	}
 	others := slices.DeleteFunc(s.status().Endpoints, func(name string) bool { return name == active })
-	if !slices.ContainsFunc(others, reaches) {
-		return false
+	for range credentialComparisons {
+		if !slices.ContainsFunc(others, reaches) {
+			return false
+		}
+		if reaches(active) { // A shared token service may have recovered meanwhile.
+			return false
+		}
+		if clock.Now()-began >= credentialComparisonTime {
+			break
+		}
 	}
-	return !reaches(active) // A shared token service may have recovered meanwhile.
+	return true
 }
 
 func sendProbe(ctx context.Context, e Endpoint) error {

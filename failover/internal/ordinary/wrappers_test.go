@@ -3,6 +3,7 @@ package ordinary
 import (
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"log"
 	"net/http"
@@ -116,4 +117,26 @@ func TestQuotaOfAnInnerEndpointIsNotChargedAbove(t *testing.T) {
 			t.Errorf("%d calls fail", n)
 		}
 	})
+}
+
+func TestIntermittentTokenServiceCausesNoSwitch(t *testing.T) {
+	for _, period := range []int64{7, 8, 9} {
+		inVirtualTime(t, fmt.Sprint("one success in ", period), func(t *testing.T) {
+			g := newGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{}})
+			server := respond(func(*http.Request) int { return http.StatusOK })
+			faultBegins := time.Now().Add(20 * time.Second)
+			var tokens atomic.Int64
+			via := failoverhttp.NewTransport(g, transport(func(r *http.Request) (*http.Response, error) {
+				time.Sleep(5 * ms)
+				if time.Now().After(faultBegins) && tokens.Add(1)%period != 0 {
+					return nil, errors.New("no token")
+				}
+				return server(r)
+			}))
+			failures(140, time.Second, 10*time.Second, request(via, http.MethodGet))
+			if a, _ := g.Active(); a.Epoch != 0 {
+				t.Errorf("the group has switched: %v", a)
+			}
+		})
+	}
 }
