@@ -57,7 +57,7 @@ func TestWhenAnOverloadIsLasting(t *testing.T) {
 		{name: "calls keep expiring between stalls", arrive: 20, expire: 3, each: func(r *rig) { r.markDown(r.now-sec, time.Hour) }, want: 21 * sec},
 	} {
 		r := newRig()
-		r.main.inFlight = math.MaxInt32 // Only the test releases calls.
+		r.main.inFlight = math.MaxInt32 / 2 // Only the test releases calls.
 		arrive := func(n int) {
 			r.fill(n, Request{Reason: Limited, Paced: true, Resent: true, LastChance: tc.lastChance, ProbeAt: r.now + time.Hour, Deadline: r.now + tc.deadline})
 		}
