@@ -91,7 +91,6 @@ type controller struct {
 	lastRate          float64       // responses per second in the previous tick
 	throughput        float64       // responses per second, smoothed over more ticks if there are few
 	capacity          float64       // throughput when the endpoint last had a queue, or was healthy
-	lossRate          float64       // attempts per second that get no response
 	unresponsiveSince time.Duration // 0 while the endpoint responds
 	lastSuccess       time.Duration // when any reporter last had a success
 	lastQueued        time.Duration // when the latency of successes last showed a queue
@@ -101,6 +100,7 @@ type controller struct {
 	slowdown          *slowdownDetector // nil unless calls are throttled, or a slowdown is known
 	recent            recentOutcomes
 	lastLatency       float32 // of the last tick with successes, without smoothing
+	lossRate          float32 // attempts per second that get no response
 	slowTicks         int8    // ticks with too long a queue since the endpoint was healthy, up to pauseTicks
 	soleWitness       bool    // the endpoint is unresponsive according to its only reporter
 }
@@ -173,10 +173,10 @@ func (c *controller) measure(now time.Duration, obs *observation) measurement {
 		c.lastQueued = now
 	}
 	m.inFlight = obs.shortLived(throughput)
-	c.lossRate += (obs.slow/Tick.Seconds() - c.lossRate) * lossSmoothing
+	c.lossRate += (float32(obs.slow/Tick.Seconds()) - c.lossRate) * lossSmoothing
 	// If latency is within the target, attempts that get no response are lost rather than queued.
 	if obs.latency <= m.target {
-		m.inFlight = max(m.inFlight-c.lossRate*obs.timeout, 0)
+		m.inFlight = max(m.inFlight-float64(c.lossRate)*obs.timeout, 0)
 	}
 	return m
 }
