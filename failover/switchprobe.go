@@ -22,7 +22,7 @@ const (
 	minCredentialProbeTimeout = time.Second     // A passive entry needs a new connection and a new token.
 
 	// A shared token service with intermittent errors can fail only the active entry by chance, in up to a
-	// quarter of the comparisons. A round therefore repeats them, as far as that hardly delays the switch.
+	// quarter of the comparisons. A round therefore repeats them, up to this number and for this time.
 	credentialComparisons    = 6
 	credentialComparisonTime = time.Second
 )
