@@ -12,9 +12,9 @@ import (
 // preempted stands in for the scheduler. It delays a call once between the choice of its endpoint and
 // its attempt, which is where the group first reads the deadline.
 type preempted struct {
-	context.Context //nolint:containedctx // it is a context itself
-	delay           time.Duration
-	delayed         atomic.Bool
+	context.Context
+	delay   time.Duration
+	delayed atomic.Bool
 }
 
 func (c *preempted) Deadline() (time.Time, bool) {
