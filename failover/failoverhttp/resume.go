@@ -130,12 +130,20 @@ func (d *download) repair() error {
 	if reason == nil {
 		return nil
 	}
-	err := fmt.Errorf("%w (failoverhttp: the download cannot be resumed: %w)", cause, reason)
+	err := fmt.Errorf("%w (failoverhttp: the download cannot be resumed: %w)", cause, withoutEOF{reason})
 	if d.unfit == nil && !d.callFailed { // So far only the attempt has counted as failed.
 		d.group.Report(d.endpoint, attempts.Mark{NoFault: true, Expired: true}.On(err))
 	}
 	return err
 }
+
+// withoutEOF matches everything that its error matches, except for io.EOF. A request fails with
+// io.EOF if the peer hangs up, and a reader would take that for the end of a complete body.
+type withoutEOF struct{ err error }
+
+func (e withoutEOF) Error() string        { return e.err.Error() }
+func (e withoutEOF) Is(target error) bool { return target != io.EOF && errors.Is(e.err, target) }
+func (e withoutEOF) As(target any) bool   { return errors.As(e.err, target) }
 
 // resume continues at another endpoint if possible. That one may lack the content, and the endpoint of
 // the last part is then asked too.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -60,6 +61,9 @@ func (w *cutWriter) Write(p []byte) (int, error) {
 func cut(h http.HandlerFunc, after int, stall time.Duration) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) { h(&cutWriter{w, after, stall}, r) }
 }
+
+// hangUp closes the connection without a response, as a TCP proxy does while its server is down.
+func hangUp(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
 // inTurn uses one handler for each request, and the last one for all others.
 func inTurn(all ...http.HandlerFunc) http.HandlerFunc {
@@ -145,6 +149,7 @@ func TestResume(t *testing.T) {
 		"a wrong offset":              {primary: turns{broken, withHeader(good, "Range", "bytes=5-")}, reason: "another range"},
 		"status 416":                  {primary: turns{broken, withHeader(good, "Range", "bytes=9999999-")}, reason: "416"},
 		"a weak ETag":                 {primary: turns{cut(file(1, `W/"1"`), cutAt, 0)}, reason: "no strong ETag"},
+		"a peer that hangs up":        {primary: turns{broken, hangUp}, reason: "cannot be resumed"},
 		"no progress":                 {primary: turns{cut(good, 5000, 0)}, reason: "without progress"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -162,6 +167,9 @@ func TestResume(t *testing.T) {
 				}
 				if !strings.Contains(fmt.Sprint(err), cmp.Or(c.reason, "<nil>")) {
 					t.Errorf("got the error %v, want %q", err, c.reason)
+				}
+				if errors.Is(err, io.EOF) {
+					t.Errorf("the error %v matches io.EOF", err)
 				}
 				if n := g.Status().Calls.Failed; (n == 0) != (err == nil) {
 					t.Errorf("the status has %d failed calls after the error %v", n, err)
