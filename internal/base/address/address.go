@@ -35,7 +35,7 @@ func Parse(text string) Address {
 		a.Path, a.Options = splitAt(text, indexAny(text, "?"))
 		return a
 	}
-	a.Login, text = splitAt(text, loginEnd(text, strings.HasSuffix(a.Scheme, "/")))
+	a.Login, text = splitAt(text, a.loginEnd(text))
 	if beginsWithPair(text) {
 		a.Options = text
 		return a
@@ -56,7 +56,7 @@ func IsEvident(name string) bool {
 		return strings.ContainsAny(a.Host+a.Path, ".:/(")
 	}
 	for o := range options(a.Options) {
-		if endsIn(o.name, passwordNames) {
+		if IsSecretName(o.name) {
 			return true
 		}
 	}
@@ -114,13 +114,52 @@ func schemeEnd(text string) int {
 
 // loginEnd returns the length of the login with its @, or 0 if there is none. A password may have
 // any character, because users forget to escape it, and MySQL does not require that.
-func loginEnd(text string, inURL bool) int {
-	text = text[:credentialsStart(text)] // An @ after that belongs to an option.
+func (a Address) loginEnd(text string) int {
+	inURL := strings.HasSuffix(a.Scheme, "/")
+	known := 0 // the length of the text that certainly belongs to the login
+	if !inURL {
+		known = mysqlLoginEnd(text)
+	}
+	text = text[:known+credentialsStart(text[known:])] // An @ after that belongs to an option.
 	first := strings.IndexByte(text, '@')
-	if first < 0 || !isLogin(text[:first], inURL) {
+	if first < 0 {
+		return 0
+	}
+	if known == 0 && !isLogin(text[:first], inURL, a.hasScheme(semicolonSchemes)) {
 		return 0
 	}
 	return strings.LastIndexByte(text, '@') + 1
+}
+
+// semicolonSchemes have options directly after the port.
+var semicolonSchemes = []string{"jdbc"}
+
+// mysqlLoginEnd returns the length of a user name and a password with their @, if the network of a
+// MySQL address follows, as in @tcp(host) or @/database. Otherwise it returns 0.
+func mysqlLoginEnd(text string) int {
+	user, _, hasPassword := strings.Cut(text, ":")
+	if !hasPassword || !isUser(user) {
+		return 0
+	}
+	end := len(user)
+	for {
+		at := strings.IndexByte(text[end:], '@')
+		if at < 0 {
+			return 0
+		}
+		end += at + 1
+		if beginsWithNetwork(text[end:]) {
+			return end
+		}
+	}
+}
+
+func beginsWithNetwork(text string) bool {
+	network, rest := splitAt(text, indexAny(text, "(/@.:;,?&= "))
+	if strings.HasPrefix(rest, "(") {
+		return true
+	}
+	return strings.HasPrefix(rest, "/") && slices.Contains([]string{"", "tcp", "unix"}, network)
 }
 
 // credentialsStart returns the index of the first option that has a user name or a secret.
@@ -136,16 +175,19 @@ func credentialsStart(text string) int {
 }
 
 // isLogin reports whether the text before an @ is a login, and not a host with a path or options.
-func isLogin(text string, inURL bool) bool {
+func isLogin(text string, inURL, optionsFollowPort bool) bool {
 	user, password, hasPassword := strings.Cut(text, ":")
 	if before, _, hasSlash := strings.Cut(user, "/"); hasSlash {
 		return !inURL && before != "" && !strings.ContainsAny(before, "?;=[(") // Oracle has user/password@host.
 	}
-	if strings.ContainsAny(strings.TrimRight(user, "="), "?;=[(") { // Base64 ends with padding.
+	if !isUser(user) {
 		return false
 	}
 	if !hasPassword {
 		return true
+	}
+	if inURL && !optionsFollowPort && !strings.ContainsAny(password, "/?#") {
+		return true // The @ is within the authority, so every parser of URLs finds a login.
 	}
 	port, rest := splitAt(password, indexAny(password, "/?;,"))
 	if !isNumber(port) || rest == "" {
@@ -153,6 +195,9 @@ func isLogin(text string, inURL bool) bool {
 	}
 	return !strings.Contains(user, ".") && !strings.Contains(rest, "=")
 }
+
+// isUser reports whether text may be a user name. One in Base64 ends with padding.
+func isUser(text string) bool { return !strings.ContainsAny(strings.TrimRight(text, "="), "/?;=[(") }
 
 // optionsStart returns where the host and the path end.
 func optionsStart(text string) int {

@@ -55,6 +55,40 @@ func TestPasswordsAreMasked(t *testing.T) {
 	}
 }
 
+func TestPasswordsThatBeginLikeAPortAreMasked(t *testing.T) {
+	inURL := []string{"6;s3cr.=o", "4,s3cr=E~7", "1;a=b;c=s3cr"}
+	inMySQL := append([]string{"6/s3cr=o", "6?s3cr=o", "6;pwd=s3cr", "6;a=@s3cr"}, inURL...)
+	for form, passwords := range map[string][]string{
+		"postgres://app:PW@db.test:5432/shop":          inURL,
+		"redis://first.last:PW@cache":                  inURL,
+		"app:PW@tcp(db.test:3306)/shop?parseTime=true": inMySQL,
+		"first.last:PW@unix(/run/mysql.sock)/shop":     inMySQL,
+		"app:PW@/shop": inMySQL,
+	} {
+		for _, password := range passwords {
+			text := strings.Replace(form, "PW", password, 1)
+			if got, want := Public(text), strings.Replace(form, "PW", Mask, 1); got != want {
+				t.Errorf("Public(%q) = %q, want %q", text, got, want)
+			}
+		}
+	}
+}
+
+func TestIsEvident(t *testing.T) {
+	for name, want := range map[string]bool{
+		"AccountName=shop;AccountKey=s3cr":             true,
+		"Endpoint=sb://bus.test/;SharedAccessKey=s3cr": true,
+		"Server=db;Pwd=s3cr":                           true,
+		"region=eu;tier=gold":                          false,
+		"queue=orders;routing_key=eu":                  false,
+		"model:70b@gpu-1":                              false,
+	} {
+		if got := IsEvident(name); got != want {
+			t.Errorf("IsEvident(%q) = %v", name, got)
+		}
+	}
+}
+
 func TestKeysAreMasked(t *testing.T) {
 	for _, form := range []string{
 		"https://rpc.test/v3/KEY", "wss://rpc.test/KEY/ws", "rpc.test:443/KEY", "https://chat.test/bot12:KEY",
@@ -86,6 +120,7 @@ func TestNamesWithoutASecretStay(t *testing.T) {
 		"postgres://app@db.test/shop?sslmode=disable", "postgres://db.test/tenant_" + key, "postgres://app:xxxxx@db.test/shop",
 		"root@tcp(db.test)/shop?allowNativePasswords=true", "root:@tcp(db.test)/shop", "mongodb://db.test/?authSource=admin",
 		"https://llm.test/Mixtral-8x7B-Instruct-v0.1", "https://soap.test/CustomerAccountManagementService", "redis://default@cache.test?auth=none",
+		"https://api.test:8443/v1?contact=ops@example.test", "jdbc:sqlserver://db:1433;applicationName=shop@eu", "db.test:3306/shop?tag=a@b",
 		"amqp://mq.test?routing_key=orders", "cassandra://db.test?keyspace=shop&auth=false",
 	} {
 		if got := Public(name); got != name {
