@@ -47,8 +47,10 @@ type Policy struct {
 	// In a failover.Group, any value shortens the wait in an outage unless Queue.MaxWait is set too.
 	BaseDelay, MaxDelay time.Duration
 
-	// MinDelay is the shortest delay before a retry, also from the wait queue. For a fixed delay, set
-	// MaxDelay to the same value. It delays neither a hedge nor an immediate move to another endpoint.
+	// MinDelay is the shortest delay before a retry, also from the wait queue. Delays are random above
+	// it, and unless BaseDelay is longer, the backoff grows from twice MinDelay up to MaxDelay. For a
+	// fixed delay, set MaxDelay to the same value. MinDelay delays neither a hedge nor an immediate
+	// move to another endpoint.
 	MinDelay time.Duration
 
 	// MaxRetryAfter is the longest delay that an endpoint may request by Retry-After or gRPC's

@@ -174,12 +174,14 @@ func (s *State) beganInLongOutage(l *Limits, now time.Duration) bool {
 func keepTryingDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 	pause, _ := l.Backoff.MinDelay(s.Latest().Pause)
 	pause = max(pause, v.Pushback)
-	backoff := v.upperHalf(freeBackoff(l, keepTryingBase, 0).Longest(s.rounds+1, v.Latency))
+	schedule := freeBackoff(l, keepTryingBase, 0)
+	schedule.Min = l.Backoff.Min
+	backoff := v.upperHalf(schedule.Longest(s.rounds+1, v.Latency))
 	if delay := max(pause+backoff, l.Backoff.Min); delay < v.remaining() {
 		return delay, true
 	}
-	delay := v.remaining() / 2 // one last attempt fits if it comes sooner than usual
-	return delay, delay >= max(pause, keepTryingBase/2, l.Backoff.Min)
+	delay := max(v.remaining()/2, l.Backoff.Min) // one last attempt fits if it comes sooner than usual
+	return delay, delay >= max(pause, keepTryingBase/2) && delay < v.remaining()
 }
 
 // freeBackoff returns the backoff of attempts that cost no token. longest applies unless the program

@@ -105,6 +105,7 @@ type Limits struct {
 	// before the usual retries in an outage, and its probes do not count as Attempts.
 	Full bool
 
+	MaxOutage time.Duration // the age of an outage from which the queue fails calls
 	SlotWait  time.Duration // for a slot at a busy endpoint: as long as its attempts could have taken
 	TokenWait time.Duration // for a token that the fleet has denied
 	Await     time.Duration // for an unreachable server, also in a long outage
@@ -152,6 +153,7 @@ func (l *Limits) Resolve(s *Settings, t *attempts.Terms, b *budget.Budget) {
 	}
 	maxWait := min(cmp.Or(s.MaxWait, DefaultMaxWait), Forever)
 	l.Queue = s.HasQueue && basis <= BySchedule
+	l.MaxOutage = min(cmp.Or(s.MaxWait, waitqueue.DefaultMaxOutage), Forever)
 	if l.Timeout <= 0 {
 		l.Untimed = maxWait
 	}

@@ -132,6 +132,9 @@ func queueRequest(l *Limits, s *State, v *View, r *waitqueue.Request) bool {
 		}
 	}
 	if left := s.minDelayLeft(l, now); left > 0 {
+		if left >= l.MaxOutage && !r.Exempt {
+			return false // The queue would give up before the retry is due.
+		}
 		r.NotBefore = max(r.NotBefore, now+left)
 	}
 	r.ProbeAt = max(now+v.upperHalf(probeDelay(l, s, r.Until-now)), s.At.StalledUntil)
@@ -216,7 +219,9 @@ func probeDelay(l *Limits, s *State, left time.Duration) time.Duration {
 	case !s.rejected() && s.Last.TimedOut: // the server may still have that attempt in its queue
 		base = max(base, 2*l.Timeout)
 	}
-	longest := freeBackoff(l, base, max(2*base, maxProbeDelay)).Longest(s.failures-1, 0)
+	schedule := freeBackoff(l, base, max(2*base, maxProbeDelay))
+	schedule.Min = l.Backoff.Min
+	longest := schedule.Longest(s.failures-1, 0)
 	switch { // spread a limited number of attempts over the wait
 	case !l.Full:
 		return left / time.Duration(max(l.Attempts-s.counted(), 1))

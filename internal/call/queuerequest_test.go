@@ -37,6 +37,8 @@ func TestQueueRequest(t *testing.T) {
 		{"slot, unknown baseline", Limits{Queue: true, SlotWait: 9 * s}, results{atLimit}, Condition{Latency: s}, View{Left: 5 * s}, 3*s - 500*ms - deadlineMargin},
 		{"hang", Limits{Queue: true, Timeout: s, Wait: s, HangWait: 3 * s}, results{open}, Condition{MissingResponses: true}, patient, 4 * s},
 		{"deadline", full, results{refused}, Condition{Latency: s}, View{Left: 5 * s}, 3*s - deadlineMargin},
+		{"MinDelay within the outage limit", withMinDelay(full, 9*s), results{unavailable}, Condition{}, patient, 30 * s},
+		{"MinDelay beyond it", withMinDelay(full, 10*s), results{unavailable}, Condition{}, patient, 0},
 		{"client's deadline", full, results{refused}, Condition{}, View{Left: 5 * s, ClientDeadline: true}, 2 * s},
 	} {
 		tc.view.Now = now
@@ -49,6 +51,11 @@ func TestQueueRequest(t *testing.T) {
 			t.Errorf("%s: the call may wait for %v, want %v", tc.name, wait, tc.wait)
 		}
 	}
+}
+
+func withMinDelay(l Limits, d time.Duration) Limits {
+	l.Backoff.Min, l.MaxOutage = d, waitqueue.DefaultMaxOutage
+	return l
 }
 
 func TestBackoffAtASlowEndpointFitsTheWait(t *testing.T) {

@@ -18,7 +18,8 @@ type Backoff struct {
 	// Max is the longest delay before any retry. The default is DefaultMaxDelay, or Base if that is
 	// longer.
 	Max time.Duration
-	// Min is the shortest delay before any retry. It takes precedence over Base and Max.
+	// Min is the shortest delay before any retry. It takes precedence over Max. Unless Base is
+	// longer, the backoff grows from twice Min instead.
 	Min time.Duration
 	// MaxRetryAfter is the longest delay that an endpoint may request. If it requests more, there
 	// is no retry. The default is DefaultMaxRetryAfter, or Max if that is longer. A negative value
@@ -35,7 +36,7 @@ func (b Backoff) Longest(n int, latency time.Duration) time.Duration {
 	return max(b.exponential(n, latency), b.Min)
 }
 
-// exponential is Longest without Min.
+// exponential is Longest without the precedence of Min over Max.
 func (b Backoff) exponential(n int, latency time.Duration) time.Duration {
 	base, limit := b.Base, b.maxDelay()
 	switch {
@@ -43,6 +44,9 @@ func (b Backoff) exponential(n int, latency time.Duration) time.Duration {
 		return 0
 	case base == 0:
 		base = DefaultBaseDelay
+	}
+	if base <= b.Min { // Otherwise the first delays would neither grow nor vary.
+		base = b.Min + min(b.Min, math.MaxInt64-b.Min)
 	}
 	base = b.scaleForCluster(max(base, latency), limit)
 	for ; n > 1 && base < limit; n-- {

@@ -37,14 +37,14 @@ const NoDeadline = time.Duration(math.MaxInt64)
 // the deadline, or if the endpoint has requested too long a delay, Draw returns false and the delay
 // that would have been necessary.
 //
-// A cluster spreads retries over more time than a single member would. If that exceeds the
-// remaining time, the delay is drawn from the remaining time, so that the spreading alone never
-// ends a call.
+// A cluster and a minimum delay both spread retries over more time. If that exceeds the remaining
+// time, the delay is drawn from the remaining time, so that the spreading alone never ends a call.
 func (d Delay) Draw(u, v float64) (wait time.Duration, ok bool) {
-	standalone, remaining := d.Backoff, max(d.Remaining-1, 0)
-	standalone.Failing = 0
-	longest := max(standalone.Longest(d.Retry, d.Latency), min(d.Backoff.Longest(d.Retry, d.Latency), remaining))
-	wait = draw(longest, u)
+	unspread, remaining := d.Backoff, max(d.Remaining-1, 0)
+	unspread.Failing, unspread.Min = 0, 0
+	shortest := d.Backoff.Min
+	longest := max(shortest, unspread.Longest(d.Retry, d.Latency), min(d.Backoff.Longest(d.Retry, d.Latency), remaining))
+	wait = shortest + draw(longest-shortest, u)
 	if d.SharedPause > 0 {
 		wait = d.SharedPause + max(min(max(wait, d.jitterAfterPause(v)), remaining-d.SharedPause), 0)
 	}
@@ -52,11 +52,11 @@ func (d Delay) Draw(u, v float64) (wait time.Duration, ok bool) {
 	if wait <= retryAfter {
 		// u is known to be small here, so rescale it to its full range.
 		if d.SharedPause == 0 && longest > retryAfter {
-			u = min(u*float64(longest)/float64(max(retryAfter, 1)), 1)
+			u = min(u*float64(longest-shortest)/float64(max(retryAfter-shortest, 1)), 1)
 		}
 		wait = retryAfter + draw(max(min(retryAfter/4, (max(remaining-d.Reserve, 0)-retryAfter)/2, NoDeadline-retryAfter), 0), u)
 	}
-	wait = max(wait, d.Backoff.Min)
+	wait = max(wait, shortest)
 	return wait, ok && wait < d.Remaining
 }
 

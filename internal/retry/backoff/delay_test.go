@@ -164,3 +164,29 @@ func TestNoStampede(t *testing.T) {
 		}
 	}
 }
+
+func TestDelaysGrowFromTheMinimum(t *testing.T) {
+	const sec = time.Second
+	for _, c := range []struct {
+		name           string
+		backoff        Backoff
+		retry          int
+		remaining      time.Duration
+		least, longest time.Duration
+	}{
+		{"the first retry", Backoff{Min: sec, Max: 30 * sec}, 1, NoDeadline, sec, 2 * sec},
+		{"the third", Backoff{Min: sec, Max: 30 * sec}, 3, NoDeadline, sec, 8 * sec},
+		{"up to Max", Backoff{Min: sec, Max: 30 * sec}, 9, NoDeadline, sec, 30 * sec},
+		{"a short Base", Backoff{Min: sec, Base: sec, Max: 30 * sec}, 1, NoDeadline, sec, 2 * sec},
+		{"a longer Base", Backoff{Min: 2 * sec, Base: 3 * sec, Max: 30 * sec}, 1, NoDeadline, 2 * sec, 3 * sec},
+		{"equal bounds", Backoff{Min: sec, Max: sec}, 3, NoDeadline, sec, sec},
+		{"a near deadline", Backoff{Min: sec, Max: 30 * sec}, 5, 3 * sec, sec, 3 * sec},
+	} {
+		d := Delay{Backoff: c.backoff, Retry: c.retry, Remaining: c.remaining}
+		for u, want := range map[float64]time.Duration{0: c.least, 0.5: (c.least + c.longest) / 2, 1 - 1e-12: c.longest} {
+			if got, ok := d.Draw(u, 0); !ok || got.Round(time.Millisecond) != want {
+				t.Errorf("%s: Draw(%v) = %v, %v; want %v", c.name, u, got, ok, want)
+			}
+		}
+	}
+}
