@@ -18,7 +18,7 @@ import (
 // fail reports a call that has ended without success, and returns its error.
 func (l *retryLoop) fail(ctx context.Context) error {
 	g, full := l.group, l.Queued == waitqueue.Full
-	if r := l.Terms.Request(); r != nil {
+	if r := l.Terms.Request(); r != nil && !l.continuesDownload() {
 		l.reportToRequest(ctx, r)
 	}
 	if l.Sent == 0 {
@@ -51,6 +51,9 @@ func (l *retryLoop) fail(ctx context.Context) error {
 	l.countFailure(ctx, e)
 	return e
 }
+
+// continuesDownload reports whether the call is a part of a download, which reports its own failure.
+func (l *retryLoop) continuesDownload() bool { return l.Terms.Hint.ContinuationIn(l.group) != nil }
 
 // addStopReason adds a reason to those for which a call made no further attempt.
 func addStopReason(e *retry.Error, reason error) {

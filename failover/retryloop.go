@@ -219,7 +219,7 @@ func (l *retryLoop) record(ctx context.Context, now time.Duration, r *attemptRes
 	}
 	l.failedAt, l.lastVerdict = l.at, r.verdict
 	if l.informsQueue(ctx) {
-		l.Diagnose(l.anyHealthy())
+		l.Diagnose(l.group.table.Load().anyHealthy()) // The call may have excluded some endpoints.
 	}
 }
 
@@ -260,7 +260,7 @@ func (l *retryLoop) next(ctx context.Context, now time.Duration, onJoin func()) 
 
 // reroute chooses the endpoint of the next attempt as for a new call.
 func (l *retryLoop) reroute() {
-	l.endpointTable, l.step = l.group.pickFirst()
+	l.endpointTable, l.step = l.group.pickHinted(l.Terms.Hint.Lasting())
 	l.course, l.diversion = balancer.From(l.step), diversion{}
 }
 

@@ -103,6 +103,9 @@ func (l *retryLoop) countFailure(ctx context.Context, err error) {
 	if errors.Is(ended, context.Canceled) {
 		return
 	}
+	if l.continuesDownload() {
+		return
+	}
 	if ended != nil && l.Terms.LongPoll {
 		return // That is how a long poll ends.
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/balancer/outlier"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
@@ -190,21 +189,4 @@ func (r *endpointTable) retryRoute(i int) call.Route {
 		return call.Route{Endpoint: t.Name, Mode: retry.ModeNone, Off: err}
 	}
 	return call.Route{Endpoint: t.Name, Mode: mode, Latency: b.Latency(), Pushback: b.Pushback(), Failing: t.Advice().FailingMembers, MissingResponses: t.MissingResponses()}
-}
-
-// followHint returns the step for the first attempt of a call with a hint. usual is the balancer's choice.
-func (g *Group) followHint(h *attempts.Hint, r *endpointTable, usual balancer.Step) balancer.Step {
-	suits := func(t *target) bool {
-		if h.Avoid {
-			return t.Name != h.Endpoint && !t.disabled && t.isAlternative(clock.Now())
-		}
-		return t.Name == h.Endpoint && !t.disabled
-	}
-	if h.Group != g || suits(r.targets[usual.At]) {
-		return usual
-	}
-	if at := slices.IndexFunc(r.targets, suits); at >= 0 {
-		return balancer.Step{Do: balancer.Send, At: at}
-	}
-	return usual
 }

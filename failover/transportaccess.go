@@ -6,12 +6,14 @@ import (
 	"log"
 	"log/slog"
 	"slices"
+	"time"
 
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
 	"github.com/murmuration-go/murmuration/failover/internal/problems"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
+	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -70,6 +72,34 @@ func (a transportAccess) SingleAttempt(ctx context.Context) bool {
 
 func (a transportAccess) HasSeveralEndpoints() bool {
 	return len(a.group.table.Load().targets) > 1
+}
+
+func (a transportAccess) HasEndpointBesides(excluded []string, last string) bool {
+	if last == "" || slices.Contains(excluded, last) {
+		return false
+	}
+	return slices.ContainsFunc(a.group.table.Load().targets, func(t *target) bool {
+		return !t.disabled && t.Name != last && !slices.Contains(excluded, t.Name)
+	})
+}
+
+func (a transportAccess) AttemptTimeout(ctx context.Context) time.Duration {
+	return attempts.Of(ctx).AttemptTimeout(a.group.current().Retry.AttemptTimeout)
+}
+
+func (a transportAccess) OutageWait(ctx context.Context) time.Duration {
+	config := a.group.current()
+	var l call.Limits
+	l.Resolve(&config.calls.Settings, attempts.Of(ctx), config.calls.Budget.Core())
+	if l.Full {
+		return max(l.Await, min(l.Wait, l.MaxOutage+l.MaxOutage/2))
+	}
+	return max(l.Await, l.Wait+l.HangWait)
+}
+
+func (a transportAccess) ResponseFailed(ctx context.Context, err error) {
+	a.group.shared.CallBroke()
+	a.group.notifyFailed(ctx, err)
 }
 
 func (a transportAccess) Endpoints() []startup.Endpoint {

@@ -114,6 +114,9 @@ func (x *exchange) attempt(loop context.Context, e failover.Endpoint) (*http.Res
 		e.Host = x.outer.host
 		e.Internal = e.Internal || x.outer.internal
 	}
+	if x.t.Resume {
+		x.noteContinuation(e.Name)
+	}
 	maxSends := maxSendsSingleEndpoint
 	if access.To(x.group).HasSeveralEndpoints() {
 		maxSends = maxSendsWithFailover

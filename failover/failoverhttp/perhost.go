@@ -204,7 +204,7 @@ func (p *PerHost) RoundTrip(req *http.Request) (*http.Response, error) {
 		return p.base.RoundTrip(req)
 	}
 	if t, ok := lookUp(p.fixed, o); ok {
-		return t.RoundTrip(req)
+		return p.sendBy(t, req)
 	}
 	// Transports can be stacked. One above this PerHost, or one in its base, may already guard the
 	// request, which means that it provides the retries and the breaker.
@@ -229,9 +229,14 @@ func (p *PerHost) RoundTrip(req *http.Request) (*http.Response, error) {
 	if inner != nil {
 		return httpquota.Send(p.base, req, h.transport.quotasBeyond(inner, req))
 	}
-	resp, err := h.transport.RoundTrip(req)
-	if err == nil {
-		resumeVia(p, resp) // The host may be evicted during a long download.
+	return p.sendBy(h.transport, req)
+}
+
+// sendBy sends a request with the Transport of its host.
+func (p *PerHost) sendBy(t *Transport, req *http.Request) (*http.Response, error) {
+	resp, err := t.RoundTrip(req)
+	if t.Resume && err == nil {
+		resumeVia(p, t, resp) // A continuation may need another host, or this one may have been evicted.
 	}
 	return resp, err
 }

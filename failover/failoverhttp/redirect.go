@@ -64,12 +64,19 @@ func (t *Transport) endpointAt(u *url.URL) (name string, b *baseURL) {
 // followRedirect makes a redirected request begin at the endpoint that the redirect has named.
 func (x *exchange) followRedirect() {
 	from := x.req.Response.Request
-	if from == nil || attempts.Of(x.ctx).Hint != nil {
+	if from == nil {
 		return
 	}
-	if name, ok := from.Context().Value(namedKey{x.t}).(string); ok {
-		x.ctx = attempts.With(x.ctx, func(t *attempts.Terms) { t.Hint = &attempts.Hint{Group: x.group, Endpoint: name} })
+	name, named := from.Context().Value(namedKey{x.t}).(string)
+	if !named {
+		return
 	}
+	hint := attempts.Of(x.ctx).Hint
+	if hint != nil && hint.Endpoint != "" {
+		return // A download has chosen where it continues.
+	}
+	hint = &attempts.Hint{Group: x.group, Endpoint: name, Continuation: hint.ContinuationIn(x.group)}
+	x.ctx = attempts.With(x.ctx, func(t *attempts.Terms) { t.Hint = hint })
 }
 
 // leftGroup reports whether a request follows a redirect out of the group, directly or after

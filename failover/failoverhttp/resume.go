@@ -10,40 +10,42 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/access"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 )
 
-const (
-	// overlapBytes are fetched again and compared, because an ETag identifies content only at one server.
-	overlapBytes = 1 << 10
+// This file has the body of a download, which joins the parts that several responses deliver.
 
-	// A download ends after maxShortResumptions in a row that each deliver less than minProgressBytes.
-	maxShortResumptions = 3
-	minProgressBytes    = 64 << 10
-)
+// overlapBytes are fetched again and compared, because a validator identifies content only at one
+// server.
+const overlapBytes = 1 << 10
 
 // download is a response body that continues with a new call if it breaks; see Transport.Resume.
 type download struct {
-	via     http.RoundTripper
-	group   *failover.Group
-	req     *http.Request
-	content representation
-	unfit   error // why it cannot be resumed; usually nil
+	via          http.RoundTripper
+	group        *failover.Group
+	stallTimeout time.Duration
+	content      representation
+	unfit        error // why it cannot be resumed; usually nil
 
-	ctx    context.Context // of the continuations
-	cancel context.CancelFunc
+	ctx        context.Context // of the continuations
+	cancel     context.CancelFunc
+	cancelChan <-chan struct{} // Request.Cancel
 
 	// Only Read uses these.
-	offset, resumedAt int64
-	tail              []byte // the last overlapBytes before offset
-	resumptions       int    // since the last progress
-	endpoint          string // that of part; empty outside the group
-	broken            error  // the error of part, which the next Read handles
-	err               error  // the final error
-	callFailed        bool   // no endpoint has served the last continuation, which the group has counted
+	redirects redirectChain
+	offset    int64         // of the next byte for the caller
+	partEnd   int64         // the offset at which part ends
+	tail      []byte        // the last overlapBytes before offset
+	guarded   *responseBody // part, if it comes from the group
+	endpoint  string        // that of part; empty outside the group
+	partErr   error         // the error of part, which the next Read handles
+	err       error         // the final error
+	lastCut   *brokenBody   // the last break in the group, unless it has been reported
+	backoff   resumeBackoff
 
 	mu   sync.Mutex // guards writes of part against Close
 	part io.ReadCloser
@@ -57,25 +59,37 @@ func (t *Transport) makeResumable(req *http.Request, resp *http.Response) {
 	if resp == nil || resp.StatusCode != http.StatusOK || resp.ContentLength == 0 {
 		return
 	}
-	d := &download{via: t, group: t.groupFor(req), req: req.Clone(req.Context()), part: http.NoBody}
+	requests := t.requestsLeadingTo(req)
+	served := slices.IndexFunc(requests, func(r *http.Request) bool { return t.serves(r.URL) })
+	if served < 0 {
+		return
+	}
+	d := &download{via: t, group: t.groupFor(requests[served]), stallTimeout: t.StallTimeout}
 	d.content, d.unfit = representationOf(req, resp)
 	d.ctx, d.cancel = context.WithCancel(req.Context())
-	d.use(resp.Body)
+	d.cancelChan = req.Cancel // deprecated, but http.Client uses it for its Timeout
+	d.redirects = newRedirectChain(requests)
+	d.use(resp.Body, d.content.length)
 	resp.Body = d
 }
 
-// resumeVia sets the transport for the continuations, if resp is a download.
-func resumeVia(via http.RoundTripper, resp *http.Response) {
-	if d, ok := resp.Body.(*download); ok {
+// resumeVia sets the transport for the continuations, if resp is a download that t has made.
+func resumeVia(via http.RoundTripper, t *Transport, resp *http.Response) {
+	if d, ok := resp.Body.(*download); ok && samePointer(d.via, t) {
 		d.via = via
 	}
 }
 
-// use makes body the current part.
-func (d *download) use(body io.ReadCloser) {
+// use makes body the current part, which ends at the given offset.
+func (d *download) use(body io.ReadCloser, end int64) {
+	d.partEnd, d.partErr = end, nil
+	d.guarded, d.endpoint = nil, ""
 	if b, ok := body.(*responseBody); ok {
 		b.resumable = d.unfit == nil
-		d.endpoint = b.endpoint
+		d.guarded, d.endpoint = b, b.endpoint
+	} else if d.unfit == nil && d.stallTimeout > 0 { // A redirect has left the group, which guards the other parts.
+		plain := body
+		body = &stallGuard{ReadCloser: plain, within: d.stallTimeout, cut: func() { _ = plain.Close() }}
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -84,12 +98,12 @@ func (d *download) use(body io.ReadCloser) {
 
 func (d *download) Read(p []byte) (int, error) {
 	for d.err == nil {
-		if d.broken != nil {
-			d.err = d.repair()
+		if d.partErr != nil {
+			d.err = d.nextPart()
 			continue
 		}
 		n := d.readPart(p)
-		if n > 0 || d.broken == nil {
+		if n > 0 || d.partErr == nil {
 			return n, nil
 		}
 	}
@@ -97,9 +111,9 @@ func (d *download) Read(p []byte) (int, error) {
 	return 0, d.err
 }
 
-// readPart reads from the current part, and leaves its error in d.broken.
+// readPart reads from the current part, and leaves its error in d.partErr.
 func (d *download) readPart(p []byte) (n int) {
-	n, d.broken = d.part.Read(p)
+	n, d.partErr = d.part.Read(p)
 	if d.unfit != nil {
 		return n
 	}
@@ -107,34 +121,51 @@ func (d *download) readPart(p []byte) (n int) {
 	d.tail = append(d.tail, p[max(n-overlapBytes, 0):n]...)
 	d.tail = slices.Delete(d.tail, 0, max(len(d.tail)-overlapBytes, 0))
 	switch {
-	case d.offset > d.content.length:
-		d.broken = errors.New("failoverhttp: the continuation of the download is longer than its range")
-		d.err = d.broken
+	case d.offset > d.partEnd:
+		d.partErr = errors.New("failoverhttp: the continuation of the download is longer than its range")
+		d.err = d.partErr
 		return 0
-	case d.broken == io.EOF && d.offset < d.content.length:
-		d.broken = io.ErrUnexpectedEOF
+	case d.partErr == io.EOF && d.offset < d.partEnd:
+		d.partErr = io.ErrUnexpectedEOF
+	case d.partErr == nil:
+	case d.offset == d.content.length:
+		d.reportCutIfMoved()
 	}
 	return n
 }
 
-// repair replaces the part that has ended, or returns the final error.
-func (d *download) repair() error {
-	cause := d.broken
-	if cause == io.EOF || d.ctx.Err() != nil || isClosed(d.req.Cancel) {
+// nextPart replaces the part that has ended, or returns the final error.
+func (d *download) nextPart() error {
+	cause := d.partErr
+	broke := cause != io.EOF
+	if !broke && (d.unfit != nil || d.offset == d.content.length) {
+		return io.EOF
+	}
+	if broke && d.callerGone() {
 		return cause
 	}
-	reason := d.unfit
-	if reason == nil {
-		reason = d.resume()
+	if d.unfit != nil {
+		return resumeError(cause, d.unfit)
 	}
+	_ = d.part.Close()
+	d.noteCut()
+	reason := d.resume(broke)
 	if reason == nil {
 		return nil
 	}
-	err := fmt.Errorf("%w (failoverhttp: the download cannot be resumed: %w)", cause, withoutEOF{reason})
-	if d.unfit == nil && !d.callFailed { // So far only the attempt has counted as failed.
-		d.group.Report(d.endpoint, attempts.Mark{NoFault: true, Expired: true}.On(err))
+	if !broke { // The server has sent a shorter range than requested, and then nothing more.
+		cause = io.ErrUnexpectedEOF
 	}
+	err := resumeError(cause, reason)
+	d.reportFailure(err)
 	return err
+}
+
+func (d *download) callerGone() bool { return d.ctx.Err() != nil || isClosed(d.cancelChan) }
+
+// resumeError returns the error of a download that has broken off by cause.
+func resumeError(cause, reason error) error {
+	return fmt.Errorf("%w (failoverhttp: the download cannot be resumed: %w)", cause, withoutEOF{reason})
 }
 
 // withoutEOF matches everything that its error matches, except for io.EOF. A request fails with
@@ -145,57 +176,73 @@ func (e withoutEOF) Error() string        { return e.err.Error() }
 func (e withoutEOF) Is(target error) bool { return target != io.EOF && errors.Is(e.err, target) }
 func (e withoutEOF) As(target any) bool   { return errors.As(e.err, target) }
 
-// resume continues at another endpoint if possible. That one may lack the content, and the endpoint of
-// the last part is then asked too.
-func (d *download) resume() error {
-	_ = d.part.Close()
-	if d.offset-d.resumedAt >= minProgressBytes {
-		d.resumptions = 0
-	}
-	if d.resumptions == maxShortResumptions {
-		return errors.New("it keeps breaking without progress")
-	}
-	d.resumptions++
-	d.resumedAt = d.offset
-	last := d.endpoint
-	err := d.continueAt(&attempts.Hint{Group: d.group, Endpoint: last, Avoid: true})
-	if err != nil && !d.callFailed && access.To(d.group).HasSeveralEndpoints() {
-		return d.continueAt(&attempts.Hint{Group: d.group, Endpoint: last})
-	}
-	return err
-}
-
-// continueAt requests and validates the next part.
-func (d *download) continueAt(hint *attempts.Hint) error {
-	from := d.offset - int64(len(d.tail))
-	ctx := attempts.With(d.ctx, func(t *attempts.Terms) { t.Hint = hint })
-	resp, err := d.via.RoundTrip(d.content.request(ctx, d.req, from))
-	d.callFailed = err != nil || isTransient(resp.StatusCode)
+// join makes resp the current part, unless it does not continue the content.
+func (d *download) join(resp *http.Response) error {
+	// If the last part broke after its last byte, the server has yet to confirm the end.
+	part, err := d.content.rangeIn(resp, min(d.offset, d.content.length-1))
 	if err != nil {
 		return err
 	}
-	err = d.content.check(resp, from)
-	if err == nil {
-		d.use(resp.Body)
-		err = cmp.Or(d.checkOverlap(), d.ctx.Err()) // Close may have missed this part.
-	}
-	if err != nil {
-		_ = resp.Body.Close()
-	}
-	return err
+	d.use(resp.Body, part.end)
+	return cmp.Or(d.skipKnown(part.start), d.ctx.Err()) // Close may have missed this part.
 }
 
-// checkOverlap reads the bytes that the caller already has from a new part, and compares them.
-func (d *download) checkOverlap() error {
-	again := make([]byte, len(d.tail))
-	_, d.broken = io.ReadFull(d.part, again)
-	if d.broken == io.EOF {
-		d.broken = io.ErrUnexpectedEOF
+// skipKnown reads the bytes that the caller already has from a new part, which begins at the offset
+// start, and compares the last ones. If the part breaks meanwhile, the next Read handles that.
+func (d *download) skipKnown(start int64) error {
+	known := d.offset - start
+	overlap := min(known, int64(len(d.tail)))
+	again := make([]byte, overlap)
+	_, d.partErr = io.CopyN(io.Discard, d.part, known-overlap)
+	if d.partErr == nil {
+		_, d.partErr = io.ReadFull(d.part, again)
 	}
-	if d.broken == nil && !bytes.Equal(again, d.tail) {
-		return errors.New("the content differs although its ETag is the same")
+	if d.partErr == io.EOF {
+		d.partErr = io.ErrUnexpectedEOF
+	}
+	if d.partErr == nil && !bytes.HasSuffix(d.tail, again) {
+		return errors.New("the content differs although its validator is the same")
 	}
 	return nil
+}
+
+// A cut counts against its endpoint only if the download fails, or if another endpoint completes it.
+// Otherwise a proxy that cuts every long response would open the breaker of the endpoint that the
+// downloads need. A stall counts at once, because each one delays its caller.
+
+// noteCut remembers how the current part has broken, if it has.
+func (d *download) noteCut() {
+	if d.guarded == nil || d.guarded.broken == nil {
+		return
+	}
+	d.lastCut = d.guarded.broken
+	if errors.Is(d.lastCut.err, errStalled) {
+		d.reportCut()
+	}
+}
+
+func (d *download) reportCutIfMoved() {
+	if d.lastCut != nil && d.lastCut.endpoint != d.endpoint {
+		d.reportCut()
+	}
+}
+
+func (d *download) reportCut() {
+	if cut := d.lastCut; cut != nil {
+		d.lastCut = nil
+		cut.call.group.Report(cut.endpoint, cut.err)
+	}
+}
+
+// reportFailure counts the download as a failed call. Its continuations have not counted; see
+// attempts.Continuation.
+func (d *download) reportFailure(err error) {
+	d.reportCut()
+	if errors.Is(d.ctx.Err(), context.Canceled) {
+		return
+	}
+	access.To(d.group).ResponseFailed(d.ctx, err)
+	attempts.Of(d.ctx).Request().ResponseBroke(d.group.Service(), "")
 }
 
 // Close closes the body, and ends a continuation that is in progress.

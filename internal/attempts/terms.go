@@ -55,14 +55,6 @@ type CallOptions struct {
 // *failover.Endpoint.
 type Pin struct{ Group, Endpoint any }
 
-// Hint names the endpoint of a call's first attempt, or with Avoid one that it should pass over. Group is
-// the *failover.Group of the call.
-type Hint struct {
-	Group    any
-	Endpoint string
-	Avoid    bool
-}
-
 type termsKey struct{}
 
 // defaultTerms are the Terms of a context that has none.

@@ -4,6 +4,7 @@ package access
 
 import (
 	"context"
+	"time"
 
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
@@ -41,6 +42,19 @@ type Group interface {
 
 	// HasSeveralEndpoints reports whether the group has more than one endpoint.
 	HasSeveralEndpoints() bool
+
+	// HasEndpointBesides reports whether a call could go on without the endpoint last: it is not yet
+	// excluded, and another one that is not excluded is in use. It is false if last is empty.
+	HasEndpointBesides(excluded []string, last string) bool
+
+	// AttemptTimeout returns the timeout of each attempt of a call, or 0 if there is none.
+	AttemptTimeout(ctx context.Context) time.Duration
+
+	// OutageWait returns the longest outage that the calls of a context wait out.
+	OutageWait(ctx context.Context) time.Duration
+
+	// ResponseFailed counts a call as failed after it has returned, and blames no endpoint.
+	ResponseFailed(ctx context.Context, err error)
 
 	// Endpoints returns the current endpoints. Unlike Watch, it may be called from a function that
 	// watches the group.
