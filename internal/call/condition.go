@@ -18,6 +18,7 @@ type Condition struct {
 	Baseline     time.Duration // its latency without load; 0 if unknown
 	Pushback     time.Duration // how much longer the fleet pauses its retries
 	ExpectedHang time.Duration // how long an attempt without any timeout would block, if WouldHang
+	LastSuccess  time.Duration // when an attempt last succeeded there; 0 if none has
 	StalledUntil time.Duration // a new call that cannot be repeated is no probe before this
 
 	Serving          bool // something has succeeded in the time that two attempts take to time out
@@ -47,6 +48,7 @@ func (c *Condition) Set(f *evidence.Facts, timeout time.Duration) {
 	a := f.Advice // what the cluster or an operator has decided for the endpoint
 	c.Latency = f.Latency
 	c.Baseline = f.Limiter.Baseline
+	c.LastSuccess = f.LastSuccess
 	c.Pushback = a.Pushback(f.Now)
 	c.Serving = f.Serving(timeout)
 	c.NoRecentSuccess = f.NoRecentSuccess(timeout)
