@@ -34,7 +34,7 @@ type Quota struct {
 	configured atomic.Pointer[limits.Limit] // the configured limit
 
 	mu     sync.Mutex
-	owners owners.List[*Owner]
+	owners owners.List[*claim]
 	member *client.Member
 	queue  []waiter // in the order of their IDs
 	timer  *time.Timer
