@@ -13,8 +13,8 @@ import (
 
 const (
 	checkInterval  = 100 * time.Millisecond // how often the clock is checked while calls are made
-	timerSlack     = 100 * time.Millisecond // how much longer the timer waits for a call to do that
-	pauseThreshold = 100 * time.Millisecond // timer delay that is a pause; load causes a few ms
+	timerSlack     = 50 * time.Millisecond  // how much longer the timer waits for a call to do that
+	pauseThreshold = 100 * time.Millisecond // time beyond checkInterval that is a pause; load causes a few ms
 	idleTimeout    = 10 * time.Second       // time without calls after which the checks stop
 	alertPeriod    = 2 * time.Second        // time after a slow attempt in which only the timer checks
 	maxPauses      = 4                      // number of pauses that are remembered
@@ -27,12 +27,12 @@ type detector struct {
 	called     atomic.Int64 // when a call last began, to within checkInterval
 	alertUntil atomic.Int64
 	due        atomic.Int64 // when the timer fires; 0 if it is not running
+	checked    atomic.Int64 // when the last check ran
 	woke       atomic.Int64 // when the last pause ended
 
-	mu      sync.Mutex // held while due, woke and the fields below change
-	timer   *time.Timer
-	checked time.Duration
-	pauses  [maxPauses]pause // newest first
+	mu     sync.Mutex // held while due, checked, woke and the fields below change
+	timer  *time.Timer
+	pauses [maxPauses]pause // newest first
 
 	runQueue runQueue
 }
@@ -105,7 +105,7 @@ func (c *detector) check(now time.Duration) {
 func (c *detector) observe(now time.Duration) (next time.Duration) {
 	if c.overdue(now) {
 		copy(c.pauses[1:], c.pauses[:])
-		c.pauses[0] = pause{c.checked + checkInterval, now}
+		c.pauses[0] = pause{c.nextCheck(), now}
 		c.woke.Store(int64(now))
 	}
 	switch {
@@ -115,16 +115,19 @@ func (c *detector) observe(now time.Duration) (next time.Duration) {
 	default:
 		next = now + checkInterval + timerSlack
 	}
-	c.checked = now
+	c.checked.Store(int64(now))
 	c.due.Store(int64(next))
 	return next
 }
 
 // overdue reports whether the process has just resumed from a pause that no check has recorded yet.
 func (c *detector) overdue(now time.Duration) bool {
-	d := time.Duration(c.due.Load())
-	return d != 0 && now-d > pauseThreshold
+	return c.due.Load() != 0 && now-c.nextCheck() > pauseThreshold
 }
+
+// nextCheck returns when a check is expected. The timer's slack must not add to the shortest pause that
+// is detected.
+func (c *detector) nextCheck() time.Duration { return time.Duration(c.checked.Load()) + checkInterval }
 
 // LastEnd returns when the last pause ended, or 0 if there was none. It returns now if a pause is
 // just ending.
@@ -160,7 +163,7 @@ func (c *detector) pausedWithin(now, period time.Duration) (paused time.Duration
 	defer c.mu.Unlock()
 	start := now - period
 	if c.overdue(now) {
-		paused = now - max(c.checked+checkInterval, start)
+		paused = now - max(c.nextCheck(), start)
 	}
 	for _, p := range c.pauses {
 		paused += max(min(p.to, now)-max(p.from, start), 0)

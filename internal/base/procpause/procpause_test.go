@@ -63,11 +63,26 @@ func TestCallsPostponeTheTimerUnlessAnAttemptWasSlow(t *testing.T) {
 		c.recordCall(start + at)
 		return time.Duration(c.due.Load()) - start
 	}
-	if first, second := dueAfterCall(0), dueAfterCall(150*ms); first != 200*ms || second != 350*ms {
-		t.Errorf("the timer was due at %v and then at %v, want 200ms and 350ms", first, second)
+	if first, second := dueAfterCall(0), dueAfterCall(120*ms); first != 150*ms || second != 270*ms {
+		t.Errorf("the timer was due at %v and then at %v, want 150ms and 270ms", first, second)
 	}
 	c.alertUntil.Store(int64(start + alertPeriod))
-	if due := dueAfterCall(300 * ms); due != 350*ms {
+	if due := dueAfterCall(250 * ms); due != 270*ms {
 		t.Errorf("after a slow attempt, a call has moved the timer to %v", due)
+	}
+}
+
+func TestAPauseIsDetectedFrom200ms(t *testing.T) {
+	const start, ms = clock.MinRealTime, time.Millisecond
+	for _, alertUntil := range []time.Duration{0, start + alertPeriod} {
+		for gap, want := range map[time.Duration]bool{199 * ms: false, 201 * ms: true} {
+			var c detector
+			c.called.Store(int64(start))
+			c.alertUntil.Store(int64(alertUntil))
+			c.observe(start)
+			if got := c.lastEnd(start+gap) != 0; got != want {
+				t.Errorf("alert until %v: a gap of %v counts as a pause: %v", alertUntil, gap, got)
+			}
+		}
 	}
 }
