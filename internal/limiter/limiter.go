@@ -204,6 +204,7 @@ type State struct {
 	Missed           int           // length of the current or last streak of missed responses
 	ToleratesMisses  bool          // misses do not yet cut the limit; see harmlessMisses
 	Unresponsive     bool          // retries are refused because the endpoint is unresponsive
+	AssumedTimeout   time.Duration // the timeout by which it is unresponsive, if no caller has one; otherwise 0
 	Baseline         time.Duration // latency without load
 	PeakLatency      time.Duration // the highest latency of a success within about a minute
 	HighBaseline     bool          // the baseline exceeds half the timeout: no time to retry
@@ -230,6 +231,9 @@ func (l *Limiter) ReadState(now time.Duration, s *State) {
 	s.Missed = cmp.Or(l.missStreak, int(l.lastMissStreak))
 	s.MissingResponses = l.missStreak > 1 && now-l.lastOnTarget > l.timeout/2
 	s.Unresponsive = l.unresponsive
+	if l.unresponsive && l.estimator.assumes(l.lastRequest) {
+		s.AssumedTimeout = l.timeout
+	}
 	s.ToleratesMisses = l.lastCut <= l.lastOnTarget && l.harmlessMisses() > 0
 	s.Baseline = l.baseline
 	s.PeakLatency = l.estimator.peak

@@ -70,12 +70,22 @@ func (t *timeoutEstimator) assumedTimeout(now, baseline time.Duration) time.Dura
 	usual := max(t.median.Value(), baseline)
 	least := t.shortestAssumed(baseline)
 	switch {
-	case t.timedAt != 0 && now-t.timedAt <= limitExpiry:
+	case t.recentlyTimed(now):
 		return least // A longer queue would cost the callers that do have a timeout.
 	case baseline == 0:
 		return coldStartTimeout
 	}
 	return max(least, min(hangFactor*usual, coldStartTimeout))
+}
+
+// recentlyTimed reports whether a caller has recently had a timeout.
+func (t *timeoutEstimator) recentlyTimed(now time.Duration) bool {
+	return t.timedAt != 0 && now-t.timedAt <= limitExpiry
+}
+
+// assumes reports whether the caller timeout is neither configured nor inferred.
+func (t *timeoutEstimator) assumes(now time.Duration) bool {
+	return !t.recentlyTimed(now) && t.inferred == 0
 }
 
 // shortestAssumed returns the lower bound of assumedTimeout.

@@ -75,6 +75,7 @@ func (w *Watcher) LogEndpoint(now time.Duration, e *Endpoint, a *model.Advice) {
 	w.observe(now, e)
 	w.logRestriction(now, e, a)
 	w.logNeverResponded(now, e)
+	w.logAssumedTimeout(now, e)
 	w.logEjection(now, e)
 	w.logDependency(now, e)
 }

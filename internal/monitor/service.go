@@ -68,6 +68,7 @@ type Service struct {
 	listed, observed                       bool // in Watcher.services; observed in this tick
 	widespread                             bool // the problem is not limited to a few pods
 	loggedNeverResponded, loggedUnsuitable bool // each hint about the AttemptTimeout is logged once
+	loggedAssumed                          bool // so is the one about calls without any timeout
 
 	calls, callsBefore model.CallCounts // cumulative, as of this tick and of the one before
 	callsTick          uint16
@@ -113,7 +114,7 @@ func (w *Watcher) finishTick() {
 	for _, s := range w.services {
 		if !s.observed { // the service is no longer used, or calls resume after a pause
 			w.Flush(s)
-			*s = Service{Service: s.Service, logged: s.logged, everSucceeded: s.everSucceeded, loggedNeverResponded: s.loggedNeverResponded, loggedUnsuitable: s.loggedUnsuitable, calls: s.calls, callsKnown: s.callsKnown}
+			*s = Service{Service: s.Service, logged: s.logged, everSucceeded: s.everSucceeded, loggedNeverResponded: s.loggedNeverResponded, loggedUnsuitable: s.loggedUnsuitable, loggedAssumed: s.loggedAssumed, calls: s.calls, callsKnown: s.callsKnown}
 			continue
 		}
 		if s.problem != nil {

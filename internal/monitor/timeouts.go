@@ -72,6 +72,21 @@ func (w *Watcher) logNeverResponded(now time.Duration, e *Endpoint) {
 		e.attrs(slog.Duration("timeout", timeout), slog.Uint64("attempts", v.attempts), slog.Duration("try", suggestedTimeoutFactor*timeout))...)
 }
 
+// logAssumedTimeout logs, once per service, that a hang was detected late because its calls have no
+// timeout.
+func (w *Watcher) logAssumedTimeout(now time.Duration, e *Endpoint) {
+	if e.Service.loggedAssumed || e.LimiterHealthy() {
+		return
+	}
+	assumed := e.LimiterState(now).AssumedTimeout
+	if assumed == 0 || !w.restrictionLimit.Allow() {
+		return
+	}
+	e.Service.loggedAssumed = true
+	w.log(slog.LevelWarn, "an endpoint is unresponsive, and that was detected late because its calls have no timeout; give them a deadline",
+		e.attrs(slog.Duration("assumed_timeout", roundRoughly(assumed)))...)
+}
+
 // logUnsuitableTimeout logs, once per service, that its AttemptTimeout is too short or too long. It
 // waits until no service has a logged problem, so as not to distract from one.
 func (w *Watcher) logUnsuitableTimeout(s *Service) {
