@@ -46,9 +46,9 @@ func (s *endpointStats) HasAlternative() bool {
 }
 
 // HasAlternativeForStreams implements health.Group.
-func (s *endpointStats) HasAlternativeForStreams() bool {
+func (s *endpointStats) HasAlternativeForStreams(cutAfter time.Duration) bool {
 	now := clock.Now()
-	return s.anyOther(func(t *target) bool { return t.isAlternative(now) && !t.Evidence.CutsStreams(now) })
+	return s.anyOther(func(t *target) bool { return t.isAlternative(now) && !t.Evidence.CutsStreams(now, cutAfter) })
 }
 
 // isAlternative reports whether t can take a call that another endpoint would fail.
@@ -78,7 +78,22 @@ func (t *target) replacesUnthrottledSiblings() bool {
 
 // othersCarry reports whether an endpoint that passes its health check can take one more call.
 func (t *target) othersCarry(now time.Duration) bool {
-	return t.anyOther(func(other *target) bool { return other.Assess(now).Carries && other.hasSpareCapacity() })
+	return t.anyOther(func(other *target) bool {
+		if t.forThrottledCall && other.Evidence.KeepsThrottling() {
+			return false
+		}
+		return other.Assess(now).Carries && other.hasSpareCapacity()
+	})
+}
+
+// forThrottledCall returns the table for the retries of a call that has got 429. They may go to an
+// endpoint that fails its health check while the others keep throttling. First attempts may not,
+// because the 429 may concern only one customer.
+func (r *endpointTable) forThrottledCall() *endpointTable {
+	if !slices.ContainsFunc(r.targets, func(t *target) bool { return t.Evidence.FailsCheck() }) {
+		return r
+	}
+	return r.withCopies(func(_ int, t *target) { t.forThrottledCall = true })
 }
 
 // mostFailCheck reports whether over half of the endpoints in use fail their health check, so that the

@@ -145,6 +145,9 @@ func (l *retryLoop) goesOn(ctx context.Context, r *attemptResult) bool {
 		g.standalone.Alert()
 	}
 	l.record(ctx, now, r)
+	if r.Mark.Throttled {
+		l.endpointTable = l.forThrottledCall()
+	}
 	switch {
 	case g.hasLeft(t) && !l.needsTokenToMove(r): // the failure says nothing about the new active endpoint
 		l.reroute()

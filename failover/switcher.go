@@ -41,8 +41,8 @@ type switcher struct {
 
 	// Only the goroutine of run uses these.
 	peers        *switchover.Peers
-	siblings     bool          // this process has another group for the service
-	notHangingAt time.Duration // when no attempt was last overdue; see hangingCalls
+	siblings     bool                     // this process has another group for the service
+	hangingSince map[*Group]time.Duration // for the group and its routes, while they are unresponsive
 
 	mu      sync.Mutex // if both are held, Group.mu is locked first
 	machine *switchover.Machine
@@ -61,6 +61,8 @@ type switcher struct {
 	tenure atomic.Pointer[tenure] // of the entry in use
 	hold   atomic.Pointer[hold]   // nil while calls may be sent; written with Group.mu held
 	called atomic.Bool            // a call has met a hold
+
+	warnedOfCuts atomic.Bool // see warnOfLateCuts
 }
 
 // newSwitcher returns the switcher of a group that is not in use yet.

@@ -17,7 +17,20 @@ func (s *switcher) warn(w switchover.Warning) {
 		s.link.ReportOtherPorts()
 	}
 	w.About = publicname.Of(s.group.service, w.About)
-	text := "failover: " + s.group.service + ": " + describeSwitchWarning(w)
+	s.logWarning(describeSwitchWarning(w))
+}
+
+// warnOfLateCuts says, once, why the group stays at an endpoint that cuts its streams.
+func (s *switcher) warnOfLateCuts(t *target) {
+	if s.warnedOfCuts.Swap(true) || len(s.status().Endpoints) < 2 {
+		return
+	}
+	s.logWarning(publicname.Of(s.group.service, t.Name) + " has cut a response of unknown length after 4 s or more, which causes no switch " +
+		"because proxies do that routinely; to leave such an endpoint, detect it with a health check, or pass the errors to Group.Report")
+}
+
+func (s *switcher) logWarning(problem string) {
+	text := "failover: " + s.group.service + ": " + problem
 	if s.log == nil {
 		log.Print(text)
 		return

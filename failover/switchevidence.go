@@ -4,16 +4,24 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
+	"github.com/murmuration-go/murmuration/internal/upstream/health"
 )
 
-// This file decides which outcomes of calls can cause an active/passive switch. With OneWay a switch
-// cannot be undone, so it needs stronger evidence than a breaker does. Package switchover decides how
-// much of it is enough, and docs/active-passive.md has the resulting table.
+// This file decides which outcomes of calls can cause an active/passive switch. Package switchover
+// decides how many of them are enough, and docs/active-passive.md has the resulting table.
+//
+// Some evidence can also come from a server that works: a slow response without a timeout, a late cut,
+// a 429 or 500 for a part of the calls, and a caller that leaves early. Such evidence may move calls to
+// another eligible endpoint, and the retry of a failed call to any endpoint. It rejects no call, and
+// overrules no health check for a first attempt. It causes a switch late or never, because a switch
+// moves the whole fleet and does not undo itself. With OneWay the evidence must be stronger still.
 
 // conclusiveWait is the time after which a caller that gives up is as good a witness as any.
 const conclusiveWait = 5 * time.Second
@@ -22,6 +30,9 @@ const conclusiveWait = 5 * time.Second
 func (s *switcher) observe(t *target, o *outcome, r *attempts.Result) {
 	if t.group.hasLeft(t) {
 		return
+	}
+	if o.broke && !r.Mark.NoFault && health.IsLateCut(r, o.ended) {
+		s.warnOfLateCuts(t)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -94,40 +105,54 @@ func (t *target) mayBeRoutineCut(r *attempts.Result, now time.Duration) bool {
 
 // hangingCalls returns how many attempts without a timeout count as failed although they are still in
 // flight. They would fail only at the deadlines of their calls, when it is too late to fail over.
-func (s *switcher) hangingCalls(now time.Duration) int {
-	n := s.group.overdueCalls()
-	for _, route := range s.group.children.all() {
-		n += route.overdueCalls()
-	}
-	if n == 0 {
-		s.notHangingAt = now
-	}
-	if !s.config.OneWay {
-		return n
-	}
-	// Long polls look the same between two short calls, so the hang must last for a part of the time
-	// that callers allow.
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if now-s.notHangingAt < min(cmp.Or(s.callers.Longest()/4, conclusiveWait), conclusiveWait) {
-		return 0
+func (s *switcher) hangingCalls(now time.Duration) (n int) {
+	previous := s.hangingSince
+	s.hangingSince = nil
+	for _, g := range slices.AppendSeq([]*Group{s.group}, maps.Values(s.group.children.all())) {
+		inFlight, hangs := g.overdueCalls()
+		if !hangs {
+			continue
+		}
+		// The hang also lasts through the gaps between the probes, when nothing is in flight.
+		if s.hangingSince == nil {
+			s.hangingSince = map[*Group]time.Duration{}
+		}
+		s.hangingSince[g] = cmp.Or(previous[g], now)
+		if now-s.hangingSince[g] >= s.minHang() {
+			n += inFlight
+		}
 	}
 	return n
 }
 
-// overdueCalls returns how many attempts without a timeout are in flight, if all endpoints are
-// unresponsive.
-func (g *Group) overdueCalls() (n int) {
-	if g.current().Retry.AttemptTimeout > 0 {
+// minHang returns how long an endpoint must be unresponsive before its in-flight attempts count. Long
+// polls look the same between two short calls, so OneWay waits for a part of the time that callers allow.
+func (s *switcher) minHang() time.Duration {
+	if !s.config.OneWay {
 		return 0
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return min(cmp.Or(s.callers.Longest()/4, conclusiveWait), conclusiveWait)
+}
+
+// overdueCalls reports whether attempts have no timeout and all endpoints are unresponsive, and how
+// many are then in flight.
+func (g *Group) overdueCalls() (n int, hangs bool) {
+	if g.current().Retry.AttemptTimeout > 0 {
+		return 0, false
+	}
+	idle := false
 	for _, t := range g.table.Load().targets {
 		w := t.LimiterState()
-		unresponsive := w.Unresponsive || t.Advice().Advised().Outage.Down()
-		if w.InFlight == 0 || !unresponsive {
-			return 0
+		if !w.Unresponsive && !t.Advice().Advised().Outage.Down() {
+			return 0, false
 		}
+		idle = idle || w.InFlight == 0
 		n += w.InFlight
 	}
-	return n
+	if idle { // A pod without an attempt may have recovered.
+		return 0, true
+	}
+	return n, true
 }

@@ -17,6 +17,10 @@ const (
 	graceTails    = 4
 	minGrace      = 500 * time.Millisecond
 	maxGraceSteps = 20
+
+	// minDoubtfulStreak is how many errors in a row it takes unless they are denials. A single 404 is most
+	// likely the right response, however rare it is.
+	minDoubtfulStreak = 2
 )
 
 // recordError records an error that is not the fault of t.
@@ -46,6 +50,8 @@ func (t *target) graceFor(ctx context.Context, other *target) time.Duration {
 	grace := max(minGrace, graceTails*other.Evidence.Tail())
 	if t.denies.Load() {
 		grace *= time.Duration(min(t.usefulness.Streak(), maxGraceSteps))
+	} else if t.usefulness.Streak() < minDoubtfulStreak {
+		return 0
 	} else if !other.Evidence.SucceededWithin(workingServerWithin, clock.Now()) {
 		return 0
 	}

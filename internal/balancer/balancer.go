@@ -90,7 +90,8 @@ type View interface {
 	// Clean reports whether this member's last attempts at the endpoint have succeeded.
 	Clean(endpoint int) bool
 	// ErrorShare returns the share of its recent responses that were errors but no failures, such as 404.
-	ErrorShare(endpoint int) float64
+	// It is unknown until the endpoint has responded to this member.
+	ErrorShare(endpoint int) (share float64, known bool)
 	// EjectedShare returns the share of the first attempts drawn for the endpoint that should go to
 	// its siblings, because it is an outlier.
 	EjectedShare(endpoint int) model.Ratio

@@ -52,10 +52,17 @@ func (t *Table) bestOfTwo(v View, set uint64, one int) int {
 		}
 	}
 	other := t.lessBusy(v, set, one, sum)
-	if other != one && v.ErrorShare(other) > v.ErrorShare(one)+errorShareMargin {
+	if other != one && returnsMoreErrors(v, other, one) {
 		return one // The other endpoint is less busy because errors take less time.
 	}
 	return other
+}
+
+// returnsMoreErrors reports whether a is known to have a clearly higher share of errors than b.
+func returnsMoreErrors(v View, a, b int) bool {
+	ofA, _ := v.ErrorShare(a)
+	ofB, known := v.ErrorShare(b)
+	return known && ofA > ofB+errorShareMargin
 }
 
 // errorShareMargin is the difference between two shares of errors that chance rarely explains.

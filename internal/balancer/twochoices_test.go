@@ -206,3 +206,14 @@ func TestRebalancing(t *testing.T) {
 		t.Errorf("shares are %.3f, want a fifth for 0 and nothing for 3", got)
 	}
 }
+
+func TestOnlyKnownErrorSharesKeepACallAtABusyEndpoint(t *testing.T) {
+	table := NewTable("", tier(2, 0))
+	for silent, want := range map[uint64]int{0: 0, 1: 1} {
+		v := &known{silent: silent}
+		v.calls[0], v.errors[1] = 10, 0.7
+		if got := table.bestOfTwo(v, table.preferredSet, 0); got != want {
+			t.Errorf("with the silent set %b, the call goes to %d, want %d", silent, got, want)
+		}
+	}
+}

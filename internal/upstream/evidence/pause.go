@@ -102,9 +102,21 @@ func (r *Record) CallThrottled(now time.Duration, sheds bool) {
 	t := r.lockTrouble()
 	defer r.unlockTrouble(t, now)
 	t.pause.calls = min(t.pause.calls+1, minThrottledCalls)
+	t.strain.throttled = min(t.strain.throttled+lostScore, strainedScore)
 	if sheds || t.strain.carriesMost { // The extra load is then a likelier cause than one customer.
 		t.strain.lost(now, r.Latency())
 	}
+}
+
+// KeepsThrottling reports whether several recent calls have got 429, even if most others are served.
+func (r *Record) KeepsThrottling() bool {
+	t := r.trouble.Load()
+	if t == nil {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.strain.throttled > throttlingScore
 }
 
 // TakeSharedPause returns the rest of a requested pause that concerns all callers, or 0 if there is

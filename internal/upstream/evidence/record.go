@@ -48,6 +48,7 @@ type rareEvents struct {
 	cancelledAt              atomic.Int64 // when a cancelled attempt last counted
 	lostAt                   atomic.Int64 // when a lost connection last counted
 	streamCutAt, throttledAt atomic.Int64 // see symptoms.go
+	longestStream            atomic.Int64 // the duration of the longest one that has completed since streamCutAt
 }
 
 func (r *Record) events() *rareEvents { return syncutil.LoadOrInit(&r.rare) }

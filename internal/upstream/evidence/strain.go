@@ -14,6 +14,10 @@ const (
 	// succession are then enough.
 	overloadScore = 4 * lostScore
 
+	// An endpoint keeps throttling from throttlingScore on, which three throttled calls in short
+	// succession reach. They score like lost attempts.
+	throttlingScore = 2 * lostScore
+
 	// A strain lasts for minStrain, and twice as long each time that the endpoint fails again soon.
 	minStrain = 3 * time.Second
 	maxStrain = time.Minute
@@ -41,6 +45,7 @@ const (
 // has just been relieved do not show that it could do without relief.
 type strain struct {
 	score         int
+	throttled     int // the score of calls that got 429, which may concern only one customer
 	until, length time.Duration
 	callers       CallerTimeouts
 
@@ -88,13 +93,16 @@ func (d *queueDetector) add(now, took time.Duration) bool {
 }
 
 func (s *strain) idle(now time.Duration) bool {
-	return s.score == 0 && !s.recent(now) && !s.carriesMost
+	return s.score == 0 && s.throttled == 0 && !s.recent(now) && !s.carriesMost
 }
 
 // recent reports whether a new strain would count as a repetition of the last one.
 func (s *strain) recent(now time.Duration) bool { return now < s.until+2*s.length }
 
-func (s *strain) served() { s.score = max(s.score-1, 0) }
+func (s *strain) served() {
+	s.score = max(s.score-1, 0)
+	s.throttled = max(s.throttled-1, 0)
+}
 
 // lost records an attempt that has timed out or was shed. Other errors, such as 429 and 500, may
 // concern one customer or route, and do not show a lack of capacity by themselves.

@@ -11,10 +11,24 @@ import (
 const symptomMemory = 5 * time.Minute
 
 // StreamCut records that a stream was cut after RoutineCutAfter or more.
-func (r *Record) StreamCut(now time.Duration) { r.events().streamCutAt.Store(int64(now)) }
+func (r *Record) StreamCut(now time.Duration) {
+	r.events().streamCutAt.Store(int64(now))
+	r.events().longestStream.Store(0)
+}
 
-// CutsStreams reports whether that has happened recently.
-func (r *Record) CutsStreams(now time.Duration) bool {
+// StreamCompleted records that a response of unknown length has ended properly after the given time.
+func (r *Record) StreamCompleted(lasted time.Duration) {
+	if e := r.rare.Load(); e != nil && int64(lasted) > e.longestStream.Load() {
+		e.longestStream.Store(int64(lasted))
+	}
+}
+
+// CutsStreams reports whether the endpoint has recently cut a stream, and has completed none since then
+// that lasted longer than the given time.
+func (r *Record) CutsStreams(now, after time.Duration) bool {
+	if time.Duration(r.events().longestStream.Load()) > after {
+		return false
+	}
 	return within(symptomMemory, time.Duration(r.events().streamCutAt.Load()), now)
 }
 

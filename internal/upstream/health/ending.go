@@ -74,3 +74,12 @@ type Verdict struct {
 	Outcome  model.Outcome
 	Expected bool // the program has marked its error as neutral, so its call does not count as failed
 }
+
+// IsLateCut reports whether a broken stream has lasted long enough to show that the endpoint works.
+func IsLateCut(r *attempts.Result, now time.Duration) bool {
+	if r.TimedOut || r.Mark.Truncated {
+		return false
+	}
+	began := r.Mark.LostConnAt
+	return began != 0 && now-began >= evidence.RoutineCutAfter
+}

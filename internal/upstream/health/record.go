@@ -54,8 +54,9 @@ type Group interface {
 	// HasAlternative reports whether another endpoint is healthy and has capacity for a call.
 	HasAlternative() bool
 
-	// HasAlternativeForStreams also requires that this endpoint has not recently cut a stream.
-	HasAlternativeForStreams() bool
+	// HasAlternativeForStreams also requires that this endpoint may keep a stream open for longer than
+	// cutAfter.
+	HasAlternativeForStreams(cutAfter time.Duration) bool
 }
 
 // Breaker is the interface to the state machine of a circuit breaker.
@@ -154,8 +155,8 @@ func (r *Record) Indispensable() bool { return r.OnlyEndpoint.Load() && r.MinOpe
 func (r *Record) HasAlternative() bool { return r.Group != nil && r.Group.HasAlternative() }
 
 // HasAlternativeForStreams reports whether such an endpoint may also keep streams open.
-func (r *Record) HasAlternativeForStreams() bool {
-	return r.Group != nil && r.Group.HasAlternativeForStreams()
+func (r *Record) HasAlternativeForStreams(cutAfter time.Duration) bool {
+	return r.Group != nil && r.Group.HasAlternativeForStreams(cutAfter)
 }
 
 // Advice returns the advice in force.

@@ -1,0 +1,197 @@
+package ordinary
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+// These tests concern errors that only a part of the calls get.
+
+func TestASelectedResponseIsWaitedOutOnlyIfNothingSucceeds(t *testing.T) {
+	for name, othersSucceed := range map[string]bool{"others succeed": true, "there are no others": false} {
+		inVirtualTime(t, name, func(t *testing.T) {
+			g := newGroup(t, failover.Config{Endpoints: []failover.Endpoint{{URL: "http://a"}}})
+			via := failoverhttp.NewTransport(g, respond(func(r *http.Request) int {
+				if r.Method == http.MethodGet {
+					return http.StatusForbidden
+				}
+				return http.StatusOK
+			}))
+			via.RetryStatus = func(code int) bool { return code == http.StatusForbidden }
+			if othersSucceed {
+				go failures(50, 100*ms, time.Second, request(via, http.MethodHead))
+			}
+			began := time.Now()
+			failures(1, 0, time.Minute, request(via, http.MethodGet))
+			if took := time.Since(began); (took < 2*time.Second) != othersSucceed {
+				t.Errorf("the forbidden request took %v", took)
+			}
+		})
+	}
+}
+
+func TestOnlyRetriesOfThrottledCallsGoToAnExcludedEndpoint(t *testing.T) {
+	for name, c := range map[string]struct {
+		method          string
+		throttlesOneIn  int32
+		reachesExcluded bool
+	}{
+		"reads, often throttled":  {http.MethodGet, 3, true},
+		"reads, rarely throttled": {http.MethodGet, 30, false},
+		"writes":                  {http.MethodPost, 3, false},
+	} {
+		inVirtualTime(t, name, func(t *testing.T) {
+			var atPrimary, atStandby atomic.Int32
+			g := newGroup(t, failover.Config{HealthCheck: failoverhttp.HealthCheck("/healthz")})
+			via := failoverhttp.NewTransport(g, respond(func(r *http.Request) int {
+				isCheck := r.URL.Path == "/healthz"
+				switch {
+				case r.URL.Host == "a" && isCheck:
+					return http.StatusServiceUnavailable
+				case r.URL.Host == "a":
+					atPrimary.Add(1)
+				case !isCheck && atStandby.Add(1)%c.throttlesOneIn == 0:
+					return http.StatusTooManyRequests
+				}
+				return http.StatusOK
+			}))
+			time.Sleep(5 * time.Second)
+			failures(300, 50*ms, time.Second, request(via, c.method))
+			if n := atPrimary.Load(); (n > 0) != c.reachesExcluded || n > 100 {
+				t.Errorf("the excluded endpoint got %d of 300 calls", n)
+			}
+		})
+	}
+}
+
+// lasting is a body that ends with err after some time.
+type lasting struct {
+	time time.Duration
+	err  error
+}
+
+func (b lasting) Read([]byte) (int, error) {
+	time.Sleep(b.time)
+	return 0, b.err
+}
+
+// streams serves responses of unknown length that take 8 s, unless they are cut after 5 s.
+func streams(cuts func(host string) bool) transport {
+	return func(r *http.Request) (*http.Response, error) {
+		body := lasting{8 * time.Second, io.EOF}
+		if cuts(r.URL.Host) {
+			body = lasting{5 * time.Second, io.ErrUnexpectedEOF}
+		}
+		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, ContentLength: -1, Body: io.NopCloser(body), Request: r}, nil
+	}
+}
+
+func TestARareCutAtTheStandbyExcusesNoCutsAtThePrimary(t *testing.T) {
+	inVirtualTime(t, "HTTP", func(t *testing.T) {
+		var atStandby atomic.Int32
+		via := failoverhttp.NewTransport(newGroup(t, failover.Config{}), streams(func(host string) bool {
+			return host == "a" || atStandby.Add(1)%50 == 5
+		}))
+		if n := failures(300, time.Second, time.Minute, request(via, http.MethodGet)); n > 75 {
+			t.Errorf("%d of 300 downloads fail", n)
+		}
+	})
+}
+
+func TestAHedgeReturnsASingleFinalErrorAtOnce(t *testing.T) {
+	inVirtualTime(t, "404", func(t *testing.T) {
+		var slow atomic.Bool
+		g := newGroup(t, failover.Config{Retry: retry.Policy{Hedge: &retry.Hedge{Delay: 30 * ms}}})
+		via := failoverhttp.NewTransport(g, respond(func(r *http.Request) int {
+			if !slow.Load() {
+				return http.StatusOK
+			}
+			if r.URL.Host == "a" {
+				sleep(r.Context(), 2*time.Second)
+			}
+			return http.StatusNotFound
+		}))
+		failures(100, 10*ms, time.Second, request(via, http.MethodGet))
+		slow.Store(true)
+		for _, waits := range []bool{false, true} {
+			began := time.Now()
+			failures(1, 0, 5*time.Second, request(via, http.MethodGet))
+			if took := time.Since(began); (took > 500*ms) != waits {
+				t.Errorf("the call took %v; waiting for the other attempt is expected: %v", took, waits)
+			}
+		}
+	})
+}
+
+// warnings is a log of the lines at level Warn.
+type warnings struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (w *warnings) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.text.Write(p)
+}
+
+func (w *warnings) group(t *testing.T, c failover.Config) *failover.Group {
+	c.Endpoints = []failover.Endpoint{{Name: "a", URL: "http://a"}, {Name: "b", URL: "http://b", Priority: 1}}
+	c.Logger = slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	g := must(failover.New("api", c))
+	t.Cleanup(func() { g.Close() })
+	return g
+}
+
+func (w *warnings) want(t *testing.T, times int, text string) {
+	t.Helper()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if n := strings.Count(w.text.String(), text); n != times {
+		t.Errorf("the log has %q %d times, want %d:\n%s", text, n, times, w.text.String())
+	}
+}
+
+func TestLateCutsAreExplainedOnce(t *testing.T) {
+	for name, times := range map[string]int{"a": 1, "none": 0} {
+		inVirtualTime(t, "cuts at "+name, func(t *testing.T) {
+			var log warnings
+			g := log.group(t, failover.Config{ActivePassive: &failover.ActivePassive{}})
+			via := failoverhttp.NewTransport(g, streams(func(host string) bool { return host == name }))
+			failures(20, time.Second, time.Minute, request(via, http.MethodGet))
+			log.want(t, times, "causes no switch")
+		})
+	}
+}
+
+func TestAnAssumedTimeoutIsReportedOnce(t *testing.T) {
+	for name, times := range map[string]int{"no timeout": 1, "a deadline": 0} {
+		inVirtualTime(t, name, func(t *testing.T) {
+			var log warnings
+			g := log.group(t, failover.Config{ActivePassive: &failover.ActivePassive{}})
+			failures(600, 200*ms, 10*time.Second, func(ctx context.Context) error {
+				if name == "no timeout" {
+					ctx = context.WithoutCancel(ctx)
+				}
+				return g.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
+					if e.Name == "a" {
+						return sleep(ctx, time.Hour)
+					}
+					return nil
+				})
+			})
+			log.want(t, times, "its calls have no timeout")
+		})
+	}
+}
