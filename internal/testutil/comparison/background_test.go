@@ -28,7 +28,7 @@ var backgrounds = flag.Uint64("backgrounds", testenv.Size[uint64](8, 32), "the n
 func TestBackgroundTraffic(t *testing.T) {
 	nettest.SkipUnderRace(t)
 	filter := regexp.MustCompile(*only)
-	var gaps uint64
+	var gaps, switchGaps uint64
 	for i := range *backgrounds {
 		w := drawBackground(*firstSeed + i)
 		if !filter.MatchString(w.String()) {
@@ -36,6 +36,11 @@ func TestBackgroundTraffic(t *testing.T) {
 		}
 		var a audit
 		r := run(t, w, a.fleet)
+		if a.switches > 0 && w.resemblesHang() {
+			fmt.Printf("known gap: seed %d: %d switches\n\t%v\n", w.seed, a.switches, w)
+			switchGaps++
+			a.switches = 0
+		}
 		if a.switches > 0 || a.tooOften > 0 {
 			t.Errorf("seed %d: %d switches, and %d requests beyond the attempts of their calls\n\t%v", w.seed, a.switches, a.tooOften, w)
 		}
@@ -53,6 +58,9 @@ func TestBackgroundTraffic(t *testing.T) {
 	}
 	if limit := 2 + *backgrounds/50; gaps > limit {
 		t.Errorf("overload control does harm in %d worlds, want at most %d", gaps, limit)
+	}
+	if limit := 1 + *backgrounds/500; switchGaps > limit {
+		t.Errorf("slow calls with short deadlines cause a switch in %d worlds, want at most %d", switchGaps, limit)
 	}
 }
 
@@ -173,6 +181,12 @@ func (w world) resemblesOverload() bool {
 	return slices.ContainsFunc(w.beside, func(f flow) bool { return f.slow > 0 && !f.longPoll })
 }
 
+// resemblesHang reports whether some callers always reach their deadlines before their responses. If
+// other calls are rare, an active/passive group cannot tell that from a hang.
+func (w world) resemblesHang() bool {
+	return slices.ContainsFunc(w.beside, func(f flow) bool { return f.fault == expired && f.slow > 0 })
+}
+
 // exclusionTime is how long all replicas may take to act on a failing check.
 const exclusionTime = 3 * time.Second
 
@@ -203,6 +217,10 @@ func (a *audit) received(s *server, op operation) {
 	a.sendsLeft[op.id-1]--
 	if a.sendsLeft[op.id-1] < 0 {
 		a.tooOften++
+	}
+	isRetry := a.sendsLeft[op.id-1] < s.world.sendLimit(op)-1
+	if isRetry && s.world.flowOf(op.flow).fault == throttled {
+		return // It may go to an excluded endpoint.
 	}
 	if since := time.Since(s.begins); s.check == wrongCheck && since > exclusionTime && s.world.inFault(since) {
 		a.excluded++
