@@ -62,7 +62,7 @@ func New[K comparable, V any](load func(context.Context, K) (V, error), c Config
 	if load == nil {
 		return nil, errors.New("lastgood: New got no load function")
 	}
-	if err := c.validate(); err != nil {
+	if err := validate(&c); err != nil {
 		return nil, err
 	}
 	c.MaxWait = cmp.Or(c.MaxWait, defaultMaxWait)

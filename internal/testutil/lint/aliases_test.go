@@ -185,14 +185,21 @@ func text(t *testing.T, types []declared, home, reader string, e ast.Expr) strin
 		return "*" + text(t, types, home, reader, e.X)
 	case *ast.ArrayType:
 		return "[]" + text(t, types, home, reader, e.Elt)
-	case *ast.FuncType: // a hook, which has no results
+	case *ast.FuncType: // with at most one result
 		var params []string
 		for _, p := range e.Params.List {
+			if len(p.Names) == 0 {
+				params = append(params, text(t, types, home, reader, p.Type))
+			}
 			for _, name := range p.Names {
 				params = append(params, name.Name+" "+text(t, types, home, reader, p.Type))
 			}
 		}
-		return "func(" + strings.Join(params, ", ") + ")"
+		signature := "func(" + strings.Join(params, ", ") + ")"
+		if e.Results != nil {
+			signature += " " + text(t, types, home, reader, e.Results.List[0].Type)
+		}
+		return signature
 	case *ast.SelectorExpr:
 		pkg := e.X.(*ast.Ident).Name
 		for _, d := range types {

@@ -91,7 +91,7 @@ func TestOptionsTable(t *testing.T) {
 		})
 		fmt.Fprintf(&tables, "### [%s](../%s)\n\n", o.name, types[i].folder)
 		var rows [][2]string // names, and their default
-		for _, f := range types[i].spec.Type.(*ast.StructType).Fields.List {
+		for _, f := range structOf(types, types[i]).Fields.List {
 			doc := strings.Join(strings.Fields(f.Doc.Text()), " ")
 			var names []string
 			for _, id := range f.Names {
@@ -129,6 +129,15 @@ func TestOptionsTable(t *testing.T) {
 		}
 	}
 	made(t, "docs/configuration.md", "options", strings.TrimSuffix(tables.String(), "\n"))
+}
+
+// structOf returns the struct that d declares, or the internal one of which d is an alias.
+func structOf(types []declared, d declared) *ast.StructType {
+	if d.spec.Assign.IsValid() {
+		target := hidden(d)[0]
+		d = types[slices.IndexFunc(types, func(d declared) bool { return [2]string{d.folder, d.name} == target })]
+	}
+	return d.spec.Type.(*ast.StructType)
 }
 
 // ofDefault matches the statement of the default in a comment.
