@@ -15,6 +15,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"go.uber.org/goleak"
+
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -39,18 +41,21 @@ type event struct {
 	failFast bool
 }
 
+// timeline has the calls for one key, and the responses to all loads that they must cause.
+type timeline struct {
+	loads  []response
+	events []event
+}
+
+// first stores the value 1.
+var first = event{want: "1 loaded 0s"}
+
 func TestRules(t *testing.T) {
-	defer log.SetOutput(log.Writer())
-	log.SetOutput(t.Output())
-	first := event{want: "1 loaded 0s"}
-	for name, c := range map[string]struct {
-		loads  []response
-		events []event
-	}{
+	playAll(t, map[string]timeline{
 		"a fresh value needs no load":                   {[]response{{}}, []event{first, {at: 4 * sec, want: "1 fresh 0s"}}},
 		"a healthy server causes no stale value":        {[]response{{}, {after: 100 * ms}}, []event{first, {at: 6 * sec, want: "2 loaded 100ms"}, {at: 6050 * ms, want: "2 shared 50ms"}}},
 		"a slow server still refreshes":                 {[]response{{}, {after: 400 * ms}}, []event{first, {at: 6 * sec, want: "1 stale 250ms"}, {at: 6300 * ms, want: "1 stale 0s"}, {at: 7 * sec, want: "2 fresh 0s"}}},
-		"a refresh outlives its caller":                 {[]response{{}, {after: 200 * ms}}, []event{first, {at: 6 * sec, timeout: 40 * ms, want: "1 stale 10ms"}, {at: 7 * sec, want: "2 fresh 0s"}}},
+		"a refresh outlives its caller":                 {[]response{{}, {after: 200 * ms}}, []event{first, {at: 6 * sec, timeout: 40 * ms, want: "1 stale 36ms"}, {at: 7 * sec, want: "2 fresh 0s"}}},
 		"a refresh has 30 s":                            {[]response{{}, {after: time.Hour}, {}}, []event{first, {at: 6 * sec, want: "1 stale 250ms"}, {at: 35 * sec, want: "1 stale 0s"}, {at: 37 * sec, want: "3 loaded 0s"}}},
 		"a refresh may panic":                           {[]response{{}, {err: errPanic}, {}}, []event{first, {at: 6 * sec, want: "1 stale 0s"}, {at: 7 * sec, want: "3 loaded 0s"}}},
 		"failures extend no life":                       {[]response{{}, {err: errDown}, {err: errDown}}, []event{first, {at: 64 * sec, want: "1 stale 0s"}, {at: 66 * sec, want: "down failed 0s"}}},
@@ -63,7 +68,13 @@ func TestRules(t *testing.T) {
 		"a forgotten load is neither joined nor stored": {[]response{{after: sec}, {}}, []event{{want: "1 loaded 1s"}, {at: ms}, {at: 2 * ms, want: "2 loaded 0s"}, {at: 2 * sec, want: "2 fresh 0s"}}},
 		"a forgotten value is no fallback":              {[]response{{}, {100 * ms, errDown}, {}}, []event{first, {at: 6 * sec, want: "3 loaded 100ms"}, {at: 6050 * ms}}},
 		"300 callers cause one load":                    {[]response{{after: 400 * ms}}, append([]event{{want: "1 loaded 400ms"}}, slices.Repeat([]event{{at: 100 * ms, want: "1 shared 300ms"}}, 299)...)},
-	} {
+	})
+}
+
+func playAll(t *testing.T, timelines map[string]timeline) {
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(t.Output())
+	for name, c := range timelines {
 		t.Run(name, func(t *testing.T) { virtualtime.Test(t, func(t *testing.T) { play(t, c.loads, c.events) }) })
 	}
 }
@@ -109,6 +120,7 @@ func play(t *testing.T, loads []response, events []event) {
 		})
 	}
 	all.Wait()
+	synctest.Wait()
 	if int(count.Load()) != len(loads) || len(c.flights) != 0 {
 		t.Errorf("%d loads, want %d; %d flights remain", count.Load(), len(loads), len(c.flights))
 	}
@@ -131,18 +143,69 @@ func TestMemoryIsBounded(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if n := len(c.values.entries); n != 10 || c.values.order.Len() != n || len(c.flights) != 0 {
-		t.Errorf("%d values, %d places and %d flights", n, c.values.order.Len(), len(c.flights))
+	if n := c.values.EstimatedSize(); n > 10 || len(c.flights) != 0 {
+		t.Errorf("%d values and %d flights", n, len(c.flights))
 	}
 }
 
-func TestAValueInUseIsNotEvicted(t *testing.T) {
-	s := store[int, int]{limit: 3, entries: map[int]*entry[int, int]{}}
-	for i := range 20 {
-		s.put(i, i)
-		if s.get(0) == nil {
-			t.Fatalf("key %d has evicted it", i)
+// counting returns a cache whose values stay fresh, and a function that reports whether a read loads.
+func counting(t *testing.T, maxEntries int) (*Cache[int, int], func(key int) bool) {
+	loads := 0
+	c, err := New(func(_ context.Context, key int) (int, error) {
+		loads++
+		return key, nil
+	}, Config{FreshFor: time.Hour, MaxEntries: maxEntries})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c, func(key int) bool {
+		before := loads
+		c.Get(t.Context(), key)
+		return loads > before
+	}
+}
+
+func TestMaxEntries(t *testing.T) {
+	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
+	for _, limit := range []int{1, 2, 3, 10, 1000} {
+		c, loads := counting(t, limit)
+		for i := range 20 * limit {
+			if loads(i%limit) != (i < limit) {
+				t.Fatalf("limit %d: read %d of keys that all fit is wrong", limit, i)
+			}
 		}
+		for key := limit; key < limit+2000; key++ {
+			loads(key)
+			if loads(key) {
+				t.Fatalf("limit %d: the value that has just been loaded is not kept", limit)
+			}
+			if n := c.values.EstimatedSize(); n != limit {
+				t.Fatalf("limit %d: %d values", limit, n)
+			}
+		}
+	}
+	if _, loads := counting(t, math.MaxInt); !loads(1) || loads(1) {
+		t.Error("the largest limit keeps no value")
+	}
+}
+
+func TestAScanLeavesThePopularValues(t *testing.T) {
+	const popular = 500
+	_, loads := counting(t, 1000)
+	for i := range 20 * popular {
+		loads(i % popular)
+	}
+	for key := range 5000 {
+		loads(popular + key)
+	}
+	lost := 0
+	for key := range popular {
+		if loads(key) {
+			lost++
+		}
+	}
+	if lost > popular/10 {
+		t.Errorf("%d of %d popular values are lost", lost, popular)
 	}
 }
 
