@@ -12,10 +12,16 @@ import (
 // fast, because the others may all be waiting out an outage.
 const maxLoads = 3
 
+// abandonAfter is how long a cancelled load still counts against maxLoads. Without a limit, a
+// function that ignores its context could block its key for good. Without a delay, it would get a
+// new load as often as a caller leaves.
+const abandonAfter = 2 * time.Second
+
 // flight has the loads of one key and the callers that wait for them, and decides which caller
 // loads next and when. It exists as long as it has either. Cache.mu guards it.
 type flight[V any] struct {
-	loads      []*load[V] // those whose function has not returned, oldest first
+	loads      []*load[V] // those that count against maxLoads, oldest first
+	abandoned  []*load[V] // those that are still running abandonAfter after their cancellation
 	waiting    list.List  // of *caller[V]
 	begun      int        // how many loads have begun
 	generation int        // how often the key has been forgotten
@@ -62,6 +68,14 @@ func (f *flight[V]) current() *load[V] {
 		}
 	}
 	return nil
+}
+
+// abandon stops counting l, unless it has ended. If it still delivers the first value, that is used.
+func (f *flight[V]) abandon(l *load[V]) {
+	if i := slices.Index(f.loads, l); i >= 0 {
+		f.loads = slices.Delete(f.loads, i, i+1)
+		f.abandoned = append(f.abandoned, l)
+	}
 }
 
 // admit records the state of the flight in a caller that has just arrived.
@@ -161,7 +175,7 @@ func (f *flight[V]) dueAt(w *caller[V]) (time.Time, bool) {
 		return f.wantsLoadAt(w), true
 	}
 	if slices.ContainsFunc(f.loads, (*load[V]).cancelled) {
-		return time.Time{}, false // That load makes room when it returns.
+		return time.Time{}, false // That load makes room when it returns or is abandoned.
 	}
 	l := f.replaceable()
 	return later(f.wantsLoadAt(w), l.began.Add(l.owner.timeout/2)), true

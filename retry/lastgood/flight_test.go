@@ -83,6 +83,38 @@ func TestSlowLoads(t *testing.T) {
 	})
 }
 
+func TestLoadsThatIgnoreTheirContext(t *testing.T) {
+	stuck := response{time.Hour, errDown}
+	playAllWith(t, ignoreContext, map[string]timeline{
+		"they count for 2 s after their cancellation": {
+			[]response{stuck, stuck, stuck, {}},
+			[]event{
+				{timeout: sec, want: "4 shared 1h0m0s"}, {at: 1100 * ms, timeout: 200 * ms, want: "4 shared 1h0m0s"},
+				{at: 1400 * ms, timeout: 200 * ms, want: "4 shared 1h0m0s"}, {at: 2 * sec, want: "4 loaded 1s"},
+			},
+		},
+		"refreshes do not block their key either": {
+			[]response{{}, stuck, stuck, stuck, {}},
+			[]event{
+				first, {at: 6 * sec, want: "1 stale 250ms"}, {at: 37 * sec, want: "1 stale 250ms"},
+				{at: 68 * sec, timeout: sec, want: "5 shared 1h0m0s"}, {at: 70 * sec, want: "5 loaded 0s"},
+			},
+		},
+		"a late value is stored": {
+			[]response{{after: 10 * sec}},
+			[]event{{timeout: sec, want: "1 loaded 10s"}, {at: 11 * sec, want: "1 fresh 0s"}},
+		},
+		"but not over a newer one": {
+			[]response{{after: 10 * sec}, {}},
+			[]event{{timeout: sec, want: "2 shared 10s"}, {at: 8 * sec, want: "2 loaded 0s"}, {at: 11 * sec, want: "2 fresh 0s"}},
+		},
+		"nor after Forget": {
+			[]response{{after: 10 * sec}, {}},
+			[]event{{timeout: sec, want: "1 loaded 10s"}, {at: 8 * sec}, {at: 11 * sec, want: "2 loaded 0s"}},
+		},
+	})
+}
+
 // A load takes 400 ms, and all callers but one are cancelled after 100 ms, without a deadline.
 func TestCallersThatLeaveDoNotStarveOneThatStays(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {

@@ -62,9 +62,9 @@ type result[V any] struct {
 func (r result[V]) isFinal() bool { return r.source == sourceLoaded || r.source == sourceShared }
 
 // New returns a Cache for the values of load, which must only read, and must be safe for concurrent
-// use. It must return when its context ends, because it counts against the limit of its key until
-// then. Its context ends when it returns. If it panics in a refresh, that is logged with package
-// log.
+// use. It should return when its context ends. If it does not, it counts against the limit of its
+// key for another 2 s. Its context ends when it returns. If it panics in a refresh, that is logged
+// with package log.
 //
 // If c is invalid, the error joins a *retry.ConfigError for each field.
 func New[K comparable, V any](load func(context.Context, K) (V, error), c Config) (*Cache[K, V], error) {

@@ -71,25 +71,33 @@ func TestRules(t *testing.T) {
 	})
 }
 
-func playAll(t *testing.T, timelines map[string]timeline) {
+func playAll(t *testing.T, timelines map[string]timeline) { playAllWith(t, sleep, timelines) }
+
+// waitFunc is how a load spends its time.
+type waitFunc func(context.Context, time.Duration) error
+
+func ignoreContext(_ context.Context, d time.Duration) error {
+	time.Sleep(d)
+	return nil
+}
+
+func playAllWith(t *testing.T, spend waitFunc, timelines map[string]timeline) {
 	defer log.SetOutput(log.Writer())
 	log.SetOutput(t.Output())
 	for name, c := range timelines {
-		t.Run(name, func(t *testing.T) { virtualtime.Test(t, func(t *testing.T) { play(t, c.loads, c.events) }) })
+		t.Run(name, func(t *testing.T) { virtualtime.Test(t, func(t *testing.T) { play(t, spend, c.loads, c.events) }) })
 	}
 }
 
-func play(t *testing.T, loads []response, events []event) {
+func play(t *testing.T, spend waitFunc, loads []response, events []event) {
 	type sourceKey struct{}
 	var count atomic.Int32
 	config := usual
 	config.OnResult = func(ctx context.Context, source string) { *ctx.Value(sourceKey{}).(*string) = source }
 	c, _ := New(func(ctx context.Context, _ string) (int32, error) {
 		n := count.Add(1)
-		select {
-		case <-ctx.Done():
-			return 0, ctx.Err()
-		case <-time.After(loads[n-1].after):
+		if err := spend(ctx, loads[n-1].after); err != nil {
+			return 0, err
 		}
 		if loads[n-1].err == errPanic {
 			panic(errPanic)

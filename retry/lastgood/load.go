@@ -28,6 +28,12 @@ func (c *Cache[K, V]) begin(key K, f *flight[V], owner *caller[V]) *load[V] {
 		defer c.mu.Unlock()
 		f.noteDeparture(l)
 		c.schedule(key, f)
+		time.AfterFunc(abandonAfter, func() {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			f.abandon(l)
+			c.schedule(key, f)
+		})
 	})
 	f.begun++
 	f.loads = append(f.loads, l)
@@ -69,7 +75,9 @@ func (c *Cache[K, V]) end(key K, f *flight[V], l *load[V], r result[V], returned
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f.noteDeparture(l)
-	f.loads = slices.DeleteFunc(f.loads, func(other *load[V]) bool { return other == l })
+	isThis := func(other *load[V]) bool { return other == l }
+	f.loads = slices.DeleteFunc(f.loads, isThis)
+	f.abandoned = slices.DeleteFunc(f.abandoned, isThis)
 	l.owner.load = nil
 	switch {
 	case l.owner.result.isFinal(): // Another load has superseded this one.
@@ -93,6 +101,7 @@ func (c *Cache[K, V]) settle(key K, f *flight[V], l *load[V], r result[V]) {
 	if l.generation == f.generation {
 		c.store(key, r)
 	}
+	f.tooShort = 0 // An abandoned load may keep the flight for good.
 	f.finish(l.owner, r)
 	r.source = sourceShared
 	for w := range f.waiters() {
@@ -100,7 +109,7 @@ func (c *Cache[K, V]) settle(key K, f *flight[V], l *load[V], r result[V]) {
 			f.finish(w, r)
 		}
 	}
-	for _, other := range f.loads {
+	for _, other := range slices.Concat(f.loads, f.abandoned) {
 		if other.generation == l.generation && !other.owner.result.isFinal() {
 			f.finish(other.owner, r)
 			other.cancel(retry.ErrSuperseded)

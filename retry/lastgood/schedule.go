@@ -112,7 +112,7 @@ func (c *Cache[K, V]) scheduleBy(key K, f *flight[V], at time.Time) {
 
 // removeIfIdle removes a flight that has no loads and no callers. The caller holds mu.
 func (c *Cache[K, V]) removeIfIdle(key K, f *flight[V]) {
-	if len(f.loads) > 0 || f.waiting.Len() > 0 {
+	if len(f.loads) > 0 || len(f.abandoned) > 0 || f.waiting.Len() > 0 {
 		return
 	}
 	if f.timer != nil {
