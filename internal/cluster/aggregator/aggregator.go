@@ -53,6 +53,7 @@ type Aggregator struct {
 	previous         completed         // of the previous tick
 	failureWitnesses *quorum.Witnesses // members that have seen failures; nil until one has
 	pushbackUntil    time.Duration     // end of the shared pushback; see sharePushback
+	onlyThrottled    bool              // no failures confirm that pushback
 	classes          *classes          // nil until a member uses criticality classes
 	last             lastDecision
 }
@@ -247,7 +248,7 @@ func (agg *Aggregator) decide(t *Pool, reason Reason, outage model.Outage, missi
 	d := Decision{
 		Phi: max(model.RatioOf(agg.controller.admitRatio), 1), Reason: reason, Outage: outage,
 		L0: seconds(agg.baseline.value), SlowFrom: seconds(agg.slowThreshold()), Demand: agg.demand.value, Reporters: t.present,
-		Failing: t.count(func(r *contribution) bool { return r.failingTicks > 0 }), Pushback: agg.pushbackUntil - t.now, Mix: agg.updateMix(t), Target: t.target,
+		Failing: t.count(func(r *contribution) bool { return r.failing() }), Pushback: agg.pushbackUntil - t.now, Mix: agg.updateMix(t), Target: t.target,
 	}
 	switch {
 	case d.Phi < model.AdmitAll:

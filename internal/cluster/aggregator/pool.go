@@ -89,9 +89,9 @@ func (agg *Aggregator) pool(t *Pool) {
 	}
 	for r := range t.all {
 		r.difference(agg.timeout)
-		r.failingTicks = max(r.failingTicks-1, 0)
+		r.failureTicks = max(r.failureTicks-1, 0)
 		if r.slow+r.fast > 0 {
-			r.failingTicks = 2 // ticks, the length of the evidence's rolling window
+			r.failureTicks = failureMemoryTicks
 		}
 	}
 	t.Traffic.Outlier = agg.outlierStats(t)
@@ -154,7 +154,7 @@ func (t *Pool) crossCheck() (longest float64, doubted *contribution) {
 			witnesses++
 		}
 		switch {
-		case r.lastSuccess > 0 && now-r.lastSuccess < confirmWithin: // even if it reports zero latency
+		case r.succeededLately(now): // even if it reports zero latency
 			succeeding++
 			doubted = r
 		case missed.at > 0:

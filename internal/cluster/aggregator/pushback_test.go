@@ -198,3 +198,37 @@ func TestFailing(t *testing.T) {
 		}
 	}
 }
+
+// TestWhichPushbacksOutlastSuccesses has two members with a pushback, and a third one that is served.
+func TestWhichPushbacksOutlastSuccesses(t *testing.T) {
+	for name, c := range map[string]struct {
+		failures        uint64
+		servedFrom      int // the tick of the third member's first success
+		shared, remains bool
+	}{
+		"429 while another member is served": {0, 1, false, false},
+		"429 until another member is served": {0, 6, true, false},
+		"503 while another member is served": {1, 1, true, true},
+	} {
+		h := &pushbackBench{newTested(time.Hour), time.Hour, 0}
+		for tick := range 8 {
+			h.now += Tick
+			for _, member := range []string{"a", "b", "c"} {
+				row := &wire.ReportRow{Health: 255}
+				row.AdmitRatio = model.AdmitAll
+				if member == "c" {
+					row.Totals.OK = uint64(max(tick+1-c.servedFrom, 0))
+				} else if tick >= 2 {
+					row.Totals.FailFast = c.failures
+					row.Pushback.Left = 20 * time.Second
+				}
+				h.seq++
+				h.Report(h.now, wire.Origin{Member: member, Incarnation: 1, Seq: h.seq}, row)
+			}
+			paused := h.step(h.now).Pushback > 0
+			if tick == 4 && paused != c.shared || tick == 7 && paused != c.remains {
+				t.Errorf("%s: in tick %d retries are paused: %v", name, tick, paused)
+			}
+		}
+	}
+}

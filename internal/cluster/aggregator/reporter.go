@@ -31,7 +31,7 @@ type reporter struct {
 
 	ignoresClasses bool // it throttles all criticality classes equally; see classes
 	pending        bool // the row has not been pooled yet
-	failingTicks   int8 // ticks for which the reporter still counts as failing
+	failureTicks   int8 // ticks for which its last failure is still remembered
 
 	receivedAt  time.Duration // arrival of the last row
 	pooledAt    time.Duration // arrival of the last row that was pooled
@@ -41,6 +41,20 @@ type reporter struct {
 	lastLatency float64       // mean latency of its last successes, in seconds
 	lastSuccess time.Duration // when those successes were pooled
 	missed      container.Sparse[missedResponses]
+}
+
+const (
+	// failingTicks is how long a reporter counts as failing: the length of the evidence's rolling window.
+	failingTicks = 2
+
+	// failureMemoryTicks lets a failure explain a pushback for as long as that is reported.
+	failureMemoryTicks = int8(model.PushbackTTL/Tick) + failingTicks
+)
+
+func (r *reporter) failing() bool { return r.failureTicks > failureMemoryTicks-failingTicks }
+
+func (r *reporter) succeededLately(now time.Duration) bool {
+	return r.lastSuccess > 0 && now-r.lastSuccess < confirmWithin
 }
 
 // totals holds the cumulative counters of a row that the aggregator uses.

@@ -44,7 +44,11 @@ type pushback struct{ until, broadcastUntil time.Duration }
 // immediately, and whether all other members must be.
 func (d *endpointState) recordPushback(now, left time.Duration) (reporters, all bool) {
 	if left == 0 {
-		return false, false
+		endedEarly := d.pushback != nil && d.pushback.until-now > pushbackTolerance
+		if endedEarly {
+			d.pushback = nil
+		}
+		return endedEarly, false
 	}
 	if d.pushback == nil {
 		d.pushback = &pushback{now, now - pushbackBroadcastStep}

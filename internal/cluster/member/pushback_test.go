@@ -103,6 +103,9 @@ func TestFailingNeedsTwoAggregators(t *testing.T) {
 func pushed(calls uint64, d time.Duration) wire.ReportRow {
 	row := reportRow("e", calls)
 	row.Pushback.Left = d
+	if d > 0 {
+		row.Totals.FailFast = 1 // It came with a 503.
+	}
 	return row
 }
 
@@ -213,6 +216,9 @@ func TestPushbackIsSharedBetweenNodes(t *testing.T) {
 				calls[name]++
 				sample := model.Sample{Endpoint: "e", AdmitRatio: model.AdmitAll, Totals: model.Totals{Demand: calls[name], OK: calls[name]}}
 				sample.Pushback.Left = max(wishes[name]-now, 0)
+				if wishes[name] != 0 {
+					sample.Totals.FailFast = 1 // It came with a 503.
+				}
 				deliver(name, nodes[name].Tick(now, []member.Samples{{Service: "svc", Endpoints: []model.Sample{sample}}}, 255))
 			}
 		}
