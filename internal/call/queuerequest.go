@@ -32,6 +32,10 @@ const (
 	// a last attempt can succeed.
 	latencyMargin = 2
 
+	// A call that awaits a slot leaves at most this part of its time for the baseline latency. After a
+	// stall, the baseline is as long as the stall, although the server is fast again.
+	maxBaselineDivisor = 4
+
 	// deadlineMargin is added to the time that a wait leaves, so that the call ends with its own
 	// error and not the context's.
 	deadlineMargin = 25 * time.Millisecond
@@ -152,7 +156,7 @@ func lastRelease(s *State, v *View, since time.Duration) time.Duration {
 	// The median includes the time in the server's queue, which a call that awaits a slot spends here.
 	// A baseline of 0 is unknown, so the call then keeps the wider margin.
 	if s.awaitsSlot() && s.At.Baseline > 0 {
-		last = deadline - s.At.Baseline - deadlineMargin
+		last = deadline - min(s.At.Baseline, (deadline-s.began)/maxBaselineDivisor) - deadlineMargin
 	}
 	if !s.awaited && v.ClientDeadline {
 		// The client that set the deadline has a target latency of half its timeout. Respond

@@ -34,6 +34,7 @@ func TestQueueRequest(t *testing.T) {
 		{"await", Limits{Await: 60 * s}, results{refused}, Condition{}, patient, 60 * s},
 		{"no timeout", Limits{Untimed: 30 * s}, results{atLimit}, Condition{ExpectedHang: 7 * s}, patient, 7 * s},
 		{"slot", Limits{Queue: true, SlotWait: 9 * s}, results{atLimit}, Condition{Baseline: s}, View{Left: 5 * s}, 4*s - 500*ms - deadlineMargin},
+		{"slot after a stall", Limits{Queue: true, SlotWait: 19 * s}, results{atLimit}, Condition{Baseline: 8 * s}, View{Left: 10 * s}, 7*s - deadlineMargin},
 		{"slot, unknown baseline", Limits{Queue: true, SlotWait: 9 * s}, results{atLimit}, Condition{Latency: s}, View{Left: 5 * s}, 3*s - 500*ms - deadlineMargin},
 		{"hang", Limits{Queue: true, Timeout: s, Wait: s, HangWait: 3 * s}, results{open}, Condition{MissingResponses: true}, patient, 4 * s},
 		{"deadline", full, results{refused}, Condition{Latency: s}, View{Left: 5 * s}, 3*s - deadlineMargin},
