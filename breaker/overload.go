@@ -54,7 +54,11 @@ func (b *Breaker) servesOthers(result *attempts.Result, now time.Duration) bool 
 // bypassedForTimeouts reports whether the endpoint is unresponsive, and its group has recently sent
 // calls to a healthier one instead.
 func (b *Breaker) bypassedForTimeouts(now time.Duration) bool {
-	return now-b.record.Evidence.BypassedAt() < model.IdleExpiryInGroup && b.shared.LimiterState(now).Unresponsive
+	if now-b.record.Evidence.BypassedAt() >= model.IdleExpiryInGroup {
+		return false
+	}
+	// A silent endpoint gets too few requests for the limiter to find it unresponsive.
+	return b.record.Evidence.MayBeSilent() || b.shared.LimiterState(now).Unresponsive
 }
 
 // limitHelps reports whether timeouts can be left to the concurrency limit. They cannot if this

@@ -62,6 +62,9 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 		at.Probe = opts.probe && t.Evidence.Unreached()
 	}
 	timeout := opts.timeout
+	if t.Evidence.MayBeSilent() && !g.current().ownBreakerRule() {
+		t.Evidence.CheckSilence(clock.Now())
+	}
 	failing := t.mayBeFailing()
 	var err error
 	if t.spillover != nil {
@@ -102,7 +105,12 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	}
 
 	// Derive the context of the attempt.
-	attemptCtx := at.Context(ctx)
+	attemptCtx := ctx
+	if t.Internal && terms.AttemptTimeout(timeout) <= 0 {
+		at.Report = attempts.NewWaitReport(ctx)
+		attemptCtx = at.Report
+	}
+	attemptCtx = at.Context(attemptCtx)
 	if try > 1 || terms.AttemptTimeout(timeout) > 0 {
 		attemptCtx, at.Own = terms.Begin(ctx, attemptCtx, try, timeout, at.Start)
 	}
@@ -113,6 +121,9 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	}
 
 	// Run it.
+	if t.hasOthers && terms.AttemptTimeout(opts.timeout) == 0 && !terms.LongLived() {
+		t.Evidence.AwaitResponse(at.Start)
+	}
 	if !terms.MayRepeat() && showsStall(terms, timeout) {
 		g.stall.sent(at.Start)
 	}
@@ -126,12 +137,15 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	if err != nil {
 		r.Result = g.current().calls.Classify(ctx, at.Own, err)
 		r.Late = at.Own.EndsWithin(timeout / 4) // A server that knows the timeout gives up just before it.
-		r.TooSlow = !r.Mark.Downstream && t.outlastedDeadline(ctx, at.Start)
+		r.TooSlow = outlastedDeadline(ctx, at.Start)
 	}
 	at.End(ctx, &r.Result)
 	r.admitted = true
 	if err == nil {
 		t.usefulness.Served()
+	}
+	if at.Outcome != model.Slow {
+		t.Evidence.EndSilence()
 	}
 	if err == nil || g.endsStall(&r.Result) {
 		g.stall.reset()
@@ -159,17 +173,8 @@ func (t *target) publishAttempt(ctx context.Context, terms *attempts.Terms, at *
 }
 
 // outlastedDeadline reports whether an attempt has used up its call's deadline, apart from the margins
-// that servers leave, while t has served other requests. Some of those must have been slow too,
-// because otherwise this one was probably lost.
-func (t *target) outlastedDeadline(ctx context.Context, began time.Duration) bool {
+// that servers leave.
+func outlastedDeadline(ctx context.Context, began time.Duration) bool {
 	deadline, limited := ctx.Deadline()
-	if !limited {
-		return false
-	}
-	now := clock.Now()
-	took := now - began
-	if time.Until(deadline) > 2*attempts.Margin(took) {
-		return false
-	}
-	return t.Evidence.SucceededWithin(took, now) && t.LimiterState().PeakLatency > took/4
+	return limited && time.Until(deadline) <= 2*attempts.Margin(clock.Now()-began)
 }

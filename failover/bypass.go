@@ -60,6 +60,14 @@ func (t *target) isAlternative(now time.Duration) bool {
 	return state.Use != evidence.FailsCheck || !t.othersCarry(now)
 }
 
+// anotherKeepsUp reports whether an alternative to the silent endpoint t has no queue.
+func (t *target) anotherKeepsUp(now time.Duration) bool {
+	return t.anyOther(func(other *target) bool {
+		load := other.LimiterState()
+		return t.Evidence.YieldsTo(load.LongestWait, load.Baseline) && other.isAlternative(now)
+	})
+}
+
 // replacesUnthrottledSiblings reports whether the load of t has at least doubled, because siblings fail
 // their health check that have served their own share without a 429.
 func (t *target) replacesUnthrottledSiblings() bool {
@@ -142,6 +150,9 @@ func (t *target) bypass(ctx context.Context, terms *attempts.Terms, timeout time
 	}
 	if t.MayNest(terms, now) {
 		return timeout, nil // It is part of an attempt that has been admitted.
+	}
+	if t.Evidence.OnlySilent() && !t.anotherKeepsUp(now) {
+		return timeout, nil
 	}
 	a, kind := t.Advice(), t.kindOf(terms)
 	admitted, unresponsive := t.Evidence.AdmitsProbe(now, kind, a, state.Shared, random.Float64)

@@ -69,7 +69,7 @@ func addStopReason(e *retry.Error, reason error) {
 // that its client can wait in its own queue.
 func (l *retryLoop) reportToRequest(ctx context.Context, request *attempts.Request) {
 	shed := l.Queued == waitqueue.Evicted || l.Queued == waitqueue.Declined
-	if l.mayRecoverSoon() && l.Limits.Full && !shed {
+	if l.mayRecoverSoon() && l.Limits.Full && !shed && !l.Last.TooSlow {
 		request.Postpone()
 	}
 	if ctx.Err() == nil && l.serviceAtFault() {

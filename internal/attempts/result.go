@@ -46,9 +46,14 @@ type Result struct {
 	Unreached bool // it cannot have reached its endpoint
 	Broke     bool // an established connection broke
 	TimedOut  bool // whatever the Kind: a dial can time out too
-	TooSlow   bool // it used up the deadline while its endpoint served others; a group sets this
 	Late      bool // it failed just before its timeout, as at a server that knows the timeout; a group sets this
 	AtProxy   bool // the timeout is a 504, which a breaker counts as an ordinary failure
+
+	// TooSlow says that it used up the deadline of its call, apart from the margin that a server leaves.
+	// A group sets this. Another attempt would save the call if the request was lost, but in a chain of
+	// slow services each hop would double the load. The guard against repeated timeouts cannot tell the
+	// two apart, because cache hits let enough late attempts succeed.
+	TooSlow bool
 }
 
 // Refusal has the details of a breaker's rejection.

@@ -56,9 +56,6 @@ func (v *View) upTo(d time.Duration) time.Duration {
 
 // retryDelay returns the backoff before a retry, or the reason why there can be no retry now.
 func retryDelay(l *Limits, s *State, v *View) (time.Duration, error) {
-	if s.Last.TooSlow { // In the last few milliseconds, a retry would most likely only add load.
-		return 0, ErrNoTime
-	}
 	d := backoff.Delay{Backoff: l.Backoff, Retry: s.counted() + s.unsent, Latency: v.Latency, SharedPause: v.Pushback, Remaining: v.remaining()}
 	d.Backoff.Failing, d.Reserve = v.Failing, cmp.Or(l.Timeout, coord.DefaultAttemptTimeout)
 	if !v.Moves {

@@ -101,6 +101,9 @@ func applyRules(l *Limits, s *State, v *View, step *Step) (rule uint8, do Action
 		return 1, Fail
 	case !s.Latest().Repeat: // 2. The error is permanent, or a request such as a POST was sent.
 		return 2, Fail
+	case s.Last.TooSlow: // By rule 1, the context has all but ended; see attempts.Result.TooSlow.
+		step.Stop = ErrNoTime
+		return 1, Fail
 	case s.usedAllSends(l): // 3. MaxAttempts requests have reached a server.
 		return 3, Fail
 	case v.Next >= Elsewhere: // 4. Another endpoint can take the call at once.

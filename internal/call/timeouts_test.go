@@ -9,7 +9,10 @@ func TestTooSlowEndsRetries(t *testing.T) {
 	for tooSlow, want := range map[bool]error{false: nil, true: ErrNoTime} {
 		x := newScene(Limits{}, unknown)
 		x.s.Last.TooSlow = tooSlow
-		_, err := retryDelay(&x.l, &x.s, &x.v)
+		x.v.Next = Elsewhere
+		var step Step
+		Plan(&x.l, &x.s, &x.v, &step)
+		err := step.Stop
 		if useless := x.s.RetriesUseless(ErrNoTime, 0); !errors.Is(err, want) || useless != tooSlow {
 			t.Errorf("TooSlow = %v: error %v, RetriesUseless = %v", tooSlow, err, useless)
 		}

@@ -206,7 +206,7 @@ type State struct {
 	Unresponsive     bool          // retries are refused because the endpoint is unresponsive
 	AssumedTimeout   time.Duration // the timeout by which it is unresponsive, if no caller has one; otherwise 0
 	Baseline         time.Duration // latency without load
-	PeakLatency      time.Duration // the highest latency of a success within about a minute
+	LongestWait      time.Duration // the age of the oldest tracked request that counts as in flight
 	HighBaseline     bool          // the baseline exceeds half the timeout: no time to retry
 	SlowedDown       bool          // the baseline is far above its moving average
 }
@@ -236,7 +236,9 @@ func (l *Limiter) ReadState(now time.Duration, s *State) {
 	}
 	s.ToleratesMisses = l.lastCut <= l.lastOnTarget && l.harmlessMisses() > 0
 	s.Baseline = l.baseline
-	s.PeakLatency = l.estimator.peak
+	if l.head < len(l.queue) {
+		s.LongestWait = now - l.queue[l.head].sentAt
+	}
 	s.HighBaseline = model.LeavesNoHeadroom(l.baseline, l.timeout)
 	s.SlowedDown = l.baseline > slowdownFactor*l.usualBaseline
 	if !math.IsInf(l.limit, 1) && !l.limitExpired(now) {

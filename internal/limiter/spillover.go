@@ -11,6 +11,11 @@ const (
 	// off before the endpoint's own callers do.
 	spilloverTargetFraction = 0.1
 
+	// The endpoint's own callers may have less time than those that spill over. Their timeout is assumed
+	// to be at most ownCallerTimeout, or ownCallerBaselines times the baseline if that is longer.
+	ownCallerTimeout   = time.Second
+	ownCallerBaselines = 10
+
 	// variationFactor is the multiple of spilloverLimit.variation by which latency may exceed the
 	// baseline, if that is more than spilloverTargetFraction allows.
 	variationFactor = 4
@@ -84,7 +89,8 @@ func (l *Limiter) recordConcurrency(inFlight int) {
 
 // allowedDelay returns the queueing delay that spillover traffic may cause.
 func (l *Limiter) allowedDelay() time.Duration {
-	return max(time.Duration(spilloverTargetFraction*float64(l.timeout-l.baseline)), variationFactor*l.spillover.variation, 1)
+	timeout := min(l.timeout, max(ownCallerTimeout, ownCallerBaselines*l.baseline))
+	return max(time.Duration(spilloverTargetFraction*float64(timeout-l.baseline)), variationFactor*l.spillover.variation, 1)
 }
 
 // admitsSpillover checks a request against the spillover limit.

@@ -20,9 +20,10 @@ import (
 // Every healthy call runs this code, and a function call costs about 5% of a clock reading. So work
 // that only some attempts need is in separate functions, behind inline conditions.
 type Attempt struct {
-	// A group sets these, and the attempt releases them when it ends. Either may be nil.
-	Calls *upstream.Calls
-	Own   *attempts.Context
+	// A group sets these, and the attempt releases them when it ends. Each may be nil.
+	Calls  *upstream.Calls
+	Own    *attempts.Context
+	Report *attempts.WaitReport // at an internal endpoint, if the attempt has no timeout
 
 	Start time.Duration // by clock.Now
 

@@ -39,10 +39,10 @@ func (at *Attempt) End(ctx context.Context, result *attempts.Result) {
 		at.judge(ctx, now, result)
 		took = at.Took
 	}
-	if at.Own != nil || at.Calls != nil {
+	if at.Own != nil || at.Calls != nil || at.Report != nil {
 		if err == nil {
 			// Time that the endpoint spent waiting for its dependencies is not its own latency.
-			at.Took = max(took-at.Own.DownstreamTime(), 0)
+			at.Took = max(took-max(at.Own.DownstreamTime(), at.Report.DownstreamTime()), 0)
 		}
 		at.release()
 	}

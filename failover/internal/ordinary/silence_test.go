@@ -1,0 +1,102 @@
+package ordinary
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+// pausingPrimary holds the requests that reach the endpoint a from 5 s on for a time.
+type pausingPrimary struct {
+	ends      time.Time
+	begins    time.Time
+	standby   func() time.Duration // the latency of b
+	atStandby atomic.Int32
+}
+
+func pauseFor(d time.Duration) *pausingPrimary {
+	begins := time.Now().Add(5 * time.Second)
+	return &pausingPrimary{begins: begins, ends: begins.Add(d), standby: func() time.Duration { return 20 * ms }}
+}
+
+func (p *pausingPrimary) serve(ctx context.Context, e failover.Endpoint) error {
+	if e.Name == "b" {
+		p.atStandby.Add(1)
+		return sleep(ctx, p.standby())
+	}
+	if time.Now().After(p.begins) {
+		return sleep(ctx, max(time.Until(p.ends), 0)+20*ms)
+	}
+	return sleep(ctx, 20*ms)
+}
+
+func (p *pausingPrimary) calls(g *failover.Group) func(context.Context) error {
+	return func(ctx context.Context) error { return g.Do(ctx, p.serve) }
+}
+
+func TestNewCallsLeaveASilentEndpointWhateverTheirDeadline(t *testing.T) {
+	for _, deadline := range []time.Duration{2 * time.Second, time.Minute} {
+		inVirtualTime(t, deadline.String(), func(t *testing.T) {
+			g := newGroup(t, failover.Config{})
+			if n := failures(600, 50*ms, deadline, pauseFor(time.Hour).calls(g)); n > 15 {
+				t.Errorf("%d calls have failed, which is more than those of 750 ms", n)
+			}
+		})
+	}
+}
+
+func TestTheStatusAndTheLogNameASilence(t *testing.T) {
+	inVirtualTime(t, "a pause of 4 s", func(t *testing.T) {
+		var log warnings
+		g := log.group(t, failover.Config{})
+		time.AfterFunc(8*time.Second, func() {
+			if s := g.Status(); s.Cause != failover.CauseUnresponsive || !s.FailedOver || s.Endpoints[0].State != "closed" {
+				t.Errorf("the status is %+v", s)
+			}
+		})
+		if n := failures(300, 50*ms, 10*time.Second, pauseFor(4*time.Second).calls(g)); n > 0 {
+			t.Errorf("%d calls have failed", n)
+		}
+		log.want(t, 1, "a is unresponsive")
+	})
+}
+
+func TestWhichCallsLeaveASilentEndpoint(t *testing.T) {
+	for name, c := range map[string]struct {
+		config   failover.Config
+		pause    time.Duration
+		mark     func(context.Context) context.Context
+		queues   bool
+		min, max int32 // of the calls that go to the standby
+	}{
+		"a pause of 400 ms":      {pause: 400 * ms},
+		"a pause of 3 s":         {pause: 3 * time.Second, min: 45, max: 52},
+		"a standby with a queue": {pause: 3 * time.Second, queues: true, min: 1, max: 15},
+		"long polls":             {pause: 3 * time.Second, mark: breaker.WithLongPoll},
+		"an AttemptTimeout":      {pause: 3 * time.Second, config: failover.Config{Retry: retry.Policy{AttemptTimeout: 8 * time.Second}}},
+		"breaker thresholds":     {pause: 3 * time.Second, config: failover.Config{Breaker: breaker.Config{ConsecutiveFailures: 5}}},
+		"active/passive":         {pause: 3 * time.Second, config: failover.Config{ActivePassive: &failover.ActivePassive{}}},
+	} {
+		inVirtualTime(t, name, func(t *testing.T) {
+			p := pauseFor(c.pause)
+			if c.queues {
+				p.standby = func() time.Duration { return 5 * time.Second }
+			}
+			call := p.calls(newGroup(t, c.config))
+			failed := failures(300, 50*ms, 10*time.Second, func(ctx context.Context) error {
+				if c.mark != nil && time.Now().After(p.begins) {
+					ctx = c.mark(ctx)
+				}
+				return call(ctx)
+			})
+			if n := p.atStandby.Load(); failed > 0 || n < c.min || n > c.max {
+				t.Errorf("%d calls have failed, and the standby has got %d; want %d to %d", failed, n, c.min, c.max)
+			}
+		})
+	}
+}

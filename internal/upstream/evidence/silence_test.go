@@ -1,0 +1,53 @@
+package evidence
+
+import (
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/balancer/probing"
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+func TestSilence(t *testing.T) {
+	const start, ms = time.Hour, time.Millisecond
+	for _, c := range []struct {
+		name     string
+		latency  time.Duration // of earlier successes; 0 if there were none
+		last     time.Duration // of the last one
+		sent     []time.Duration
+		response bool // an attempt ends after the second request
+		at       time.Duration
+		silent   bool
+	}{
+		{name: "three overdue requests", latency: 20 * ms, sent: []time.Duration{0, 100 * ms, 200 * ms}, at: 500 * ms, silent: true},
+		{name: "the third is not overdue", latency: 20 * ms, sent: []time.Duration{0, 100 * ms, 200 * ms}, at: 499 * ms},
+		{name: "later ones do not delay it", latency: 20 * ms, sent: []time.Duration{0, 100 * ms, 200 * ms, 400 * ms}, at: 500 * ms, silent: true},
+		{name: "two requests", latency: 20 * ms, sent: []time.Duration{0, 100 * ms}, at: time.Minute},
+		{name: "a burst", latency: 20 * ms, sent: []time.Duration{0, 50 * ms, 99 * ms, 100 * ms}, at: time.Minute},
+		{name: "a response in between", latency: 20 * ms, sent: []time.Duration{0, 100 * ms, 200 * ms, 300 * ms}, response: true, at: time.Minute},
+		{name: "an unknown latency", sent: []time.Duration{0, 100 * ms, 200 * ms}, at: time.Minute},
+		{name: "a slow endpoint", latency: time.Second, sent: []time.Duration{0, 100 * ms, 200 * ms}, at: 2000 * ms},
+		{name: "a slow endpoint, later", latency: time.Second, sent: []time.Duration{0, 100 * ms, 200 * ms}, at: 2500 * ms, silent: true},
+		{name: "a slow last response", latency: 20 * ms, last: time.Second, sent: []time.Duration{0, 100 * ms, 200 * ms}, at: 2199 * ms},
+	} {
+		var r Record
+		for i := 0; i < 100 && c.latency > 0; i++ {
+			r.AddLatency(c.latency)
+		}
+		r.SetLastLatency(c.last)
+		for i, at := range c.sent {
+			r.AwaitResponse(start + at)
+			if i == 1 && c.response {
+				r.EndSilence()
+			}
+		}
+		r.CheckSilence(start + c.at)
+		if r.OnlySilent() != c.silent || r.Troubled() != c.silent {
+			t.Errorf("%s: OnlySilent = %v, Troubled = %v", c.name, r.OnlySilent(), r.Troubled())
+		}
+		r.AddForRouting(start, start+c.at, model.Success, probing.Failure{})
+		if r.Troubled() {
+			t.Errorf("%s: the success of an earlier request has not ended the silence", c.name)
+		}
+	}
+}
