@@ -104,7 +104,7 @@ func pushed(calls uint64, d time.Duration) wire.ReportRow {
 	row := reportRow("e", calls)
 	row.Pushback.Left = d
 	if d > 0 {
-		row.Totals.FailFast = 1 // It came with a 503.
+		row.Totals.FailFast = calls // It keeps coming with a 503.
 	}
 	return row
 }
