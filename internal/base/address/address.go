@@ -56,12 +56,18 @@ func IsEvident(name string) bool {
 		return strings.ContainsAny(a.Host+a.Path, ".:/(")
 	}
 	for o := range options(a.Options) {
-		if IsSecretName(o.name) {
+		if endsIn(o.name, passwordNames) {
+			return true
+		}
+		if IsSecretName(o.name) && len(o.value) >= minSecretLength {
 			return true
 		}
 	}
 	return a.Host != "" && a.Options != ""
 }
+
+// minSecretLength tells a key in a connection string from a label such as sort_key=date.
+const minSecretLength = 8
 
 // ParseURL is url.Parse with an error that quotes no secret of the text. A password with a slash, for
 // example, would appear there as an invalid port.
@@ -82,6 +88,9 @@ func ParseURL(text string) (*url.URL, error) {
 
 // fileSchemes are followed by the path of a file, and not by a host.
 var fileSchemes = []string{"file", "sqlite", "sqlite3", "unix"}
+
+// loginDrivers are the JDBC drivers that accept a login before the host, and no options after a semicolon.
+var loginDrivers = []string{"mariadb", "mysql"}
 
 // opaqueSchemes need no slashes. Any other text before a single colon may be a user name.
 var opaqueSchemes = []string{"jdbc:oracle:thin:", "mailto:", "unix:", "unix-abstract:"}
@@ -115,24 +124,37 @@ func schemeEnd(text string) int {
 // loginEnd returns the length of the login with its @, or 0 if there is none. A password may have
 // any character, because users forget to escape it, and MySQL does not require that.
 func (a Address) loginEnd(text string) int {
-	inURL := strings.HasSuffix(a.Scheme, "/")
-	known := 0 // the length of the text that certainly belongs to the login
-	if !inURL {
-		known = mysqlLoginEnd(text)
-	}
-	text = text[:known+credentialsStart(text[known:])] // An @ after that belongs to an option.
+	known := max(mysqlLoginEnd(text), a.urlLoginEnd(text)) // so much certainly belongs to the login
+	text = text[:known+credentialsStart(text[known:])]     // An @ after that belongs to an option.
 	first := strings.IndexByte(text, '@')
 	if first < 0 {
 		return 0
 	}
-	if known == 0 && !isLogin(text[:first], inURL, a.hasScheme(semicolonSchemes)) {
+	if known == 0 && !a.isLogin(text[:first]) {
 		return 0
 	}
 	return strings.LastIndexByte(text, '@') + 1
 }
 
-// semicolonSchemes have options directly after the port.
-var semicolonSchemes = []string{"jdbc"}
+func (a Address) isURL() bool { return strings.HasSuffix(a.Scheme, "/") }
+
+// urlLoginEnd returns the length of the login with its @, if the authority of a URL has a password
+// that cannot be a port. Otherwise it returns 0.
+func (a Address) urlLoginEnd(text string) int {
+	authority := text[:indexAny(text, "/?#")]
+	user, password, hasPassword := strings.Cut(authority, ":")
+	if !a.isURL() || !hasPassword || !isUser(user) {
+		return 0
+	}
+	port := password[:indexAny(password, ";,")]
+	if isNumber(port) || isVariable(port) {
+		return 0
+	}
+	if !strings.Contains(password, "@") {
+		return 0
+	}
+	return strings.LastIndexByte(authority, '@') + 1
+}
 
 // mysqlLoginEnd returns the length of a user name and a password with their @, if the network of a
 // MySQL address follows, as in @tcp(host) or @/database. Otherwise it returns 0.
@@ -148,18 +170,24 @@ func mysqlLoginEnd(text string) int {
 			return 0
 		}
 		end += at + 1
-		if beginsWithNetwork(text[end:]) {
+		if beginsWithNetwork(text[end:], text[end-2] == '/') {
 			return end
 		}
 	}
 }
 
-func beginsWithNetwork(text string) bool {
+// beginsWithNetwork reports whether the text after an @ is that of a MySQL address. After a slash, the @
+// may also begin a segment of a path.
+func beginsWithNetwork(text string, afterSlash bool) bool {
 	network, rest := splitAt(text, indexAny(text, "(/@.:;,?&= "))
-	if strings.HasPrefix(rest, "(") {
-		return true
+	common := network == "tcp" || network == "unix"
+	switch {
+	case strings.HasPrefix(rest, "("):
+		return common || !afterSlash
+	case strings.HasPrefix(rest, "/"):
+		return !afterSlash && (common || network == "")
 	}
-	return strings.HasPrefix(rest, "/") && slices.Contains([]string{"", "tcp", "unix"}, network)
+	return false
 }
 
 // credentialsStart returns the index of the first option that has a user name or a secret.
@@ -175,10 +203,10 @@ func credentialsStart(text string) int {
 }
 
 // isLogin reports whether the text before an @ is a login, and not a host with a path or options.
-func isLogin(text string, inURL, optionsFollowPort bool) bool {
+func (a Address) isLogin(text string) bool {
 	user, password, hasPassword := strings.Cut(text, ":")
 	if before, _, hasSlash := strings.Cut(user, "/"); hasSlash {
-		return !inURL && before != "" && !strings.ContainsAny(before, "?;=[(") // Oracle has user/password@host.
+		return !a.isURL() && before != "" && !strings.ContainsAny(before, "?;=[(") // Oracle has user/password@host.
 	}
 	if !isUser(user) {
 		return false
@@ -186,12 +214,13 @@ func isLogin(text string, inURL, optionsFollowPort bool) bool {
 	if !hasPassword {
 		return true
 	}
-	if inURL && !optionsFollowPort && !strings.ContainsAny(password, "/?#") {
-		return true // The @ is within the authority, so every parser of URLs finds a login.
-	}
 	port, rest := splitAt(password, indexAny(password, "/?;,"))
 	if !isNumber(port) || rest == "" {
 		return true
+	}
+	hasJDBCOptions := rest[0] == ';' && a.hasScheme([]string{"jdbc"}) && !a.hasScheme(loginDrivers)
+	if a.isURL() && !hasJDBCOptions && !strings.ContainsAny(rest, "/?#") {
+		return true // The @ is within the authority, so every parser of URLs finds a login.
 	}
 	return !strings.Contains(user, ".") && !strings.Contains(rest, "=")
 }

@@ -60,10 +60,14 @@ func TestPasswordsThatBeginLikeAPortAreMasked(t *testing.T) {
 	inMySQL := append([]string{"6/s3cr=o", "6?s3cr=o", "6;pwd=s3cr", "6;a=@s3cr"}, inURL...)
 	for form, passwords := range map[string][]string{
 		"postgres://app:PW@db.test:5432/shop":          inURL,
+		"mysql://app:PW@tcp(db)/shop":                  inMySQL,
+		"jdbc:mysql://app:PW@db/shop":                  {"6,s3cr=+", "6;s3cr=+"},
+		"app://PW@tcp(db)/shop":                        {"s3cr"},
+		"postgres://app:PW@db/shop":                    {"s3cr,uid=Lm", "s3cr;pw=s3cr"},
 		"redis://first.last:PW@cache":                  inURL,
 		"app:PW@tcp(db.test:3306)/shop?parseTime=true": inMySQL,
 		"first.last:PW@unix(/run/mysql.sock)/shop":     inMySQL,
-		"app:PW@/shop": inMySQL,
+		"app:PW@/shop":                                 inMySQL,
 	} {
 		for _, password := range passwords {
 			text := strings.Replace(form, "PW", password, 1)
@@ -76,12 +80,13 @@ func TestPasswordsThatBeginLikeAPortAreMasked(t *testing.T) {
 
 func TestIsEvident(t *testing.T) {
 	for name, want := range map[string]bool{
-		"AccountName=shop;AccountKey=s3cr":             true,
-		"Endpoint=sb://bus.test/;SharedAccessKey=s3cr": true,
-		"Server=db;Pwd=s3cr":                           true,
-		"region=eu;tier=gold":                          false,
-		"queue=orders;routing_key=eu":                  false,
-		"model:70b@gpu-1":                              false,
+		"AccountName=shop;AccountKey=s3crs3cr":             true,
+		"Endpoint=sb://bus.test/;SharedAccessKey=s3crs3cr": true,
+		"Server=db;Pwd=s3cr":                               true,
+		"shard=3,key=eu":                                   false,
+		"region=eu;tier=gold":                              false,
+		"queue=orders;routing_key=eu":                      false,
+		"model:70b@gpu-1":                                  false,
 	} {
 		if got := IsEvident(name); got != want {
 			t.Errorf("IsEvident(%q) = %v", name, got)
@@ -120,7 +125,7 @@ func TestNamesWithoutASecretStay(t *testing.T) {
 		"postgres://app@db.test/shop?sslmode=disable", "postgres://db.test/tenant_" + key, "postgres://app:xxxxx@db.test/shop",
 		"root@tcp(db.test)/shop?allowNativePasswords=true", "root:@tcp(db.test)/shop", "mongodb://db.test/?authSource=admin",
 		"https://llm.test/Mixtral-8x7B-Instruct-v0.1", "https://soap.test/CustomerAccountManagementService", "redis://default@cache.test?auth=none",
-		"https://api.test:8443/v1?contact=ops@example.test", "jdbc:sqlserver://db:1433;applicationName=shop@eu", "db.test:3306/shop?tag=a@b",
+		"https://api.test:8443/v1?contact=ops@example.test", "jdbc:sqlserver://db:1433;applicationName=shop@eu", "db.test:3306/shop?tag=a@b", "api.test:443/users/@/me",
 		"amqp://mq.test?routing_key=orders", "cassandra://db.test?keyspace=shop&auth=false",
 	} {
 		if got := Public(name); got != name {
@@ -134,7 +139,8 @@ func TestQuoteMasksWhatIsUnknown(t *testing.T) {
 		"htps://api.test/api/v1":       "htps://api.test/api/v1",
 		"https://hooks.test/T01/s3cr":  "https://hooks.test/xxxxx/xxxxx",
 		"https://api.test/?k=s3cr\n":   "https://api.test/?k=xxxxx",
-		"postgres://app:s3cr;key=1@db": "postgres://app:xxxxx",
+		"postgres://app:s3cr;key=1@db": "postgres://app:xxxxx@db",
+		"postgres://app:12;key=1@db":   "postgres://app:xxxxx",
 		"db.test:5432:shop:app:s3cr":   "db.test:xxxxx",
 		"postgres://app:s3cr":          "postgres://app:xxxxx",
 		"https://s3cr@api.test":        "https://xxxxx@api.test",

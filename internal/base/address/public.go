@@ -127,6 +127,8 @@ func (m masker) mayBeToken(a Address, user string) bool {
 	switch {
 	case m.strict:
 		return true
+	case a.isURL() && strings.Contains(a.Host, "(") && !a.hasScheme(nameSchemes):
+		return true // The scheme is a MySQL user, whose password begins with two slashes.
 	case a.hasScheme(tokenSchemes):
 		return user != "default"
 	}
