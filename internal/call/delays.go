@@ -173,7 +173,7 @@ func keepTryingDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 	pause = max(pause, v.Pushback)
 	schedule := freeBackoff(l, keepTryingBase, 0)
 	schedule.Min = l.Backoff.Min
-	backoff := v.upperHalf(schedule.Longest(s.rounds+1, v.Latency))
+	backoff := v.upperHalf(schedule.LongestWithin(s.rounds+1, v.Latency, v.remaining()-cmp.Or(l.Timeout, coord.DefaultAttemptTimeout)))
 	if delay := max(pause+backoff, l.Backoff.Min); delay < v.remaining() {
 		return delay, true
 	}

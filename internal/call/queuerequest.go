@@ -225,7 +225,7 @@ func probeDelay(l *Limits, s *State, left time.Duration) time.Duration {
 	}
 	schedule := freeBackoff(l, base, max(2*base, maxProbeDelay))
 	schedule.Min = l.Backoff.Min
-	longest := schedule.Longest(s.failures-1, 0)
+	longest := schedule.LongestWithin(s.failures-1, 0, left)
 	switch { // spread a limited number of attempts over the wait
 	case !l.Full:
 		return left / time.Duration(max(l.Attempts-s.counted(), 1))

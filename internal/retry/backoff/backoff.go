@@ -36,6 +36,18 @@ func (b Backoff) Longest(n int, latency time.Duration) time.Duration {
 	return max(b.exponential(n, latency), b.Min)
 }
 
+// minGrowthDivisor limits the growth from Min to a part of the time that a call can spare.
+const minGrowthDivisor = 4
+
+// LongestWithin is Longest for a call that must begin its last attempt within the given time. The
+// growth that is only due to Min leaves most of that time to further retries.
+func (b Backoff) LongestWithin(n int, latency, left time.Duration) time.Duration {
+	withoutMin := b
+	withoutMin.Min = 0
+	grown := min(b.Longest(n, latency), b.Min+max(left-b.Min, 0)/minGrowthDivisor)
+	return max(withoutMin.Longest(n, latency), grown)
+}
+
 // exponential is Longest without the precedence of Min over Max.
 func (b Backoff) exponential(n int, latency time.Duration) time.Duration {
 	base, limit := b.Base, b.maxDelay()

@@ -37,13 +37,15 @@ const NoDeadline = time.Duration(math.MaxInt64)
 // the deadline, or if the endpoint has requested too long a delay, Draw returns false and the delay
 // that would have been necessary.
 //
-// A cluster and a minimum delay both spread retries over more time. If that exceeds the remaining
-// time, the delay is drawn from the remaining time, so that the spreading alone never ends a call.
+// A cluster spreads retries over more time than a single member would. If that exceeds the
+// remaining time, the delay is drawn from the remaining time, so that the spreading alone never
+// ends a call.
 func (d Delay) Draw(u, v float64) (wait time.Duration, ok bool) {
-	unspread, remaining := d.Backoff, max(d.Remaining-1, 0)
-	unspread.Failing, unspread.Min = 0, 0
+	standalone, remaining := d.Backoff, max(d.Remaining-1, 0)
+	standalone.Failing = 0
+	left := remaining - d.Reserve
 	shortest := d.Backoff.Min
-	longest := max(shortest, unspread.Longest(d.Retry, d.Latency), min(d.Backoff.Longest(d.Retry, d.Latency), remaining))
+	longest := max(standalone.LongestWithin(d.Retry, d.Latency, left), min(d.Backoff.LongestWithin(d.Retry, d.Latency, left), remaining))
 	wait = shortest + draw(longest-shortest, u)
 	if d.SharedPause > 0 {
 		wait = d.SharedPause + max(min(max(wait, d.jitterAfterPause(v)), remaining-d.SharedPause), 0)

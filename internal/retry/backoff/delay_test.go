@@ -180,7 +180,7 @@ func TestDelaysGrowFromTheMinimum(t *testing.T) {
 		{"a short Base", Backoff{Min: sec, Base: sec, Max: 30 * sec}, 1, NoDeadline, sec, 2 * sec},
 		{"a longer Base", Backoff{Min: 2 * sec, Base: 3 * sec, Max: 30 * sec}, 1, NoDeadline, 2 * sec, 3 * sec},
 		{"equal bounds", Backoff{Min: sec, Max: sec}, 3, NoDeadline, sec, sec},
-		{"a near deadline", Backoff{Min: sec, Max: 30 * sec}, 5, 3 * sec, sec, 3 * sec},
+		{"a near deadline", Backoff{Min: sec, Max: 30 * sec}, 5, 3 * sec, sec, 1500 * time.Millisecond},
 	} {
 		d := Delay{Backoff: c.backoff, Retry: c.retry, Remaining: c.remaining}
 		for u, want := range map[float64]time.Duration{0: c.least, 0.5: (c.least + c.longest) / 2, 1 - 1e-12: c.longest} {
