@@ -114,9 +114,6 @@ func (x *exchange) attempt(loop context.Context, e failover.Endpoint) (*http.Res
 		e.Host = x.outer.host
 		e.Internal = e.Internal || x.outer.internal
 	}
-	if x.t.Resume {
-		x.noteContinuation(e.Name)
-	}
 	maxSends := maxSendsSingleEndpoint
 	if access.To(x.group).HasSeveralEndpoints() {
 		maxSends = maxSendsWithFailover
@@ -301,6 +298,7 @@ func samePointer(a, b any) bool {
 // until after the hedge got its response.
 func (x *exchange) beginSend(hedge bool, endpoint string) (number int) {
 	x.mu.Lock()
+	x.noteContinuation(endpoint)
 	x.attempts++
 	number = int(x.attempts)
 	if hedge || !x.sent {
@@ -377,6 +375,7 @@ func both(a, b func()) func() {
 func (x *exchange) take(resp *http.Response) bool {
 	for i, a := range x.responses {
 		if resp != nil && a.resp == resp {
+			x.noteContinuation(a.endpoint)
 			x.responses[i] = heldResponse{}
 			if b, ok := resp.Body.(*copiedBody); ok {
 				b.refund() // the caller may never close it

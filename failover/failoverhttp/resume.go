@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/access"
@@ -25,11 +24,11 @@ const overlapBytes = 1 << 10
 
 // download is a response body that continues with a new call if it breaks; see Transport.Resume.
 type download struct {
-	via          http.RoundTripper
-	group        *failover.Group
-	stallTimeout time.Duration
-	content      representation
-	unfit        error // why it cannot be resumed; usually nil
+	t       *Transport
+	via     http.RoundTripper // t, or its PerHost
+	group   *failover.Group   // that of the last request that t has served
+	content representation
+	unfit   error // why it cannot be resumed; usually nil
 
 	ctx        context.Context // of the continuations
 	cancel     context.CancelFunc
@@ -59,12 +58,20 @@ func (t *Transport) makeResumable(req *http.Request, resp *http.Response) {
 	if resp == nil || resp.StatusCode != http.StatusOK || resp.ContentLength == 0 {
 		return
 	}
+	if _, inner := resp.Body.(*download); inner && !t.serves(req.URL) {
+		return // A redirect has led to a host that a transport in the base resumes.
+	}
 	requests := t.requestsLeadingTo(req)
-	served := slices.IndexFunc(requests, func(r *http.Request) bool { return t.serves(r.URL) })
-	if served < 0 {
+	var group *failover.Group
+	for _, r := range requests {
+		if t.serves(r.URL) {
+			group = t.groupFor(r)
+		}
+	}
+	if group == nil {
 		return
 	}
-	d := &download{via: t, group: t.groupFor(requests[served]), stallTimeout: t.StallTimeout}
+	d := &download{t: t, via: t, group: group}
 	d.content, d.unfit = representationOf(req, resp)
 	d.ctx, d.cancel = context.WithCancel(req.Context())
 	d.cancelChan = req.Cancel // deprecated, but http.Client uses it for its Timeout
@@ -75,7 +82,7 @@ func (t *Transport) makeResumable(req *http.Request, resp *http.Response) {
 
 // resumeVia sets the transport for the continuations, if resp is a download that t has made.
 func resumeVia(via http.RoundTripper, t *Transport, resp *http.Response) {
-	if d, ok := resp.Body.(*download); ok && samePointer(d.via, t) {
+	if d, ok := resp.Body.(*download); ok && d.t == t {
 		d.via = via
 	}
 }
@@ -87,9 +94,9 @@ func (d *download) use(body io.ReadCloser, end int64) {
 	if b, ok := body.(*responseBody); ok {
 		b.resumable = d.unfit == nil
 		d.guarded, d.endpoint = b, b.endpoint
-	} else if d.unfit == nil && d.stallTimeout > 0 { // A redirect has left the group, which guards the other parts.
+	} else if d.unfit == nil && d.t.StallTimeout > 0 { // A redirect has left the group, which guards the other parts.
 		plain := body
-		body = &stallGuard{ReadCloser: plain, within: d.stallTimeout, cut: func() { _ = plain.Close() }}
+		body = &stallGuard{ReadCloser: plain, within: d.t.StallTimeout, cut: func() { _ = plain.Close() }}
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/access"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/random"
@@ -30,15 +32,28 @@ const (
 	resumeDelayDivisor = 4
 )
 
-// resumeBackoff counts the continuations since a download last advanced by minProgressBytes.
+// resumeBackoff tracks the continuations since a download last advanced.
 type resumeBackoff struct {
 	resumedAt  int64
 	shortParts int
+
+	source   string   // the endpoint of the last part that has added a byte, or else of the first one
+	empty    []string // other endpoints whose parts have broken since then without adding one
+	excluded []string // those of them that have done so twice
 }
 
-// next records a break at an offset, and returns the longest delay before the continuation. It
-// returns false if there should be none.
-func (p *resumeBackoff) next(offset int64) (delay time.Duration, ok bool) {
+// next records a break at an endpoint and an offset, and returns the longest delay before the
+// continuation. It returns false if there should be none.
+func (p *resumeBackoff) next(endpoint string, offset int64) (delay time.Duration, ok bool) {
+	switch {
+	case offset > p.resumedAt, p.shortParts == 0:
+		p.source, p.empty, p.excluded = endpoint, nil, nil
+	case endpoint == p.source:
+	case slices.Contains(p.empty, endpoint):
+		p.excluded = append(p.excluded, endpoint)
+	default:
+		p.empty = append(p.empty, endpoint)
+	}
 	if offset-p.resumedAt >= minProgressBytes {
 		p.shortParts = 0
 	}
@@ -53,7 +68,7 @@ func (p *resumeBackoff) next(offset int64) (delay time.Duration, ok bool) {
 // resume gets the next part. broke is false if the last one was a complete range.
 func (d *download) resume(broke bool) error {
 	if broke {
-		delay, ok := d.backoff.next(d.offset)
+		delay, ok := d.backoff.next(d.endpoint, d.offset)
 		if !ok {
 			return errors.New("it keeps breaking without progress")
 		}
@@ -61,12 +76,43 @@ func (d *download) resume(broke bool) error {
 			return err
 		}
 	}
-	hint := attempts.Hint{Group: d.group, Endpoint: d.endpoint, Avoid: broke}
-	err := d.continueFrom(d.redirects.link, hint)
-	if err == nil || d.callerGone() || !d.redirects.redirected() {
-		return err
+	wait := outageWait{until: time.Now().Add(access.To(d.group).OutageWait(d.ctx))}
+	hint := attempts.Hint{Endpoint: d.endpoint, Avoid: broke}
+	for {
+		failure := d.continueFrom(d.redirects.link, hint, &wait)
+		if failure == nil {
+			return nil
+		}
+		mayRecover := failure.isUnwaited()
+		if d.redirects.redirected() && !d.callerGone() { // A signed link may have expired.
+			failure = d.continueFrom(d.redirects.first, hint, &wait)
+		}
+		if failure == nil {
+			return nil
+		}
+		if !mayRecover && !failure.isUnwaited() {
+			return failure.err
+		}
+		if err := d.await(&wait, failure); err != nil {
+			return err
+		}
 	}
-	return d.continueFrom(d.redirects.first, hint) // A signed link may have expired.
+}
+
+// outageWait is the state of a download that waits for a server by itself.
+type outageWait struct {
+	until time.Time
+	delay time.Duration // the last one
+}
+
+// await waits for the next call after a failure, or returns the error with which the download ends.
+func (d *download) await(w *outageWait, f *continuationFailure) error {
+	w.delay = min(max(2*w.delay, firstResumeDelay), maxRepeatDelay)
+	delay := max(d.jitter(w.delay), f.retryAfter)
+	if d.callerGone() || time.Until(w.until) < delay {
+		return f.err
+	}
+	return d.pause(delay)
 }
 
 // continueFrom gets the next part by repeating req.
@@ -74,34 +120,24 @@ func (d *download) resume(broke bool) error {
 // The first call may use any endpoint, and waits like any call. An endpoint that cannot continue the
 // download is then excluded, and the download waits for the others by itself. The group's queue
 // cannot do that, because the successes of the excluded endpoint would release the call.
-func (d *download) continueFrom(req *http.Request, hint attempts.Hint) error {
-	group := access.To(d.group)
-	giveUpAt := time.Now().Add(group.OutageWait(d.ctx))
-	delay := firstResumeDelay
-	var excluded []string
+func (d *download) continueFrom(req *http.Request, hint attempts.Hint, wait *outageWait) *continuationFailure {
+	excluded := slices.Clone(d.backoff.excluded)
 	for {
 		call := &attempts.Continuation{Excluded: excluded}
 		hint.Continuation = call
 		failure := d.continueAt(req, hint)
 		switch {
-		case failure == nil:
-			return nil
-		case d.callerGone():
-			return failure.err
+		case failure == nil, d.callerGone(), failure.isUnwaited():
+			return failure
 		case failure.transient && len(excluded) > 0:
-			wait := max(d.jitter(delay), failure.retryAfter)
-			if time.Until(giveUpAt) < wait {
-				return failure.err
+			if err := d.await(wait, failure); err != nil {
+				return &continuationFailure{err: err}
 			}
-			if err := d.pause(wait); err != nil {
-				return err
-			}
-			delay = min(2*delay, maxRepeatDelay)
 			hint.Avoid = false
 		case failure.transient && call.SentTo == hint.Endpoint:
-			return failure.err // The call has already waited for the endpoint that has the content.
-		case !group.HasEndpointBesides(excluded, call.SentTo):
-			return failure.err
+			return failure // The call has already waited for the endpoint that has the content.
+		case !access.To(d.groupFor(req)).HasEndpointBesides(excluded, call.SentTo):
+			return failure
 		default:
 			excluded = append(excluded, call.SentTo)
 		}
@@ -111,75 +147,77 @@ func (d *download) continueFrom(req *http.Request, hint attempts.Hint) error {
 // continuationFailure says why a call has not delivered the next part.
 type continuationFailure struct {
 	err        error
-	transient  bool // the endpoint is unavailable, and may have the content
+	transient  bool // the server is unavailable, and may have the content
+	unguarded  bool // a redirect has led out of the group, so the request had no retries
 	retryAfter time.Duration
 }
 
-// continueAt makes one call for the next part.
-func (d *download) continueAt(req *http.Request, hint attempts.Hint) *continuationFailure {
-	resp, link, err := d.request(req, hint)
-	if err != nil {
-		return &continuationFailure{err: err, transient: true}
-	}
-	endpoint := d.endpoint
-	err = d.join(resp)
-	if err == nil {
-		d.redirects.link = link
-		return nil
-	}
-	d.endpoint = endpoint
-	_ = resp.Body.Close()
-	retryAfter, _ := retryafter.Read(resp.Header, time.Now())
-	return &continuationFailure{err: err, transient: isTransient(resp.StatusCode), retryAfter: retryAfter}
-}
+// isUnwaited reports whether waiting may help, and no group has tried that.
+func (f *continuationFailure) isUnwaited() bool { return f.transient && f.unguarded }
 
-// request asks for the next part and follows redirects. It also returns the request that has got the
-// response.
-func (d *download) request(req *http.Request, hint attempts.Hint) (*http.Response, *http.Request, error) {
+// continueAt makes one call for the next part, and follows its redirects.
+func (d *download) continueAt(req *http.Request, hint attempts.Hint) *continuationFailure {
 	for range maxRedirects + 1 {
-		out := req.Clone(d.callContext(hint))
-		if out.Header == nil {
-			out.Header = http.Header{}
-		}
-		d.content.askFrom(out.Header, d.offset-int64(len(d.tail)))
-		resp, err := d.send(out)
+		unguarded := isUnguarded(d.via, req)
+		resp, err := d.send(d.rangeRequest(req, hint), unguarded)
 		if err != nil {
-			return nil, nil, err
+			return &continuationFailure{err: err, transient: true, unguarded: unguarded}
 		}
-		next := d.redirects.follow(req, resp)
-		if next == nil {
-			return resp, req, nil
+		if next := d.redirects.follow(req, resp); next != nil {
+			_ = resp.Body.Close()
+			req = next
+			hint.Endpoint, hint.Avoid = "", false // The redirect says where the next request begins.
+			continue
+		}
+		err = d.join(resp)
+		if err == nil {
+			d.redirects.link = req
+			return nil
 		}
 		_ = resp.Body.Close()
-		req = next
-		hint.Endpoint, hint.Avoid = "", false // The redirect says where the next request begins.
+		retryAfter, _ := retryafter.Read(resp.Header, time.Now())
+		return &continuationFailure{err: err, transient: isTransient(resp.StatusCode), unguarded: unguarded, retryAfter: retryAfter}
 	}
-	return nil, nil, errors.New("it is redirected too often")
+	return &continuationFailure{err: errors.New("it is redirected too often")}
 }
 
-// callContext returns the context of a call for the next part.
-func (d *download) callContext(hint attempts.Hint) context.Context {
-	untimed := access.To(d.group).AttemptTimeout(d.ctx) == 0
-	return attempts.With(d.ctx, func(t *attempts.Terms) {
+// groupFor returns the group or the route that req belongs to.
+func (d *download) groupFor(req *http.Request) *failover.Group {
+	if d.t.serves(req.URL) {
+		return d.t.groupFor(req)
+	}
+	return d.group
+}
+
+// rangeRequest returns a copy of req that asks for the next part.
+func (d *download) rangeRequest(req *http.Request, hint attempts.Hint) *http.Request {
+	group := d.groupFor(req)
+	hint.Group = group
+	untimed := access.To(group).AttemptTimeout(d.ctx) == 0
+	out := req.Clone(attempts.With(d.ctx, func(t *attempts.Terms) {
 		t.Hint = &hint
-		t.Unhedged = true // Continuation.SentTo must name the endpoint of the response.
 		if len(hint.Continuation.Excluded) > 0 {
 			t.FailFast = true
 		}
-		if untimed && d.stallTimeout > 0 {
-			t.Timeout = d.stallTimeout
+		if untimed && d.t.StallTimeout > 0 {
+			t.Timeout = d.t.StallTimeout
 		}
-	})
+	}))
+	if out.Header == nil {
+		out.Header = http.Header{}
+	}
+	d.content.askFrom(out.Header, d.offset-int64(len(d.tail)))
+	return out
 }
 
-// send is RoundTrip with the timeout of an attempt also for a request that has left the group, and so
-// has no attempts.
-func (d *download) send(req *http.Request) (*http.Response, error) {
-	if d.stallTimeout <= 0 || !isUnguarded(d.via, req) {
+// send is RoundTrip with StallTimeout also for an unguarded request, which has no attempts that a
+// timeout could limit.
+func (d *download) send(req *http.Request, unguarded bool) (*http.Response, error) {
+	if d.t.StallTimeout <= 0 || !unguarded {
 		return d.via.RoundTrip(req)
 	}
 	ctx, cancel := context.WithCancelCause(req.Context()) // Otherwise it ends with the download.
-	timer := time.AfterFunc(d.stallTimeout, func() { cancel(errStalled) })
+	timer := time.AfterFunc(d.t.StallTimeout, func() { cancel(errStalled) })
 	defer timer.Stop()
 	resp, err := d.via.RoundTrip(req.WithContext(ctx))
 	if err != nil && ctx.Err() != nil {
@@ -221,8 +259,12 @@ func (d *download) pause(delay time.Duration) error {
 	}
 }
 
-// noteContinuation records the endpoint of an attempt if its call continues a download.
+// noteContinuation records the endpoint of an attempt or of the final response, if the call continues a
+// download. A hedge may run at the same time, so the caller holds x.mu until all attempts have ended.
 func (x *exchange) noteContinuation(endpoint string) {
+	if !x.t.Resume {
+		return
+	}
 	if call := attempts.Of(x.ctx).Hint.ContinuationIn(x.group); call != nil {
 		call.SentTo = endpoint
 	}

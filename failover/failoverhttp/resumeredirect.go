@@ -1,6 +1,8 @@
 package failoverhttp
 
 import (
+	"cmp"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -18,9 +20,12 @@ var contentHeaders = []string{"Accept", "Accept-Encoding", "Accept-Language", "U
 
 // redirectChain has the requests by which a download has found its content.
 type redirectChain struct {
-	first     *http.Request   // for the program's URL
-	link      *http.Request   // the one that got the current part
-	elsewhere []*http.Request // those that the program's client has made since it left the server of first
+	first *http.Request // the earliest one that may be repeated, which is usually for the program's URL
+	link  *http.Request // the one that got the current part
+
+	// followed are the requests that the program's client has made because of a redirect, and elsewhere
+	// those of them since it left the server of the program's URL.
+	followed, elsewhere []*http.Request
 }
 
 // requestsLeadingTo returns req, preceded by the requests whose redirects have led to it. It leaves
@@ -47,11 +52,21 @@ func newRedirectChain(requests []*http.Request) redirectChain {
 	for i, req := range requests {
 		requests[i] = req.Clone(req.Context())
 	}
-	c := redirectChain{first: requests[0], link: requests[len(requests)-1]}
-	if left := slices.IndexFunc(requests, func(r *http.Request) bool { return !sameServer(r.URL, c.first.URL) }); left >= 0 {
+	last := len(requests) - 1
+	c := redirectChain{first: requests[last], link: requests[last], followed: requests[1:]}
+	for i := last; i >= 0 && isPlainGet(requests[i]); i-- {
+		c.first = requests[i]
+	}
+	if left := slices.IndexFunc(requests, func(r *http.Request) bool { return !sameServer(r.URL, requests[0].URL) }); left >= 0 {
 		c.elsewhere = requests[left:]
 	}
 	return c
+}
+
+// isPlainGet reports whether req is a GET without a body. A POST, for example, may have created the
+// file to which it redirects, and must not be repeated.
+func isPlainGet(req *http.Request) bool {
+	return cmp.Or(req.Method, http.MethodGet) == http.MethodGet && (req.Body == nil || req.Body == http.NoBody)
 }
 
 func (c *redirectChain) redirected() bool { return c.link != c.first }
@@ -68,14 +83,12 @@ func (c *redirectChain) follow(req *http.Request, resp *http.Response) *http.Req
 	}
 	next := &http.Request{Method: http.MethodGet, URL: to, Header: http.Header{}, Response: resp, Cancel: req.Cancel}
 	if sameServer(req.URL, to) {
-		next.Header, next.Host = req.Header, req.Host
+		next.Header, next.Host = c.headerAtSameServer(req), req.Host
 		return next
 	}
-	for _, earlier := range slices.Backward(c.elsewhere) {
-		if sameServer(earlier.URL, to) {
-			next.Header, next.Host = earlier.Header, earlier.Host
-			return next
-		}
+	if earlier := lastRequestTo(to, c.elsewhere); earlier != nil {
+		next.Header, next.Host = earlier.Header, earlier.Host
+		return next
 	}
 	if !c.allowsNewServer(to) {
 		return nil
@@ -86,6 +99,34 @@ func (c *redirectChain) follow(req *http.Request, resp *http.Response) *http.Req
 		}
 	}
 	return next
+}
+
+// headerAtSameServer returns the headers for a redirect from req to another path of its server. The
+// client's CheckRedirect may remove some, and its cookies may be limited to a path.
+func (c *redirectChain) headerAtSameServer(req *http.Request) http.Header {
+	header := http.Header{}
+	earlier := lastRequestTo(req.URL, c.followed)
+	if earlier == nil {
+		maps.Copy(header, req.Header)
+		header.Del("Cookie")
+		return header
+	}
+	for name, values := range earlier.Header {
+		if name == "Cookie" || hasHeader(req, name) {
+			header[name] = values
+		}
+	}
+	return header
+}
+
+// lastRequestTo returns the last of the requests that went to the server of u, or nil.
+func lastRequestTo(u *url.URL, requests []*http.Request) *http.Request {
+	for _, req := range slices.Backward(requests) {
+		if sameServer(req.URL, u) {
+			return req
+		}
+	}
+	return nil
 }
 
 // allowsNewServer reports whether the client has followed a redirect to another server, with no more

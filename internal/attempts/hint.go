@@ -13,7 +13,7 @@ type Hint struct {
 // call, because the download may still succeed.
 type Continuation struct {
 	Excluded []string // the endpoints that cannot continue the download
-	SentTo   string   // the endpoint of the last attempt, which the transport sets
+	SentTo   string   // the endpoint of the response or else of the last attempt, which the transport sets
 }
 
 // ContinuationIn returns the Continuation for a call of the given group, or nil. h may be nil.

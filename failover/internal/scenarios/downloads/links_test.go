@@ -1,7 +1,9 @@
 package downloads
 
 import (
+	"io"
 	"net/http"
+	"sync/atomic"
 	"testing"
 
 	"github.com/murmuration-go/murmuration/failover"
@@ -59,4 +61,51 @@ func TestAnExpiredLinkIsRenewed(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestAPostIsNotRepeatedForANewLink(t *testing.T) {
+	overBothProtocols(t, func(t *testing.T, serve func(http.Handler) *http.Transport) {
+		var posts atomic.Int32
+		mux := http.NewServeMux()
+		mux.HandleFunc("POST /exports", func(w http.ResponseWriter, r *http.Request) {
+			posts.Add(1)
+			http.Redirect(w, r, "http://store.test/link", http.StatusSeeOther)
+		})
+		mux.Handle("/link", byRange(cut(file(1, `"1"`), cutAt, 0), status(403)))
+		via, _ := resuming(t, serve(mux), "http://a.test")
+		resp, err := (&http.Client{Transport: via}).Post("http://a.test/exports", "text/plain", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		if _, err := io.ReadAll(resp.Body); err == nil || posts.Load() != 1 {
+			t.Errorf("got %v after %d posts", err, posts.Load())
+		}
+	})
+}
+
+func TestAHeaderThatCheckRedirectRemovesStaysRemoved(t *testing.T) {
+	overBothProtocols(t, func(t *testing.T, serve func(http.Handler) *http.Transport) {
+		good, mux := file(1, `"1"`), http.NewServeMux()
+		mux.Handle("/file", byRange(redirect("/old"), redirect("/new")))
+		mux.Handle("/old", byRange(cut(good, cutAt, 0), status(403)))
+		mux.HandleFunc("/new", func(w http.ResponseWriter, r *http.Request) {
+			if value := r.Header.Get("Authorization"); value != "" {
+				t.Errorf("the link got the Authorization %q", value)
+			}
+			good(w, r)
+		})
+		via, _ := resuming(t, serve(mux), "http://a.test")
+		client := http.Client{Transport: via, CheckRedirect: func(r *http.Request, _ []*http.Request) error {
+			r.URL.User = nil
+			r.Header.Del("Authorization")
+			return nil
+		}}
+		resp, err := client.Get("http://user:password@a.test/file")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		wantFile(t, resp.Body)
+	})
 }

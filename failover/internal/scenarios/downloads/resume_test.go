@@ -51,6 +51,7 @@ func TestResume(t *testing.T) {
 		"a weak ETag with an old date":  {primary: turns{cut(dated(1, `W/"1"`, lastYear), cutAt, 0)}, reason: "no strong ETag"},
 		"a frozen server":               {primary: turns{broken, hang}, reason: "deadline exceeded"},
 		"a frozen mirror":               {primary: turns{redirect("http://cdn.test/"), cut(good, cutAt, time.Minute), hang}, reason: "stalled"},
+		"a mirror that restarts":        {primary: turns{redirect("http://cdn.test/"), broken, down, down, down, hangUp, good}},
 		"a redirected continuation":     {primary: turns{broken, redirect("/v2"), good}},
 		"a loop of redirects":           {primary: turns{broken, redirect("/v2")}, reason: "redirected too often"},
 		"a first redirect to a mirror":  {primary: turns{broken, redirect("http://cdn.test/"), good}, reason: "302"},

@@ -13,6 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/retry"
 )
 
 // servers returns a handler for the hosts a.test, b.test and so on, and their URLs.
@@ -52,6 +53,7 @@ func TestADownloadWaitsForTheEndpointThatHasItsFile(t *testing.T) {
 	good := file(1, `"1"`)
 	for name, standby := range map[string]http.HandlerFunc{
 		"another ETag": file(1, `"2"`),
+		"only cuts":    byRange(good, cut(good, 10, 0)),
 		"no such file": byRange(good, status(404)),
 		"an error":     byRange(good, status(500)),
 	} {
@@ -155,5 +157,29 @@ func TestAClusterWaitsForTheEndpointThatHasTheFile(t *testing.T) {
 			}
 		}
 		downloads.Wait()
+	})
+}
+
+func TestAContinuationIsHedgedAtItsOwnRoute(t *testing.T) {
+	overBothProtocols(t, func(t *testing.T, serve func(http.Handler) *http.Transport) {
+		good := file(1, `"1"`)
+		mux, _ := servers(inTurn(redirect("/files/1"), cut(good, 200_000, 0), good), hang)
+		g, err := failover.New("files", failover.Config{
+			Endpoints: []failover.Endpoint{{URL: "http://a.test"}, {URL: "http://b.test", Priority: 1}},
+			Retry:     retry.Policy{Hedge: &retry.Hedge{Delay: 200 * time.Millisecond}},
+			Routes:    map[string]failover.Route{"files": {}},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer g.Close()
+		via := failoverhttp.NewTransport(g, serve(mux))
+		via.Resume = true
+		via.Route = func(r *http.Request) string { return map[string]string{"/files/1": "files"}[r.URL.Path] }
+		began := time.Now()
+		wantFile(t, open(t, via))
+		if took := time.Since(began); took < 200*time.Millisecond || took > time.Second {
+			t.Errorf("the download took %v; want a hedge after 200 ms at the standby", took)
+		}
 	})
 }
