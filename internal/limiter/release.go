@@ -185,6 +185,11 @@ func (l *Limiter) updateBaseline(now time.Duration, n, busy int, latency time.Du
 		l.soloLatency = latency
 	}
 	early := 4*n <= busy // it was near the front of a burst
+	if latency > l.target() {
+		// After a step in latency, requests pile up behind one that was sent at the usual concurrency. A
+		// queue that grew so fast would have set a limit before it reached the target.
+		early = 2*n < busy
+	}
 	ahead := int(l.baselineInFlight)
 	if !early {
 		l.baselineInFlight = 0
