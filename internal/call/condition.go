@@ -25,6 +25,7 @@ type Condition struct {
 	NoRecentSuccess  bool // nothing has succeeded for half of an attempt's timeout
 	MissingResponses bool // several responses in a row are missing
 	Hung             bool // the limiter has stopped retries, and not even a late response has come for long
+	SharedHang       bool // the shared breaker is open because attempts get no response
 	Busy             bool // this process has an attempt in flight there
 	Responding       bool // an attempt has just succeeded, if late
 	HighBaseline     bool // its latency without load exceeds half of the timeout
@@ -54,6 +55,7 @@ func (c *Condition) Set(f *evidence.Facts, timeout time.Duration) {
 	c.NoRecentSuccess = f.NoRecentSuccess(timeout)
 	c.MissingResponses = f.Limiter.MissingResponses
 	c.Hung = f.Hung(timeout)
+	c.SharedHang = a.Outage.State == model.Unresponsive
 	c.Busy = f.Limiter.InFlight > 0
 	c.Responding = f.Responding()
 	c.HighBaseline = f.Limiter.HighBaseline

@@ -123,6 +123,9 @@ func queueRequest(l *Limits, s *State, v *View, r *waitqueue.Request) bool {
 		r.LastChance = last <= r.Until
 		r.Until = min(r.Until, last)
 		r.Deadline = now + v.Left
+		if s.At.SharedHang && l.Timeout == 0 {
+			r.HangLead = min(v.Left, l.Wait)
+		}
 	}
 	if !s.rejected() {
 		pause, ok := s.pause(l)

@@ -214,3 +214,18 @@ func TestLongestBackoffOfAProbe(t *testing.T) {
 		return 2 * (r.ProbeAt - now) // The least jitter gives half of the longest backoff.
 	})
 }
+
+func TestASharedHangCountsFromTheDeadline(t *testing.T) {
+	base := newScene(Limits{Queue: true, Full: true, Wait: 30 * sec}, open)
+	base.s.At.SharedHang, base.v.Left = true, 10*sec
+	rules[time.Duration]{
+		{"by the time left", unchanged, 10 * sec},
+		{"at most by the wait", func(x *scene) { x.v.Left = time.Hour }, 30 * sec},
+		{"not with an AttemptTimeout", func(x *scene) { x.l.Timeout = sec }, 0},
+		{"not in another outage", func(x *scene) { x.s.At.SharedHang = false }, 0},
+	}.check(t, base, func(x *scene) time.Duration {
+		var r waitqueue.Request
+		queueRequest(&x.l, &x.s, &x.v, &r)
+		return r.HangLead
+	})
+}

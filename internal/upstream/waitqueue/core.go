@@ -94,11 +94,13 @@ func (q *Core) laneFor(r Reason) *lane {
 }
 
 // outageLimit returns the age from which the present outage is a long one. A stalled server gets half
-// as long again, because it first has to work off the requests that it has accepted meanwhile.
+// as long again, because it first has to work off the requests that it has accepted meanwhile. That
+// time counts from when this process would have noticed the stall, so that a cluster, which notices it
+// sooner, does not also give up sooner.
 func (q *Core) outageLimit() time.Duration {
 	switch {
-	case q.timedOut:
-		return q.MaxOutage + q.MaxOutage/2
+	case q.timedOut, q.hangLead > 0:
+		return q.MaxOutage + q.MaxOutage/2 + q.hangLead
 	case q.gated:
 		return q.MaxOutage + min(sharedRecoveryDelay, q.MaxOutage/2)
 	}
@@ -210,6 +212,7 @@ func (q *Core) Join(now time.Duration, c *Call, r Request, rejected bool) Outcom
 	}
 	if r.Gated && r.Reason == Unavailable {
 		q.gated = true
+		q.hangLead = max(q.hangLead, r.HangLead)
 	}
 	if now-q.lastTrouble > q.MaxOutage { // The evidence is old, and the service may have recovered since.
 		q.down = false

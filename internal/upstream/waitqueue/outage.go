@@ -45,6 +45,7 @@ type health struct {
 	down        bool          // the service has been unavailable since the last success
 	gated       bool          // the shared circuit breaker has opened in that outage
 	downSince   time.Duration // when the outage began
+	hangLead    time.Duration // the longest Request.HangLead in that outage
 	upSince     time.Duration // when the last outage ended
 	lastTrouble time.Duration // when an attempt last failed, or a call last asked to wait
 	failedCalls int           // distinct calls since the last success whose failure shows an outage
@@ -84,6 +85,7 @@ func (h *health) markDown(now, forgetAfter time.Duration) {
 		h.downSince = now
 		h.failedCalls = 0
 		h.gated = false
+		h.hangLead = 0
 		h.holdAfter = unlikelyRow(h.rateBefore)
 		madeUp := uptimeWeight * min(now-h.upSince, h.downtime)
 		h.carried = max(h.downtime-madeUp, 0)

@@ -40,6 +40,10 @@ func TestTimeUntilAnOutageIsLong(t *testing.T) {
 	rules[time.Duration]{
 		{"MaxOutage", func(r *rig, c *Call) { r.fail(c) }, 10 * sec},
 		{"half as long again in a hang", func(r *rig, c *Call) { r.Failed(r.now, c, Failure{Reason: Unavailable, TimedOut: true}) }, 15 * sec},
+		{"a hang counts from when this process would have found it", func(r *rig, _ *Call) {
+			r.add(Request{Reason: Unavailable, Gated: true, HangLead: 4 * sec})
+			r.close()
+		}, 19 * sec},
 		{"a cluster adds at most half", func(r *rig, c *Call) { r.MaxOutage = sec; r.add(Request{Reason: Unavailable, Gated: true}); r.close() }, 1500 * ms},
 		{"and nothing to a later outage", func(r *rig, c *Call) { r.gated = true; r.fail(c) }, 10 * sec},
 		{"nothing but 429", func(r *rig, c *Call) { r.Failed(r.now, c, throttled); r.now += sec; r.Failed(r.now, c, throttled) }, 9 * sec},

@@ -97,6 +97,10 @@ type Request struct {
 	// call first failed, and puts the attempt ahead of younger calls.
 	TryingSince time.Duration
 
+	// HangLead is set if the cluster has found a hang before the call's own timeout could show it. It is
+	// how much later a process on its own would have found it.
+	HangLead time.Duration
+
 	Swap         bool // it is a new call that gives its turn to the next waiting one
 	LastChance   bool // its deadline has set Until, when it may be released once more; see Core.Expire
 	Late         bool // the concurrency limit has rejected it, or it has timed out at a slow server
