@@ -17,9 +17,10 @@ type attemptOptions struct {
 	timeout   time.Duration // its AttemptTimeout
 	diversion *diversion    // nil unless the attempt is a spillover
 
-	released *waitqueue.Call // nil unless the wait queue has released the call for this attempt
-	probe    bool            // it has done so as its probe
-	ahead    int             // waiting calls that have precedence at the concurrency limit
+	released   *waitqueue.Call // nil unless the wait queue has released the call for this attempt
+	probe      bool            // it has done so as its probe
+	lastResort bool            // see balancer.LastResort
+	ahead      int             // waiting calls that have precedence at the concurrency limit
 }
 
 // attemptResult is how one attempt has ended.
@@ -70,7 +71,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	if t.spillover != nil {
 		err = t.checkSpillover()
 	}
-	if failing && err == nil {
+	if failing && err == nil && !opts.lastResort {
 		timeout, err = t.bypass(ctx, terms, timeout)
 		if err != nil {
 			err = at.Bypass(ctx, terms, &t.Record, number, err)

@@ -86,22 +86,23 @@ func (t *target) replacesUnthrottledSiblings() bool {
 
 // othersCarry reports whether an endpoint that passes its health check can take one more call.
 func (t *target) othersCarry(now time.Duration) bool {
-	return t.anyOther(func(other *target) bool {
-		if t.forThrottledCall && other.Evidence.KeepsThrottling() {
-			return false
-		}
-		return other.Assess(now).Carries && other.hasSpareCapacity()
-	})
+	return t.anyOther(func(other *target) bool { return other.Assess(now).Carries && other.hasSpareCapacity() })
 }
 
-// forThrottledCall returns the table for the retries of a call that has got 429. They may go to an
-// endpoint that fails its health check while the others keep throttling. First attempts may not,
-// because the 429 may concern only one customer.
-func (r *endpointTable) forThrottledCall() *endpointTable {
-	if !slices.ContainsFunc(r.targets, func(t *target) bool { return t.Evidence.FailsCheck() }) {
-		return r
-	}
-	return r.withCopies(func(_ int, t *target) { t.forThrottledCall = true })
+// lastResortAfter429 returns an endpoint that fails its health check while all others keep throttling, or
+// -1. It gets only the last attempt of a throttled call, because the 429 may concern only one customer,
+// and the check may be right.
+func (r *endpointTable) lastResortAfter429(now time.Duration) int {
+	return slices.IndexFunc(r.targets, func(t *target) bool {
+		if t.disabled || !t.Evidence.FailsCheck() {
+			return false
+		}
+		state := t.Assess(now)
+		if state.Use != evidence.FailsCheck || !state.Healthy {
+			return false
+		}
+		return !t.anyOther(func(other *target) bool { return !other.Evidence.FailsCheck() && !other.Evidence.KeepsThrottling() })
+	})
 }
 
 // mostFailCheck reports whether over half of the endpoints in use fail their health check, so that the

@@ -39,6 +39,10 @@ func (l *retryLoop) readView(ctx context.Context) {
 	v.Endpoints = len(l.targets)
 	v.Closed = l.group.closed.Load()
 	v.AnyHealthy = l.anyHealthy()
+	if l.Last.Mark.Throttled && len(l.targets) > 1 {
+		l.lastResort = l.lastResortAfter429(clock.Now())
+		v.LastResort = l.lastResort >= 0
+	}
 	switch {
 	case l.step.For == balancer.TakeOver:
 		v.Next = call.TakeOver

@@ -36,6 +36,7 @@ type retryLoop struct {
 	lastRefusal *breaker.OpenError // nil unless the last attempt, apart from spillover, was refused
 	diversion   diversion          // set if the call has spilled over since its last wait
 	pauses      requestedPauses
+	lastResort  int // the endpoint for call.LastResort, if View.LastResort is set
 }
 
 // runRetryLoop makes attempts until one succeeds or the call fails, and returns the value of the last
@@ -120,7 +121,7 @@ func sendAttempt[T any](ctx context.Context, l *retryLoop, fn attemptFunc[T], he
 
 // options returns the options for the current attempt.
 func (l *retryLoop) options(timeout time.Duration) attemptOptions {
-	opts := attemptOptions{timeout: timeout}
+	opts := attemptOptions{timeout: timeout, lastResort: l.step.For == balancer.LastResort}
 	if l.Released != 0 {
 		opts.released, opts.probe = l.Place, l.Released == waitqueue.Probe
 		opts.ahead = l.group.queue.Load().AheadOf(l.Place)
@@ -145,9 +146,6 @@ func (l *retryLoop) goesOn(ctx context.Context, r *attemptResult) bool {
 		g.standalone.Alert()
 	}
 	l.record(ctx, now, r)
-	if r.Mark.Throttled {
-		l.endpointTable = l.forThrottledCall()
-	}
 	switch {
 	case g.hasLeft(t) && !l.needsTokenToMove(r): // the failure says nothing about the new active endpoint
 		l.reroute()
@@ -250,6 +248,9 @@ func (l *retryLoop) next(ctx context.Context, now time.Duration, onJoin func()) 
 		}
 		return false
 	case call.Move: // l.step already has the other endpoint
+	case call.LastResort:
+		l.step = balancer.Step{Do: balancer.Send, For: balancer.LastResort, At: l.lastResort}
+		l.course, l.diversion = balancer.From(l.step), diversion{}
 	case call.Retry:
 		l.step, l.diversion = l.course.BeginRetry(&l.Table, l.endpointTable), diversion{}
 	default: // the endpoints may have changed during the wait

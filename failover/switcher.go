@@ -40,9 +40,9 @@ type switcher struct {
 	epoch   time.Time       // the wall time at which clock.Now was 0
 
 	// Only the goroutine of run uses these.
-	peers        *switchover.Peers
-	siblings     bool                     // this process has another group for the service
-	hangingSince map[*Group]time.Duration // for the group and its routes, while they are unresponsive
+	peers    *switchover.Peers
+	siblings bool            // this process has another group for the service
+	hangs    map[*Group]hang // for the group and its routes, while they are unresponsive
 
 	mu      sync.Mutex // if both are held, Group.mu is locked first
 	machine *switchover.Machine

@@ -26,7 +26,7 @@ func (s *switcher) warnOfLateCuts(t *target) {
 		return
 	}
 	s.logWarning(publicname.Of(s.group.service, t.Name) + " has cut a response of unknown length after 4 s or more, which causes no switch " +
-		"because proxies do that routinely; to leave such an endpoint, detect it with a health check, or pass the errors to Group.Report")
+		"because proxies do that routinely; to leave such an endpoint, detect it with a health check, or without OneWay pass the errors to Group.Report")
 }
 
 func (s *switcher) logWarning(problem string) {

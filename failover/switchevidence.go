@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/cluster/switchover"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
@@ -106,23 +107,40 @@ func (t *target) mayBeRoutineCut(r *attempts.Result, now time.Duration) bool {
 // hangingCalls returns how many attempts without a timeout count as failed although they are still in
 // flight. They would fail only at the deadlines of their calls, when it is too late to fail over.
 func (s *switcher) hangingCalls(now time.Duration) (n int) {
-	previous := s.hangingSince
-	s.hangingSince = nil
+	previous := s.hangs
+	s.hangs = nil
 	for _, g := range slices.AppendSeq([]*Group{s.group}, maps.Values(s.group.children.all())) {
-		inFlight, hangs := g.overdueCalls()
-		if !hangs {
+		inFlight, unresponsive := g.overdueCalls()
+		if !unresponsive {
 			continue
 		}
-		// The hang also lasts through the gaps between the probes, when nothing is in flight.
-		if s.hangingSince == nil {
-			s.hangingSince = map[*Group]time.Duration{}
+		if s.hangs == nil {
+			s.hangs = map[*Group]hang{}
 		}
-		s.hangingSince[g] = cmp.Or(previous[g], now)
-		if now-s.hangingSince[g] >= s.minHang() {
+		s.hangs[g] = previous[g].extended(now, inFlight > 0)
+		if s.hangs[g].lasted >= s.minHang() {
 			n += inFlight
 		}
 	}
 	return n
+}
+
+// hang measures for how long an unresponsive endpoint has had attempts in flight. The gaps between
+// its probes neither count nor end it.
+type hang struct{ lasted, lastSeen time.Duration }
+
+// maxHangGap is longer than the time between two probes. After a longer gap, the endpoint may have recovered.
+const maxHangGap = 3 * time.Second
+
+// extended returns the hang one tick later.
+func (h hang) extended(now time.Duration, inFlight bool) hang {
+	switch {
+	case !inFlight:
+		return h
+	case now-h.lastSeen > maxHangGap:
+		return hang{lastSeen: now}
+	}
+	return hang{lasted: h.lasted + min(now-h.lastSeen, switchover.Tick), lastSeen: now}
 }
 
 // minHang returns how long an endpoint must be unresponsive before its in-flight attempts count. Long

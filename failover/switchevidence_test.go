@@ -202,7 +202,7 @@ func evidenceRows() []evidenceRow {
 		{
 			name:   "hang with gaps, and a job with a long deadline",
 			before: steps{callsFor(3*s, withJob(success)...)}, fault: withJob(hang),
-			plain: fullyFrom(0), oneWay: weaklyFrom(0),
+			plain: fullyFrom(0), oneWay: switchTime{4.9, 8}, // The gaps do not count.
 		},
 		{
 			name:   "hang with gaps, and few calls",

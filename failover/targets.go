@@ -48,12 +48,11 @@ type target struct {
 	inFlight *upstream.InFlight // nil if it has no sibling to be compared with
 	outcomes *outlier.Stats     // for outlier detection; nil if the group never had another endpoint
 
-	hasOthers        bool        // the table has other endpoints
-	drained          bool        // by Group.Drain
-	forThrottledCall bool        // see endpointTable.forThrottledCall
-	override         model.Route // the operator's routing override
-	disabled         bool        // out of use, by Group.Drain or an operator
-	frozenEjection   model.Ratio // see endpointTable.freezeEjections
+	hasOthers      bool        // the table has other endpoints
+	drained        bool        // by Group.Drain
+	override       model.Route // the operator's routing override
+	disabled       bool        // out of use, by Group.Drain or an operator
+	frozenEjection model.Ratio // see endpointTable.freezeEjections
 
 	spillover *spilloverLimiter // nil unless it has a Capacity and is not a preferred endpoint
 }
@@ -90,16 +89,12 @@ func newEndpointTable(zone string, targets []*target) *endpointTable {
 // freezeEjections returns a copy of r in which the current ejections stay in force. An endpoint
 // that is being drained is no longer compared with the others, but must not get its calls back.
 func (r *endpointTable) freezeEjections() *endpointTable {
-	return r.withCopies(func(i int, t *target) { t.frozenEjection = r.EjectedShare(i) })
-}
-
-// withCopies returns a copy of r whose targets are changed copies.
-func (r *endpointTable) withCopies(change func(i int, t *target)) *endpointTable {
 	is := *r
 	is.targets = make([]*target, len(r.targets))
 	for i, t := range r.targets {
-		is.targets[i] = new(*t)
-		change(i, is.targets[i])
+		c := *t
+		c.frozenEjection = r.EjectedShare(i)
+		is.targets[i] = &c
 	}
 	return &is
 }

@@ -14,12 +14,12 @@ import (
 // Its Booleans are separate observations, and several can hold at once. NoRecentSuccess needs no failure, so
 // it is also true of an endpoint that has been idle.
 type Condition struct {
-	Latency      time.Duration // its median latency; 0 if unknown
-	Baseline     time.Duration // its latency without load; 0 if unknown
-	Pushback     time.Duration // how much longer the fleet pauses its retries
-	ExpectedHang time.Duration // how long an attempt without any timeout would block, if WouldHang
-	LastSuccess  time.Duration // when an attempt last succeeded there; 0 if none has
-	StalledUntil time.Duration // a new call that cannot be repeated is no probe before this
+	Latency          time.Duration // its median latency; 0 if unknown
+	Baseline         time.Duration // its latency without load; 0 if unknown
+	Pushback         time.Duration // how much longer the fleet pauses its retries
+	ExpectedHang     time.Duration // how long an attempt without any timeout would block, if WouldHang
+	LastSuccessBegan time.Duration // when the last successful attempt there began; 0 if there was none
+	StalledUntil     time.Duration // a new call that cannot be repeated is no probe before this
 
 	Serving          bool // something has succeeded in the time that two attempts take to time out
 	NoRecentSuccess  bool // nothing has succeeded for half of an attempt's timeout
@@ -49,7 +49,7 @@ func (c *Condition) Set(f *evidence.Facts, timeout time.Duration) {
 	a := f.Advice // what the cluster or an operator has decided for the endpoint
 	c.Latency = f.Latency
 	c.Baseline = f.Limiter.Baseline
-	c.LastSuccess = f.LastSuccess
+	c.LastSuccessBegan = f.LastSuccess - f.LastLatency
 	c.Pushback = a.Pushback(f.Now)
 	c.Serving = f.Serving(timeout)
 	c.NoRecentSuccess = f.NoRecentSuccess(timeout)

@@ -61,7 +61,7 @@ func TestConditionFollowsTheLastSuccess(t *testing.T) {
 	} {
 		f := evidence.Facts{Now: now, Advice: &model.Advice{}, Summary: evidence.Summary{LastSuccess: now - tc.age, Failed: true}}
 		f.Limiter.Unresponsive = true
-		tc.want.LastSuccess = f.LastSuccess
+		tc.want.LastSuccessBegan = f.LastSuccess
 		var got Condition
 		if got.Set(&f, 0); got != tc.want {
 			t.Errorf("%s: got %+v, want %+v", tc.name, got, tc.want)

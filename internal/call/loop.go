@@ -121,6 +121,10 @@ func (l *Loop) Next(ctx context.Context, now time.Duration, look func(), onJoin 
 		case KeepTrying:
 			l.reportWithheld(ctx, step.Stop, v, held)
 			due = l.keepTrying(ctx, &step, look)
+		case LastResort:
+			v.Mode, v.Failover = coord.RetryAll, true
+			due = !l.Limits.Pays || l.payAtOnce(ctx, v, 0)
+			l.usedLastResort = true
 		case Move:
 		}
 		if due {

@@ -24,6 +24,7 @@ type View struct {
 	Route      // of the retry, if Next is Again
 	Endpoints  int
 	AnyHealthy bool // the last attempts at some endpoint have succeeded
+	LastResort bool // an endpoint that gets no other calls could take a last attempt
 
 	Down      bool          // the shared breakers of all endpoints are open, and no operator decides
 	DownSince time.Duration // since when
@@ -69,6 +70,7 @@ const (
 	Queue                    // wait in the queue with Request
 	Hold                     // wait for Delay, and then ask the cluster again
 	KeepTrying               // wait for Delay and for the limit per second, and make the next attempt
+	LastResort               // make a last attempt at once, at the endpoint of View.LastResort
 )
 
 // Step is the decision of Plan.
@@ -109,6 +111,8 @@ func applyRules(l *Limits, s *State, v *View, step *Step) (rule uint8, do Action
 	case v.Next >= Elsewhere: // 4. Another endpoint can take the call at once.
 		step.TakesOver = v.Next == TakeOver
 		return 4, Move
+	case s.reached > 0 && s.reached == l.Sends-1 && hasLastResort(l, s, v): // By rule 10, with the last of MaxAttempts.
+		return 10, LastResort
 	case s.Latest().Kind == attempts.Hopeless && !v.Moves: // 5. Waiting cannot cure the error.
 		return 5, Fail
 	}
@@ -177,10 +181,22 @@ func planWait(l *Limits, s *State, v *View, step *Step) (rule uint8, do Action) 
 		withheld = cmp.Or(withheld, s.Rejection.Err, ErrNoTime)
 	}
 
-	// 10. The call fails. It first obeys a Retry-After, or its caller's next call would come too soon.
+	// 10. The call fails, unless it has a last resort. It first obeys a Retry-After, or its caller's next
+	// call would come too soon.
+	if hasLastResort(l, s, v) {
+		return 10, LastResort
+	}
 	step.Stop = withheld
 	step.Delay = finalPause(l, s, v, withheld)
 	return 10, Fail
+}
+
+// hasLastResort reports whether the call may make the attempt of View.LastResort.
+func hasLastResort(l *Limits, s *State, v *View) bool {
+	if !v.LastResort || s.usedLastResort {
+		return false
+	}
+	return !l.Pays || s.Denied == nil
 }
 
 // queuesFirst reports whether the call joins the queue instead of making its usual retries. With the

@@ -36,6 +36,10 @@ const (
 	// stall, the baseline is as long as the stall, although the server is fast again.
 	maxBaselineDivisor = 4
 
+	// A selected response probably concerns only its own request if the endpoint serves other calls. It may
+	// still come from a rate limit, so the call waits, but only for this part of its time.
+	outlivedDivisor = 4
+
 	// deadlineMargin is added to the time that a wait leaves, so that the call ends with its own
 	// error and not the context's.
 	deadlineMargin = 25 * time.Millisecond
@@ -98,6 +102,9 @@ func queueRequest(l *Limits, s *State, v *View, r *waitqueue.Request) bool {
 		r.Until = s.scheduleEnd(l)
 	default:
 		return false
+	}
+	if s.outlived && s.Last.Mark.Selected && s.Last.Pause == 0 {
+		r.Until = min(r.Until, s.began+min(now+v.Left-s.began, l.Wait)/outlivedDivisor)
 	}
 	if l.TryingSince != 0 { // Failing fast would shed no load, because the call comes back.
 		r.TryingSince = l.TryingSince

@@ -33,6 +33,9 @@ type callState struct {
 	failures int // failed attempts with a reason to wait, which lengthen a probe's backoff
 	unsent   int // backoffs after a rejection
 	rounds   int // attempts by KeepTrying
+
+	outlived       bool // it has got a selected response again, although the endpoint served another call meanwhile
+	usedLastResort bool
 }
 
 // attemptState lasts from the end of one attempt that has run to the end of the next.
@@ -93,7 +96,10 @@ func (s *State) Record(now time.Duration, l *Limits, r *attempts.Result, c *Cond
 	if !r.Unreached {
 		s.reached++
 	}
-	reason := s.reasonToWait(l, r, c)
+	if r.Mark.Selected && s.Sent > 0 && c.LastSuccessBegan > s.failedAt {
+		s.outlived = true
+	}
+	reason := reasonToWait(l, r, c)
 	if reason == 0 && s.reopenedBreaker(r, c) { // An unknown error of a probe does not end the outage.
 		reason = waitqueue.Unavailable
 	}
@@ -123,7 +129,7 @@ func (s *State) reopenedBreaker(r *attempts.Result, c *Condition) bool {
 // several endpoints reject a call, one that is only busy takes precedence, because it will be the
 // first to accept the call.
 func (s *State) Rejected(l *Limits, r *attempts.Result, c *Condition) {
-	reason := s.reasonToWait(l, r, c)
+	reason := reasonToWait(l, r, c)
 	if reason != 0 && c.WouldHang(r) && s.Sent == 0 {
 		s.untimed = max(s.untimed, min(l.Untimed, c.ExpectedHang))
 	}
@@ -155,13 +161,11 @@ func (s *State) seemsUnreachable(r *attempts.Result, c *Condition) bool {
 }
 
 // reasonToWait returns what a call could wait for after a result, or 0 if waiting would not help.
-func (s *State) reasonToWait(l *Limits, r *attempts.Result, c *Condition) waitqueue.Reason {
+func reasonToWait(l *Limits, r *attempts.Result, c *Condition) waitqueue.Reason {
 	if c.Settled || r.Hopeless {
 		return 0
 	}
-	// If other calls succeed meanwhile, a selected response concerns only its own request.
-	selected := r.Mark.Selected && c.LastSuccess <= s.began
-	if selected && r.Kind == attempts.Unknown {
+	if r.Mark.Selected && r.Kind == attempts.Unknown {
 		return waitqueue.Unavailable
 	}
 	switch r.Kind {
@@ -193,7 +197,7 @@ func (s *State) reasonToWait(l *Limits, r *attempts.Result, c *Condition) waitqu
 		}
 	default:
 	}
-	if r.Pause > 0 || selected && r.Kind == attempts.Responded { // Unlike an outage, this holds no other call.
+	if r.Pause > 0 || r.Mark.Selected && r.Kind == attempts.Responded { // Unlike an outage, this holds no other call.
 		return waitqueue.Throttled
 	}
 	return 0

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/retry"
@@ -33,7 +35,7 @@ func TestASelectedResponseIsWaitedOutOnlyIfNothingSucceeds(t *testing.T) {
 				go failures(50, 100*ms, time.Second, request(via, http.MethodHead))
 			}
 			began := time.Now()
-			failures(1, 0, time.Minute, request(via, http.MethodGet))
+			failures(1, 0, 4*time.Second, request(via, http.MethodGet))
 			if took := time.Since(began); (took < 2*time.Second) != othersSucceed {
 				t.Errorf("the forbidden request took %v", took)
 			}
@@ -44,15 +46,16 @@ func TestASelectedResponseIsWaitedOutOnlyIfNothingSucceeds(t *testing.T) {
 func TestOnlyRetriesOfThrottledCallsGoToAnExcludedEndpoint(t *testing.T) {
 	for name, c := range map[string]struct {
 		method          string
-		throttlesOneIn  int32
+		capacity        rate.Limit
 		reachesExcluded bool
 	}{
-		"reads, often throttled":  {http.MethodGet, 3, true},
-		"reads, rarely throttled": {http.MethodGet, 30, false},
-		"writes":                  {http.MethodPost, 3, false},
+		"reads beyond the capacity": {http.MethodGet, 12, true},
+		"reads that can wait":       {http.MethodGet, 20, false},
+		"writes":                    {http.MethodPost, 12, false},
 	} {
 		inVirtualTime(t, name, func(t *testing.T) {
-			var atPrimary, atStandby atomic.Int32
+			var atPrimary atomic.Int32
+			capacity := rate.NewLimiter(c.capacity, 2)
 			g := newGroup(t, failover.Config{HealthCheck: failoverhttp.HealthCheck("/healthz")})
 			via := failoverhttp.NewTransport(g, respond(func(r *http.Request) int {
 				isCheck := r.URL.Path == "/healthz"
@@ -61,14 +64,16 @@ func TestOnlyRetriesOfThrottledCallsGoToAnExcludedEndpoint(t *testing.T) {
 					return http.StatusServiceUnavailable
 				case r.URL.Host == "a":
 					atPrimary.Add(1)
-				case !isCheck && atStandby.Add(1)%c.throttlesOneIn == 0:
+				case !isCheck && !capacity.Allow():
 					return http.StatusTooManyRequests
 				}
 				return http.StatusOK
 			}))
 			time.Sleep(5 * time.Second)
-			failures(300, 50*ms, time.Second, request(via, c.method))
-			if n := atPrimary.Load(); (n > 0) != c.reachesExcluded || n > 100 {
+			if n := failures(300, 50*ms, 5*time.Second, request(via, c.method)); c.reachesExcluded && n > 10 {
+				t.Errorf("%d of 300 calls fail", n)
+			}
+			if n := atPrimary.Load(); (n > 0) != c.reachesExcluded || n > 150 {
 				t.Errorf("the excluded endpoint got %d of 300 calls", n)
 			}
 		})

@@ -14,7 +14,8 @@ const maxOrderedClaims = 64
 // and never close it, so successive owners with equal settings share one claim. Quota.mu guards it.
 type claim struct {
 	claimSettings
-	owners int
+	owners   int
+	inherits bool // its owners have opened without a limit
 }
 
 type claimSettings struct {
@@ -50,14 +51,14 @@ func (q *Quota) claimFor(s claimSettings) *claim {
 		}
 		n++
 		newest = c
-		if c.claimSettings == s {
+		if c.claimSettings == s && c.inherits == s.unset {
 			equal = c
 		}
 	}
 	if equal != nil && (equal == newest || n >= maxOrderedClaims) {
 		return equal
 	}
-	c := &claim{claimSettings: s}
+	c := &claim{claimSettings: s, inherits: s.unset}
 	q.owners.Add(c)
 	return c
 }
@@ -86,6 +87,9 @@ func (o *Owner) Close(now time.Duration) {
 		return
 	}
 	o.initial.owners--
+	if o.set != nil {
+		o.initial.unset = o.initial.inherits // The next of these owners inherits the limit in force.
+	}
 	if o.initial.owners == 0 {
 		q.owners.Remove(o.initial)
 	}

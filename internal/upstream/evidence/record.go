@@ -50,6 +50,7 @@ type rareEvents struct {
 	lostAt                   atomic.Int64 // when a lost connection last counted
 	streamCutAt, throttledAt atomic.Int64 // see symptoms.go
 	longestStream            atomic.Int64 // the duration of the longest one that has completed since streamCutAt
+	cutScore                 atomic.Int32 // how many must still complete to make up for the cuts
 }
 
 func (r *Record) events() *rareEvents { return syncutil.LoadOrInit(&r.rare) }
@@ -169,6 +170,7 @@ func within(d, event, now time.Duration) bool { return event != 0 && now-event <
 type Summary struct {
 	Latency     time.Duration // the median; 0 if unknown
 	LastSuccess time.Duration // 0 if there was none
+	LastLatency time.Duration // of that success
 
 	Failed            bool // one of the last attempts has failed
 	Unreached         bool // the last attempt did not reach the endpoint
@@ -189,6 +191,7 @@ func (r *Record) Summarize(now time.Duration, s *Summary) {
 	}
 	s.Latency = r.Latency()
 	s.LastSuccess = time.Duration(r.lastSuccess.Load())
+	s.LastLatency = time.Duration(r.lastLatency.Load())
 	s.Failed = !r.streak.Clean()
 	s.Unreached = r.Unreached()
 	s.RecentlyUnreached = r.RecentlyUnreached(now)

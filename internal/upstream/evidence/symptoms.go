@@ -14,22 +14,34 @@ const symptomMemory = 5 * time.Minute
 func (r *Record) StreamCut(now time.Duration) {
 	r.events().streamCutAt.Store(int64(now))
 	r.events().longestStream.Store(0)
+	r.events().cutScore.Store(min(r.events().cutScore.Load()+streamsPerCut, maxCutScore))
 }
+
+// It takes streamsPerCut complete streams to show that a cut was an exception, and at most maxCutScore for all
+// cuts. Otherwise calls would move back and forth behind a proxy that cuts a part of the streams everywhere.
+const (
+	streamsPerCut = 6
+	maxCutScore   = 20 * streamsPerCut
+)
 
 // StreamCompleted records that a response of unknown length has ended properly after the given time.
 func (r *Record) StreamCompleted(lasted time.Duration) {
-	if e := r.rare.Load(); e != nil && int64(lasted) > e.longestStream.Load() {
-		e.longestStream.Store(int64(lasted))
+	e := r.rare.Load()
+	if e == nil {
+		return
 	}
+	e.longestStream.Store(max(e.longestStream.Load(), int64(lasted)))
+	e.cutScore.Store(max(e.cutScore.Load()-1, 0))
 }
 
-// CutsStreams reports whether the endpoint has recently cut a stream, and has completed none since then
-// that lasted longer than the given time.
+// CutsStreams reports whether the endpoint has recently cut a stream. It is false if enough have completed
+// since then, of which one lasted longer than the given time.
 func (r *Record) CutsStreams(now, after time.Duration) bool {
-	if time.Duration(r.events().longestStream.Load()) > after {
+	e := r.events()
+	if e.cutScore.Load() == 0 && time.Duration(e.longestStream.Load()) > after {
 		return false
 	}
-	return within(symptomMemory, time.Duration(r.events().streamCutAt.Load()), now)
+	return within(symptomMemory, time.Duration(e.streamCutAt.Load()), now)
 }
 
 // Throttles reports whether the endpoint had recently throttled a call when it last served one. The

@@ -25,7 +25,12 @@ func TestACompleteStreamEndsTheExcuseOfShorterOnes(t *testing.T) {
 	var r Record
 	r.StreamCut(time.Hour)
 	r.StreamCompleted(8 * time.Second)
-	r.StreamCompleted(6 * time.Second)
+	for range streamsPerCut - 1 {
+		if !r.CutsStreams(time.Hour, 7*time.Second) {
+			t.Error("too few complete streams have ended the excuse")
+		}
+		r.StreamCompleted(6 * time.Second)
+	}
 	if r.CutsStreams(time.Hour, 7*time.Second) || !r.CutsStreams(time.Hour, 9*time.Second) {
 		t.Error("a complete stream of 8 s must rule out cuts after 7 s, and not those after 9 s")
 	}
