@@ -63,7 +63,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 		at.Probe = opts.probe && t.Evidence.Unreached()
 	}
 	timeout := opts.timeout
-	if t.Evidence.MayBeSilent() && !g.current().ownBreakerRule() {
+	if t.Evidence.MayBeSilent() && g.leavesSilentEndpoints() {
 		t.Evidence.CheckSilence(clock.Now())
 	}
 	failing := t.mayBeFailing()

@@ -60,6 +60,11 @@ func (t *target) isAlternative(now time.Duration) bool {
 	return state.Use != evidence.FailsCheck || !t.othersCarry(now)
 }
 
+// leavesSilentEndpoints reports whether silence moves calls. It does not if the program has set when an
+// endpoint is failing. Nor does it among the pods of an active/passive entry: a pod that gets no calls
+// could not show that the whole entry hangs.
+func (g *Group) leavesSilentEndpoints() bool { return g.switcher == nil && !g.current().ownBreakerRule() }
+
 // anotherKeepsUp reports whether an alternative to the silent endpoint t has no queue.
 func (t *target) anotherKeepsUp(now time.Duration) bool {
 	return t.anyOther(func(other *target) bool {
