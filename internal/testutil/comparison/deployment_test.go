@@ -21,9 +21,10 @@ const (
 	separate layout = iota
 	clustered
 	oneProcess // makes all calls of a zone, and is never replaced
+	unguarded  // have one attempt at the endpoint of their zone, without the library
 )
 
-var layoutNames = [...]string{"separate replicas", "cluster", "one process"}
+var layoutNames = [...]string{"separate replicas", "cluster", "one process", "plain calls"}
 
 func (l layout) String() string { return layoutNames[l] }
 
@@ -35,8 +36,11 @@ type outcome struct {
 }
 
 func runLayout(t *testing.T, w world, l layout) (o outcome) {
-	if l == oneProcess {
+	switch l {
+	case oneProcess:
 		w.replicas, w.event = 1, noEvent
+	case unguarded:
+		w.event = noEvent // Plain callers have no state that an event could change.
 	}
 	zones := []world{w}
 	if w.hasStandby() {
@@ -84,7 +88,7 @@ func newDeployment(t *testing.T, zones []world, l layout) *deployment {
 		d.network = nettest.NewVirtual(zones[0].seed)
 	}
 	for zone, callers := range zones {
-		if zone > 0 && callers.outsiders {
+		if l == unguarded || callers.areOutsiders() {
 			continue
 		}
 		for range callers.replicas {
@@ -127,7 +131,7 @@ func (d *deployment) connect(r *replica) {
 // client returns a client that spreads the calls of a zone over its current replicas.
 func (d *deployment) client(callers world) client {
 	if len(d.zones[callers.zone]) == 0 {
-		return d.outsider(callers)
+		return d.plainClient(callers)
 	}
 	random := stream(callers.seed, "replica")
 	return func(ctx context.Context, op operation) error {
@@ -144,11 +148,15 @@ func (d *deployment) client(callers world) client {
 	}
 }
 
-// outsider returns a client that makes one attempt at the endpoint of its zone.
-func (d *deployment) outsider(callers world) client {
+// plainClient returns a client that makes one attempt at the endpoint of its zone.
+func (d *deployment) plainClient(callers world) client {
 	send := protocols[callers.entry].plain(d.t, d.servers)
+	timeout := callers.deadline
+	if callers.areOutsiders() {
+		timeout = outsiderTimeout
+	}
 	return func(ctx context.Context, op operation) error {
-		ctx, cancel := context.WithTimeout(ctx, callers.timeout)
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		return send(ctx, callers.hosts()[callers.zone], op)
 	}

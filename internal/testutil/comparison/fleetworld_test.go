@@ -21,6 +21,9 @@ const (
 	eventDelay = time.Second // after the fault has begun
 	deployTime = 10 * time.Second
 
+	fleetAttemptTimeout = time.Second // of the library, with the flag -attempt-timeout
+	outsiderTimeout     = time.Second // of the standby's plain callers, in either configuration
+
 	// minPlannedRate is the lowest rate of calls for which servers are sized. A smaller server would
 	// need most of the timeout for one request.
 	minPlannedRate = 10
@@ -33,7 +36,7 @@ var fleetFaults = []fault{
 }
 
 // drawFleet is like draw for TestFleets. Its worlds have more replicas, and servers with little
-// spare capacity.
+// spare capacity. They have no attempt timeout.
 func drawFleet(seed uint64) world {
 	r := func(dimension string) *rand.Rand { return stream(seed, "fleet "+dimension) }
 	w := world{
@@ -51,7 +54,6 @@ func drawFleet(seed uint64) world {
 		writes:     oneOf(r("writes"), 0, 0, 0, 0, 0, 0.3),
 		settings:   defaults,
 		check:      noCheck,
-		timeout:    time.Second,
 		deadline:   seconds(oneOf(r("deadline"), 1.0, 3, 3, 6, 10, 10)),
 		fault:      fleetFaults[seed%uint64(len(fleetFaults))],
 		before:     20 * time.Second,
@@ -93,6 +95,9 @@ func (w world) standbyCallers() world {
 	w.rate = w.throughput[1] / 2
 	return w
 }
+
+// areOutsiders reports whether these callers are the standby's own, and never use the library.
+func (w world) areOutsiders() bool { return w.zone > 0 && w.outsiders }
 
 // fleetKinds is like kinds for a world of drawFleet.
 func (w world) fleetKinds() []string {
