@@ -46,11 +46,20 @@ func TestDemo(t *testing.T) {
 	})
 }
 
-// TestIncident runs a longer stall on real sockets, with all kinds of chaos.
+// TestIncidentWithDefaults runs a longer stall on real sockets, with all kinds of chaos.
+func TestIncidentWithDefaults(t *testing.T) {
+	testenv.SlowOnly(t, "takes 35 seconds")
+	s := brief
+	s.stall, s.duration, s.chaos = 6*time.Second, 34*time.Second, allChaos
+	testenv.Timed(t, func(t testing.TB) { compareAndCheck(t, s) })
+}
+
+// TestIncident is the same with an attempt timeout, from which replicas learn of the stall sooner.
 func TestIncident(t *testing.T) {
 	testenv.SlowOnly(t, "takes 35 seconds")
 	s := brief
 	s.stall, s.duration, s.chaos = 6*time.Second, 34*time.Second, allChaos
+	s.withAttemptTimeout = true
 	testenv.Timed(t, func(t testing.TB) {
 		results := compareAndCheck(t, s)
 		// The factor by which fewer requests reach the stalled server than with plain retries.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync/atomic"
+	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/examples/internal/reasons"
@@ -16,9 +17,16 @@ import (
 // groupClient is a client that calls through Murmuration.
 type groupClient struct{ *testbed.Client }
 
-// newGroupClient returns a client with the default settings. Its hooks only collect statistics. The
-// cluster may be nil.
-func newGroupClient(s *service, cluster *gossip.Cluster) (client, error) {
+// groupClients returns a constructor of clients with the given attempt timeout, or none if it is 0.
+func groupClients(timeout time.Duration) func(*service, *gossip.Cluster) (client, error) {
+	return func(s *service, cluster *gossip.Cluster) (client, error) {
+		return newGroupClient(s, cluster, timeout)
+	}
+}
+
+// newGroupClient returns a client with the default settings, apart from the attempt timeout. Its
+// hooks only collect statistics. The cluster may be nil.
+func newGroupClient(s *service, cluster *gossip.Cluster, timeout time.Duration) (client, error) {
 	c, t := &groupClient{}, &s.tally
 	telemetry, err := t.spans.Telemetry()
 	if err != nil {
@@ -35,7 +43,7 @@ func newGroupClient(s *service, cluster *gossip.Cluster) (client, error) {
 	c.Client, err = testbed.NewClient(testbed.ClientConfig{Service: s.service, Transport: s.network.transport(), Group: &failover.Config{
 		Endpoints: s.endpoints,
 		Cluster:   cluster,
-		Retry:     retry.Policy{AttemptTimeout: attemptTimeout, Hooks: hooks},
+		Retry:     retry.Policy{AttemptTimeout: timeout, Hooks: hooks},
 		Breaker:   breaker.Config{Hooks: telemetry.Breaker()},
 		Hooks:     telemetry.Failover(),
 	}})

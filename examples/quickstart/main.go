@@ -11,10 +11,13 @@
 //   - The only server returns 503.
 //   - The primary returns 503, and there is a healthy standby.
 //
-// For all strategies an attempt times out after 1 s, and a call after 10 s or when the demo ends.
-// Murmuration has no other setting. The other clients fail over at once, and also retry what their
-// breaker rejects. They have no concurrency limit. It is the attempt timeout that makes the stall
-// dangerous: a client without one would wait it out, but could never leave a server that hangs.
+// For all strategies a call times out after 10 s or when the demo ends. Murmuration has its
+// defaults, and so no attempt timeout. The other clients have one of 1 s, fail over at once, and
+// also retry what their breaker rejects. They have no concurrency limit.
+//
+// It is the attempt timeout that makes the stall dangerous: a plain client without one would wait
+// it out, but could never leave a server that hangs. The flag -attempt-timeout gives Murmuration
+// the same timeout.
 package main
 
 import (
@@ -38,6 +41,7 @@ func main() {
 	flag.Float64Var(&s.capacity, "capacity", 80, "requests per second that each server can handle")
 	flag.Float64Var(&s.load, "load", .8, "first attempts, as a share of the capacity")
 	flag.Uint64Var(&s.seed, "seed", 1, "seed of the traffic: the same seed gives the same calls at the same times")
+	flag.BoolVar(&s.withAttemptTimeout, "attempt-timeout", false, "give Murmuration the other strategies' attempt timeout of 1 s, instead of its defaults")
 	brief := flag.Bool("brief", true, "stall for 3 s of 30 s, which shows the difference within ten seconds; -stall and -duration turn this off")
 	asJSON := flag.Bool("json", false, "print one JSON object instead of a table")
 	kinds := flag.String("chaos", "", "what happens to the cluster in the middle of the stall: kill-member, kill-steward (an aggregator), join (comma-separated)")

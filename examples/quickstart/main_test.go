@@ -68,7 +68,7 @@ func TestSameSeedSameTraffic(t *testing.T) {
 }
 
 // BenchmarkOnset measures the time from the start of the stall until all members throttle calls.
-// Most of it is the attempt timeout of 1 s, before which no member can detect the stall.
+// The members have an attempt timeout of 1 s, which is most of that time.
 //
 //	go test -run '^$' -bench Onset -benchtime 10x ./examples/quickstart
 func BenchmarkOnset(b *testing.B) {
@@ -88,6 +88,7 @@ func onset(b *testing.B) time.Duration {
 	defer cancel()
 	s := brief
 	s.seed, s.stall = uint64(b.N), 6*time.Second
+	s.withAttemptTimeout = true
 	d, err := newDemo(ctx, s, strategies(s)[withCluster:])
 	if err != nil {
 		b.Fatal(err)

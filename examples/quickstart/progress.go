@@ -12,10 +12,15 @@ import (
 
 // showProgress prints an introduction, and then a line about the latest incident in each second.
 func (d *demo) showProgress(ctx context.Context, w io.Writer) {
-	fmt.Fprintf(w, `%d replicas make %.0f calls a second to servers that can handle %.0f. An attempt times out
-after %g s, and a call after %g s. Each strategy makes the same calls to its own servers:
+	except := ", except with Murmuration's defaults"
+	if d.withAttemptTimeout {
+		except = ""
+	}
+	fmt.Fprintf(w, `%d replicas make %.0f calls a second to servers that can handle %.0f. A call times out
+after %g s, and an attempt after %g s%s.
+Each strategy makes the same calls to its own servers:
 
-`, d.members, d.load*d.capacity, d.capacity, attemptTimeout.Seconds(), callTimeout.Seconds())
+`, d.members, d.load*d.capacity, d.capacity, callTimeout.Seconds(), attemptTimeout.Seconds(), except)
 	upper, lower := fmt.Sprintf("%10s", ""), fmt.Sprintf("%10s", "")
 	for _, r := range d.runs {
 		fmt.Fprintf(w, "  %-20s %s\n", r.title, r.about)

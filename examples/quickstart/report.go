@@ -14,7 +14,7 @@ func report(results []result, s settings) map[string]any {
 	return map[string]any{
 		"scenario": "stall", "members": s.members, "seed": s.seed,
 		"stall_s": s.stall.Seconds(), "open_s": s.open.Seconds(), "duration_s": s.duration.Seconds(),
-		"capacity": s.capacity, "load": s.load,
+		"capacity": s.capacity, "load": s.load, "attempt_timeout": s.withAttemptTimeout,
 		"runs":            []result{results[withRetries], results[withBreaker], results[withShortBreaker], results[withCluster]},
 		"tuned_gobreaker": results[withTunedBreaker],
 		"without_cluster": results[withoutCluster],

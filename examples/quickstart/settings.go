@@ -18,6 +18,8 @@ type settings struct {
 	seed     uint64
 	chaos    []string
 	network  network
+
+	withAttemptTimeout bool // Murmuration has the attempt timeout of the other strategies
 }
 
 // traffic is how long new calls are made. The rest of the duration is left for the

@@ -20,10 +20,9 @@ const (
 	withCluster
 )
 
-// The timeouts of all strategies.
 const (
-	attemptTimeout = time.Second
-	callTimeout    = 10 * time.Second
+	attemptTimeout = time.Second      // of the other clients, and of Murmuration with -attempt-timeout
+	callTimeout    = 10 * time.Second // of all strategies
 )
 
 // client is one replica's client of one service.
@@ -42,6 +41,10 @@ type strategy struct {
 }
 
 func strategies(s settings) []strategy {
+	configuration, newClient := "the defaults", groupClients(0)
+	if s.withAttemptTimeout {
+		configuration, newClient = "an AttemptTimeout", groupClients(attemptTimeout)
+	}
 	return []strategy{
 		withRetries: {
 			name: "retries", title: "plain retries", newClient: plainClients(usualDelays, nil),
@@ -61,12 +64,12 @@ func strategies(s settings) []strategy {
 			about: "fitted to this demo: opens for 1 s after 3 failures; one retry within 8 s",
 		},
 		withoutCluster: {
-			name: "murmuration, no cluster", title: "Murmuration alone", newClient: newGroupClient,
-			about: "the defaults; each replica has its own breaker and retry budget",
+			name: "murmuration, no cluster", title: "Murmuration alone", newClient: newClient,
+			about: configuration + "; each replica has its own breaker and retry budget",
 		},
 		withCluster: {
-			name: "murmuration", title: "Murmuration cluster", newClient: newGroupClient, clustered: true,
-			about: "the defaults; the replicas share both by gossip",
+			name: "murmuration", title: "Murmuration cluster", newClient: newClient, clustered: true,
+			about: configuration + "; the replicas share both by gossip",
 		},
 	}
 }
