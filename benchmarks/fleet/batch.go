@@ -1,15 +1,17 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 )
 
-// membersPerCore limits the gossip members of a batch. A member takes about 1 % of a core, and the
-// other trials of the batch need idle cores to keep their schedule.
-const membersPerCore = 30
+// membersPerCore limits the gossip members of a batch. A member that calls one service takes about
+// 0.5 % of a core, and the other trials of the batch need idle cores to keep their schedule.
+const membersPerCore = 50
 
 // A row is a trial with its result.
 type row struct {
@@ -32,22 +34,32 @@ func (o options) trials() []setup {
 	return all
 }
 
-// batches groups consecutive trials of one fleet size to run concurrently. A cluster with more than
-// maxMembers members has a batch to itself.
-func batches(trials []setup, maxTrials, maxMembers int) [][]setup {
-	var all [][]setup
-	batchMembers := 0 // in the last batch
+// members returns the number of gossip members in the trials.
+func members(trials ...setup) int {
+	n := 0
 	for _, t := range trials {
-		members := 0
 		if t.client.gossips {
-			members = t.replicas
+			n += t.replicas
 		}
-		last := len(all) - 1
-		if last >= 0 && len(all[last]) < maxTrials && all[last][0].replicas == t.replicas &&
-			batchMembers+members <= maxMembers {
-			all[last], batchMembers = append(all[last], t), batchMembers+members
+	}
+	return n
+}
+
+// batches groups trials to run concurrently. It takes the largest clusters first, and puts each
+// trial into the first batch in which it fits. A cluster with more than maxMembers members has a
+// batch to itself.
+func batches(trials []setup, maxTrials, maxMembers int) [][]setup {
+	trials = slices.Clone(trials)
+	slices.SortStableFunc(trials, func(a, b setup) int { return cmp.Compare(members(b), members(a)) })
+	var all [][]setup
+	for _, t := range trials {
+		i := slices.IndexFunc(all, func(batch []setup) bool {
+			return len(batch) < maxTrials && members(batch...)+members(t) <= maxMembers
+		})
+		if i < 0 {
+			all = append(all, []setup{t})
 		} else {
-			all, batchMembers = append(all, []setup{t}), members
+			all[i] = append(all[i], t)
 		}
 	}
 	return all

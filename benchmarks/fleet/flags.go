@@ -27,6 +27,7 @@ type options struct {
 	rate      float64
 	seed      uint64
 	parallel  int
+	summary   bool
 	svg       string
 }
 
@@ -43,6 +44,7 @@ func parseFlags(args []string, stderr io.Writer) (options, error) {
 	flags.IntVar(&o.parallel, "parallel", 8, fmt.Sprintf(
 		"maximum number of concurrent trials; a batch also ends at %d gossip members per core",
 		membersPerCore))
+	flags.BoolVar(&o.summary, "summary", false, "print a table for each measure, with the faults and fleet sizes side by side")
 	flags.StringVar(&o.svg, "svg", "", "write a chart of the first protocol and fault to `file`")
 	if err := flags.Parse(args); err != nil {
 		return o, err

@@ -20,10 +20,25 @@ type client struct {
 func (c client) String() string { return c.name }
 
 var clients = []client{
-	{"cluster", true, openCluster},
-	{"alone", false, openAlone},
+	{"plain", false, openPlain},
+	{"alone", false, defaults.openAlone},
+	{"cluster", true, defaults.openCluster},
+	{"alone-timeout", false, withTimeout.openAlone},
+	{"cluster-timeout", true, withTimeout.openCluster},
 	{"gobreaker", false, openGobreaker},
 	{"distributed", false, openDistributed},
+}
+
+// openPlain adds replicas whose calls make one attempt, which only the deadline ends.
+func openPlain(_ context.Context, f *fleet, s *trial.Server, n int) error {
+	for range n {
+		call, err := f.connect(s, nil)
+		if err != nil {
+			return err
+		}
+		f.replicas = append(f.replicas, call)
+	}
+	return nil
 }
 
 // A fleet is the replicas of one trial and the resources that they hold.

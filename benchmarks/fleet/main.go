@@ -1,19 +1,27 @@
 // Command fleet measures what a fleet of replicas sends to one server during an outage.
 //
 //	go run ./fleet [-n 3,10,30,100] [-fault 503] [-protocol http] [-client all]
-//	               [-rate 60] [-seed 1] [-parallel 8] [-svg FILE]
+//	               [-rate 60] [-seed 1] [-parallel 8] [-summary] [-svg FILE]
 //
 // It runs one trial for each combination of fleet size, protocol, fault and client, and prints one
 // Markdown table for each protocol and fault. A trial has its own server on loopback and takes
 // about 35 s: 8 s of warm-up, a fault of 20 s, and 6 s of healthy traffic. Calls arrive as a
-// Poisson process, and each goes to a random replica, with a deadline of 10 s and an attempt
-// timeout of 1 s. All replicas run in this process, and each has its own connections.
+// Poisson process, and each goes to a random replica, with a deadline of 10 s. All replicas run in
+// this process, and each has its own connections.
+//
+// With -summary it prints a table for each measure instead, with a row for each client and a column
+// for each fault and fleet size. This command shows what gossip is worth:
+//
+//	go run ./fleet -summary -fault 503,hang -parallel 10
 //
 // # Clients
 //
-//   - cluster is a failover.Group with the default settings and a real gossip member.
-//   - alone is the same group without a cluster.
-//   - gobreaker is an independent sony/gobreaker in each replica, inside a loop of three attempts.
+//   - plain makes one attempt for each call, without any library.
+//   - alone is a failover.Group with the default settings, which have no attempt timeout.
+//   - cluster is the same group with a real gossip member.
+//   - alone-timeout and cluster-timeout are the same two with an AttemptTimeout of 1 s.
+//   - gobreaker is an independent sony/gobreaker in each replica, inside a loop of three attempts
+//     that time out after 1 s.
 //   - distributed is the same with gobreaker's DistributedCircuitBreaker and an in-memory store.
 //
 // # Faults
@@ -33,8 +41,8 @@
 //
 // The recovery time covers the calls that start after the fault. It runs from the end of the fault
 // to the start of the last call that fails or takes over 0.5 s. It is "not yet" if that call is the
-// last of the trial or starts in its last second. The share of successful calls covers all calls
-// from the start of the fault on.
+// last of the trial or starts in its last second. The shares of successful and failed calls cover
+// all calls from the start of the fault on.
 package main
 
 import (
@@ -59,7 +67,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	var lag time.Duration
 	plan := batches(o.trials(), o.parallel, membersPerCore*runtime.GOMAXPROCS(0))
 	for i, batch := range plan {
-		fmt.Fprintf(stderr, "Running batch %d of %d, with -n %d.\n", i+1, len(plan), batch[0].replicas)
+		fmt.Fprintf(stderr, "Running batch %d of %d, with %d trials and %d gossip members.\n", i+1, len(plan), len(batch), members(batch...))
 		finished, err := runBatch(ctx, batch)
 		if err != nil {
 			return err
@@ -72,7 +80,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	fmt.Fprintf(stderr, "Calls started at most %v behind schedule.\n", lag.Round(time.Millisecond))
 
 	all := sections(o, rows)
-	if _, err := io.WriteString(stdout, tables(all)); err != nil {
+	render := tables
+	if o.summary {
+		render = summary
+	}
+	if _, err := io.WriteString(stdout, render(all)); err != nil {
 		return err
 	}
 	if o.svg != "" {

@@ -89,14 +89,23 @@ func TestRecovery(t *testing.T) {
 }
 
 func TestBatches(t *testing.T) {
-	o := mustParse(t, "-n 3,10,100 -fault 500,503,hang -client cluster,alone")
-	var got []int
-	for _, batch := range batches(o.trials(), 5, 25) {
-		got = append(got, len(batch))
-	}
-	// The trial limit splits the fleets of 3, and the member limit splits the others.
-	if want := []int{5, 1, 4, 2, 1, 1, 1, 1, 1, 1}; !slices.Equal(got, want) {
-		t.Errorf("got batches of %v trials, want %v", got, want)
+	for _, test := range []struct {
+		args       string
+		maxMembers int
+		want       [][2]int // the trials and members of each batch
+	}{
+		{"-n 3,10,100 -fault 500,503 -client cluster,alone -parallel 5", 25, [][2]int{{1, 100}, {1, 100}, {5, 23}, {5, 3}}},
+		// The published command takes six batches on two cores.
+		{"-fault 503,hang -parallel 10", 2 * membersPerCore, [][2]int{{10, 100}, {10, 100}, {10, 100}, {10, 100}, {8, 100}, {8, 72}}},
+	} {
+		o := mustParse(t, test.args)
+		var got [][2]int
+		for _, batch := range batches(o.trials(), o.parallel, test.maxMembers) {
+			got = append(got, [2]int{len(batch), members(batch...)})
+		}
+		if !slices.Equal(got, test.want) {
+			t.Errorf("%s: got the batches %v, want %v", test.args, got, test.want)
+		}
 	}
 }
 
@@ -108,6 +117,7 @@ func sampleSections(t *testing.T, args string, results ...result) []section {
 	for i, setup := range o.trials() {
 		rows = append(rows, row{setup, results[i%len(results)]})
 	}
+	slices.Reverse(rows) // The batches do not run in order of fleet size.
 	return sections(o, rows)
 }
 
@@ -129,6 +139,26 @@ func TestTables(t *testing.T) {
 `
 	if got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+}
+
+func TestSummary(t *testing.T) {
+	got := summary(sampleSections(t, "-n 3,10 -fault 503,hang -client plain,cluster",
+		result{laterRequests: 900, calls: 8, succeeded: 2},
+		result{laterRequests: 45, calls: 8, succeeded: 3},
+		result{},
+	))
+	for _, want := range []string{
+		`| failed calls, % | 503, 3 replicas | 503, 10 replicas | hang, 3 replicas | hang, 10 replicas |
+|---|--:|--:|--:|--:|
+| plain | 75.0 | 62.5 | – | 75.0 |
+| cluster | 62.5 | – | 75.0 | 62.5 |
+`,
+		"| plain | 60.0 | 3.0 | 0.0 | 60.0 |\n",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got:\n%s\nwant it to contain:\n%s", got, want)
+		}
 	}
 }
 
@@ -246,6 +276,17 @@ func TestGobreakerRetriesUnavailableButNotInternal(t *testing.T) {
 			if got := len(loggedCalls(s)); err == nil || got != want {
 				t.Errorf("%s, %s: got %v after %d requests, want an error after %d", p, name, err, got, want)
 			}
+		}
+	}
+}
+
+func TestPlainCallsAreNotRetried(t *testing.T) {
+	for _, p := range protocols {
+		s, f := start(t, p, client{open: openPlain})
+		s.Inject(faultNamed(t, "503"))
+		err := f.replicas[0](t.Context())
+		if got := len(loggedCalls(s)); err == nil || got != 1 {
+			t.Errorf("%s: got %v after %d requests, want an error after 1", p, err, got)
 		}
 	}
 }

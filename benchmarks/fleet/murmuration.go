@@ -16,16 +16,24 @@ import (
 // the gossip about a join learns of it only from the next exchange of full member lists.
 const formationTimeout = 5 * time.Minute
 
-func openAlone(_ context.Context, f *fleet, s *trial.Server, n int) error {
+// A configuration holds the settings in which a group differs from the defaults.
+type configuration struct{ attemptTimeout time.Duration }
+
+var (
+	defaults    = configuration{}
+	withTimeout = configuration{attemptTimeout: attemptTimeout}
+)
+
+func (c configuration) openAlone(_ context.Context, f *fleet, s *trial.Server, n int) error {
 	for range n {
-		if err := addGroup(f, s, nil); err != nil {
+		if err := c.addGroup(f, s, nil); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func openCluster(ctx context.Context, f *fleet, s *trial.Server, n int) error {
+func (c configuration) openCluster(ctx context.Context, f *fleet, s *trial.Server, n int) error {
 	// The random name and key keep concurrent fleets apart, even if one reuses another's port.
 	key := make([]byte, 32)
 	_, _ = rand.Read(key) // It never returns an error.
@@ -36,7 +44,7 @@ func openCluster(ctx context.Context, f *fleet, s *trial.Server, n int) error {
 			return err
 		}
 		config.Seeds = []string{f.cluster.Members()[0].Addr()}
-		if err := addGroup(f, s, m); err != nil {
+		if err := c.addGroup(f, s, m); err != nil {
 			return err
 		}
 	}
@@ -46,12 +54,12 @@ func openCluster(ctx context.Context, f *fleet, s *trial.Server, n int) error {
 	return nil
 }
 
-// addGroup adds a replica with the defaults and an attempt timeout. The cluster may be nil.
-func addGroup(f *fleet, s *trial.Server, cluster failover.Cluster) error {
+// addGroup adds a replica. The cluster may be nil.
+func (c configuration) addGroup(f *fleet, s *trial.Server, cluster failover.Cluster) error {
 	call, err := f.connect(s, &failover.Config{
 		Cluster:   cluster,
 		Endpoints: []failover.Endpoint{{URL: s.URL()}},
-		Retry:     retry.Policy{AttemptTimeout: attemptTimeout},
+		Retry:     retry.Policy{AttemptTimeout: c.attemptTimeout},
 	})
 	if err != nil {
 		return err

@@ -1,22 +1,30 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 )
 
 // A section holds the results of one protocol and fault.
 type section struct {
 	title  string
+	label  string  // short form of the title, for the columns of a summary
 	series [][]row // one for each client, in ascending order of fleet size
 }
 
-// sections groups rows in the order of the flags. The rows must be sorted by fleet size.
+// sections groups rows in the order of the flags.
 func sections(o options, rows []row) []section {
+	rows = slices.Clone(rows)
+	slices.SortFunc(rows, func(a, b row) int { return cmp.Compare(a.replicas, b.replicas) })
 	var all []section
 	for _, p := range o.protocols {
 		for _, f := range o.faults {
-			s := section{title: p.title + ", " + f.title, series: make([][]row, len(o.clients))}
+			s := section{title: p.title + ", " + f.title, label: f.name, series: make([][]row, len(o.clients))}
+			if len(o.protocols) > 1 {
+				s.label = p.title + " " + f.name
+			}
 			for i, c := range o.clients {
 				for _, r := range rows {
 					if r.protocol.name == p.name && r.fault.name == f.name && r.client.name == c.name {

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	attemptTimeout = time.Second // of each attempt, with every client
+	attemptTimeout = time.Second // of gobreaker's clients, and of those named -timeout
 
 	// These times count from the start of a trial.
 	faultStart = 8 * time.Second
