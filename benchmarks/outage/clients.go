@@ -15,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
+	"github.com/murmuration-go/murmuration/retry"
 )
 
 // A protocol selects HTTP or gRPC.
@@ -44,13 +45,18 @@ var clients = []client{
 	{"failsafe-go", overHTTP, openFailsafe},
 	{"cenkalti/backoff", overHTTP, openBackoff},
 	{"**Murmuration, HTTP**", overHTTP, murmuration(failover.Config{})},
+	{"Murmuration, HTTP, `AttemptTimeout` of 1 s", overHTTP, murmuration(failover.Config{Retry: withTimeout})},
 	{"Murmuration, HTTP, `Await: -1`", overHTTP, murmuration(failover.Config{Await: -1})},
 	{"Murmuration, HTTP, `MaxWait` of 1 min", overHTTP, murmuration(failover.Config{Queue: failover.QueueConfig{MaxWait: time.Minute}})},
 	{"grpc-go", overGRPC, openPlain},
 	{"grpc-go, wait-for-ready and retries", overGRPC, openGRPCRetries},
 	{"**Murmuration, gRPC**", overGRPC, murmuration(failover.Config{})},
+	{"Murmuration, gRPC, `AttemptTimeout` of 1 s", overGRPC, murmuration(failover.Config{Retry: withTimeout})},
 	{"Murmuration, gRPC, `Await: -1`", overGRPC, murmuration(failover.Config{Await: -1})},
 }
+
+// withTimeout is the policy of the rows that name an AttemptTimeout. The other rows have none.
+var withTimeout = retry.Policy{AttemptTimeout: time.Second}
 
 // maxBackoff caps the other libraries' delays, so that a call does not sleep through the recovery.
 const maxBackoff = 2 * time.Second
@@ -105,11 +111,11 @@ func openGRPCRetries(s *trial.Server) (trial.Caller, func(), error) {
 	return s.Connect(testbed.ClientConfig{GRPCOptions: grpcRetries})
 }
 
-// murmuration returns an opener of groups that add an endpoint and an attempt timeout to base.
+// murmuration returns an opener of groups that add an endpoint to base.
 func murmuration(base failover.Config) opener {
 	return func(s *trial.Server) (trial.Caller, func(), error) {
 		config := base
-		config.Endpoints, config.Retry.AttemptTimeout = []failover.Endpoint{{URL: s.URL()}}, time.Second
+		config.Endpoints = []failover.Endpoint{{URL: s.URL()}}
 		return s.Connect(testbed.ClientConfig{Service: "payments", Group: &config})
 	}
 }

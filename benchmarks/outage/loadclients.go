@@ -48,7 +48,8 @@ var loadClients = []struct {
 	{"net/http", false, func(t target) (getter, error) { return t.via(t.base), nil }},
 	{"go-retryablehttp", false, retryableGetter},
 	{"failsafe-go", false, failsafeGetter},
-	{"**Murmuration**", false, murmurationGetter},
+	{"**Murmuration**", false, murmurationGetter(retry.Policy{})},
+	{"Murmuration, `AttemptTimeout` of 1 s", false, murmurationGetter(withTimeout)},
 	{"go-retryablehttp, tuned limit", true, retryableGetter},
 	{"failsafe-go, tuned limit", true, failsafeGetter},
 }
@@ -72,14 +73,13 @@ func failsafeGetter(t target) (getter, error) {
 	}, nil
 }
 
-// murmurationGetter has the defaults and an attempt timeout.
-func murmurationGetter(t target) (getter, error) {
-	g, err := failover.New("payments", failover.Config{
-		Endpoints: []failover.Endpoint{{URL: t.url}},
-		Retry:     retry.Policy{AttemptTimeout: time.Second},
-	})
-	if err != nil {
-		return nil, err
+// murmurationGetter opens groups that have the defaults, apart from the retry policy.
+func murmurationGetter(policy retry.Policy) func(target) (getter, error) {
+	return func(t target) (getter, error) {
+		g, err := failover.New("payments", failover.Config{Endpoints: []failover.Endpoint{{URL: t.url}}, Retry: policy})
+		if err != nil {
+			return nil, err
+		}
+		return t.via(failoverhttp.NewTransport(g, t.base)), nil
 	}
-	return t.via(failoverhttp.NewTransport(g, t.base)), nil
 }

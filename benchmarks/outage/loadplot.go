@@ -10,6 +10,9 @@ import (
 	"github.com/murmuration-go/murmuration/benchmarks/internal/chart"
 )
 
+// markup removes the Markdown from the name of a client.
+var markup = strings.NewReplacer("*", "", "`", "")
+
 // plotLoad writes an SVG image of the server's load over time, with a line for each client.
 func plotLoad(file string, s scenario, results []loadResult) error {
 	p := plot.New()
@@ -19,7 +22,7 @@ func plotLoad(file string, s scenario, results []loadResult) error {
 	p.Legend.Top, p.Legend.Left = true, true
 	for i, r := range results {
 		style := chart.Style(i)
-		p.Legend.Add(strings.Trim(r.client, "*"), &plotter.Line{LineStyle: style})
+		p.Legend.Add(markup.Replace(r.client), &plotter.Line{LineStyle: style})
 		for _, samples := range [][]loadSample{r.before, r.after} {
 			line := &plotter.Line{LineStyle: style}
 			for _, sample := range samples {
