@@ -47,10 +47,11 @@ func TestChains(t *testing.T) {
 	}
 }
 
-// short runs a chain with Murmuration for 15 s.
+// short runs a chain for 15 s, with Murmuration and an attempt timeout.
 func short(t *testing.T, id, protocol string) *Report {
 	t.Helper()
 	o := options{scenario: id, protocol: protocol, strategy: strategy.Ours, members: 6, capacity: 180, load: .8, warm: 4 * sec, seeds: 1, scale: .5, timeouts: "equal"}
+	o.attemptTimeout = true
 	if protocol == "grpc" {
 		o.strategy = strategy.OursRPC
 	}

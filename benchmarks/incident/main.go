@@ -8,6 +8,7 @@
 //	go run ./incident -scenario pods -protocol grpc -markdown
 //	go run ./incident -scenario C3-hang -timeouts shorter,longer
 //
+// Murmuration has its defaults unless -attempt-timeout or -defaults=false is given.
 // Progress goes to standard error.
 package main
 
@@ -35,6 +36,7 @@ type options struct {
 	scenario, strategy, protocol, html, svg    string
 	timeouts                                   string
 	all, json, markdown, quiet, list, defaults bool
+	attemptTimeout                             bool
 
 	members, seeds int
 	seed           uint64
@@ -52,7 +54,8 @@ func (o *options) parse(args []string, stderr io.Writer) error {
 	f.StringVar(&o.scenario, "scenario", "S1", "scenarios: names, separated by commas, or all, pods for those of single pods, or chains for the call chains")
 	f.BoolVar(&o.all, "all", false, "every scenario; the same as -scenario all")
 	f.StringVar(&o.strategy, "strategy", "all", "strategies: names, separated by commas, or all")
-	f.BoolVar(&o.defaults, "defaults", false, "give Murmuration its default attempts, delays and wait, instead of the retry schedule of the other strategies")
+	f.BoolVar(&o.defaults, "defaults", true, "give Murmuration its defaults, which have no attempt timeout; false gives it the retry schedule of the other strategies")
+	f.BoolVar(&o.attemptTimeout, "attempt-timeout", false, "add the attempt timeout of the other strategies to Murmuration's defaults; -timeouts implies this unless -defaults is given")
 	f.StringVar(&o.protocol, "protocol", "http", "http or grpc")
 	f.IntVar(&o.members, "members", 30, "members per strategy; in a chain, the callers and each tier have a third of this number")
 	f.StringVar(&o.timeouts, "timeouts", "equal", "attempt timeouts in a chain: equal, shorter or longer at the first tier (a list runs each), or one per tier, as in 2s,1s,500ms")
@@ -71,7 +74,25 @@ func (o *options) parse(args []string, stderr io.Writer) error {
 	if err := f.Parse(args); err != nil {
 		return err
 	}
+	given := map[string]bool{}
+	f.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	if given["timeouts"] && !given["defaults"] && !given["attempt-timeout"] {
+		o.attemptTimeout = true
+	}
 	return o.check(f.Args())
+}
+
+// configuration returns Murmuration's configuration. The scenarios must have been found.
+func (o *options) configuration() strategy.Configuration {
+	chains := len(o.scenarios) > 0 && o.scenarios[0].Tiers > 0
+	switch {
+	case !o.defaults && !chains:
+		return strategy.SharedSchedule
+	case !o.defaults || o.attemptTimeout: // In a chain, the strategies share only the timeouts.
+		return strategy.WithTimeout
+	default:
+		return strategy.Defaults
+	}
 }
 
 // check validates the options, and reports all errors together.
@@ -116,6 +137,9 @@ func (o *options) check(rest []string) error {
 		if o.strategies, unknown = set.Find(o.protocol, names); len(unknown) > 0 {
 			bad("-strategy: over %s there is no %s; there are %s", o.protocol, strings.Join(unknown, ", "), strings.Join(set.Names(o.protocol), ", "))
 		}
+	}
+	for i := range o.strategies {
+		o.strategies[i] = o.strategies[i].With(o.configuration())
 	}
 	if o.json && o.markdown {
 		bad("-json and -markdown exclude each other")
@@ -220,11 +244,6 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		list(stdout)
 		return nil
 	}
-	if o.defaults {
-		for i := range o.strategies {
-			o.strategies[i] = o.strategies[i].WithDefaults()
-		}
-	}
 	plans := o.plans()
 	var reports []Report
 	var err error
@@ -276,6 +295,7 @@ func (o *options) incidents(ctx context.Context, plans []world.Plan, stdout io.W
 		if err != nil {
 			return reports, err
 		}
+		r.Configuration = o.configuration().String()
 		p.next()
 		reports = append(reports, *r)
 		switch {

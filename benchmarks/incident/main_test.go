@@ -21,21 +21,24 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// TestIncident runs two incidents in real time, one after the other because each needs over a core
-// at its peak. It checks ratios, not times.
+// TestIncident runs two incidents with two configurations in real time, one after the other because
+// each needs over a core at its peak. It checks ratios, not times.
 func TestIncident(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes a minute")
+		t.Skip("takes two minutes")
 	}
 	for _, x := range []struct {
-		id    string
-		after time.Duration // observation time after the fault
-		check func(t *testing.T, us *Result, others []Result)
+		name, id      string
+		configuration strategy.Configuration
+		after         time.Duration // observation time after the fault
+		check         func(t *testing.T, us *Result, others []Result)
 	}{
-		{"S1", 20 * sec, wins},
-		{"S2", 10 * sec, notFarBehind},
+		{"defaults", "S1", strategy.Defaults, 20 * sec, wins},
+		{"defaults", "S2", strategy.Defaults, 10 * sec, notFarBehind},
+		{"shared schedule", "S1", strategy.SharedSchedule, 20 * sec, wins},
+		{"shared schedule", "S2", strategy.SharedSchedule, 10 * sec, notFarBehind},
 	} {
-		t.Run(x.id, func(t *testing.T) {
+		t.Run(x.name+"/"+x.id, func(t *testing.T) {
 			l, err := world.Find(x.id)
 			if err != nil {
 				t.Fatal(err)
@@ -44,6 +47,9 @@ func TestIncident(t *testing.T) {
 			p := o.plan(l[0], 0)
 			p.After = x.after
 			strategies, _ := strategy.All.Find("http", strategy.All.Names("http"))
+			for i := range strategies {
+				strategies[i] = strategies[i].With(x.configuration)
+			}
 			r, err := incident(t.Context(), &p, "http", strategies, newProgress(os.Stderr, []world.Plan{p}, false))
 			if err != nil {
 				t.Fatal(err)
@@ -144,6 +150,29 @@ func TestBadFlags(t *testing.T) {
 	var b bytes.Buffer
 	if err := run(t.Context(), []string{"-list"}, &b, io.Discard); err != nil || !strings.Contains(b.String(), "F2-70t") || !strings.Contains(b.String(), "grpc-throttle") {
 		t.Errorf("the list is %q, %v", b.String(), err)
+	}
+}
+
+// TestConfiguration checks which configuration of Murmuration the flags select.
+func TestConfiguration(t *testing.T) {
+	for args, want := range map[string]strategy.Configuration{
+		"":                 strategy.Defaults,
+		"-defaults":        strategy.Defaults,
+		"-attempt-timeout": strategy.WithTimeout,
+		"-defaults=false":  strategy.SharedSchedule,
+
+		"-scenario chains":                            strategy.Defaults,
+		"-scenario chains -defaults=false":            strategy.WithTimeout,
+		"-scenario chains -timeouts longer":           strategy.WithTimeout,
+		"-scenario chains -timeouts longer -defaults": strategy.Defaults,
+	} {
+		var o options
+		if err := o.parse(strings.Fields(args), io.Discard); err != nil {
+			t.Fatal(err)
+		}
+		if got := o.configuration(); got != want {
+			t.Errorf("%q gives Murmuration %v, want %v", args, got, want)
+		}
 	}
 }
 

@@ -55,11 +55,12 @@ func matrix(w io.Writer, reports []Report) error {
 			out.WriteString(" |\n")
 		}
 	}
-	late := 0.0
+	late, configured := 0.0, ""
 	for _, r := range reports {
 		late = max(late, r.LateP99)
+		configured = r.configured() // It is the same in all runs.
 	}
-	fmt.Fprintf(&out, "\nIn each run 99 %% of the calls were made at most %.0f ms late.\n\n", late)
+	fmt.Fprintf(&out, "\nIn each run 99 %% of the calls were made at most %.0f ms late.%s\n\n", late, configured)
 	_, err := io.WriteString(w, out.String())
 	return err
 }

@@ -15,6 +15,8 @@ import (
 // Report holds the results of one run of a scenario. Times are in seconds unless the JSON key says
 // ms.
 type Report struct {
+	Configuration string `json:"configuration"` // of Murmuration
+
 	Scenario string      `json:"scenario"`
 	Title    string      `json:"title"`
 	Verdict  string      `json:"verdict"`           // which strategy won, and where Murmuration lost

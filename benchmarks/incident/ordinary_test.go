@@ -52,7 +52,8 @@ func TestBlackholedConnection(t *testing.T) {
 	}
 }
 
-// ours returns a Murmuration client. Without env.Fleet, it is the only member of its cluster.
+// ours returns a Murmuration client with the shared schedule. Without env.Fleet, it is the only
+// member of its cluster.
 func ours(t *testing.T, env strategy.Env) strategy.Client {
 	t.Helper()
 	protocol, name := "http", strategy.Ours
@@ -61,7 +62,8 @@ func ours(t *testing.T, env strategy.Env) strategy.Client {
 	}
 	env.Fleet = cmp.Or(env.Fleet, new(testbed.Fleet))
 	us, _ := strategy.All.Find(protocol, []string{name})
-	c, err := us[0].New(t.Context(), env)
+	configured := us[0].With(strategy.SharedSchedule)
+	c, err := configured.New(t.Context(), env)
 	if err != nil {
 		t.Fatal(err)
 	}

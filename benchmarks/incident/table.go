@@ -78,8 +78,16 @@ func (r *Report) Measured() string {
 		tiers = fmt.Sprintf(" Each tier has as many replicas. The attempts' timeouts are %s, the first tier's first. One tier alone would send at most %.2f attempts per call.", r.timeouts(), r.Allowed)
 	}
 	return fmt.Sprintf(
-		"%d members, %.0f calls per second on average, capacity %.0f/s, over %s, seed %d; fault from %.1f to %.1f s, calls until %.1f s. Calls were made up to %.0f ms late (p99 %.1f), ticks %.0f ms.%s",
-		r.Members, demand, capacity, r.Protocol, r.Seed, r.Onset, r.End, r.Traffic, r.LateMax, r.LateP99, r.TickMax, tiers)
+		"%d members, %.0f calls per second on average, capacity %.0f/s, over %s, seed %d; fault from %.1f to %.1f s, calls until %.1f s. Calls were made up to %.0f ms late (p99 %.1f), ticks %.0f ms.%s%s",
+		r.Members, demand, capacity, r.Protocol, r.Seed, r.Onset, r.End, r.Traffic, r.LateMax, r.LateP99, r.TickMax, tiers, r.configured())
+}
+
+// configured returns a sentence that names Murmuration's configuration, after a space.
+func (r *Report) configured() string {
+	if r.Configuration == "" {
+		return ""
+	}
+	return " Murmuration has " + r.Configuration + "."
 }
 
 func (r *Report) table(w io.Writer) error {
@@ -101,7 +109,7 @@ func list(w io.Writer) {
 	for _, s := range slices.Concat(world.All, world.Pods, world.Chains) {
 		fmt.Fprintf(w, "  %-8s %s; then %v\n", s.ID, s.Title, s.After)
 	}
-	fmt.Fprintf(w, "strategies: %d attempts at most, each %v; a user waits %v\n", strategy.MaxAttempts, strategy.AttemptTimeout, strategy.Deadline)
+	fmt.Fprintf(w, "strategies: %d attempts at most, each %v, except with Murmuration's defaults; a user waits %v\n", strategy.MaxAttempts, strategy.AttemptTimeout, strategy.Deadline)
 	for _, x := range strategy.All {
 		fmt.Fprintf(w, "  %-18s %s. With zones: %s.\n", x.Name, x.Config, x.Zones)
 	}

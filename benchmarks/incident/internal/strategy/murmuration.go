@@ -21,6 +21,18 @@ type groupClient struct {
 	preferred string          // the preferred endpoint; empty if AdmitRatio averages over all
 }
 
+// policy returns the retry policy of Murmuration's configuration.
+func (e *Env) policy() retry.Policy {
+	switch e.configuration {
+	case WithTimeout:
+		return retry.Policy{AttemptTimeout: e.timeout()}
+	case SharedSchedule:
+		return retry.Policy{MaxAttempts: e.attempts(), BaseDelay: baseDelay, MaxDelay: maxDelay, AttemptTimeout: e.timeout()}
+	default:
+		return retry.Policy{}
+	}
+}
+
 func newOurs(ctx context.Context, e Env) (Client, error) {
 	c := &groupClient{}
 	if e.Tier == "" {
@@ -36,13 +48,7 @@ func newOurs(ctx context.Context, e Env) (Client, error) {
 			return nil, err
 		}
 	}
-	f := failover.Config{
-		Cluster: c.cluster, Zone: zone,
-		Retry: retry.Policy{MaxAttempts: e.attempts(), BaseDelay: baseDelay, MaxDelay: maxDelay, AttemptTimeout: AttemptTimeout},
-	}
-	if e.Tier != "" || e.defaults { // as the documentation recommends
-		f.Retry = retry.Policy{AttemptTimeout: e.timeout()}
-	}
+	f := failover.Config{Cluster: c.cluster, Zone: zone, Retry: e.policy()}
 	for _, at := range e.Endpoints {
 		x := failover.Endpoint{Name: at.Name, URL: at.URL, Internal: e.Tier != ""}
 		if e.GRPC {

@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -19,8 +18,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
-// These parameters are common to all strategies. A call ends after Deadline and has at most
-// MaxAttempts attempts, with the same backoff curve.
+// Every call ends after Deadline. The other parameters are common to the other libraries, and apply
+// to Murmuration as its Configuration says.
 const (
 	AttemptTimeout = time.Second
 	MaxAttempts    = 4
@@ -52,8 +51,8 @@ type Env struct {
 	Tier    string        // in a chain, the name of the called tier, whose endpoints are pods
 	Timeout time.Duration // attempt timeout; defaults to AttemptTimeout
 
-	defaults bool // Murmuration sets only AttemptTimeout, so its calls have the full wait
-	alone    bool // without a cluster
+	configuration Configuration // of Murmuration
+	alone         bool          // without a cluster
 }
 
 func (e *Env) timeout() time.Duration { return cmp.Or(e.Timeout, AttemptTimeout) }
@@ -115,8 +114,27 @@ const (
 	OursRPCAlone = "murmuration-grpc-alone"
 )
 
-// ownSchedule describes the retry settings that WithDefaults removes.
-const ownSchedule = "4 attempts, 100 ms x2 to 2 s"
+// A Configuration selects Murmuration's retry policy. Other libraries are not affected.
+type Configuration int
+
+// The configurations.
+const (
+	Defaults       Configuration = iota // only the call's deadline
+	WithTimeout                         // the defaults, and the attempt timeout of the other strategies
+	SharedSchedule                      // also their attempts and delays, which deny calls the full wait
+)
+
+// String describes the configuration.
+func (c Configuration) String() string {
+	switch c {
+	case WithTimeout:
+		return "the defaults with an AttemptTimeout"
+	case SharedSchedule:
+		return "the attempts, delays and attempt timeout of the other strategies"
+	default:
+		return "the defaults, without an AttemptTimeout"
+	}
+}
 
 // Set is a list of strategies for the same scenarios, in table order.
 type Set []Strategy
@@ -156,7 +174,7 @@ var All = Set{
 	},
 	{
 		Name: OursAlone, HTTP: true, New: newOursAlone,
-		Config: "failoverhttp: " + ownSchedule + ", every status from 500 on is resent; its breaker as it is by default; without a cluster", Zones: "failover.Group with both zones and their capacities",
+		Config: "failoverhttp: every status from 500 on is resent; its breaker as it is by default; without a cluster", Zones: "failover.Group with both zones and their capacities",
 	},
 	{
 		Name: OursRPCAlone, RPC: true, New: newOursAlone,
@@ -236,7 +254,7 @@ var Chains = Set{
 	},
 	{
 		Name: Ours, HTTP: true, New: newOurs, Middleware: retryhttp.Handler,
-		Config: "failoverhttp and retryhttp.Handler; Internal endpoints and an AttemptTimeout, all else as it is by default; one cluster of all tiers",
+		Config: "failoverhttp and retryhttp.Handler; Internal endpoints; one cluster of all tiers",
 	},
 	{
 		Name: OursRPC, RPC: true, New: newOurs, Options: []grpc.ServerOption{grpc.ChainUnaryInterceptor(retrygrpc.UnaryServerInterceptor)},
@@ -244,13 +262,11 @@ var Chains = Set{
 	},
 }
 
-// WithDefaults returns the strategy with Murmuration's default retry settings. Other libraries are
-// not affected.
-func (w *Strategy) WithDefaults() Strategy {
+// With returns the strategy with a configuration of Murmuration, in place of Defaults.
+func (w *Strategy) With(c Configuration) Strategy {
 	changed, create := *w, w.New
-	changed.Config = strings.Replace(w.Config, ownSchedule, "the default attempts, delays and wait", 1)
 	changed.New = func(ctx context.Context, e Env) (Client, error) {
-		e.defaults = true
+		e.configuration = c
 		return create(ctx, e)
 	}
 	return changed

@@ -3,6 +3,7 @@ package strategy
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -45,18 +46,19 @@ func member(t *testing.T, w *Strategy, protocol, scenario string) Client {
 	return c
 }
 
-// each runs a test for every strategy and every protocol that it supports.
+// each runs a test for every strategy and every protocol that it supports, with the shared schedule.
 func each(t *testing.T, f func(t *testing.T, w *Strategy, protocol string)) {
-	All.each(t, f)
+	All.each(t, SharedSchedule, f)
 }
 
-func (l Set) each(t *testing.T, f func(t *testing.T, w *Strategy, protocol string)) {
+func (l Set) each(t *testing.T, c Configuration, f func(t *testing.T, w *Strategy, protocol string)) {
 	for _, protocol := range []string{"http", "grpc"} {
 		for _, name := range l.Names(protocol) {
 			t.Run(protocol+"/"+name, func(t *testing.T) {
 				t.Parallel()
 				l, _ := l.Find(protocol, []string{name})
-				f(t, &l[0], protocol)
+				w := l[0].With(c)
+				f(t, &w, protocol)
 			})
 		}
 	}
@@ -113,10 +115,19 @@ func TestAttemptTimeout(t *testing.T) {
 	})
 }
 
+// TestDefaults checks that Murmuration sets no retry policy unless it is configured to.
+func TestDefaults(t *testing.T) {
+	for _, e := range []Env{{}, {Tier: "orders", Timeout: time.Second}} {
+		if got := e.policy(); !reflect.DeepEqual(got, retry.Policy{}) {
+			t.Errorf("got the policy %+v in tier %q, want the zero value", got, e.Tier)
+		}
+	}
+}
+
 // TestPods checks that every call succeeds when one of ten pods refuses or hangs.
 func TestPods(t *testing.T) {
 	for _, id := range []string{"P1", "P2"} {
-		Pods.each(t, func(t *testing.T, w *Strategy, protocol string) {
+		Pods.each(t, SharedSchedule, func(t *testing.T, w *Strategy, protocol string) {
 			c := member(t, w, protocol, id)
 			for range 500 { // About a tenth of the calls reach the bad pod.
 				ctx, trip := NewAttemptLog(t.Context())
@@ -133,10 +144,10 @@ func TestPods(t *testing.T) {
 }
 
 // TestChains checks that the client of a tier uses the given timeout, and makes at most two
-// retries, or four with Murmuration's defaults.
+// retries, or four with Murmuration's default attempts.
 func TestChains(t *testing.T) {
 	for _, id := range []string{"C1-refuse", "C1-hang"} {
-		Chains.each(t, func(t *testing.T, w *Strategy, protocol string) {
+		Chains.each(t, WithTimeout, func(t *testing.T, w *Strategy, protocol string) {
 			c := member(t, w, protocol, id)
 			if open := c.AdmitRatio(); open != 1 {
 				t.Errorf("%s: before all calls %v of them may go", id, open)
@@ -182,7 +193,8 @@ func TestElsewhere(t *testing.T) {
 func TestBreakersOpen(t *testing.T) {
 	for _, name := range []string{"failsafe", "gobreaker", OursAlone, Ours} {
 		l, _ := All.Find("http", []string{name})
-		c := member(t, &l[0], "http", "S2")
+		w := l[0].With(SharedSchedule)
+		c := member(t, &w, "http", "S2")
 		refused := false
 		for range 30 {
 			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
