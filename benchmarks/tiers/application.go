@@ -20,6 +20,7 @@ import (
 
 // An application is the pods of one client in one trial.
 type application struct {
+	client    client
 	store     *store
 	logs      string // folder; empty if logs are not kept
 	children  []*program.Process
@@ -34,6 +35,7 @@ func (a *application) start(ctx context.Context, c client, f fault) error {
 	if err := a.store.reset(ctx); err != nil {
 		return err
 	}
+	a.client = c
 	config := podConfig{Client: c.name, Deadline: f.deadline, Cache: a.store.cacheAddr, Database: a.store.databaseURL}
 	var backends processSet
 	for _, t := range []tier{leaf, middle, frontend} {

@@ -71,19 +71,31 @@ func (f fault) workAt(t tier) time.Duration {
 	return defaultWork
 }
 
+// quotaFor returns the cores for each affected pod of a client. Only the calling tiers have members.
+func (f fault) quotaFor(c client) float64 {
+	if c.cluster && (f.tier == frontend || f.tier == middle) {
+		return f.quota + memberAllowance
+	}
+	return f.quota
+}
+
 // restrict applies the quota or the pauses to all applications. It returns with all processes
 // running, at the latest when ctx ends.
 func (f fault) restrict(ctx context.Context, apps []*application) {
 	var pods []processSet
+	var cores []float64
 	for _, a := range apps {
+		affected := a.pods[f.tier]
 		if f.onePod {
-			pods = append(pods, a.pods[f.tier][0])
-		} else {
-			pods = append(pods, a.pods[f.tier]...)
+			affected = affected[:1]
+		}
+		for _, p := range affected {
+			pods = append(pods, p)
+			cores = append(cores, f.quotaFor(a.client))
 		}
 	}
 	if f.quota > 0 {
-		enforceQuota(ctx, pods, f.quota)
+		enforceQuota(ctx, pods, cores)
 	}
 	for range f.pauses {
 		for _, p := range pods {

@@ -10,6 +10,10 @@ import (
 const (
 	quotaPeriod  = 100 * time.Millisecond // the default of Linux's CPU bandwidth control
 	pollInterval = 2 * time.Millisecond   // between readings of a running pod's CPU time
+
+	// memberAllowance is the share of a core that a cluster member gets on top of its quota, as
+	// docs/deployment.md recommends.
+	memberAllowance = 0.01
 )
 
 // A cpuQuota decides when a pod may run. Time that the pod leaves unused expires with its period.
@@ -29,12 +33,12 @@ func (q *cpuQuota) allows(now, used time.Duration) bool {
 	return used < q.limit
 }
 
-// enforceQuota limits each pod to a share of a core until ctx ends, by stopping and resuming it.
-func enforceQuota(ctx context.Context, pods []processSet, cores float64) {
-	perPeriod := time.Duration(cores * float64(quotaPeriod))
+// enforceQuota limits pods[i] to cores[i] until ctx ends, by stopping and resuming it.
+func enforceQuota(ctx context.Context, pods []processSet, cores []float64) {
 	quotas := make([]cpuQuota, len(pods))
 	stopped := make([]bool, len(pods))
 	for i, p := range pods {
+		perPeriod := time.Duration(cores[i] * float64(quotaPeriod))
 		// The periods are staggered, so that the pods do not all need a core at the same moment.
 		offset := time.Duration(int64(quotaPeriod) * int64(i) / int64(len(pods)))
 		quotas[i] = cpuQuota{perPeriod: perPeriod, limit: p.cpuTime() + perPeriod, renewal: offset}

@@ -29,3 +29,20 @@ func TestCPUQuota(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyMembersGetTheAllowance(t *testing.T) {
+	const quota = 0.25
+	for tier, member := range map[tier]bool{frontend: true, middle: true, leaf: false, database: false} {
+		f := fault{tier: tier, quota: quota}
+		if got := f.quotaFor(client{}); got != quota {
+			t.Errorf("%v: got %v cores without a cluster, want %v", tier, got, quota)
+		}
+		want := quota
+		if member {
+			want += memberAllowance
+		}
+		if got := f.quotaFor(client{cluster: true}); got != want {
+			t.Errorf("%v: got %v cores in a cluster, want %v", tier, got, want)
+		}
+	}
+}
