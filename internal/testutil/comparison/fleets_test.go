@@ -18,6 +18,7 @@ var (
 	details = flag.Bool("details", false, "make TestFleets print every world, and a table for each kind of world")
 
 	withAttemptTimeout = flag.Bool("attempt-timeout", false, "make TestFleets set an AttemptTimeout of 1 s, instead of using the defaults")
+	withPlainCalls     = flag.Bool("plain", false, "make TestFleets also run plain calls, on which no check depends")
 )
 
 // A cluster must reach these targets in the totals of at least minWorldsForTargets worlds.
@@ -42,8 +43,7 @@ const (
 	maxRequestRatioAny = 2.0
 )
 
-// TestFleets runs each world with separate replicas, with a cluster, with one process, and
-// with plain calls.
+// TestFleets runs each world with separate replicas, with a cluster, and with one process.
 func TestFleets(t *testing.T) {
 	nettest.SkipUnderRace(t)
 	filter, err := regexp.Compile(*only)
@@ -61,8 +61,8 @@ func TestFleets(t *testing.T) {
 			continue
 		}
 		var o outcomes
-		for l := range o {
-			o[l] = runLayout(t, w, layout(l))
+		for _, l := range layouts() {
+			o[l] = runLayout(t, w, l)
 		}
 		all = all.plus(o)
 		for _, kind := range w.fleetKinds() {
@@ -88,6 +88,14 @@ func TestFleets(t *testing.T) {
 	}
 }
 
+// layouts returns the layouts that the flags select.
+func layouts() []layout {
+	if *withPlainCalls {
+		return []layout{unguarded, separate, clustered, oneProcess}
+	}
+	return []layout{separate, clustered, oneProcess}
+}
+
 // outcomes are those of one world, by layout.
 type outcomes [len(layoutNames)]outcome
 
@@ -104,8 +112,9 @@ func (o outcomes) verdict(l layout) verdict {
 
 func (o outcomes) String() string {
 	var b strings.Builder
-	for l, run := range o {
-		fmt.Fprintf(&b, "\t%v: %v, %d of %d calls fail, load %.2f\n", layout(l), o.verdict(layout(l)), run.failed, run.calls, run.load)
+	for _, l := range layouts() {
+		run := o[l]
+		fmt.Fprintf(&b, "\t%v: %v, %d of %d calls fail, load %.2f\n", l, o.verdict(l), run.failed, run.calls, run.load)
 		if *fleets > 1 {
 			continue
 		}
@@ -127,11 +136,11 @@ type fleetTotals struct {
 
 func (f fleetTotals) plus(o outcomes) fleetTotals {
 	f.worlds++
-	for l, run := range o {
-		sum := &f.layouts[l]
+	for _, l := range layouts() {
+		run, sum := o[l], &f.layouts[l]
 		sum.failed += float64(run.failed) / float64(max(run.calls, 1))
 		sum.load += run.load
-		sum.verdicts[o.verdict(layout(l))]++
+		sum.verdicts[o.verdict(l)]++
 	}
 	return f
 }
@@ -153,8 +162,8 @@ func (f fleetTotals) String() string {
 	}
 	fmt.Fprintf(&b, "| %d random faults, %s | failed calls | faults with fewer losses than separate replicas | faults with more | requests during the fault |\n", f.worlds, configuration)
 	fmt.Fprintln(&b, "|---|--:|--:|--:|--:|")
-	for i, sum := range f.layouts {
-		l := layout(i)
+	for _, l := range layouts() {
+		sum := f.layouts[l]
 		fmt.Fprintf(&b, "| %v | %.1f %% | %d | %d | %.2f |\n", l, f.percentFailed(l), sum.verdicts[ahead], sum.verdicts[behind], f.requestRatio(l))
 	}
 	return b.String()
