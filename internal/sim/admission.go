@@ -9,6 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/sim/simbreaker"
 	"github.com/murmuration-go/murmuration/internal/upstream"
+	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
 )
 
@@ -18,7 +19,9 @@ type admission struct {
 	calls   *upstream.Calls
 	ticket  simbreaker.Ticket
 	permit  limiter.Permit
-	timeout time.Duration
+	limit   evidence.TimeLimit
+
+	probeTimeout time.Duration // 0 unless an Untimed client probes an unresponsive endpoint
 }
 
 // try checks the proposed attempt against the endpoint's advice, concurrency limit and local
@@ -31,7 +34,9 @@ func (c *libraryClient) try(a *Attempt) (_ rejection, ok bool) {
 	if r.Diverted && c.timeLeft(a) <= c.Latency(at) {
 		return rejection{kind: attempts.Invalid}, false
 	}
-	if len(c.eps) > 1 && c.bypasses(now, at) {
+	bypassed, probeTimeout := c.bypass(a, at)
+	if bypassed {
+		c.records[at].Bypassed(now)
 		if demand {
 			ep.Bypassed(a.Class, r.Spread)
 		}
@@ -63,17 +68,18 @@ func (c *libraryClient) try(a *Attempt) (_ rejection, ok bool) {
 		ep.Cancel(permit)
 		return c.byBreaker(), false
 	}
-	t.admission = admission{ticket: ticket, permit: permit, timeout: r.Timeout}
+	t.admission = admission{ticket: ticket, permit: permit, limit: c.timeLimit(a), probeTimeout: probeTimeout}
 	c.send(a, &r)
 	return rejection{}, true
 }
 
 // request describes the proposed attempt to its endpoint.
 func (c *libraryClient) request(a *Attempt) upstream.Request {
-	t := &a.state
+	t, limit := &a.state, c.timeLimit(a)
 	r := upstream.Request{
 		Class: a.Class, UserHash: a.UserHash, Diverted: t.proposal.For == balancer.Diverted, Queued: t.Released != 0,
-		OnlyEndpoint: len(c.eps) == 1, Timeout: min(c.env.Timeout, max(c.timeLeft(a), 100*time.Millisecond)), Spread: c.rand.Uint32(),
+		OnlyEndpoint: len(c.eps) == 1, Timeout: limit.CallerTimeout, TimeoutFromClient: limit.Cancelled, TimeoutUnset: limit.Unset,
+		HasStandby: c.options.Untimed && c.hasStandby(t.proposal.At), Spread: c.rand.Uint32(),
 	}
 	r.Urgent = r.Queued && t.place.Urgent(c.now())
 	again := t.Try() > 1 && !r.Diverted
@@ -82,6 +88,19 @@ func (c *libraryClient) request(a *Attempt) upstream.Request {
 		r.Ahead = c.queue.Ahead()
 	}
 	return r
+}
+
+// minCallerTimeout is the least time that package health assumes to be left until a deadline.
+const minCallerTimeout = 100 * time.Millisecond
+
+// timeLimit returns how long an attempt may take that is sent now.
+func (c *libraryClient) timeLimit(a *Attempt) evidence.TimeLimit {
+	left := max(c.timeLeft(a), minCallerTimeout)
+	if c.options.Untimed {
+		return limitFromDeadline(left, a.inbound)
+	}
+	timeout := min(c.env.Timeout, left)
+	return evidence.TimeLimit{Timeout: timeout, CallerTimeout: timeout, Configured: true}
 }
 
 // send counts an attempt that has been admitted.
@@ -96,7 +115,10 @@ func (c *libraryClient) send(a *Attempt, r *upstream.Request) {
 	if c.records[at].Troubled() {
 		c.records[at].Sent(now)
 	}
-	t.admission.counted = c.eps[at].SendClassed(adv, a.Class, r.Timeout, n, c.rand.Uint32())
+	if c.options.Untimed && len(c.eps) > 1 && t.proposal.For != balancer.EjectionProbe {
+		c.records[at].AwaitResponse(now)
+	}
+	t.admission.counted = c.eps[at].SendClassed(adv, a.Class, reportedTimeout(t.admission.limit), n, c.rand.Uint32())
 	t.admission.calls = c.inFlight[at].Begin()
 	t.Sending()
 	switch {

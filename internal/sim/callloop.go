@@ -61,6 +61,7 @@ func (c *libraryClient) Admit(_ time.Duration, a *Attempt) bool {
 	if t.proposal.For == balancer.EjectionProbe {
 		a.Limit = c.table.ProbeTimeout(c, a.Endpoint, c.env.Timeout)
 	}
+	a.Limit = cmp.Or(a.Limit, t.admission.probeTimeout)
 	return true
 }
 
@@ -227,6 +228,10 @@ func (c *libraryClient) admit(a *Attempt) progress {
 func (c *libraryClient) recordFailure(a *Attempt, o Outcome) {
 	t, l, now := &a.state, c.limits(a), c.now()
 	r := classify(a, o, l)
+	if c.options.Untimed {
+		r.Late = o == TimedOut // Only a probe has a timeout.
+		r.TooSlow = c.timeLeft(a) <= 2*attempts.Margin(t.took)
+	}
 	is := c.condition(a.Endpoint)
 	if t.RepeatsTimeout(&r, &is) {
 		c.account.RepeatedTimeout(now)
@@ -244,7 +249,7 @@ func (c *libraryClient) fail(a *Attempt) progress {
 		c.queue.Done(t.place)
 	}
 	a.DoNotRetry = !t.Latest().Repeat || t.RetriesUseless(cmp.Or(t.step.Stop, t.Denied, t.Rejection.Err), a.Previous)
-	a.postponed = t.limits.Full && t.Queued != waitqueue.Evicted && t.Queued != waitqueue.Declined &&
+	a.postponed = t.limits.Full && t.Queued != waitqueue.Evicted && t.Queued != waitqueue.Declined && !t.Last.TooSlow &&
 		(t.Reason == waitqueue.Dependency || t.Reason == waitqueue.Unavailable && c.waitQueue().InShortOutage(c.now()) && !t.At.HighBaseline)
 	return ended
 }

@@ -19,7 +19,7 @@ import (
 const admitAll = model.AdmitAll
 
 // Options configure the library's client. The zero value of a field means the library's default,
-// except for Wait.
+// except for Wait and Untimed.
 type Options struct {
 	Name       string // default "murmuration", or "local" if Standalone
 	Standalone bool   // the client has no cluster
@@ -29,6 +29,9 @@ type Options struct {
 
 	// Wait lets calls wait, as they do by default. Otherwise waiting is off, as with Await: -1.
 	Wait bool
+	// Untimed leaves AttemptTimeout unset, as it is by default. Calls then always have a deadline; see
+	// ServiceConfig.CallTimeout. With Wait, this is the configuration that the manual recommends.
+	Untimed bool
 
 	MaxAttempts int
 	GiveWay     bool // sheddable calls wait for critical-plus ones of other zones
@@ -52,7 +55,8 @@ func (o *Options) settings(timeout time.Duration) call.Settings {
 	return s
 }
 
-// Murmuration returns the strategy of this library: a failover.Group with an AttemptTimeout.
+// Murmuration returns the strategy of this library: a failover.Group, which has an AttemptTimeout
+// unless o is Untimed.
 func Murmuration(o Options) Strategy {
 	if o.Name == "" {
 		o.Name = "murmuration"
@@ -60,7 +64,7 @@ func Murmuration(o Options) Strategy {
 			o.Name = "local"
 		}
 	}
-	return Strategy{Name: o.Name, coordinated: !o.Standalone, yields: o.GiveWay, propagates: true, New: func(now time.Duration, e Env) Client {
+	return Strategy{Name: o.Name, coordinated: !o.Standalone, yields: o.GiveWay, propagates: true, untimed: o.Untimed, New: func(now time.Duration, e Env) Client {
 		c := &libraryClient{env: e, m: e.member, rand: e.Rand, random: e.Rand.Float64, options: o, table: &e.member.tables[e.service]}
 		c.resort.Begin(c.m.local(now))
 		if e.Endpoints > 1 {
@@ -79,7 +83,11 @@ func Murmuration(o Options) Strategy {
 		}
 		o := o
 		o.Breaker.InGroup, o.Breaker.SoleEndpoint = true, len(c.eps) == 1 && o.Breaker.OpenTimeout == 0
-		for _, ep := range c.eps {
+		for at, ep := range c.eps {
+			ep.SetUntimed(o.Untimed)
+			if o.Untimed {
+				o.Breaker.Bypassed = func(now time.Duration) bool { return c.bypassedForTimeouts(now, at) }
+			}
 			o.Breaker.Sequential = func(now time.Duration) bool {
 				w := ep.LimiterState(now)
 				return w.InFlight == 0 && w.AdmitRatio == 1
@@ -123,10 +131,14 @@ func (c *libraryClient) End(now time.Duration, a *Attempt, o Outcome, took time.
 	now = c.m.local(now)
 	e := model.AttemptResult{OK: o == OK, Excused: o == Failed && a.DownstreamFailed, TimedOut: o == TimedOut, CallerLeft: o == GivenUp}
 	record := &c.records[a.Endpoint]
-	if o == OK {
+	switch {
+	case o == OK && c.options.Untimed:
+		c.recordLatency(record, took)
+	case o == OK:
 		record.AddLatency(took)
-	}
-	if o == GivenUp {
+	case c.options.Untimed:
+		c.judgeUntimed(a, &e, took)
+	case o == GivenUp:
 		e.Overdue = record.Overdue(now, took, c.eps[a.Endpoint].Advice().SlowFrom, evidence.TimeLimit{Timeout: c.env.Timeout, Configured: true, Cancelled: true})
 	}
 	outcome := e.Outcome()
@@ -137,6 +149,9 @@ func (c *libraryClient) End(now time.Duration, a *Attempt, o Outcome, took time.
 	t.counted.End(outcome, took)
 	t.calls.End()
 	record.Add(now, outcome, a.RetryAfter)
+	if outcome != model.Slow {
+		record.EndSilence()
+	}
 	record.Reached(now, !a.Unreached)
 	c.outcomes[a.Endpoint].Add(outcome, took)
 	if c.outliers.Due(now) {
@@ -145,7 +160,7 @@ func (c *libraryClient) End(now time.Duration, a *Attempt, o Outcome, took time.
 	if e.Excused {
 		c.eps[a.Endpoint].RecordDownstreamFailure(now)
 	}
-	c.eps[a.Endpoint].Release(now, t.permit, outcome, took, t.timeout)
+	c.eps[a.Endpoint].Release(now, t.permit, outcome, took, t.limit.Known())
 	if o == OK {
 		a.state.Succeeded(c.account)
 	}

@@ -62,6 +62,10 @@ type Config struct {
 	// Sequential reports whether the process makes one call at a time, so that its concurrency
 	// limit refuses none. nil means false.
 	Sequential func(now time.Duration) bool
+
+	// Bypassed reports whether the endpoint is unresponsive, and its group has recently sent calls to
+	// another one. Timeouts then count, and any failure opens the breaker. nil means false.
+	Bypassed func(now time.Duration) bool
 }
 
 // State is the state of the local machine. Its values are those of breaker.State, without the
@@ -101,6 +105,7 @@ type Breaker struct {
 	config     model.BreakerRules
 	sole       bool // SoleEndpoint, and OpenTimeout is the default
 	sequential func(now time.Duration) bool
+	bypassed   func(now time.Duration) bool
 	random     *rand.Rand
 	period     time.Duration // of a bucket
 
@@ -143,7 +148,7 @@ func NewAt(now time.Duration, config Config, r *rand.Rand, a *model.Advice) *Bre
 	if c.Window < 10*time.Millisecond || c.OpenTimeout < 0 || !(c.FailureRatio >= 0 && c.FailureRatio <= 1) {
 		panic(fmt.Sprintf("simbreaker: breaker.New would not take %+v", c))
 	}
-	b := &Breaker{config: c, sole: config.SoleEndpoint && c.MinOpen == 0, sequential: config.Sequential, random: r}
+	b := &Breaker{config: c, sole: config.SoleEndpoint && c.MinOpen == 0, sequential: config.Sequential, bypassed: config.Bypassed, random: r}
 	b.period, b.rolling.n = buckets(c.Window)
 	b.begin(now, orNoAdvice(a).Generation, false)
 	return b
@@ -197,7 +202,8 @@ func (b *Breaker) Done(now time.Duration, t Ticket, o model.Outcome, a *model.Ad
 		}
 		return
 	}
-	if o == model.Slow && !b.config.CountsTimeout(b.config.DelegatesOverload(orNoAdvice(a)), b.sole, b.sequential == nil || !b.sequential(now)) {
+	bypassed := o.Failed() && b.bypassed != nil && b.bypassed(now)
+	if o == model.Slow && !b.config.CountsTimeout(b.config.DelegatesOverload(orNoAdvice(a)), b.sole, !bypassed && (b.sequential == nil || !b.sequential(now))) {
 		o = model.Neutral
 	}
 	if o == model.Success {
@@ -213,7 +219,7 @@ func (b *Breaker) Done(now time.Duration, t Ticket, o model.Outcome, a *model.Ad
 	case o != model.Neutral:
 		b.grow(now)
 		b.rolling.failure(t.age)
-		if b.trips(orNoAdvice(a)) {
+		if b.trips(orNoAdvice(a)) || bypassed {
 			b.setState(now, Open)
 		}
 	}
