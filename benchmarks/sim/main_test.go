@@ -95,10 +95,30 @@ func TestTables(t *testing.T) {
 	}
 }
 
+func TestDefaults(t *testing.T) {
+	args := []string{"-scenario", "S1s", "-n", "3", "-capacity", "20", "-seeds", "1"}
+	for _, c := range []struct {
+		flags, want string
+	}{
+		{"-policy defaults -losses", "| plain (deadline 10s, no attempt timeout) | local/defaults (deadline 10s, no attempt timeout) | murmuration/defaults (deadline 10s, no attempt timeout) |\n"},
+		{"-policy plain -losses", "| S1s, 3 (load 0.8 of 20/s) | 0.0 % / "},
+		{"-policy defaults -alone -losses", "| local/defaults (deadline 10s, no attempt timeout) |\n"},
+		{"-policy local,murmuration/wait -deadline 3s -losses", "| local (deadline 3s, timeout 1s) | murmuration/wait (deadline 3s, timeout 1s) |\n"},
+		{"-policy murmuration/defaults -deadline 3s", "load 0.8 of 20/s, deadline 3s, no attempt timeout\n"},
+		{"-policy local/defaults -markdown", "(load 0.8 of 20/s, deadline 10s, no attempt timeout)"},
+		{"-policy plain -json", `"deadline_s":10,"untimed":true`},
+	} {
+		if out := output1(t, append(strings.Fields(c.flags), args...)...); !strings.Contains(out, c.want) {
+			t.Errorf("%s prints\n%s\nwithout %q", c.flags, out, c.want)
+		}
+	}
+}
+
 func TestBadFlags(t *testing.T) {
 	for _, args := range [][]string{
 		{"-scenario", "S99"}, {"-policy", "prayer"}, {"-fault", "gremlins"}, {"-n", "0"}, {"-n", "ten"}, {"-shadow", "-1"}, {"-rho", "0"},
 		{"-draw", "3"}, {"-map", "-draw", "3", "-n", "3"}, {"-map", "-draw", "-1"}, {"-map", "-draw", "3", "-keep", "x"}, {"-map", "-against", "prayer"}, {"-map", "-shadow", "1"}, {"-map", "-against", "murmuration"},
+		{"-deadline", "-1s"}, {"-deadline", "1h"}, {"-map", "-deadline", "1s"}, {"-map", "-losses"},
 		{"-timeout", "1"}, {"-capacity", "-3"}, {"-seeds", "0"}, {"S1"}, {"-trace", "-n", "1,2"}, {"-policy", "murmuration/x"},
 	} {
 		if err := run(append(args, "-quiet"), io.Discard, io.Discard); err == nil {

@@ -68,6 +68,9 @@ func (m *mapFlags) complete(f *flag.FlagSet) error {
 	if set["shadow"] || set["trace"] {
 		return errors.New("-shadow and -trace do not go with -map")
 	}
+	if set["deadline"] || set["losses"] {
+		return errors.New("-deadline and -losses do not go with -map")
+	}
 	if m.draw < 0 || m.worst < 0 {
 		return errors.New("-draw and -worst must not be negative")
 	}

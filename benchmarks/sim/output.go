@@ -84,7 +84,7 @@ trips          times that advice began to throttle a member
 }
 
 func heading(r *scenario.Result) string {
-	s := fmt.Sprintf("%s, %d members, load %g of %g/s, timeout %gs", r.Scenario, r.N, r.Rho, r.Capacity, r.Timeout)
+	s := fmt.Sprintf("%s, %d members, load %g of %g/s, %s", r.Scenario, r.N, r.Rho, r.Capacity, timeLimits(r))
 	if r.Shadow > 0 {
 		s += fmt.Sprintf(", %d in shadow mode", r.Shadow)
 	}
@@ -92,6 +92,17 @@ func heading(r *scenario.Result) string {
 		s += ", with " + strings.Join(r.Extra, " and ")
 	}
 	return s
+}
+
+// timeLimits describes the attempt timeout and the deadline of a run.
+func timeLimits(r *scenario.Result) string {
+	switch {
+	case r.Untimed:
+		return fmt.Sprintf("deadline %gs, no attempt timeout", r.Deadline)
+	case r.Deadline > 0:
+		return fmt.Sprintf("deadline %gs, timeout %gs", r.Deadline, r.Timeout)
+	}
+	return fmt.Sprintf("timeout %gs", r.Timeout)
 }
 
 func seconds(s *float64) string {
@@ -160,18 +171,13 @@ func (m *matrix) result(r scenario.Result) error {
 	if m.onePolicy {
 		row, column = mean.Scenario, fmt.Sprintf("%d members", mean.N)
 	}
-	if mean.Shadow > 0 {
-		row += fmt.Sprintf(", %d in shadow mode", mean.Shadow)
-	}
-	if len(mean.Extra) > 0 {
-		row += " + " + strings.Join(mean.Extra, " + ")
-	}
+	row += variant(&mean)
 	if x := mean.Quiet; x != nil {
 		m.set(fmt.Sprintf("%s, %g", row, mean.Rho), column, fmt.Sprintf("%.0f / %.0f / %.0f / %.2f / %d", 1000*x.P50, 1000*x.P99, 1000*x.P999, 100*x.Errors, x.Warnings))
 		return nil
 	}
-	if mean.Rho != .8 || mean.Timeout != 1 || mean.Capacity != 1000 {
-		row += fmt.Sprintf(" (load %g of %g/s, timeout %gs)", mean.Rho, mean.Capacity, mean.Timeout)
+	if mean.Rho != .8 || mean.Timeout != 1 || mean.Capacity != 1000 || mean.Deadline > 0 {
+		row += fmt.Sprintf(" (load %g of %g/s, %s)", mean.Rho, mean.Capacity, timeLimits(&mean))
 	}
 	if x := mean.Classes; x != nil {
 		m.set(row, column, fmt.Sprintf("%.2f / %.2f / %.2f", x.CriticalPlus, x.Critical, x.Sheddable))
@@ -196,6 +202,17 @@ func (m *matrix) result(r scenario.Result) error {
 			mean.Amplification, mean.OnsetPeak, mean.Peak, share(mean.Retried), 100*mean.Needless, 100*mean.Unretried, mean.AttemptsDown, mean.Trips))
 	}
 	return nil
+}
+
+// variant returns what the name of a row says about shadow mode and further faults.
+func variant(r *scenario.Result) (s string) {
+	if r.Shadow > 0 {
+		s += fmt.Sprintf(", %d in shadow mode", r.Shadow)
+	}
+	if len(r.Extra) > 0 {
+		s += " + " + strings.Join(r.Extra, " + ")
+	}
+	return s
 }
 
 // tenths formats an optional time in seconds.
