@@ -68,6 +68,17 @@ func (m *machine) FailsFast() bool {
 
 func (m *machine) MinOpen() time.Duration { return m.config.Load().MinOpen }
 
+func (m *machine) BeginProbation() bool {
+	b := (*Breaker)(m)
+	if !m.config.Load().waitsForSlots() || b.shared.Advice().Frozen {
+		return false
+	}
+	if l := m.current.Load(); State(l.state.Load()) != Closed {
+		b.reset(l, true)
+	}
+	return true
+}
+
 func (m *machine) Hasten(paced bool) bool {
 	b := (*Breaker)(m)
 	a := b.shared.Advice()
@@ -99,7 +110,7 @@ func (m *machine) Enter(a *model.Advice, t *attempts.Terms, retry bool, now time
 	b, l := (*Breaker)(m), m.current.Load()
 	if a.ReplacesBreaker() {
 		if State(l.state.Load()) != Closed && !a.Frozen {
-			b.reset(l)
+			b.reset(l, false)
 		}
 		return nil, false, nil
 	}
@@ -162,15 +173,15 @@ func (b *Breaker) replace(a *model.Advice, now time.Duration) *local {
 }
 
 // reset replaces a state machine that is not closed with a closed one, when the cluster takes over
-// or a second probe succeeds. Otherwise hooks and the log would show the breaker as open for as
-// long as the advice lasts.
-func (b *Breaker) reset(old *local) {
+// or something other than its own probe shows a recovery. Otherwise hooks and the log would show the
+// breaker as open for as long as the advice lasts.
+func (b *Breaker) reset(old *local, probation bool) {
 	b.mu.Lock()
 	if b.current.Load() != old {
 		b.mu.Unlock()
 		return
 	}
-	b.install(old, newLocal(b, old.era, false))
+	b.install(old, newLocal(b, old.era, probation))
 }
 
 // install replaces the old state machine with l, unlocks mu, and reports the state change.

@@ -42,7 +42,7 @@ const (
 // the time in which the member wants to send, and admits a probe when the sum reaches 1. That spaces
 // probes more evenly than independent draws would, and does not depend on how often calls ask.
 type probeGate struct {
-	working atomic.Bool   // this member's last attempt during the outage has succeeded
+	working atomic.Bool   // this member's last attempt during the outage has succeeded; see also PresumeRecovered
 	follows atomic.Bool   // that attempt has timed out, or the gate has applied to a call since
 	renews  atomic.Bool   // the last attempt came from a transport that replaces stale connections itself
 	demand  atomic.Uint64 // nanoseconds in which the member has wanted to send
@@ -149,6 +149,13 @@ func (e *Endpoint) recordProbe(o model.Outcome) {
 	}
 	if e.service.onRecovery != nil {
 		e.service.onRecovery(e)
+	}
+}
+
+// PresumeRecovered exempts this member from the open shared breaker until its next attempt fails.
+func (e *Endpoint) PresumeRecovered() {
+	if e != nil {
+		e.tally().gate.working.Store(true)
 	}
 }
 

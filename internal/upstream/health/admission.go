@@ -34,6 +34,9 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 			return nil
 		}
 	}
+	if r.pendingProbe.Load() != nil {
+		r.checkPendingProbe(at.Start)
+	}
 	if n != First || at.Queued || throttles(a) || inOutage(a) {
 		if refusal = at.admit(); refusal != nil {
 			return at.refused(ctx, refusal)
@@ -59,6 +62,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 	procpause.RecordCall(at.Start)
 	if probe || at.shared && a.Outage.Down() {
 		at.Probe = true
+		at.watchProbe()
 	}
 	// Under a restriction, a call within this attempt could be rejected; see nested.go.
 	at.restricted = at.Probe || !shared.LimiterHealthy() || a.AdmitRatio < model.AdmitAll || inOutage(a)

@@ -33,7 +33,7 @@ func (at *Attempt) End(ctx context.Context, result *attempts.Result) {
 	at.Ended = at.Start + took
 	r := at.record
 	if at.restricted || at.borrows {
-		at.endNesting(err)
+		at.endRestricted(err)
 	}
 	if err != nil || took >= attempts.MinDownstreamWait || r.Classifies || r.Evidence.Unreached() || at.terms.Request() != nil {
 		at.judge(ctx, now, result)
@@ -69,6 +69,14 @@ func (at *Attempt) End(ctx context.Context, result *attempts.Result) {
 	}
 	if r.Evidence.InWarmup(at.Start) || Spread(at.Start)&15 == 0 { // one success in 16 is a sample
 		at.recordLatency(ctx, took)
+	}
+}
+
+// endRestricted releases what only probes, nested attempts and attempts under a restriction hold.
+func (at *Attempt) endRestricted(err error) {
+	at.endNesting(err)
+	if at.Probe {
+		at.record.pendingProbe.Store(nil)
 	}
 }
 
@@ -151,7 +159,7 @@ func (at *Attempt) Abandon() {
 
 func (at *Attempt) abandon() {
 	at.release()
-	at.endNesting(nil)
+	at.endRestricted(nil)
 	now := clock.Now()
 	at.record.Evidence.Reached(now, true)
 	at.Outcome = model.Failure
@@ -168,6 +176,9 @@ func (at *Attempt) count(result *attempts.Result) {
 	took := at.Took
 	at.counted = true
 	r.Evidence.Add(at.Ended, o, result.Pause)
+	if o.Failed() {
+		r.failedSlowly.Store(o == model.Slow || clock.Now()-at.Start > quickFailure)
+	}
 	if o.Failed() && result.Mark.Stalled {
 		r.stalled.Store(true)
 	}

@@ -45,6 +45,9 @@ type Record struct {
 
 	stalled atomic.Bool // an attempt has timed out on a new connection, as only the HTTP transport can tell
 
+	failedSlowly atomic.Bool                  // the last failure was a timeout, or took longer than quickFailure
+	pendingProbe atomic.Pointer[pendingProbe] // nil if there is none
+
 	lastFailure atomic.Pointer[failure] // nil until an attempt has failed
 	renewedAt   atomic.Int64            // when an attempt was last asked to use a new connection
 }
@@ -115,6 +118,11 @@ type Breaker interface {
 	// paced is for callers that set the pace of probes themselves, such as a wait queue. They need not
 	// wait, unless the last probe has timed out.
 	Hasten(paced bool) bool
+
+	// BeginProbation closes the state machine until its next failure, which opens it again unless a
+	// success has come first. It returns false and changes nothing if the program has chosen when the
+	// breaker opens and closes, or if an operator has frozen it.
+	BeginProbation() bool
 
 	// MinOpen returns model.BreakerRules.MinOpen, which Hasten leaves to its callers.
 	MinOpen() time.Duration
