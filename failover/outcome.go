@@ -34,6 +34,15 @@ type outcome struct {
 // excused reports whether an attempt that has returned an error to a waiting caller is no failure.
 func (o *outcome) excused() bool { return !o.Failed() && !o.broke && o.callerLeft == nil }
 
+// amongSiblings returns the outcome by which outlier detection compares the endpoint. Throttling is no
+// failure by itself, because it may concern one customer. It is if the siblings do not throttle.
+func (o *outcome) amongSiblings(r *attempts.Result) model.Outcome {
+	if r.Mark.Throttled {
+		return model.Failure
+	}
+	return o.Outcome
+}
+
 // needsSuccesses reports whether publish would do anything for the endpoint with a success.
 func (t *target) needsSuccesses() bool { return t.Evidence.Troubled() || t.pod != nil }
 
@@ -60,7 +69,7 @@ func (t *target) publish(o *outcome, r *attempts.Result, released *waitqueue.Cal
 		g.switcher.observe(t, o, r)
 	}
 	if t.outcomes != nil && g.detectsOutliers() { // nil until the table with t's siblings is published
-		t.outcomes.Add(o.Outcome, o.took)
+		t.outcomes.Add(o.amongSiblings(r), o.took)
 		if g.balancing.Load().outliers.Due(o.ended) {
 			g.detectOutliers(o.ended)
 		}

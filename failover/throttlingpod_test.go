@@ -1,0 +1,54 @@
+package failover_test
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+var errThrottledForGood = retry.Permanent(attempts.Mark{Throttled: true}.On(breaker.Neutral(grouptest.ErrDown)))
+
+// One of three pods rejects four in five requests as throttled, and the calls cannot be repeated.
+func TestAPodThatThrottlesAloneLosesItsShare(t *testing.T) {
+	inFleets(t, failover.Config{Endpoints: grouptest.Named("a", "b", "c")}, []int{3, 10}, func(t testing.TB, groups []*failover.Group) {
+		var requests atomic.Int32
+		failed := callInTurn(groups, 1500, 20*ms, 10*time.Second, func(ctx context.Context, _ int, e failover.Endpoint) error {
+			if e.Name == "a" && requests.Add(1)%5 != 0 {
+				return errThrottledForGood
+			}
+			return succeedAfter(ctx, 20*ms)
+		})
+		if failed > 120 {
+			t.Errorf("%d of 1,500 calls failed, want at most 120; without ejection, 400 do", failed)
+		}
+	})
+}
+
+// Every pod throttles one customer, who makes most of the calls.
+func TestAThrottledCustomerEjectsNoPod(t *testing.T) {
+	inFleets(t, failover.Config{Endpoints: grouptest.Named("a", "b", "c")}, []int{3}, func(t testing.TB, groups []*failover.Group) {
+		var served [3]atomic.Int32
+		failed := callInTurn(groups, 1500, 20*ms, 10*time.Second, func(ctx context.Context, call int, e failover.Endpoint) error {
+			if call*37%100 < 60 {
+				return errThrottledForGood
+			}
+			served[e.Name[0]-'a'].Add(1)
+			return succeedAfter(ctx, 20*ms)
+		})
+		if failed != 900 {
+			t.Errorf("%d calls failed, want only the customer's 900", failed)
+		}
+		for i := range served {
+			if n := served[i].Load(); n < 120 {
+				t.Errorf("pod %d served %d of the other 600 calls, want about a third", i, n)
+			}
+		}
+	})
+}
