@@ -9,7 +9,7 @@
 //  2. A call that a timeout would delay is a probe every 2 s at first, and every 10 s in the end. It
 //     is not withheld once some attempts succeed, since the other endpoints may lack the capacity.
 //  3. A call that a failure would end is a probe only if there are no other calls: every 10 s at
-//     first, and every 25 s in the end.
+//     first, and every 25 s in the end. At most one in ten such calls is a probe.
 //
 // While the shared breaker is open, these are the mean intervals of the whole fleet.
 package probing
@@ -40,6 +40,10 @@ const (
 	// maxLossyInterval caps that time for the calls of rule 3. It is how long a service that only
 	// writes stays on its standby after a recovery.
 	maxLossyInterval = 25 * time.Second
+
+	// maxLossyCredit is the share of a probe that one call of rule 3 can earn. Otherwise every call of a
+	// program that writes once a minute would be a probe.
+	maxLossyCredit = 0.1
 
 	// delayedProbeFactor is how many times as often calls may probe that are only delayed.
 	delayedProbeFactor = 6
@@ -192,7 +196,11 @@ func (s *Schedule) Admits(now time.Duration, k Kind, fleetSize int) bool {
 	if s.shared && fleetSize > 1 {
 		elapsed = min(elapsed, activePeriod) / time.Duration(fleetSize)
 	}
-	s.credit += float64(elapsed) / float64(interval)
+	earned := float64(elapsed) / float64(interval)
+	if s.endsCall(k) {
+		earned = min(earned, maxLossyCredit)
+	}
+	s.credit += earned
 	return s.credit >= 1
 }
 

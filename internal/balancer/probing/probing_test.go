@@ -5,26 +5,34 @@ import (
 	"time"
 )
 
+// callsUntilProbe makes calls that a failure would end, the first one gap after from. It returns the
+// number of the first call that is admitted. after is called after each call that is not.
+func callsUntilProbe(s *Schedule, from, gap time.Duration, after func()) int {
+	const giveUp = 1000
+	for n := 1; n < giveUp; n++ {
+		if s.Admits(from+time.Duration(n)*gap, Unrepeatable, 1) {
+			return n
+		}
+		after()
+	}
+	return giveUp
+}
+
+var lossy = Failure{Kind: Unrepeatable, EndsCall: true, Opened: true}
+
 // Callers read the clock before they lock the schedule, so their timestamps arrive out of order.
 func TestLateTimestampsEarnNoCredit(t *testing.T) {
 	const start = time.Hour
-	failure := Failure{Kind: Unrepeatable, EndsCall: true, Opened: true}
 	for name, late := range map[string]func(*Schedule){
 		"Admits": func(s *Schedule) { s.Admits(start, Unrepeatable, 1) },
 		"Sent":   func(s *Schedule) { s.Sent(start) },
-		"Failed": func(s *Schedule) { s.Failed(start, failure) },
+		"Failed": func(s *Schedule) { s.Failed(start, lossy) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			var s Schedule
-			s.Failed(start, failure)
-			for range 10 {
-				if s.Admits(start+minInterval/2, Unrepeatable, 1) {
-					t.Fatal("a probe is due after half of the interval")
-				}
-				late(&s)
-			}
-			if !s.Admits(start+minInterval, Unrepeatable, 1) {
-				t.Error("no probe is due after the interval")
+			s.Failed(start, lossy)
+			if n := callsUntilProbe(&s, start, minInterval/32, func() { late(&s) }); n != 32 {
+				t.Errorf("call %d is the probe, want call 32, at the end of the interval", n)
 			}
 		})
 	}
@@ -33,8 +41,18 @@ func TestLateTimestampsEarnNoCredit(t *testing.T) {
 // A group may outlive a testing/synctest bubble, and each bubble sets the clock back.
 func TestProbesContinueAfterTheClockIsSetBack(t *testing.T) {
 	var s Schedule
-	s.Failed(2*time.Hour, Failure{Kind: Unrepeatable, EndsCall: true, Opened: true})
-	if s.Admits(time.Hour, Unrepeatable, 1) || !s.Admits(time.Hour+minInterval, Unrepeatable, 1) {
-		t.Error("a probe should be due one interval after the clock was set back")
+	s.Failed(2*time.Hour, lossy)
+	if n := callsUntilProbe(&s, time.Hour, minInterval/32, func() {}); n != 33 {
+		t.Errorf("call %d is the probe, want call 33, one interval after the first", n)
+	}
+}
+
+func TestAtMostOneInTenRareWritesIsAProbe(t *testing.T) {
+	for _, gap := range []time.Duration{5 * time.Second, time.Minute, time.Hour} {
+		var s Schedule
+		s.Failed(time.Hour, lossy)
+		if n := callsUntilProbe(&s, time.Hour, gap, func() {}); n < 10 || n > 11 {
+			t.Errorf("with a call every %v, call %d is the probe; want the tenth or the eleventh", gap, n)
+		}
 	}
 }
