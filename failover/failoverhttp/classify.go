@@ -87,7 +87,7 @@ func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, intern
 	}
 	code := resp.StatusCode
 	status := ""
-	if code == http.StatusOK && isGRPC(resp) {
+	if code == http.StatusOK && hasGRPCStatus(resp) {
 		status = a.statusOfGRPC(resp)
 		code = asHTTP(status)
 	}
@@ -116,7 +116,8 @@ func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, intern
 	m.Denied = code == http.StatusUnauthorized || code == http.StatusPaymentRequired
 	unusable := a.t.failsOn(code)
 	retryable := unusable || a.selects(code, wanted)
-	repeatable := a.idempotent && a.rewindable(true)
+	permitted := a.idempotent || retryable && a.wasUnprocessed(code)
+	repeatable := permitted && a.rewindable(true)
 	waitsIfSelected := !isTransient(code) && !concernsOneRequest(code)
 	m.Selected = retryable && repeatable && waitsIfSelected
 	timedOutAtServer := isFailure(code) && a.serverTimedOut(sent)
@@ -139,6 +140,9 @@ func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, intern
 			// Even if this call cannot be retried, because other members honor it too.
 			err = retry.After(err, d)
 		}
+	}
+	if retryable && permitted && !repeatable {
+		a.warnOfUnreplayableBody()
 	}
 	if !retryable || !repeatable || a.callerGone() {
 		return retry.Permanent(err)
@@ -280,6 +284,7 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 		return retry.Permanent(err) // The server may have processed the request.
 	}
 	if !a.rewindable(false) {
+		a.warnOfUnreplayableBody()
 		return retry.Permanent(err)
 	}
 	if m.Unreached && a.outer.canFailOver() {

@@ -21,6 +21,7 @@
 //     header. Apart from QUERY, this is the rule of net/http.
 //   - It is marked by WithResend or by Transport.Resend.
 //   - No part of it can have been sent.
+//   - Transport.ResendStatus says of the response's status that the server has not processed it.
 //
 // Request bodies are never buffered, so a request with a body also needs Request.GetBody, unless
 // the body is a file. Otherwise it can be retried only if the body is unread or empty. If a
@@ -44,6 +45,13 @@
 // them, or they open the breaker for all other calls:
 //
 //	req = req.WithContext(breaker.WithLongPoll(req.Context()))
+//
+// # RPC protocols
+//
+// The responses of gRPC and gRPC-Web, and the streams of Connect, have status 200 even if the call has
+// failed. They count by their own code, like the equivalent HTTP status. After a wait or a retry, the
+// headers Connect-Timeout-Ms and Grpc-Timeout are shortened by the time that has passed, unless the
+// request appears to be signed.
 //
 // # Headers for internal endpoints
 //

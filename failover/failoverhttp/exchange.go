@@ -42,6 +42,7 @@ type exchange struct {
 	outer *handoff        // the attempt that this call retries for; nil unless made by Transport.retryWithin
 	req   *http.Request
 	ctx   context.Context // the caller's context, which Request.Cancel also ends
+	began time.Duration   // when RoundTrip was called; 0 unless the request has an RPC timeout
 
 	cancelChan <-chan struct{} // Request.Cancel
 	cancel     func()          // ends ctx; nil without a Request.Cancel
@@ -87,6 +88,7 @@ type attempt struct {
 	via       http.RoundTripper // the pool for this attempt
 	bare      bool              // the base is an *http.Transport without any wrapper
 	resend    bool              // the server refused the request unprocessed, so it can be resent
+	processed bool              // messages came before the status, so the server has begun the work
 	retryable bool              // the response allows another attempt
 	wanted    bool              // a transport in the base asks for a retry of the response
 }
@@ -353,7 +355,7 @@ func (x *exchange) watchBody(resp *http.Response, b *responseBody, life *lifetim
 	}
 	if resp.ContentLength < 0 || b.endless {
 		b.began = clock.Now()
-		b.watch = x.req.Method == http.MethodGet || isGRPC(resp)
+		b.watch = x.req.Method == http.MethodGet || hasGRPCStatus(resp)
 	}
 	resp.Body = b.withWriter()
 	return b

@@ -1,12 +1,16 @@
 package failoverhttp
 
+import (
+	"net/http"
+	"time"
+)
+
 // Exported for the tests of package failoverhttp_test.
 const DefaultDrainTimeout = defaultDrainTimeout
 
-// StatusInBody returns the grpc-status in the body of a gRPC-Web response that comes in these
-// parts.
-func StatusInBody(parts ...[]byte) string {
-	var f frameParser
+// StatusInBody returns the grpc-status in a body with the given Content-Type that comes in these parts.
+func StatusInBody(contentType string, parts ...[]byte) string {
+	f := newFrameParser(contentType)
 	for _, p := range parts {
 		f.feed(p)
 	}
@@ -16,4 +20,11 @@ func StatusInBody(parts ...[]byte) string {
 // WaitMemory returns how many bytes of the budgets for bodies are in use.
 func WaitMemory() (requests, responses int64) {
 	return requestMemory.used.Load(), responseMemory.used.Load()
+}
+
+// ShortenGRPCTimeout returns what a Grpc-Timeout means before and after elapsed has been deducted.
+func ShortenGRPCTimeout(value string, elapsed time.Duration) (before, after time.Duration) {
+	h := http.Header{grpcTimeout: {value}, connectTimeout: {value}}
+	shortenRPCTimeouts(h, elapsed)
+	return parseGRPCTimeout(value), parseGRPCTimeout(h.Get(grpcTimeout))
 }

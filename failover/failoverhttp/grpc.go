@@ -15,13 +15,17 @@ import (
 // Clients such as connect-go send gRPC calls through a Transport. Their responses have HTTP status
 // 200 even if the call has failed. The result is in grpc-status: in the header if there is no body,
 // and otherwise in the trailer. Most failed calls have an empty body, so the trailer arrives
-// together with the header.
+// together with the header. The streams of Connect have the same results under other names.
 
 const grpcStatus = "Grpc-Status"
 
-func isGRPC(resp *http.Response) bool {
+// hasGRPCStatus reports whether a response belongs to gRPC, gRPC-Web or a stream of Connect.
+func hasGRPCStatus(resp *http.Response) bool {
 	t := resp.Header["Content-Type"]
-	return len(t) > 0 && strings.HasPrefix(t[0], "application/grpc")
+	if len(t) == 0 {
+		return false
+	}
+	return strings.HasPrefix(t[0], "application/grpc") || strings.HasPrefix(t[0], connectStreamType)
 }
 
 // asHTTP returns the HTTP status that the group treats like the given grpc-status. The same codes
@@ -49,11 +53,12 @@ func (a *attempt) statusOfGRPC(resp *http.Response) string {
 	if status := resp.Header.Get(grpcStatus); status != "" || resp.Body == http.NoBody {
 		return status
 	}
-	b := &grpcBody{ReadCloser: resp.Body, trailer: &resp.Trailer, web: newFrameParser(resp), peeked: make(chan struct{})}
+	b := &grpcBody{ReadCloser: resp.Body, trailer: &resp.Trailer, frames: newFrameParser(resp.Header.Get("Content-Type")), peeked: make(chan struct{})}
 	resp.Body = b
 	go b.peek()
 	peeked := await(b.peeked, drainGrace)
 	if peeked && b.peekedTrailer() {
+		a.processed = b.frames != nil && b.frames.sawMessage
 		return b.status()
 	}
 	x, endpoint := a.exchange, a.endpoint
@@ -71,26 +76,26 @@ func (a *attempt) statusOfGRPC(resp *http.Response) string {
 type grpcBody struct {
 	io.ReadCloser
 	trailer *http.Header
-	web     *frameParser // for gRPC-Web, whose trailer is part of the body
+	frames  *frameParser // nil unless the trailer is part of the body
 	failed  func(error)  // is called if the call fails; nil once the result is known
 
 	peeked chan struct{} // closed when peek has set ahead and err; nil once Read has consumed them
 	ahead  []byte
 	err    error
-	first  [1]byte // backs ahead, except for gRPC-Web
+	first  [1]byte // backs ahead if frames is nil
 }
 
 // peek reads until it is known whether a message or the trailer comes first.
 func (b *grpcBody) peek() {
 	defer close(b.peeked)
 	var n int
-	if b.web == nil {
+	if b.frames == nil {
 		n, b.err = b.read(b.first[:])
 		b.ahead = b.first[:n]
 		return
 	}
 	part := make([]byte, 512)
-	for b.err == nil && !b.web.known() && len(b.ahead) < maxWebTrailerBytes {
+	for b.err == nil && !b.frames.known() && len(b.ahead) < maxTrailerBytes {
 		n, b.err = b.read(part)
 		b.ahead = append(b.ahead, part[:n]...)
 	}
@@ -98,7 +103,7 @@ func (b *grpcBody) peek() {
 
 // peekedTrailer reports whether peek has found the call's result.
 func (b *grpcBody) peekedTrailer() bool {
-	if b.web != nil {
+	if b.frames != nil {
 		return b.status() != ""
 	}
 	return len(b.ahead) == 0 && b.err == io.EOF
@@ -106,16 +111,16 @@ func (b *grpcBody) peekedTrailer() bool {
 
 func (b *grpcBody) read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	if b.web != nil {
-		b.web.feed(p[:n])
+	if b.frames != nil {
+		b.frames.feed(p[:n])
 	}
 	return n, err
 }
 
 // status returns the grpc-status in the trailer, or "".
 func (b *grpcBody) status() string {
-	if b.web != nil {
-		return b.web.status()
+	if b.frames != nil {
+		return b.frames.status()
 	}
 	return b.trailer.Get(grpcStatus)
 }

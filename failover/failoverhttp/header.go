@@ -11,14 +11,16 @@ import (
 
 // header returns the headers of an attempt whose context is loop. Only internal endpoints get the
 // headers that describe the attempt, and their values always come from loop. Headers that a proxy
-// has copied from its inbound request are removed. mayShare allows it to return the caller's own map.
+// has copied from its inbound request are removed, and RPC timeouts are shortened by the time that has
+// passed. mayShare allows it to return the caller's own map.
 func (x *exchange) header(loop context.Context, internal, mayShare bool) http.Header {
 	describe := internal
 	if describe {
 		_, limited := loop.Deadline()
 		describe = limited || retry.Previous(loop) > 0 || attempts.Of(loop).PriorityHeader() != ""
 	}
-	if mayShare && !describe {
+	waited := x.timeToDeduct()
+	if mayShare && !describe && waited == 0 {
 		if x.noHeaders || !hasHeader(x.req, reservedHeaders...) {
 			return x.req.Header // Nothing has to be added or removed.
 		}
@@ -35,6 +37,9 @@ func (x *exchange) header(loop context.Context, internal, mayShare bool) http.He
 		for _, name := range reservedHeaders {
 			h.Del(name)
 		}
+	}
+	if waited > 0 {
+		shortenRPCTimeouts(h, waited)
 	}
 	return h
 }

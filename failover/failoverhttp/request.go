@@ -39,32 +39,6 @@ func (r *request) copyFrom(ctx context.Context, cut context.CancelFunc, from *ht
 	return &r.Request, nil
 }
 
-// mayRepeat reports whether the request may be sent more than once: by its method or its key, by
-// WithResend, or by Transport.Resend.
-func (t *Transport) mayRepeat(r *http.Request) bool {
-	switch r.Method {
-	case "", http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace, "QUERY":
-		return true
-	}
-	if hasIdempotencyKey(r) || r.Context().Value(resendKey{}) != nil {
-		return true
-	}
-	return t.Resend != nil && t.Resend(r)
-}
-
-// hasIdempotencyKey reports whether a request has a key by which the server detects duplicates.
-func hasIdempotencyKey(r *http.Request) bool {
-	return hasHeader(r, "Idempotency-Key", "X-Idempotency-Key")
-}
-
-// mayHedge reports whether two attempts of the request may be in flight at the same time.
-func (x *exchange) mayHedge() bool {
-	if !x.idempotent || !x.canRewind() {
-		return false
-	}
-	return !hasHeader(x.req, "Upgrade", "Expect") && len(x.req.Trailer) == 0
-}
-
 // closeBody closes the body of a request that will not be sent, as a RoundTripper must.
 func closeBody(r *http.Request) {
 	if r.Body != nil {

@@ -97,8 +97,12 @@ func (t *Transport) wouldAddRetries(h *handoff, r *http.Request) bool {
 		return false
 	case access.To(t.groupFor(r)).SingleAttempt(r.Context()):
 		return false
+	case t.mayRepeat(r):
+		return true
+	case h.from.ResendStatus != nil && !h.isOnlyAttempt():
+		return false
 	}
-	return t.mayRepeat(r)
+	return t.ResendStatus != nil
 }
 
 // isBehindDefault reports whether requests reach the next transport in a base only by way of

@@ -6,30 +6,37 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"io"
-	"net/http"
 	"strings"
 )
 
-// In gRPC-Web, the messages and the trailer are frames in the body. A frame has one byte of flags,
-// four bytes of length, and the payload. The body of a failed call usually has only the trailer.
+// In gRPC-Web and in the streams of Connect, the messages and the trailer are frames in the body. A
+// frame has one byte of flags, four bytes of length, and the payload. The body of a failed call usually
+// has only the trailer, which Connect calls the end-of-stream message.
 
 const (
-	webTrailerFlag     = 0x80 // marks the trailer frame
-	webCompressedFlag  = 0x01 // marks a compressed frame
-	maxWebTrailerBytes = 8192 // how much of a trailer is parsed
+	compressedFlag     = 0x01 // marks a compressed frame
+	connectTrailerFlag = 0x02 // marks the trailer frame of Connect
+	webTrailerFlag     = 0x80 // marks the trailer frame of gRPC-Web
+	maxTrailerBytes    = 8192 // how much of a trailer is parsed
 )
 
-// newFrameParser returns a parser for the body of a response, or nil if that is not gRPC-Web.
-func newFrameParser(resp *http.Response) *frameParser {
-	form, web := strings.CutPrefix(resp.Header.Get("Content-Type"), "application/grpc-web")
+// newFrameParser returns a parser for a body with the given Content-Type, or nil if the trailer is not
+// part of such a body.
+func newFrameParser(contentType string) *frameParser {
+	if strings.HasPrefix(contentType, connectStreamType) {
+		return &frameParser{trailerFlag: connectTrailerFlag}
+	}
+	form, web := strings.CutPrefix(contentType, "application/grpc-web")
 	if !web {
 		return nil
 	}
-	return &frameParser{text: strings.HasPrefix(form, "-text")}
+	return &frameParser{trailerFlag: webTrailerFlag, text: strings.HasPrefix(form, "-text")}
 }
 
-// frameParser incrementally parses the frames of a gRPC-Web body to find its trailer.
+// frameParser incrementally parses the frames of a body to find its trailer.
 type frameParser struct {
+	trailerFlag byte // connectTrailerFlag or webTrailerFlag
+
 	head       [5]byte // header of the current frame
 	have       int     // bytes of head that have been read
 	left       int64   // remaining payload bytes of the current frame
@@ -70,8 +77,8 @@ func (f *frameParser) parse(p []byte) {
 			}
 		} else {
 			n := int(min(f.left, int64(len(p))))
-			if f.head[0]&webTrailerFlag != 0 {
-				f.trailer = append(f.trailer, p[:min(n, maxWebTrailerBytes-len(f.trailer))]...)
+			if f.head[0]&f.trailerFlag != 0 {
+				f.trailer = append(f.trailer, p[:min(n, maxTrailerBytes-len(f.trailer))]...)
 			}
 			f.left, p = f.left-int64(n), p[n:]
 		}
@@ -83,12 +90,12 @@ func (f *frameParser) parse(p []byte) {
 
 // inMessage reports whether the current frame is known to be a message.
 func (f *frameParser) inMessage() bool {
-	return f.have == len(f.head) && f.head[0]&webTrailerFlag == 0
+	return f.have == len(f.head) && f.head[0]&f.trailerFlag == 0
 }
 
 // ended reports whether the trailer is complete. Anything after it is ignored.
 func (f *frameParser) ended() bool {
-	return f.have == len(f.head) && f.head[0]&webTrailerFlag != 0 && f.left == 0
+	return f.have == len(f.head) && f.head[0]&f.trailerFlag != 0 && f.left == 0
 }
 
 // known reports whether the first frame is a message, or a trailer that is complete.
@@ -99,14 +106,22 @@ func (f *frameParser) known() bool {
 // status returns the grpc-status in the trailer, or "". The only supported compression is gzip.
 func (f *frameParser) status() string {
 	trailer := f.trailer
-	if f.head[0]&webCompressedFlag != 0 {
+	if f.head[0]&compressedFlag != 0 {
 		z, err := gzip.NewReader(bytes.NewReader(trailer))
 		if err != nil {
 			return ""
 		}
 		// A truncated trailer may still have the status.
-		trailer, _ = io.ReadAll(io.LimitReader(z, maxWebTrailerBytes))
+		trailer, _ = io.ReadAll(io.LimitReader(z, maxTrailerBytes))
 	}
+	if f.trailerFlag == connectTrailerFlag {
+		return statusInConnectTrailer(trailer)
+	}
+	return statusInWebTrailer(trailer)
+}
+
+// statusInWebTrailer returns the grpc-status in the trailer of gRPC-Web, or "".
+func statusInWebTrailer(trailer []byte) string {
 	for line := range bytes.Lines(trailer) {
 		name, value, _ := strings.Cut(string(line), ":")
 		if strings.EqualFold(name, grpcStatus) {

@@ -17,7 +17,7 @@ import (
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
-// web returns a frame of gRPC-Web.
+// web returns a frame of gRPC-Web or Connect.
 func web(flags byte, text string) string {
 	n := len(text)
 	return string([]byte{flags, byte(n >> 24), byte(n >> 16), byte(n >> 8), byte(n)}) + text
@@ -136,12 +136,15 @@ func TestGRPCWebStream(t *testing.T) {
 func FuzzFrames(f *testing.F) {
 	f.Add([]byte(web(0, "a")+web(0x80, "grpc-status: 14\r\n")), 3)
 	f.Add([]byte(web(0x80, "")+"more"), 5)
+	f.Add([]byte(web(0, "a")+web(2, `{"metadata":{"a":["b"]},"error":{"code":"internal"}}`)), 20)
 	f.Add([]byte{0x80, 0xff, 0xff, 0xff, 0xff, 'x'}, 1)
 	f.Fuzz(func(t *testing.T, body []byte, at int) {
 		at = max(min(at, len(body)), 0)
-		whole, parts := failoverhttp.StatusInBody(body), failoverhttp.StatusInBody(body[:at], body[at:])
-		if whole != parts {
-			t.Errorf("%q in one part has status %q, and cut at %d %q", body, whole, at, parts)
+		for _, kind := range []string{"application/grpc-web", connectStream} {
+			whole, parts := failoverhttp.StatusInBody(kind, body), failoverhttp.StatusInBody(kind, body[:at], body[at:])
+			if whole != parts {
+				t.Errorf("%s: %q in one part has status %q, and cut at %d %q", kind, body, whole, at, parts)
+			}
 		}
 	})
 }

@@ -1,0 +1,63 @@
+package failoverhttp
+
+import (
+	"errors"
+	"net/http"
+
+	"github.com/murmuration-go/murmuration/failover/internal/access"
+)
+
+// This file decides which requests may be sent more than once.
+
+// mayRepeat reports whether the request may be sent again whatever has become of it: by its method or its
+// key, by WithResend, or by Transport.Resend.
+func (t *Transport) mayRepeat(r *http.Request) bool {
+	if isIdempotent(r) || r.Context().Value(resendKey{}) != nil {
+		return true
+	}
+	return t.Resend != nil && t.Resend(r)
+}
+
+// isIdempotent reports whether the method or the key of a request allows it to be repeated.
+func isIdempotent(r *http.Request) bool {
+	switch r.Method {
+	case "", http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace, "QUERY":
+		return true
+	}
+	return hasIdempotencyKey(r)
+}
+
+// hasIdempotencyKey reports whether a request has a key by which the server detects duplicates.
+func hasIdempotencyKey(r *http.Request) bool {
+	return hasHeader(r, "Idempotency-Key", "X-Idempotency-Key")
+}
+
+// wasUnprocessed reports whether the response, which has the given status, shows that the server has not
+// processed the request.
+func (a *attempt) wasUnprocessed(code int) bool {
+	if a.t.ResendStatus == nil || a.processed {
+		return false
+	}
+	return a.t.ResendStatus(code)
+}
+
+// mayHedge reports whether two attempts of the request may be in flight at the same time.
+func (x *exchange) mayHedge() bool {
+	if !x.idempotent || !x.canRewind() {
+		return false
+	}
+	return !hasHeader(x.req, "Upgrade", "Expect") && len(x.req.Trailer) == 0
+}
+
+var errNoGetBody = errors.New("its body cannot be replayed; set Request.GetBody, or keep the retries of the SDK that has made the request")
+
+// warnOfUnreplayableBody is called when only its body keeps a request from being retried. It logs that
+// once if the program has asked for such retries.
+func (x *exchange) warnOfUnreplayableBody() {
+	if isIdempotent(x.req) {
+		return
+	}
+	x.t.replayWarning.Do(func() {
+		access.To(x.group).LogWarning("failoverhttp: a request was not retried in spite of Resend, WithResend or ResendStatus", errNoGetBody)
+	})
+}
