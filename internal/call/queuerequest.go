@@ -32,8 +32,8 @@ const (
 	// a last attempt can succeed.
 	latencyMargin = 2
 
-	// A call that awaits a slot leaves at most this part of its time for the baseline latency. After a
-	// stall, the baseline is as long as the stall, although the server is fast again.
+	// A call that awaits a slot leaves at most this part of its time for a baseline latency that has
+	// just risen. After a stall, the baseline is as long as the stall, although the server is fast again.
 	maxBaselineDivisor = 4
 
 	// A selected response probably concerns only its own request if the endpoint serves other calls. It may
@@ -166,7 +166,11 @@ func lastRelease(s *State, v *View, since time.Duration) time.Duration {
 	// The median includes the time in the server's queue, which a call that awaits a slot spends here.
 	// A baseline of 0 is unknown, so the call then keeps the wider margin.
 	if s.awaitsSlot() && s.At.Baseline > 0 {
-		last = deadline - min(s.At.Baseline, (deadline-s.began)/maxBaselineDivisor) - deadlineMargin
+		needed := s.At.Baseline
+		if s.At.SlowedDown {
+			needed = min(needed, (deadline-s.began)/maxBaselineDivisor)
+		}
+		last = deadline - needed - deadlineMargin
 	}
 	if !s.awaited && v.ClientDeadline {
 		// The client that set the deadline has a target latency of half its timeout. Respond

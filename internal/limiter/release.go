@@ -23,8 +23,9 @@ const (
 	// processes may have started together, and may send more than the endpoint can handle.
 	coldStartMinLimit = 0.02
 
-	baselineSamples = 256 // responses over which the usual baseline is averaged
-	slowdownFactor  = 2   // multiple of the usual baseline from which the endpoint has slowed down
+	baselineSamples   = 256 // responses over which the usual baseline is averaged
+	fastServerDivisor = 8   // a server is fast if its usual baseline is below this part of the timeout
+	slowdownFactor    = 2   // multiple of the usual baseline from which the endpoint has slowed down
 )
 
 // Result describes how a request has ended.
@@ -185,9 +186,10 @@ func (l *Limiter) updateBaseline(now time.Duration, n, busy int, latency time.Du
 		l.soloLatency = latency
 	}
 	early := 4*n <= busy // it was near the front of a burst
-	if latency > l.target() {
+	if latency > l.target() && l.usualBaseline < l.timeout/fastServerDivisor {
 		// After a step in latency, requests pile up behind one that was sent at the usual concurrency. A
-		// queue that grew so fast would have set a limit before it reached the target.
+		// queue that grew so fast would have set a limit before it reached the target. That is not
+		// so at a slow server, whose first late responses arrive only when the queue is long.
 		early = 2*n < busy
 	}
 	ahead := int(l.baselineInFlight)

@@ -48,6 +48,12 @@ func TestOvertaking(t *testing.T) {
 }
 
 func TestBaselineEstimate(t *testing.T) {
+	atFastServer := func(n, busy int, latency time.Duration) time.Duration {
+		l := limited()
+		l.baseline, l.usualBaseline = 50*ms, 50*ms
+		l.updateBaseline(t0, n, busy, latency)
+		return l.baseline
+	}
 	type response struct {
 		inFlightThen, inFlightNow int
 		latency                   time.Duration
@@ -68,9 +74,10 @@ func TestBaselineEstimate(t *testing.T) {
 		{"a request behind another is not alone", after([]response{{1, 1, sec}, {2, 1, sec}}), 200 * ms},
 		{"a request before another is not alone", after([]response{{1, 2, sec}, {1, 1, sec}}), 200 * ms},
 		{"the front of a burst raises it", after([]response{{2, 8, sec}}), sec},
-		{"so does the front of a pile-up above the target", after([]response{{4, 9, sec}}), sec},
-		{"not if requests have only doubled", after([]response{{4, 8, sec}}), 200 * ms},
-		{"not within the target", after([]response{{4, 9, 500 * ms}}), 200 * ms},
+		{"so does the front of a pile-up above the target", atFastServer(4, 9, sec), sec},
+		{"not if requests have only doubled", atFastServer(4, 8, sec), 50 * ms},
+		{"not within the target", atFastServer(4, 9, 400*ms), 50 * ms},
+		{"not at a slow server", after([]response{{4, 9, sec}}), 200 * ms},
 		{"a queue within the burst is discounted", after([]response{{1, 8, sec}, {2, 8, 3 * sec}}), 1500 * ms},
 		{"the next burst starts afresh", after([]response{{1, 8, sec}, {8, 8, sec}, {2, 8, 2 * sec}}), 2 * sec},
 		{"three cache hits do not lower it", limited().end(hit, hit, hit).baseline, 200 * ms},
