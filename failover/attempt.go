@@ -138,7 +138,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	if err != nil {
 		r.Result = g.current().calls.Classify(ctx, at.Own, err)
 		r.Late = at.Own.EndsWithin(timeout / 4) // A server that knows the timeout gives up just before it.
-		r.TooSlow = outlastedDeadline(ctx, at.Start)
+		r.TooSlow = !at.Own.EndsWithin(0) && outlastedDeadline(ctx, at.Start)
 	}
 	at.End(ctx, &r.Result)
 	r.admitted = true

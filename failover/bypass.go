@@ -63,14 +63,24 @@ func (t *target) isAlternative(now time.Duration) bool {
 // leavesSilentEndpoints reports whether silence moves calls. It does not if the program has set when an
 // endpoint is failing. Nor does it among the pods of an active/passive entry: a pod that gets no calls
 // could not show that the whole entry hangs.
-func (g *Group) leavesSilentEndpoints() bool { return g.switcher == nil && !g.current().ownBreakerRule() }
+func (g *Group) leavesSilentEndpoints() bool {
+	return g.switcher == nil && !g.current().ownBreakerRule()
+}
 
-// anotherKeepsUp reports whether an alternative to the silent endpoint t has no queue.
+// anotherKeepsUp reports whether the calls of the silent endpoint t would go to one that has no queue.
 func (t *target) anotherKeepsUp(now time.Duration) bool {
-	return t.anyOther(func(other *target) bool {
-		load := other.LimiterState()
-		return t.Evidence.YieldsTo(load.LongestWait, load.Baseline) && other.isAlternative(now)
-	})
+	table := t.group.table.Load()
+	var alternatives, keepUp uint64
+	for i, other := range table.targets {
+		if other.endpointStats == t.endpointStats || other.disabled || !other.isAlternative(now) {
+			continue
+		}
+		alternatives |= 1 << i
+		if load := other.LimiterState(); t.Evidence.YieldsTo(load.LongestWait, load.Baseline) {
+			keepUp |= 1 << i
+		}
+	}
+	return table.NearestOf(alternatives)&keepUp != 0
 }
 
 // replacesUnthrottledSiblings reports whether the load of t has at least doubled, because siblings fail

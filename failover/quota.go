@@ -113,6 +113,9 @@ func (l *retryLoop) acquireAtAnyEndpoint(ctx context.Context) (attemptCtx contex
 	at, ok := l.course.FindQuota(&l.Table, l.endpointTable, l.step.At, func(endpoint int) (wait time.Duration, ok bool) {
 		needs := planned
 		if endpoint != l.step.At {
+			if l.course.RefusedBy(endpoint) && !l.mayReturnTo(endpoint) {
+				return math.MaxInt64, false // It would refuse the call again, without end.
+			}
 			unknown := l.innerQuotas != nil && l.innerQuotas.at(l.targets[endpoint]) == nil
 			needs = l.quotasAt(endpoint)
 			if slices.Equal(needs, planned) {
@@ -126,12 +129,28 @@ func (l *retryLoop) acquireAtAnyEndpoint(ctx context.Context) (attemptCtx contex
 		return wait, err == nil
 	})
 	if at != l.step.At {
-		l.step.At, l.step.For = at, balancer.Normal
+		l.moveForQuota(at)
 	}
 	if ok {
 		return attemptCtx, ticket, nil
 	}
 	return limits.Begin(ctx, l.quotasAt(at))
+}
+
+// mayReturnTo reports whether a call that finds no quota elsewhere may return to an endpoint that has
+// refused it. It may do so once if the endpoint is only silent, because silence must cost no call.
+func (l *retryLoop) mayReturnTo(endpoint int) bool {
+	return !l.returnedForQuota && l.targets[endpoint].Evidence.OnlySilent()
+}
+
+// moveForQuota moves the current attempt to an endpoint that has quota for it sooner.
+func (l *retryLoop) moveForQuota(endpoint int) {
+	l.step.At = endpoint
+	l.step.For = balancer.Normal
+	if l.course.RefusedBy(endpoint) {
+		l.step.For = balancer.LastResort
+		l.returnedForQuota = true
+	}
 }
 
 // settleTicket ends the ticket from acquireQuotas. An attempt that was refused or did not reach its

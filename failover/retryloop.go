@@ -27,8 +27,9 @@ type retryLoop struct {
 	step   balancer.Step   // the current attempt, and after a failure the proposal for the next
 	course balancer.Picker // chooses the endpoints
 
-	ticket      limits.Ticket // the quotas that the current attempt holds; nil if it needs none
-	innerQuotas *innerQuotas  // nil until an attempt has found one exhausted
+	ticket           limits.Ticket // the quotas that the current attempt holds; nil if it needs none
+	innerQuotas      *innerQuotas  // nil until an attempt has found one exhausted
+	returnedForQuota bool          // see mayReturnTo
 
 	at          *target            // the endpoint of the current attempt
 	failedAt    *target            // that of the last attempt that was sent and failed

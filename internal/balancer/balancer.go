@@ -190,6 +190,16 @@ func rank(later bool) int {
 // Nearest returns the first preferred endpoint.
 func (t *Table) Nearest() int { return t.preferred[0] }
 
+// NearestOf returns those endpoints of a bit set that are in the nearest of their tiers.
+func (t *Table) NearestOf(set uint64) uint64 {
+	for _, tier := range t.tiers {
+		if tier&set != 0 {
+			return tier & set
+		}
+	}
+	return 0
+}
+
 // IsPreferred reports whether an endpoint is in the nearest tier, and so gets first attempts.
 func (t *Table) IsPreferred(endpoint int) bool { return t.preferredSet&(1<<endpoint) != 0 }
 

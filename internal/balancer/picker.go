@@ -62,7 +62,7 @@ const (
 	TakeOver             // it takes over one that did not reach its endpoint
 	RetryRefused         // no endpoint accepts the retry any more; its refusal gives the reason
 	EjectionProbe        // it tests whether an ejected endpoint has recovered; see Table.ProbeTimeout
-	LastResort           // its call would fail otherwise, so it may go to an endpoint that fails its health check
+	LastResort           // its call would fail otherwise, so it may go to an endpoint that is silent or fails its health check
 )
 
 // Action is what to do.
@@ -126,6 +126,9 @@ func (p *Picker) Begin(t *Table, v View) Step {
 // At returns the endpoint of the current attempt or, if that is diverted, the endpoint that the
 // call has left.
 func (p *Picker) At() int { return p.at }
+
+// RefusedBy reports whether an endpoint has refused the call since its last attempt was sent.
+func (p *Picker) RefusedBy(endpoint int) bool { return p.refusedBy&(1<<endpoint) != 0 }
 
 // Hedged records that the first attempt had a hedge at the endpoint other. The call goes on as if
 // its attempt had been at the endpoint at, which is one of the two.

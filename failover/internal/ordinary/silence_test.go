@@ -2,6 +2,7 @@ package ordinary
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/retry"
+	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
 // pausingPrimary holds the requests that reach the endpoint a from 5 s on for a time.
@@ -99,4 +101,68 @@ func TestWhichCallsLeaveASilentEndpoint(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The endpoint c has no queue, but it is b that would get the calls.
+func TestTheNearestStandbyDecidesWhetherCallsLeave(t *testing.T) {
+	inVirtualTime(t, "b has a queue", func(t *testing.T) {
+		p := pauseFor(3 * time.Second)
+		p.standby = func() time.Duration { return 5 * time.Second }
+		g := newGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b", Priority: 1}, {Name: "c", Priority: 2}}})
+		failed := failures(300, 50*ms, 10*time.Second, p.calls(g))
+		if n := p.atStandby.Load(); failed > 0 || n > 15 {
+			t.Errorf("%d calls have failed, and b has got %d; want at most 15", failed, n)
+		}
+	})
+}
+
+// withSmallStandbyQuota returns a group whose endpoint b allows a call a minute.
+func withSmallStandbyQuota(t *testing.T) *failover.Group {
+	small := must(quota.New("b", quota.Config{Limit: quota.Limit{Count: 1, Per: time.Minute}}))
+	t.Cleanup(small.Close)
+	return newGroup(t, failover.Config{QuotasOf: func(e failover.Endpoint) []*quota.Limiter {
+		if e.Name == "b" {
+			return []*quota.Limiter{small}
+		}
+		return nil
+	}})
+}
+
+func TestAStandbyWithoutQuota(t *testing.T) {
+	inVirtualTime(t, "calls stay at a silent primary", func(t *testing.T) {
+		if n := failures(300, 50*ms, 10*time.Second, pauseFor(3*time.Second).calls(withSmallStandbyQuota(t))); n > 0 {
+			t.Errorf("%d calls have failed", n)
+		}
+	})
+	inVirtualTime(t, "calls end if the primary is down", func(t *testing.T) {
+		g := withSmallStandbyQuota(t)
+		n := failures(100, 50*ms, 10*time.Second, func(ctx context.Context) error {
+			return g.Do(ctx, func(_ context.Context, e failover.Endpoint) error {
+				if e.Name == "a" {
+					return errors.New("down")
+				}
+				return nil
+			})
+		})
+		if n != 99 {
+			t.Errorf("%d calls have failed, want all but the one that had quota", n)
+		}
+	})
+}
+
+func TestACallMovesOnAfterAnAttemptTimeoutThatIsCloseToItsDeadline(t *testing.T) {
+	inVirtualTime(t, "920 ms of 1 s", func(t *testing.T) {
+		g := newGroup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: 920 * ms}})
+		n := failures(1, 0, time.Second, func(ctx context.Context) error {
+			return g.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
+				if e.Name == "a" {
+					return sleep(ctx, time.Hour)
+				}
+				return sleep(ctx, 5*ms)
+			})
+		})
+		if n > 0 {
+			t.Error("the call has failed")
+		}
+	})
 }
