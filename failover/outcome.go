@@ -34,15 +34,6 @@ type outcome struct {
 // excused reports whether an attempt that has returned an error to a waiting caller is no failure.
 func (o *outcome) excused() bool { return !o.Failed() && !o.broke && o.callerLeft == nil }
 
-// amongSiblings returns the outcome by which outlier detection compares the endpoint. Throttling is no
-// failure by itself, because it may concern one customer. It is if the siblings do not throttle.
-func (o *outcome) amongSiblings(r *attempts.Result) model.Outcome {
-	if r.Mark.Throttled {
-		return model.Failure
-	}
-	return o.Outcome
-}
-
 // needsSuccesses reports whether publish would do anything for the endpoint with a success.
 func (t *target) needsSuccesses() bool { return t.Evidence.Troubled() || t.pod != nil }
 
@@ -69,7 +60,7 @@ func (t *target) publish(o *outcome, r *attempts.Result, released *waitqueue.Cal
 		g.switcher.observe(t, o, r)
 	}
 	if t.outcomes != nil && g.detectsOutliers() { // nil until the table with t's siblings is published
-		t.outcomes.Add(o.amongSiblings(r), o.took)
+		t.outcomes.Add(t.amongSiblings(o, r), o.took)
 		if g.balancing.Load().outliers.Due(o.ended) {
 			g.detectOutliers(o.ended)
 		}
@@ -87,6 +78,19 @@ func (t *target) publish(o *outcome, r *attempts.Result, released *waitqueue.Cal
 	if t.pod != nil {
 		t.pod.recordAttempt(r)
 	}
+}
+
+// sheddingShare is the share of errors from which an endpoint's 429s count as load shedding. Fewer may
+// concern one customer, and ejection would then move many calls that the endpoint serves.
+const sheddingShare = 0.55
+
+// amongSiblings returns the outcome by which outlier detection compares t with its siblings. Load
+// shedding counts as a failure only there, so it costs nothing if all of them shed alike.
+func (t *target) amongSiblings(o *outcome, r *attempts.Result) model.Outcome {
+	if r.Mark.Throttled && t.usefulness.ErrorShare() >= sheddingShare {
+		return model.Failure
+	}
+	return o.Outcome
 }
 
 // addLoadEvidence records whether t can carry the calls of endpoints that fail their health check.

@@ -25,8 +25,8 @@ func TestAPodThatThrottlesAloneLosesItsShare(t *testing.T) {
 			}
 			return succeedAfter(ctx, 20*ms)
 		})
-		if failed > 120 {
-			t.Errorf("%d of 1,500 calls failed, want at most 120; without ejection, 400 do", failed)
+		if failed > 200 {
+			t.Errorf("%d of 1,500 calls failed, want at most 200; without ejection, 400 do", failed)
 		}
 	})
 }
@@ -49,6 +49,27 @@ func TestAThrottledCustomerEjectsNoPod(t *testing.T) {
 			if n := served[i].Load(); n < 120 {
 				t.Errorf("pod %d served %d of the other 600 calls, want about a third", i, n)
 			}
+		}
+	})
+}
+
+// Only one pod throttles a customer, who makes a fifth of the calls. The others may lack the capacity for
+// the rest of its calls.
+func TestAPodThatThrottlesOneCustomerKeepsTheOthers(t *testing.T) {
+	inFleets(t, failover.Config{Endpoints: grouptest.Named("a", "b", "c")}, nil, func(t testing.TB, groups []*failover.Group) {
+		var served atomic.Int32
+		callInTurn(groups, 1500, 20*ms, 10*time.Second, func(ctx context.Context, call int, e failover.Endpoint) error {
+			switch {
+			case e.Name != "a":
+			case call%5 == 0:
+				return errThrottledForGood
+			default:
+				served.Add(1)
+			}
+			return succeedAfter(ctx, 20*ms)
+		})
+		if n := served.Load(); n < 250 {
+			t.Errorf("the pod served %d of the other 1,200 calls, want about a third", n)
 		}
 	})
 }
