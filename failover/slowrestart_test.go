@@ -118,3 +118,23 @@ func TestASlowProbeAloneClosesNoBreaker(t *testing.T) {
 		})
 	}
 }
+
+// A server that takes 2 s accepts connections 5 s before it is ready, and loses the requests of that time.
+// Calls with a deadline of a minute can wait for a probe, and should.
+func TestCallsWaitForAProbeIfTheyCan(t *testing.T) {
+	inFleets(t, failover.Config{}, nil, func(t testing.TB, groups []*failover.Group) {
+		began := time.Now()
+		failed := callInTurn(groups, 800, 50*ms, time.Minute, func(ctx context.Context, _ int, _ failover.Endpoint) error {
+			switch at := time.Since(began); {
+			case at < 10*time.Second, at >= 18*time.Second:
+				return succeedAfter(ctx, 2*time.Second)
+			case at < 13*time.Second:
+				return grouptest.ErrClosedPort
+			}
+			return succeedAfter(ctx, time.Hour)
+		})
+		if failed > 15 {
+			t.Errorf("%d of 800 calls failed, want at most 15", failed)
+		}
+	})
+}

@@ -62,7 +62,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 	procpause.RecordCall(at.Start)
 	if probe || at.shared && a.Outage.Down() {
 		at.Probe = true
-		at.watchProbe()
+		at.watchProbe(ctx)
 	}
 	// Under a restriction, a call within this attempt could be rejected; see nested.go.
 	at.restricted = at.Probe || !shared.LimiterHealthy() || a.AdmitRatio < model.AdmitAll || inOutage(a)

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"context"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
@@ -15,20 +16,32 @@ import (
 // quickFailure is the longest time after which a failure counts as quick.
 const quickFailure = time.Second
 
+// Calls can wait for the result of a probe that needs at most this part of their time, and at most
+// maxAwaitedProbe. That is safer, because a server may accept connections before it is ready.
+const (
+	awaitedProbeDivisor = 8
+	maxAwaitedProbe     = 5 * time.Second
+)
+
 // pendingProbe describes the oldest probe that is in flight.
 type pendingProbe struct {
 	start     time.Duration
 	stopwatch *attempts.Stopwatch // may be nil
 	longPoll  bool
+	awaited   time.Duration // up to which latency calls wait for its result
 }
 
 // watchProbe records the attempt, which is a probe, unless an older one is in flight.
-func (at *Attempt) watchProbe() {
+func (at *Attempt) watchProbe(ctx context.Context) {
 	r := at.record
 	if r.Group == nil || at.advice.Outage.State == model.Unresponsive {
 		return
 	}
-	r.pendingProbe.CompareAndSwap(nil, &pendingProbe{at.Start, at.terms.Stopwatch, at.terms.LongPoll})
+	p := &pendingProbe{start: at.Start, stopwatch: at.terms.Stopwatch, longPoll: at.terms.LongPoll, awaited: maxAwaitedProbe}
+	if deadline, limited := ctx.Deadline(); limited {
+		p.awaited = min(time.Until(deadline)/awaitedProbeDivisor, maxAwaitedProbe)
+	}
+	r.pendingProbe.CompareAndSwap(nil, p)
 }
 
 // checkPendingProbe admits calls again if the pending probe shows that the endpoint is back.
@@ -48,10 +61,10 @@ func (r *Record) checkPendingProbe(now time.Duration) {
 	}
 }
 
-// slowByNature reports whether the probe would still be in flight at a healthy endpoint with the given
-// median latency, which is 0 if it is unknown.
+// slowByNature reports whether the probe would take too long to wait for at a healthy endpoint with the
+// given median latency, which is 0 if it is unknown.
 func (p *pendingProbe) slowByNature(now, latency time.Duration) bool {
-	if p.longPoll || latency == 0 || latency > quickFailure {
+	if p.longPoll || latency == 0 || latency > max(quickFailure, p.awaited) {
 		return true
 	}
 	w := p.stopwatch
