@@ -116,7 +116,7 @@ func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, intern
 	m.Denied = code == http.StatusUnauthorized || code == http.StatusPaymentRequired
 	unusable := a.t.failsOn(code)
 	retryable := unusable || a.selects(code, wanted)
-	permitted := a.idempotent || retryable && a.wasUnprocessed(code)
+	permitted := a.idempotent || retryable && a.t.resendsAfter(code)
 	repeatable := permitted && a.rewindable(true)
 	waitsIfSelected := !isTransient(code) && !concernsOneRequest(code)
 	m.Selected = retryable && repeatable && waitsIfSelected
@@ -284,7 +284,9 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 		return retry.Permanent(err) // The server may have processed the request.
 	}
 	if !a.rewindable(false) {
-		a.warnOfUnreplayableBody()
+		if a.idempotent {
+			a.warnOfUnreplayableBody()
+		}
 		return retry.Permanent(err)
 	}
 	if m.Unreached && a.outer.canFailOver() {

@@ -88,7 +88,6 @@ type attempt struct {
 	via       http.RoundTripper // the pool for this attempt
 	bare      bool              // the base is an *http.Transport without any wrapper
 	resend    bool              // the server refused the request unprocessed, so it can be resent
-	processed bool              // messages came before the status, so the server has begun the work
 	retryable bool              // the response allows another attempt
 	wanted    bool              // a transport in the base asks for a retry of the response
 }

@@ -58,7 +58,6 @@ func (a *attempt) statusOfGRPC(resp *http.Response) string {
 	go b.peek()
 	peeked := await(b.peeked, drainGrace)
 	if peeked && b.peekedTrailer() {
-		a.processed = b.frames != nil && b.frames.sawMessage
 		return b.status()
 	}
 	x, endpoint := a.exchange, a.endpoint
@@ -101,10 +100,11 @@ func (b *grpcBody) peek() {
 	}
 }
 
-// peekedTrailer reports whether peek has found the call's result.
+// peekedTrailer reports whether peek has found the call's result before any message. After a message
+// the call must not be repeated, however soon the result follows.
 func (b *grpcBody) peekedTrailer() bool {
 	if b.frames != nil {
-		return b.status() != ""
+		return !b.frames.sawMessage && b.status() != ""
 	}
 	return len(b.ahead) == 0 && b.err == io.EOF
 }
@@ -125,6 +125,12 @@ func (b *grpcBody) status() string {
 	return b.trailer.Get(grpcStatus)
 }
 
+// hasExpired reports whether a stream with frames has delivered messages until its time was up, which is
+// how many watches end.
+func (b *grpcBody) hasExpired(status string) bool {
+	return b.frames != nil && b.frames.sawMessage && asHTTP(status) == http.StatusGatewayTimeout
+}
+
 func (b *grpcBody) Read(p []byte) (n int, err error) {
 	switch {
 	case b.peeked == nil:
@@ -143,7 +149,7 @@ func (b *grpcBody) Read(p []byte) (n int, err error) {
 		delete(*b.trailer, httpheader.Because) // see takeCauseChain
 	}
 	if err == io.EOF && b.failed != nil {
-		if status := b.status(); isFailure(asHTTP(status)) {
+		if status := b.status(); isFailure(asHTTP(status)) && !b.hasExpired(status) {
 			b.failed(fmt.Errorf("gRPC status %s", status))
 		}
 		b.failed = nil

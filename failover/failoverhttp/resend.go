@@ -32,13 +32,9 @@ func hasIdempotencyKey(r *http.Request) bool {
 	return hasHeader(r, "Idempotency-Key", "X-Idempotency-Key")
 }
 
-// wasUnprocessed reports whether the response, which has the given status, shows that the server has not
-// processed the request.
-func (a *attempt) wasUnprocessed(code int) bool {
-	if a.t.ResendStatus == nil || a.processed {
-		return false
-	}
-	return a.t.ResendStatus(code)
+// resendsAfter reports whether any request may be sent again after a response with this status.
+func (t *Transport) resendsAfter(code int) bool {
+	return t.ResendStatus != nil && t.ResendStatus(code)
 }
 
 // mayHedge reports whether two attempts of the request may be in flight at the same time.
@@ -54,7 +50,7 @@ var errNoGetBody = errors.New("its body cannot be replayed; set Request.GetBody,
 // warnOfUnreplayableBody is called when only its body keeps a request from being retried. It logs that
 // once if the program has asked for such retries.
 func (x *exchange) warnOfUnreplayableBody() {
-	if isIdempotent(x.req) {
+	if isIdempotent(x.req) || access.To(x.group).SingleAttempt(x.ctx) {
 		return
 	}
 	x.t.replayWarning.Do(func() {

@@ -172,16 +172,16 @@ func (d *download) callerGone() bool { return d.ctx.Err() != nil || isClosed(d.c
 
 // resumeError returns the error of a download that has broken off by cause.
 func resumeError(cause, reason error) error {
-	return fmt.Errorf("%w (failoverhttp: the download cannot be resumed: %w)", cause, withoutEOF{reason})
+	return fmt.Errorf("%w (failoverhttp: the download cannot be resumed: %w)", cause, notEOFError{reason})
 }
 
-// withoutEOF matches everything that its error matches, except for io.EOF. A request fails with
+// notEOFError matches everything that its error matches, except for io.EOF. A request fails with
 // io.EOF if the peer hangs up, and a reader would take that for the end of a complete body.
-type withoutEOF struct{ err error }
+type notEOFError struct{ err error }
 
-func (e withoutEOF) Error() string        { return e.err.Error() }
-func (e withoutEOF) Is(target error) bool { return target != io.EOF && errors.Is(e.err, target) }
-func (e withoutEOF) As(target any) bool   { return errors.As(e.err, target) }
+func (e notEOFError) Error() string        { return e.err.Error() }
+func (e notEOFError) Is(target error) bool { return target != io.EOF && errors.Is(e.err, target) }
+func (e notEOFError) As(target any) bool   { return errors.As(e.err, target) }
 
 // join makes resp the current part, unless it does not continue the content.
 func (d *download) join(resp *http.Response) error {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
@@ -110,12 +111,24 @@ func mayBeSigned(r *http.Request) bool {
 // mayBeSignature reports whether the value of an Authorization header may depend on other headers.
 func mayBeSignature(credentials string) bool {
 	scheme, _, _ := strings.Cut(credentials, " ")
-	return !strings.EqualFold(scheme, "Bearer") && !strings.EqualFold(scheme, "Basic")
+	switch strings.ToLower(scheme) {
+	case "basic", "bearer", "token", "apikey":
+		return false
+	}
+	return true
 }
 
-// namesSignature reports whether a header or a query parameter may hold a signature, as Signature,
-// X-Amz-SignedHeaders, X-Hmac and sig do.
+// namesSignature reports whether a header or a query parameter may hold a signature, as Signature-Input,
+// X-Amz-SignedHeaders, X-Auth-Mac and sig do.
 func namesSignature(name string) bool {
 	name = strings.ToLower(name)
-	return strings.Contains(name, "sig") || strings.Contains(name, "hmac") || strings.Contains(name, "jws")
+	if strings.Contains(name, "signature") || strings.Contains(name, "hmac") {
+		return true
+	}
+	for word := range strings.FieldsFuncSeq(name, func(r rune) bool { return !unicode.IsLetter(r) }) {
+		if strings.HasPrefix(word, "sig") || word == "mac" || word == "jws" {
+			return true
+		}
+	}
+	return false
 }

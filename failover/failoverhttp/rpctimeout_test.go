@@ -30,6 +30,8 @@ func TestRPCTimeouts(t *testing.T) {
 		"too large":               {header: grpc, value: "99999999H", want: "99999999H"},
 		"a bearer token":          {header: connect, value: "5000", want: "3000", other: []string{"Authorization", "Bearer x"}},
 		"signed in Authorization": {header: connect, value: "5000", want: "5000", other: []string{"Authorization", "AWS4-HMAC-SHA256 x"}},
+		"a similar name":          {header: connect, value: "5000", want: "3000", query: "?assignee=1"},
+		"a MAC":                   {header: connect, value: "5000", want: "5000", other: []string{"X-Auth-Mac", "x"}},
 		"signed in a header":      {header: grpc, value: "5S", want: "5S", other: []string{"Signature-Input", "x"}},
 		"signed in the query":     {header: connect, value: "5000", want: "5000", query: "?X-Amz-Signature=x"},
 	} {
