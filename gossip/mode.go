@@ -20,6 +20,8 @@ type modeTracker struct {
 	loggedReason string        // the reason last logged
 	startupEnds  time.Duration // 0 until the first round of joining has ended
 	owesWarning  bool          // the last line had level Info only because the member was starting
+	withheld     bool          // the change to ModeCoordinated has not been logged yet
+	withheldFrom Mode          // the mode before that change
 }
 
 // update records the mode that the current inputs call for, and reports whether the effective mode
@@ -59,9 +61,24 @@ func (m *modeTracker) starting(now time.Duration, s *standaloneCauses) bool {
 }
 
 // logChange logs each change of mode. While the member is standalone, it also logs new reasons.
+//
+// Operators take the line for ModeCoordinated as proof that the network is right. But members join by
+// TCP, and one that has no endpoint in use yet has that mode even if UDP is blocked. So the line is
+// withheld until a datagram has arrived. The mode itself does not wait, because programs may read it
+// as soon as they have joined.
 func (m *modeTracker) logChange(log *slog.Logger, now time.Duration, changed bool, from Mode, s *modeInputs) {
 	if m.startupEnds == 0 && s.alone.tried {
 		m.startupEnds = now + startupPeriod
+	}
+	if m.mode == ModeCoordinated && s.noDatagram {
+		if changed {
+			m.withheld, m.withheldFrom = true, from
+		}
+		return
+	}
+	if m.withheld {
+		m.withheld = false
+		changed, from = true, m.withheldFrom
 	}
 	starting := m.starting(now, &s.alone)
 	switch {

@@ -28,6 +28,8 @@ type modeInputs struct {
 	endpoints int // endpoints in use
 	uncovered int // endpoints in use with fewer than two fresh verdicts
 	alone     standaloneCauses
+
+	noDatagram bool // no datagram of this cluster has arrived yet; this affects only the log
 }
 
 // evaluate returns the mode that the inputs call for, and the reason for it.

@@ -131,6 +131,7 @@ func (w *watcher) observe(now time.Duration, k *driverState) {
 	s.left, s.alone = w.c.standaloneCauses()
 	w.hadPeer = w.hadPeer || len(k.addrs) > 0
 	s.alone.hadPeer = w.hadPeer
+	s.noDatagram = !w.c.transport.HasReceived()
 	mode, reason := s.evaluate()
 	lost := w.c.addressProblem()
 	w.logTransition(&w.addressLogged, lost != "", "gossip: other members cannot reach this one", "gossip: this host has an address again at which other members reach this one", reasonAttr(lost)...)

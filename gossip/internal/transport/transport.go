@@ -37,6 +37,8 @@ type Transport struct {
 
 	packetsIn, packetsOut, bytesIn, bytesOut, foreign atomic.Uint64
 
+	received atomic.Bool // a packet of this cluster has arrived
+
 	// Paths records which packets and connections succeed or fail.
 	Paths reachability.Tracker
 
@@ -82,6 +84,7 @@ func (t *Transport) pump() {
 				t.foreign.Add(1)
 				continue
 			}
+			t.received.Store(true)
 			from := addrOf(p.From)
 			t.Paths.Received(clock.Now(), from)
 			if t.onPacket != nil {
@@ -102,6 +105,9 @@ func (t *Transport) pump() {
 		}
 	}
 }
+
+// HasReceived reports whether a packet of this cluster has arrived since Open.
+func (t *Transport) HasReceived() bool { return t.received.Load() }
 
 // Sockets reports whether the transport uses real sockets.
 func (t *Transport) Sockets() bool {
