@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # The modules besides the one that users import.
-other_modules='benchmarks benchmarks/clients examples/databases examples/kubernetes examples/observe examples/providers'
+other_modules='benchmarks benchmarks/clients examples/connect examples/databases examples/kubernetes examples/observe examples/providers'
 
 # Each script decides which of its steps include the slow tests.
 unset SLOW REALTIME

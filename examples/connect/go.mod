@@ -1,0 +1,16 @@
+module github.com/murmuration-go/murmuration/examples/connect
+
+go 1.26.0
+
+require (
+	connectrpc.com/connect v1.21.1
+	github.com/murmuration-go/murmuration v0.0.0
+	google.golang.org/protobuf v1.36.12
+)
+
+require (
+	github.com/sony/gobreaker/v2 v2.4.0 // indirect
+	golang.org/x/time v0.9.0 // indirect
+)
+
+replace github.com/murmuration-go/murmuration => ../..
