@@ -88,6 +88,14 @@ func (u *InFlight) AwaitingResponse() (n int) {
 	return max(n, 0)
 }
 
+// Peek is Read for an endpoint that the call is not meant for. It does not age the calls.
+func (u *InFlight) Peek() int {
+	if u == nil {
+		return 0
+	}
+	return int(max(u.generations[0].Load().n.Load()+u.generations[1].Load().n.Load(), 0))
+}
+
 // Read returns the number of in-flight calls. Call it once for each call that might go to the
 // endpoint, because InFlight measures the age of a call by the number of reads. On a nil InFlight
 // it returns 0.

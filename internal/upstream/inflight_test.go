@@ -63,3 +63,13 @@ func TestAwaitingResponse(t *testing.T) {
 		t.Error("nobody has calls")
 	}
 }
+
+func TestPeekDoesNotAgeCalls(t *testing.T) {
+	u := NewInFlight()
+	u.Begin()
+	for range 5000 {
+		if got := u.Peek(); got != 1 {
+			t.Fatalf("%d calls are in flight, want 1", got)
+		}
+	}
+}

@@ -57,6 +57,18 @@ func (r *Record) EndSilence() {
 // MayBeSilent is the cheap test that spares healthy calls CheckSilence.
 func (r *Record) MayBeSilent() bool { return r.unanswered.Load()&unansweredMask == silentRequests }
 
+// FallsSilent reports whether a request is overdue, and no attempt has got a response since it was sent.
+// That is weaker evidence than silence, and comes earlier.
+func (r *Record) FallsSilent(now time.Duration) bool {
+	word := r.unanswered.Load()
+	count := word & unansweredMask
+	if count == 0 {
+		return false
+	}
+	firstSent := time.Duration(word-count) - time.Duration(count-1)*silentSpacing // at the latest
+	return now-firstSent >= r.OverdueAfter()
+}
+
 // CheckSilence makes the endpoint count as failing for routing if it is silent.
 func (r *Record) CheckSilence(now time.Duration) {
 	word := r.unanswered.Load()

@@ -51,3 +51,34 @@ func TestSilence(t *testing.T) {
 		}
 	}
 }
+
+func TestFallsSilent(t *testing.T) {
+	const start, ms = time.Hour, time.Millisecond
+	for _, c := range []struct {
+		name string
+		sent []time.Duration
+		at   time.Duration
+		want bool
+	}{
+		{"no request", nil, time.Minute, false},
+		{"one that is not overdue", []time.Duration{0}, 299 * ms, false},
+		{"one that is overdue", []time.Duration{0}, 300 * ms, true},
+		{"the first of two is not overdue", []time.Duration{0, 100 * ms}, 299 * ms, false},
+		{"the first of two is overdue", []time.Duration{0, 100 * ms}, 300 * ms, true},
+	} {
+		var r Record
+		for range 100 {
+			r.AddLatency(20 * ms)
+		}
+		for _, at := range c.sent {
+			r.AwaitResponse(start + at)
+		}
+		if got := r.FallsSilent(start + c.at); got != c.want {
+			t.Errorf("%s: got %v", c.name, got)
+		}
+		r.EndSilence()
+		if r.FallsSilent(start + c.at) {
+			t.Errorf("%s: a response has not ended it", c.name)
+		}
+	}
+}
