@@ -10,7 +10,7 @@
 // endpoints are the nearest tier that is in use.
 //
 //  1. The first attempt goes to the next preferred endpoint in round-robin order, or to a less busy
-//     sibling; see below.
+//     sibling; see below. A call with an affinity key prefers one endpoint; see Table.FirstFor.
 //  2. If the breaker of an endpoint is open, the call moves on to the next endpoint, without a
 //     token and without a delay. It also does so if the attempt does not reach the endpoint, but
 //     then only to endpoints that it has not tried.
