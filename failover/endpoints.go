@@ -159,13 +159,13 @@ func (g *Group) publishTable(r *endpointTable) {
 }
 
 // pickFirst returns the endpoint table for a new call, and the balancer's choice for its first
-// attempt.
-func (g *Group) pickFirst() (*endpointTable, balancer.Step) {
+// attempt. affinity is the hash of the call's key, or 0.
+func (g *Group) pickFirst(affinity uint64) (*endpointTable, balancer.Step) {
 	r := g.table.Load()
 	if r.beforeDrain != nil {
 		r = g.tableDuringDrain(r)
 	}
-	return r, r.First(r)
+	return r, r.firstFor(affinity)
 }
 
 // tableDuringDrain returns the table that one call uses while an endpoint is being drained: either

@@ -174,3 +174,22 @@ func ExampleActivePassive() {
 	fmt.Println(name, err)
 	// Output: standby <nil>
 }
+
+func ExampleWithAffinity() {
+	g, _ := failover.New("profiles", failover.Config{
+		Endpoints: []failover.Endpoint{{Name: "pod-a"}, {Name: "pod-b"}, {Name: "pod-c"}},
+	})
+	defer g.Close()
+	for _, user := range []string{"ada", "grace", "ada", "grace"} {
+		ctx := failover.WithAffinity(context.Background(), user)
+		_ = g.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
+			fmt.Println(user, "goes to", e.Name)
+			return nil
+		})
+	}
+	// Output:
+	// ada goes to pod-b
+	// grace goes to pod-c
+	// ada goes to pod-b
+	// grace goes to pod-c
+}

@@ -11,14 +11,14 @@ import (
 // This file chooses the endpoints of a call that follows a redirect or continues a download.
 
 // pickHinted is pickFirst for a call with a hint, which may be nil.
-func (g *Group) pickHinted(h *attempts.Hint) (*endpointTable, balancer.Step) {
-	r, usual := g.pickFirst()
+func (g *Group) pickHinted(h *attempts.Hint, affinity uint64) (*endpointTable, balancer.Step) {
+	r, usual := g.pickFirst(affinity)
 	if h == nil || h.Group != g {
 		return r, usual
 	}
 	if h.Continuation != nil && len(h.Continuation.Excluded) > 0 {
 		r = g.tableWithout(r, h.Continuation.Excluded)
-		usual = r.First(r)
+		usual = r.firstFor(affinity)
 	}
 	return r, r.followHint(h, usual)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/balancer/outlier"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -16,7 +17,7 @@ import (
 
 // newEndpointStats creates the breaker and the statistics of a new endpoint.
 func (g *Group) newEndpointStats(name string) *endpointStats {
-	k := &endpointStats{Record: health.Record{Service: g.shared}, group: g}
+	k := &endpointStats{Record: health.Record{Service: g.shared}, group: g, nameHash: balancer.AffinityHash(name)}
 	k.Group = k
 	c := g.current().breaker(g.service)
 	c.Cluster = &k.Record // The breaker uses this record, and the group's reference to the service.

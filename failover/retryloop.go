@@ -265,7 +265,7 @@ func (l *retryLoop) next(ctx context.Context, now time.Duration, onJoin func()) 
 
 // reroute chooses the endpoint of the next attempt as for a new call.
 func (l *retryLoop) reroute() {
-	l.endpointTable, l.step = l.group.pickHinted(l.Terms.Hint.Lasting())
+	l.endpointTable, l.step = l.group.pickHinted(l.Terms.Hint.Lasting(), l.Terms.Affinity)
 	l.course, l.diversion = balancer.From(l.step), diversion{}
 }
 

@@ -66,6 +66,9 @@ type endpointStats struct {
 	tailLatency quantile.P95 // recorded only if calls are hedged
 	usefulness  evidence.Usefulness
 	denies      atomic.Bool // its last error was attempts.Mark.Denied
+
+	keyedCalls balancer.KeyedCalls
+	nameHash   uint64 // the balancer.AffinityHash of its name
 }
 
 // newEndpointTable sorts targets, nearest first, and returns their table.

@@ -25,6 +25,7 @@ func WithAttemptTimeout(ctx context.Context, d time.Duration) context.Context {
 
 // Detach returns a context for work that outlives its caller or serves several, such as a background
 // job or a call behind singleflight. Like context.WithoutCancel, it keeps the values of ctx, including
-// its trace, and has no deadline. It drops the options of this package, the priority, the mark of a long
-// poll, and the tie to an incoming request. Marks that say whether a request may be resent remain.
+// its trace, and has no deadline. It drops the options of this package, the priority, the affinity key,
+// the mark of a long poll, and the tie to an incoming request. Marks that say whether a request may be
+// resent remain.
 func Detach(ctx context.Context) context.Context { return attempts.Detach(ctx) }

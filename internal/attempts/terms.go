@@ -34,15 +34,16 @@ type CallOptions struct {
 	// The program sets these to override the configuration.
 	Timeout  time.Duration // of each attempt; 0: as configured; negative: none
 	Attempts int           // how many a call may make; 0: as configured
+	Affinity uint64        // hash of the affinity key; 0: none
 	Priority Priority
 	LongPoll bool // calls are long polls, for which a timeout is normal
 	Unhedged bool
 	FailFast bool // calls never wait in a queue
 
 	// Transports, servers and breakers set these.
+	WaitForReady bool          // gRPC's option: the call waits for an open local breaker until its context ends
 	KeepTrying   bool          // the call has backed off by retry.Policy.KeepTrying, and may probe an open breaker early
 	TryingSince  time.Duration // with KeepTrying: when its first attempt failed or was rejected
-	WaitForReady bool          // gRPC's option: the call waits for an open local breaker until its context ends
 	Stopwatch    *Stopwatch    // nil: all of an attempt's time counts
 	Pin          *Pin          // nil unless the call is part of a health check
 	Hint         *Hint         // nil unless an earlier response suggests where the call begins

@@ -1,0 +1,67 @@
+package failover
+
+import (
+	"context"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/balancer"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+)
+
+// WithAffinity returns a context whose calls prefer the endpoint that other calls with this key
+// get, in all replicas and releases. Use it for servers that have a cache in each pod. It applies
+// to Group.Do, HTTP and gRPC, in every group that is called with the context.
+//
+// The key chooses among the nearest endpoints, by their names and weights. It is only a preference:
+// a call goes elsewhere if its endpoint is failing, ejected, drained or much slower than the
+// others, or has had more than 1.25 times its share of this process's recent keyed calls. Retries
+// and hedges ignore the key. Two calls with one key can therefore run at two endpoints, so do not
+// base locks, sessions or sharded data on it.
+//
+// Replicas agree only if they use the same endpoints. With discovery, set a negative Config.Subset.
+//
+// An empty key means none, and removes the key of ctx, as retry.Detach does. The context keeps only
+// a hash of the key, which never leaves the process.
+func WithAffinity(ctx context.Context, key string) context.Context {
+	var hash uint64
+	if key != "" {
+		hash = balancer.AffinityHash(key)
+	}
+	if attempts.Of(ctx).Affinity == hash {
+		return ctx
+	}
+	return attempts.With(ctx, func(t *attempts.Terms) { t.Affinity = hash })
+}
+
+// firstFor returns the balancer's choice for the first attempt of a call. affinity is the hash of
+// its key, or 0 if it has none.
+func (r *endpointTable) firstFor(affinity uint64) balancer.Step {
+	if affinity == 0 {
+		return r.First(r)
+	}
+	if !r.HasSibling(r.Nearest()) {
+		return r.First(r)
+	}
+	s := r.FirstFor(r, affinity)
+	r.CountKeyed(r, s.At)
+	return s
+}
+
+// The methods below complete balancer.KeyedView.
+
+func (r *endpointTable) NameHash(i int) uint64                 { return r.targets[i].nameHash }
+func (r *endpointTable) PeekInFlight(i int) int                { return r.targets[i].inFlight.Peek() }
+func (r *endpointTable) KeyedCalls(i int) *balancer.KeyedCalls { return &r.targets[i].keyedCalls }
+
+func (r *endpointTable) Overdue(i int) bool {
+	t := r.targets[i]
+	if t.inFlight.AwaitingResponse() == 0 {
+		return false // After a timeout, only another call can show that the endpoint responds again.
+	}
+	return t.Evidence.FallsSilent(clock.Now())
+}
+
+func (r *endpointTable) Excluded(i int) bool {
+	t := r.targets[i]
+	return t.mayBeFailing() && t.excluded(clock.Now()) // The first test saves reading the clock.
+}

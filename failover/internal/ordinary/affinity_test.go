@@ -1,0 +1,208 @@
+package ordinary
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/gossip/gossiptest"
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+func podsNamed(n int) (all []failover.Endpoint) {
+	for i := range n {
+		all = append(all, failover.Endpoint{Name: fmt.Sprint("pod-", i)})
+	}
+	return all
+}
+
+// podsOfKeys makes one call for each of 1,000 keys, and returns the endpoints that served them.
+func podsOfKeys(t *testing.T, g *failover.Group) []string {
+	t.Helper()
+	pods := make([]string, 1000)
+	for key := range pods {
+		err := g.Do(failover.WithAffinity(t.Context(), fmt.Sprint(key)), func(ctx context.Context, e failover.Endpoint) error {
+			pods[key] = e.Name
+			return sleep(ctx, 10*ms)
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return pods
+}
+
+func TestReplicasAgreeAboutKeys(t *testing.T) {
+	reversed := podsNamed(4)
+	slices.Reverse(reversed)
+	discover := failover.ResolverFunc(func(context.Context) ([]failover.Endpoint, error) { return reversed, nil })
+	for name, config := range map[string]func(*testing.T) failover.Config{
+		"another order": func(*testing.T) failover.Config { return failover.Config{Endpoints: reversed} },
+		"discovery": func(*testing.T) failover.Config {
+			return failover.Config{Endpoints: []failover.Endpoint{{Name: "placeholder"}}, Discover: discover, Subset: -1}
+		},
+		"a cluster": func(t *testing.T) failover.Config {
+			return failover.Config{Endpoints: reversed, Cluster: gossiptest.For(t)}
+		},
+		"a standby and another zone": func(*testing.T) failover.Config {
+			return failover.Config{Zone: "eu", Endpoints: append(podsNamed(4), failover.Endpoint{Name: "standby", Priority: 1}, failover.Endpoint{Name: "far", Zone: "us"})}
+		},
+		"hedging": func(*testing.T) failover.Config {
+			return failover.Config{Endpoints: reversed, Retry: retry.Policy{Hedge: &retry.Hedge{Delay: time.Second}}}
+		},
+	} {
+		inVirtualTime(t, name, func(t *testing.T) {
+			want := podsOfKeys(t, newGroup(t, failover.Config{Endpoints: podsNamed(4)}))
+			g := newGroup(t, config(t))
+			synctest.Wait() // for the first lookup
+			if got := podsOfKeys(t, g); !slices.Equal(got, want) {
+				t.Errorf("got %v, want %v", got, want)
+			}
+		})
+	}
+}
+
+func TestANinthPodMovesFewKeys(t *testing.T) {
+	inVirtualTime(t, "in a cluster", func(t *testing.T) {
+		g := newGroup(t, failover.Config{Endpoints: podsNamed(8), Cluster: gossiptest.For(t)})
+		before := podsOfKeys(t, g)
+		if err := g.Update(podsNamed(9)); err != nil {
+			t.Fatal(err)
+		}
+		moved := 0
+		for key, pod := range podsOfKeys(t, g) {
+			if pod != before[key] {
+				moved++
+			}
+		}
+		if moved == 0 || moved > len(before)/5 {
+			t.Errorf("%d of %d keys have moved, want at most a fifth", moved, len(before))
+		}
+	})
+}
+
+func TestKeysLeaveAnEndpointThatIsOutOfUse(t *testing.T) {
+	cluster := func(t *testing.T) (failover.Config, *gossiptest.Cluster) {
+		c := gossiptest.For(t)
+		return failover.Config{Endpoints: podsNamed(4), Cluster: c}, c
+	}
+	for name, without := range map[string]func(*testing.T) *failover.Group{
+		"drained": func(t *testing.T) *failover.Group {
+			g := newGroup(t, failover.Config{Endpoints: podsNamed(4), DrainOver: -1})
+			if err := g.Drain("pod-3"); err != nil {
+				t.Fatal(err)
+			}
+			return g
+		},
+		"ejected": func(t *testing.T) *failover.Group {
+			config, c := cluster(t)
+			g := newGroup(t, config)
+			c.Avoid("api", "pod-3", model.FaultHangs)
+			return g
+		},
+		"open breaker": func(t *testing.T) *failover.Group {
+			g := newGroup(t, failover.Config{Endpoints: podsNamed(4)})
+			grouptest.Trip(g, "pod-3")
+			return g
+		},
+		"failing health check": func(t *testing.T) *failover.Group {
+			check := func(_ context.Context, e failover.Endpoint) error {
+				if e.Name == "pod-3" {
+					return errors.New("not ready")
+				}
+				return nil
+			}
+			g := newGroup(t, failover.Config{Endpoints: podsNamed(4), HealthCheck: failover.HealthCheck{Check: check}})
+			time.Sleep(3 * time.Second)
+			return g
+		},
+	} {
+		inVirtualTime(t, name, func(t *testing.T) {
+			if usual := podsOfKeys(t, newGroup(t, failover.Config{Endpoints: podsNamed(4)})); !slices.Contains(usual, "pod-3") {
+				t.Fatal("the endpoint has no keys")
+			}
+			if got := podsOfKeys(t, without(t)); slices.Contains(got[:16], "pod-3") { // Later calls may be probes.
+				t.Errorf("the calls went to %v", got)
+			}
+		})
+	}
+}
+
+func TestKeysLeaveABadPodAndReturn(t *testing.T) {
+	for name, latency := range map[string]time.Duration{"slow": 200 * ms, "hanging": time.Hour} {
+		inVirtualTime(t, name, func(t *testing.T) {
+			g := newGroup(t, failover.Config{Endpoints: podsNamed(4)})
+			var bad atomic.Bool
+			var keys, atPod atomic.Int64
+			// run makes 1,000 calls in 20 s, and returns how many attempts pod-0 has got.
+			run := func() int64 {
+				failures(1000, 20*ms, 5*time.Second, func(ctx context.Context) error {
+					return g.Do(failover.WithAffinity(ctx, fmt.Sprint(keys.Add(1)%1000)), func(ctx context.Context, e failover.Endpoint) error {
+						if e.Name != "pod-0" {
+							return sleep(ctx, 10*ms)
+						}
+						atPod.Add(1)
+						if bad.Load() {
+							return sleep(ctx, latency)
+						}
+						return sleep(ctx, 10*ms)
+					})
+				})
+				return atPod.Swap(0)
+			}
+			usual := run()
+			bad.Store(true)
+			if got := run(); got > usual/4 {
+				t.Errorf("the bad pod got %d attempts, and usually gets %d", got, usual)
+			}
+			bad.Store(false)
+			run()
+			run()
+			if got := run(); got < usual*9/10 {
+				t.Errorf("the recovered pod got %d attempts, and usually gets %d", got, usual)
+			}
+		})
+	}
+}
+
+func TestRetryLeavesTheEndpointOfItsKey(t *testing.T) {
+	inVirtualTime(t, "one failure", func(t *testing.T) {
+		var went []string
+		g := newGroup(t, failover.Config{Endpoints: podsNamed(4)})
+		err := g.Do(failover.WithAffinity(t.Context(), "key"), func(_ context.Context, e failover.Endpoint) error {
+			went = append(went, e.Name)
+			if e.Name == went[0] {
+				return grouptest.ErrDown
+			}
+			return nil
+		})
+		if err != nil || len(went) != 2 {
+			t.Errorf("the call went to %v and returned %v", went, err)
+		}
+	})
+}
+
+func TestWhatRemovesAKey(t *testing.T) {
+	keyed := failover.WithAffinity(t.Context(), "key")
+	if attempts.Of(retry.WithFailFast(keyed)).Affinity == 0 {
+		t.Error("another option has removed the key")
+	}
+	if attempts.Of(failover.WithAffinity(keyed, "")).Affinity != 0 {
+		t.Error("an empty key has not removed the key")
+	}
+	if attempts.Of(retry.Detach(keyed)).Affinity != 0 {
+		t.Error("Detach has not removed the key")
+	}
+	if failover.WithAffinity(t.Context(), "") != t.Context() {
+		t.Error("an empty key has changed a context without a key")
+	}
+}

@@ -1,0 +1,115 @@
+package ordinary
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/health"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/failovergrpc"
+	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+)
+
+// arrival is what a server sees of a request.
+type arrival struct{ pod, headers string }
+
+// internalPods returns a group whose endpoints get all the headers that the library can send.
+func internalPods(t *testing.T, scheme string) *failover.Group {
+	pods := podsNamed(4)
+	for i := range pods {
+		pods[i].URL = scheme + pods[i].Name
+		pods[i].Internal = true
+	}
+	return newGroup(t, failover.Config{Endpoints: pods})
+}
+
+func httpToPods(t *testing.T, arrived chan<- arrival) func(context.Context) error {
+	return request(failoverhttp.NewTransport(internalPods(t, "http://"), respond(func(r *http.Request) int {
+		arrived <- arrival{r.URL.Host, fmt.Sprint(r.URL.RequestURI(), r.Header)}
+		return http.StatusOK
+	})), http.MethodGet)
+}
+
+func grpcToPods(t *testing.T, arrived chan<- arrival) healthpb.HealthClient {
+	record := func(ctx context.Context) {
+		md, _ := metadata.FromIncomingContext(ctx)
+		pod := md.Get(":authority")[0]
+		md.Delete(":authority")
+		arrived <- arrival{pod, fmt.Sprint(md)}
+	}
+	server := grpc.NewServer(
+		grpc.UnaryInterceptor(func(ctx context.Context, r any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+			record(ctx)
+			return next(ctx, r)
+		}),
+		grpc.StreamInterceptor(func(server any, s grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) error {
+			record(s.Context())
+			return next(server, s)
+		}))
+	healthpb.RegisterHealthServer(server, health.NewServer())
+	listener := bufconn.Listen(1 << 16)
+	go server.Serve(listener)
+	t.Cleanup(server.Stop)
+	conn := must(failovergrpc.NewClient(internalPods(t, "passthrough:///"), grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) })))
+	t.Cleanup(func() { conn.Close() })
+	return healthpb.NewHealthClient(conn)
+}
+
+func TestTransportsFollowAKeyWithoutSendingIt(t *testing.T) {
+	for name, connect := range map[string]func(*testing.T, chan<- arrival) func(context.Context) error{
+		"HTTP": httpToPods,
+		"gRPC": func(t *testing.T, arrived chan<- arrival) func(context.Context) error {
+			client := grpcToPods(t, arrived)
+			return func(ctx context.Context) error {
+				_, err := client.Check(ctx, &healthpb.HealthCheckRequest{})
+				return err
+			}
+		},
+		"gRPC stream": func(t *testing.T, arrived chan<- arrival) func(context.Context) error {
+			client := grpcToPods(t, arrived)
+			return func(ctx context.Context) error {
+				ctx, cancel := context.WithCancel(ctx)
+				defer cancel()
+				_, err := must(client.Watch(ctx, &healthpb.HealthCheckRequest{})).Recv()
+				return err
+			}
+		},
+	} {
+		inVirtualTime(t, name, func(t *testing.T) {
+			arrived := make(chan arrival, 1)
+			call := connect(t, arrived)
+			send := func(key string) arrival {
+				if err := call(failover.WithAffinity(t.Context(), key)); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(10 * ms)
+				return <-arrived
+			}
+			plain := send("")
+			want := podsOfKeys(t, newGroup(t, failover.Config{Endpoints: podsNamed(4)}))
+			var got []string
+			for key := range want {
+				a := send(fmt.Sprint(key))
+				got = append(got, a.pod)
+				if a.headers != plain.headers {
+					t.Fatalf("a request has %s with a key, and %s without", a.headers, plain.headers)
+				}
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("got %v, want %v as with Do", got, want)
+			}
+		})
+	}
+}
