@@ -23,6 +23,7 @@ func TestAllocations(t *testing.T) {
 	}{
 		{"healthy call", healthy, "murmuration", "", 0},
 		{"healthy call with 64 endpoints", siblings, "64 endpoints", "", 0},
+		{"healthy call with 64 endpoints and a key", siblings, "64 endpoints and a key", "", 0},
 		{"healthy call with a timeout", healthy, "murmuration-attempt-timeout", "", 1},
 		{"call refused by the cluster", refused, "murmuration-dimmed", "", 0},
 		{"call refused by the local breaker", refused, "murmuration-open", "", 0},
