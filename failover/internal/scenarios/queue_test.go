@@ -177,7 +177,8 @@ func TestLogSaysThatCallsWait(t *testing.T) {
 		g := grouptest.New(t, failover.Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		inLine(t, g)()
 		_ = g.Close()
-		if first, _, _ := strings.Cut(log.String(), "\n"); !strings.Contains(first, "had to wait in the queue") || !strings.Contains(first, "calls are waiting now") || strings.Contains(first, "calls failed") {
+		_, report, _ := strings.Cut(log.String(), "svc has been")
+		if first, _, _ := strings.Cut(report, "\n"); !strings.Contains(first, "had to wait in the queue") || !strings.Contains(first, "calls are waiting now") || strings.Contains(first, "calls failed") {
 			t.Error(first)
 		}
 	})
