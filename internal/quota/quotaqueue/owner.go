@@ -14,8 +14,7 @@ const maxOrderedClaims = 64
 // and never close it, so successive owners with equal settings share one claim. Quota.mu guards it.
 type claim struct {
 	claimSettings
-	owners   int
-	inherits bool // its owners have opened without a limit
+	owners int
 }
 
 type claimSettings struct {
@@ -51,14 +50,16 @@ func (q *Quota) claimFor(s claimSettings) *claim {
 		}
 		n++
 		newest = c
-		if c.claimSettings == s && c.inherits == s.unset {
+		if c.claimSettings == s {
 			equal = c
 		}
 	}
-	if equal != nil && (equal == newest || n >= maxOrderedClaims) {
+	// Each owner without a limit inherits the one that is in force when its own turn comes.
+	interchangeable := equal == newest && !s.unset
+	if equal != nil && (interchangeable || n >= maxOrderedClaims) {
 		return equal
 	}
-	c := &claim{claimSettings: s, inherits: s.unset}
+	c := &claim{claimSettings: s}
 	q.owners.Add(c)
 	return c
 }
@@ -87,9 +88,6 @@ func (o *Owner) Close(now time.Duration) {
 		return
 	}
 	o.initial.owners--
-	if o.set != nil {
-		o.initial.unset = o.initial.inherits // The next of these owners inherits the limit in force.
-	}
 	if o.initial.owners == 0 {
 		q.owners.Remove(o.initial)
 	}
