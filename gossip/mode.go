@@ -78,7 +78,8 @@ func (m *modeTracker) logChange(log *slog.Logger, now time.Duration, changed boo
 	}
 	if m.withheld {
 		m.withheld = false
-		changed, from = true, m.withheldFrom
+		from = m.withheldFrom
+		changed = m.mode != from
 	}
 	starting := m.starting(now, &s.alone)
 	switch {
