@@ -6,6 +6,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/syncutil"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // WithAffinity returns a context whose calls prefer the endpoint that other calls with this key
@@ -15,7 +17,8 @@ import (
 // The key chooses among the nearest endpoints, by their names and weights. It is only a preference:
 // a call goes elsewhere if its endpoint is failing, ejected, drained or much slower than the
 // others, or has had more than 1.25 times its share of this process's recent keyed calls. Retries
-// and hedges ignore the key. Two calls with one key can therefore run at two endpoints, so do not
+// and hedges ignore the key, and so do calls after a failure with that key, until one succeeds.
+// Two calls with one key can therefore run at two endpoints, so do not
 // base locks, sessions or sharded data on it.
 //
 // Replicas agree only if they use the same endpoints. With discovery, set a negative Config.Subset.
@@ -42,9 +45,22 @@ func (r *endpointTable) firstFor(affinity uint64) balancer.Step {
 	if !r.HasSibling(r.Nearest()) {
 		return r.First(r)
 	}
+	if r.targets[0].group.failingKeys.Load().Has(affinity) {
+		return r.First(r)
+	}
 	s := r.FirstFor(r, affinity)
 	r.CountKeyed(r, s.At)
 	return s
+}
+
+// recordKeyed records the outcome of an attempt that has an affinity key.
+func (g *Group) recordKeyed(affinity uint64, o model.Outcome) {
+	switch {
+	case o.Failed():
+		syncutil.LoadOrInit(&g.failingKeys).Add(affinity)
+	case o == model.Success:
+		g.failingKeys.Load().Remove(affinity)
+	}
 }
 
 // The methods below complete balancer.KeyedView.

@@ -145,6 +145,9 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	if err == nil {
 		t.usefulness.Served()
 	}
+	if terms.Affinity != 0 {
+		g.recordKeyed(terms.Affinity, at.Outcome)
+	}
 	if at.Outcome != model.Slow {
 		t.Evidence.EndSilence()
 	}

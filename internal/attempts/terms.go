@@ -95,6 +95,9 @@ func (c *carrier) Value(key any) any {
 	return c.Context.Value(key)
 }
 
+// String implements fmt.Stringer. Without it, printing a context would show the hashes of its keys.
+func (*carrier) String() string { return "murmuration call options" }
+
 // With returns a child of ctx whose Terms are modified by change.
 func With(ctx context.Context, change func(*Terms)) context.Context {
 	c := new(carrier)

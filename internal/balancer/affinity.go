@@ -13,10 +13,10 @@ const (
 	// comparison: a member has so few of them that it both moved keys needlessly and missed hot keys.
 	keyedCallsFactor = 1.25
 
-	// An endpoint has at most inFlightFactor times its share of a member's attempts in flight, plus
-	// inFlightSlack.
+	// An endpoint has at most inFlightFactor times as many of a member's attempts in flight as siblings of
+	// the same weight, plus inFlightSlack. Its share of all attempts would be no bound for one of two.
 	inFlightFactor = 2
-	inFlightSlack  = 2
+	inFlightSlack  = 3
 
 	// An endpoint loses its keys while its recent latency is above slowFactor times its siblings'. A
 	// few cache misses in a row must not reach that, because moving keys causes more misses.
@@ -34,8 +34,8 @@ type KeyedView interface {
 	PeekInFlight(endpoint int) int
 	// Excluded reports whether the endpoint gets no calls, not even probes.
 	Excluded(endpoint int) bool
-	// Overdue reports whether an attempt in flight is overdue, and the endpoint has not responded
-	// to this member since it was sent.
+	// Overdue reports whether an attempt in flight is overdue, and the endpoint has responded neither
+	// to it nor to a later one.
 	Overdue(endpoint int) bool
 }
 
@@ -71,6 +71,11 @@ func (t *Table) FirstFor(v KeyedView, key uint64) Step {
 		}
 		if !t.takesKey(v, serving|1<<s.At, s.At) {
 			continue
+		}
+		if ejected == 0 && slowerThanSiblings(v, serving, s.At, func(i int) float64 { return float64(v.Latency(i)) }) {
+			// At a low call rate only the median shows this. It changes only with new calls, which
+			// the usual choice still gives the endpoint.
+			return t.First(v)
 		}
 		if ejected >= probeEjectedShare {
 			s.For = EjectionProbe
@@ -113,7 +118,7 @@ func (t *Table) takesKey(v KeyedView, set uint64, endpoint int) bool {
 	if v.Overdue(endpoint) {
 		return false // It may hang. Calls without a key avoid it too, for its attempts in flight.
 	}
-	return !slowerThanSiblings(v, set, endpoint)
+	return !slowerThanSiblings(v, set, endpoint, v.RecentLatency)
 }
 
 // exceedsKeyedCalls reports whether an endpoint has had too many of the recent keyed calls to set.
@@ -126,29 +131,33 @@ func exceedsKeyedCalls(v KeyedView, set uint64, endpoint int, share float64) boo
 	return float64(v.KeyedCalls(endpoint).read()) > share*float64(all)+margin
 }
 
-// exceedsInFlight reports whether one more attempt would give an endpoint too many of those in
-// flight at set.
+// exceedsInFlight reports whether one more attempt would give an endpoint too many in flight, compared
+// with the others in set.
 func exceedsInFlight(v KeyedView, set uint64, endpoint int, share float64) bool {
 	own := v.InFlight(endpoint) + 1
 	if own <= inFlightSlack {
 		return false // This saves reading counters that other processors write.
 	}
-	all := 1
-	for ; set != 0; set &= set - 1 {
-		all += v.PeekInFlight(bits.TrailingZeros64(set))
+	siblings := set &^ (1 << endpoint)
+	if siblings == 0 {
+		return false
 	}
-	return float64(own) > inFlightFactor*share*float64(all)+inFlightSlack
+	others := 0
+	for ; siblings != 0; siblings &= siblings - 1 {
+		others += v.PeekInFlight(bits.TrailingZeros64(siblings))
+	}
+	return float64(own) > inFlightFactor*share/(1-share)*float64(others)+inFlightSlack
 }
 
-// slowerThanSiblings reports whether an endpoint's recent latency is far above the mean of the
-// others in set. The average of an endpoint without calls decays towards its siblings', so its keys
+// slowerThanSiblings reports whether an endpoint's latency is far above the mean of the
+// others in set. The recent latency of an endpoint without calls decays towards its siblings', so its keys
 // return by themselves. Following the cluster's rebalancing as well was rejected: it added cache
 // misses among healthy endpoints, and did not clearly lower the tail latency.
-func slowerThanSiblings(v View, set uint64, endpoint int) bool {
+func slowerThanSiblings(v View, set uint64, endpoint int, latencyOf func(endpoint int) float64) bool {
 	var sum, n float64
 	for set &^= 1 << endpoint; set != 0; set &= set - 1 {
 		i := bits.TrailingZeros64(set)
-		latency := v.RecentLatency(i)
+		latency := latencyOf(i)
 		if latency == 0 {
 			continue
 		}
@@ -158,5 +167,5 @@ func slowerThanSiblings(v View, set uint64, endpoint int) bool {
 		sum += latency
 		n++
 	}
-	return n > 0 && v.RecentLatency(endpoint) > slowFactor*sum/n
+	return n > 0 && latencyOf(endpoint) > slowFactor*sum/n
 }

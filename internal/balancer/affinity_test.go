@@ -5,13 +5,16 @@ import (
 	"math"
 	"math/rand/v2"
 	"testing"
+	"time"
 
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // keyedView is a KeyedView whose results are set by a test. Endpoint i is named pod-i.
 type keyedView struct {
 	known
+	median   [MaxEndpoints]time.Duration
 	counts   [MaxEndpoints]KeyedCalls
 	recent   [MaxEndpoints]float64
 	excluded uint64
@@ -23,6 +26,7 @@ func (k *keyedView) KeyedCalls(i int) *KeyedCalls { return &k.counts[i] }
 func (k *keyedView) PeekInFlight(i int) int       { return k.calls[i] }
 func (k *keyedView) Excluded(i int) bool          { return k.excluded&(1<<i) != 0 }
 func (k *keyedView) Overdue(i int) bool           { return k.overdue&(1<<i) != 0 }
+func (k *keyedView) Latency(i int) time.Duration  { return k.median[i] }
 func (k *keyedView) RecentLatency(i int) float64  { return k.recent[i] }
 
 // owners returns the endpoints that an idle member chooses for the keys key-0, key-1 and so on.
@@ -173,5 +177,23 @@ func TestHotKeyIsSpreadAndThenForgotten(t *testing.T) {
 	}
 	if at := call(hot); at != home {
 		t.Errorf("the key has cooled down and goes to %d, want %d", at, home)
+	}
+}
+
+func TestKeyIsIgnoredIfTheMedianOfItsEndpointIsHigh(t *testing.T) {
+	key, table := AffinityHash("key"), NewTable("", tier(8, 1))
+	v := new(keyedView)
+	own := table.FirstFor(v, key).At
+	for i := range 8 {
+		v.median[i] = time.Millisecond
+	}
+	v.median[own] = 4 * time.Millisecond
+	v.rand = random.Float64
+	chosen := map[int]bool{}
+	for range 100 {
+		chosen[table.FirstFor(v, key).At] = true
+	}
+	if len(chosen) < 4 {
+		t.Errorf("the calls went only to %v", chosen)
 	}
 }

@@ -206,3 +206,48 @@ func TestWhatRemovesAKey(t *testing.T) {
 		t.Error("an empty key has changed a context without a key")
 	}
 }
+
+func TestAKeyThatFailsEverywhereMovesNoOthers(t *testing.T) {
+	inVirtualTime(t, "one call in twenty", func(t *testing.T) {
+		usual := podsOfKeys(t, newGroup(t, failover.Config{Endpoints: podsNamed(8)}))
+		g := newGroup(t, failover.Config{Endpoints: podsNamed(8)})
+		moved := 0
+		for call := range 3000 {
+			if call%20 == 0 {
+				_ = g.Do(retry.WithMaxAttempts(failover.WithAffinity(t.Context(), "corrupt"), 1), func(context.Context, failover.Endpoint) error {
+					return errors.New("corrupt record")
+				})
+			}
+			key := call % len(usual)
+			_ = g.Do(failover.WithAffinity(t.Context(), fmt.Sprint(key)), func(ctx context.Context, e failover.Endpoint) error {
+				if e.Name != usual[key] {
+					moved++
+				}
+				return sleep(ctx, 20*ms)
+			})
+		}
+		if moved > 150 {
+			t.Errorf("%d of 3,000 calls have left their pods, want at most 150", moved)
+		}
+	})
+}
+
+func TestKeysLeaveOneOfTwoPodsThatHangs(t *testing.T) {
+	inVirtualTime(t, "with an AttemptTimeout", func(t *testing.T) {
+		g := newGroup(t, failover.Config{Endpoints: podsNamed(2), Retry: retry.Policy{AttemptTimeout: 2 * time.Second}})
+		onset := time.Now().Add(3 * time.Second)
+		var keys, hung atomic.Int64
+		failures(1000, 5*ms, 5*time.Second, func(ctx context.Context) error {
+			return g.Do(failover.WithAffinity(ctx, fmt.Sprint(keys.Add(1))), func(ctx context.Context, e failover.Endpoint) error {
+				if e.Name == "pod-0" && time.Now().After(onset) {
+					hung.Add(1)
+					return sleep(ctx, time.Hour)
+				}
+				return sleep(ctx, 20*ms)
+			})
+		})
+		if n := hung.Load(); n > 25 {
+			t.Errorf("the hanging pod got %d of 400 calls, want at most 25", n)
+		}
+	})
+}

@@ -57,13 +57,13 @@ func (r *Record) EndSilence() {
 // MayBeSilent is the cheap test that spares healthy calls CheckSilence.
 func (r *Record) MayBeSilent() bool { return r.unanswered.Load()&unansweredMask == silentRequests }
 
-// FallsSilent reports whether a request is overdue, and no attempt has got a response since it was sent.
+// FallsSilent reports whether a request is overdue, and neither it nor a later one has got a response.
 // That is weaker evidence than silence, and comes earlier.
 func (r *Record) FallsSilent(now time.Duration) bool {
 	word := r.unanswered.Load()
 	count := word & unansweredMask
-	if count == 0 {
-		return false
+	if count < 2 {
+		return false // A single request may be a long one.
 	}
 	firstSent := time.Duration(word-count) - time.Duration(count-1)*silentSpacing // at the latest
 	return now-firstSent >= r.OverdueAfter()

@@ -61,8 +61,7 @@ func TestFallsSilent(t *testing.T) {
 		want bool
 	}{
 		{"no request", nil, time.Minute, false},
-		{"one that is not overdue", []time.Duration{0}, 299 * ms, false},
-		{"one that is overdue", []time.Duration{0}, 300 * ms, true},
+		{"a single long one", []time.Duration{0}, time.Minute, false},
 		{"the first of two is not overdue", []time.Duration{0, 100 * ms}, 299 * ms, false},
 		{"the first of two is overdue", []time.Duration{0, 100 * ms}, 300 * ms, true},
 	} {
