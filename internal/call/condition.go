@@ -29,7 +29,7 @@ type Condition struct {
 	Busy             bool // this process has an attempt in flight there
 	Responding       bool // an attempt has just succeeded, if late
 	HighBaseline     bool // its latency without load exceeds half of the timeout
-	SlowedDown       bool // that latency is far above its usual value
+	SlowedDown       bool // that latency has recently been far above its usual value
 	LongTail         bool // its normal latency is so high that any request can time out
 	Overloaded       bool // the cluster restricts calls, or has just done so
 	Unreached        bool // the last attempt did not reach it
@@ -60,7 +60,7 @@ func (c *Condition) Set(f *evidence.Facts, timeout time.Duration) {
 	c.Busy = f.Limiter.InFlight > 0
 	c.Responding = f.Responding()
 	c.HighBaseline = f.Limiter.HighBaseline
-	c.SlowedDown = f.Limiter.SlowedDown
+	c.SlowedDown = f.Limiter.RecentSlowdown
 	c.Overloaded = a.Coordinated() && a.Degraded()
 	c.Unreached = f.Unreached
 	c.Clean = !f.Failed

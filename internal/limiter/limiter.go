@@ -107,6 +107,7 @@ type Limiter struct {
 	// The baseline; see updateBaseline.
 	baseline         time.Duration // latency without load; 0 before the first response
 	usualBaseline    time.Duration // its moving average
+	slowedAt         time.Duration // when the baseline was last far above usualBaseline; 0 if it never was
 	soloLatency      time.Duration // latency of the last request that was alone in flight
 	baselineInFlight int32         // in-flight count when the baseline was just raised, or 0
 
@@ -209,6 +210,7 @@ type State struct {
 	LongestWait      time.Duration // the age of the oldest tracked request that counts as in flight
 	HighBaseline     bool          // the baseline exceeds half the timeout: no time to retry
 	SlowedDown       bool          // the baseline is far above its moving average
+	RecentSlowdown   bool          // it has been lately; at a high request rate, the average follows within a second
 }
 
 // State returns a snapshot of the limiter. A nil Limiter has no limit.
@@ -240,7 +242,8 @@ func (l *Limiter) ReadState(now time.Duration, s *State) {
 		s.LongestWait = now - l.queue[l.head].sentAt
 	}
 	s.HighBaseline = model.LeavesNoHeadroom(l.baseline, l.timeout)
-	s.SlowedDown = l.baseline > slowdownFactor*l.usualBaseline
+	s.SlowedDown = l.slowedDown()
+	s.RecentSlowdown = l.slowedAt != 0 && now-l.slowedAt < slowdownTimeouts*l.timeout
 	if !math.IsInf(l.limit, 1) && !l.limitExpired(now) {
 		s.Limit = max(l.limit, 1)
 		s.Reason = l.reason

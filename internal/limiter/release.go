@@ -25,6 +25,7 @@ const (
 
 	baselineSamples   = 256 // responses over which the usual baseline is averaged
 	fastServerDivisor = 8   // a server is fast if its usual baseline is below this part of the timeout
+	slowdownTimeouts  = 4   // timeouts for which a slowdown is recent; a server works off a stall for that long
 	slowdownFactor    = 2   // multiple of the usual baseline from which the endpoint has slowed down
 )
 
@@ -208,8 +209,14 @@ func (l *Limiter) updateBaseline(now time.Duration, n, busy int, latency time.Du
 		l.baseline = min(latency, previous)
 	}
 	l.usualBaseline = cmp.Or(l.usualBaseline, l.baseline)
+	if l.slowedDown() {
+		l.slowedAt = now
+	}
 	l.usualBaseline += (l.baseline - l.usualBaseline) / baselineSamples
 }
+
+// slowedDown reports whether the baseline is far above its moving average.
+func (l *Limiter) slowedDown() bool { return l.baseline > slowdownFactor*l.usualBaseline }
 
 // stepLimit returns a limit that is about step requests nearer to the in-flight count at which the
 // queueing delay would be the allowed one. delay was observed with n requests in flight.

@@ -231,3 +231,18 @@ func TestReasonForTheLimit(t *testing.T) {
 		{"a latency that the cluster accepts", reason(limited().ask(Request{FleetSlowFrom: 500 * ms})), AcceptedLatency},
 	})
 }
+
+// At a high request rate, the usual baseline catches up with a stall long before its backlog has gone.
+func TestASlowdownStaysRecent(t *testing.T) {
+	l := limited()
+	l.usualBaseline = l.baseline
+	l.updateBaseline(t0, 2, 8, sec)
+	for range 10 * baselineSamples {
+		l.updateBaseline(t0, 8, 8, sec)
+	}
+	checkRules(t, []rule{
+		{"the average has caught up", l.State(t0).SlowedDown, false},
+		{"it is recent for some timeouts", l.State(t0 + 3*l.timeout).RecentSlowdown, true},
+		{"and not after that", l.State(t0 + 5*l.timeout).RecentSlowdown, false},
+	})
+}
