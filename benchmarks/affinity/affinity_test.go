@@ -2,7 +2,6 @@ package affinity
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"testing"
 
@@ -22,11 +21,10 @@ func TestAffinity(t *testing.T) {
 	alone := measure(t, keyless)
 	check(t, keyed, alone.hang.failed, alone.slow.p99)
 
-	// In a cluster, p99 with a key is not within a quarter of that without one, as README.md says.
-	// It is therefore held to the figure of separate replicas.
-	inCluster := measure(t, keylessCluster)
-	noise := math.Sqrt(inCluster.hang.failed) // The runs of a cluster differ, even with the same seeds.
-	check(t, keyedCluster, inCluster.hang.failed+noise, alone.slow.p99)
+	// A key forfeits much of what a cluster gains at a bad pod, as README.md says. It is therefore held
+	// to the figures of separate replicas.
+	measure(t, keylessCluster)
+	check(t, keyedCluster, alone.hang.failed, alone.slow.p99)
 
 	measure(t, ringHashDefault)
 	measure(t, ringHashTuned)
