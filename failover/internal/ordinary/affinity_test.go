@@ -165,8 +165,9 @@ func TestKeysLeaveABadPodAndReturn(t *testing.T) {
 				t.Errorf("the bad pod got %d attempts, and usually gets %d", got, usual)
 			}
 			bad.Store(false)
-			run()
-			run()
+			for range 6 { // An ejected pod returns gradually, within about a minute.
+				run()
+			}
 			if got := run(); got < usual*9/10 {
 				t.Errorf("the recovered pod got %d attempts, and usually gets %d", got, usual)
 			}
