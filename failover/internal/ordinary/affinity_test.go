@@ -130,8 +130,9 @@ func TestKeysLeaveAnEndpointThatIsOutOfUse(t *testing.T) {
 			if usual := podsOfKeys(t, newGroup(t, failover.Config{Endpoints: podsNamed(4)})); !slices.Contains(usual, "pod-3") {
 				t.Fatal("the endpoint has no keys")
 			}
-			if got := podsOfKeys(t, without(t)); slices.Contains(got[:16], "pod-3") { // Later calls may be probes.
-				t.Errorf("the calls went to %v", got)
+			early := podsOfKeys(t, without(t))[:200] // Later, a breaker may have closed.
+			if n := len(slices.DeleteFunc(early, func(pod string) bool { return pod != "pod-3" })); n > 10 {
+				t.Errorf("the endpoint got %d of 200 calls, which is more than its probes", n)
 			}
 		})
 	}
