@@ -261,6 +261,16 @@ func TestResendStatusOnlyPermits(t *testing.T) {
 	}
 }
 
+// warningCount is a log that counts the lines which mention GetBody.
+type warningCount struct{ atomic.Int32 }
+
+func (c *warningCount) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte("GetBody")) {
+		c.Add(1)
+	}
+	return len(line), nil
+}
+
 // TestUnreplayableBodyIsLoggedOnce sends requests without a GetBody, as the AWS SDK does.
 func TestUnreplayableBodyIsLoggedOnce(t *testing.T) {
 	always := func(*http.Request) bool { return true }
@@ -275,13 +285,13 @@ func TestUnreplayableBodyIsLoggedOnce(t *testing.T) {
 		"nothing to retry": {resend: always, code: 404},
 	} {
 		inBubble(t, name, func(t *testing.T) {
-			var logged bytes.Buffer
+			var logged warningCount
 			c := failover.Config{Logger: slog.New(slog.NewTextHandler(&logged, nil))}
 			s := newSetup(t, c, pipeServer(t, statuses(tc.code)), "http://a")
 			s.transport.Resend, s.transport.ResendStatus = tc.resend, tc.resendStatus
 			postMany(s.transport, 3, time.Second, time.Minute, func(i int) io.Reader { return io.MultiReader(callNumber(i)) })
-			if n := strings.Count(logged.String(), "GetBody"); n != tc.want {
-				t.Errorf("the log has %d warnings, want %d:\n%s", n, tc.want, &logged)
+			if n := int(logged.Load()); n != tc.want {
+				t.Errorf("the log has %d warnings, want %d", n, tc.want)
 			}
 		})
 	}
