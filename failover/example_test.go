@@ -176,16 +176,17 @@ func ExampleActivePassive() {
 }
 
 func ExampleWithAffinity() {
-	g, _ := failover.New("profiles", failover.Config{
-		Endpoints: []failover.Endpoint{{Name: "pod-a"}, {Name: "pod-b"}, {Name: "pod-c"}},
-	})
-	defer g.Close()
+	// Each group stands for another replica of the program. They agree without any communication.
 	for _, user := range []string{"ada", "grace", "ada", "grace"} {
+		g, _ := failover.New("profiles", failover.Config{
+			Endpoints: []failover.Endpoint{{Name: "pod-a"}, {Name: "pod-b"}, {Name: "pod-c"}},
+		})
 		ctx := failover.WithAffinity(context.Background(), user)
 		_ = g.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
 			fmt.Println(user, "goes to", e.Name)
 			return nil
 		})
+		g.Close()
 	}
 	// Output:
 	// ada goes to pod-b
