@@ -143,7 +143,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	at.End(ctx, &r.Result)
 	r.admitted = true
 	if err == nil {
-		t.usefulness.Served()
+		t.usefulness.Served(at.Start)
 	}
 	if terms.Affinity != 0 {
 		g.recordKeyed(terms.Affinity, at.Outcome)

@@ -57,7 +57,7 @@ func (s *switcher) observeResponse(o *outcome, r *attempts.Result) {
 	s.callers.Add(o.callerTimeout)
 	s.unprepared = nil
 	if !r.Mark.Denied {
-		s.usual.Served()
+		s.usual.Served(o.ended)
 	} else {
 		s.usual.Erred(true)
 	}

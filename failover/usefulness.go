@@ -17,10 +17,6 @@ const (
 	graceTails    = 4
 	minGrace      = 500 * time.Millisecond
 	maxGraceSteps = 20
-
-	// minDoubtfulStreak is how many errors in a row it takes unless they are denials. A single 404 is most
-	// likely the right response, however rare it is.
-	minDoubtfulStreak = 2
 )
 
 // recordError records an error that is not the fault of t.
@@ -47,12 +43,13 @@ func (t *target) graceFor(ctx context.Context, other *target) time.Duration {
 	if !t.usefulness.Doubtful(&other.usefulness) {
 		return 0
 	}
+	now := clock.Now()
 	grace := max(minGrace, graceTails*other.Evidence.Tail())
 	if t.denies.Load() {
 		grace *= time.Duration(min(t.usefulness.Streak(), maxGraceSteps))
-	} else if t.usefulness.Streak() < minDoubtfulStreak {
-		return 0
-	} else if !other.Evidence.SucceededWithin(workingServerWithin, clock.Now()) {
+	} else if t.usefulness.Streak() == 1 && t.usefulness.ServedWithin(workingServerWithin, now) {
+		return 0 // A single 404 from a working endpoint is most likely right, however rare it is.
+	} else if !other.Evidence.SucceededWithin(workingServerWithin, now) {
 		return 0
 	}
 	if deadline, ok := ctx.Deadline(); ok {

@@ -3,6 +3,7 @@ package evidence
 import (
 	"math"
 	"sync/atomic"
+	"time"
 )
 
 // A final error, such as 404 or 401, is no failure. It may be the right response to its request, or
@@ -17,6 +18,8 @@ const (
 	doubtfulChance      = 0.05
 	conclusiveChance    = 0.001
 	minConclusiveStreak = 5
+
+	servedResolution = time.Second // It spares most healthy calls a write.
 )
 
 // Usefulness tracks how many of an endpoint's responses are errors that do not count as failures. It is
@@ -24,14 +27,24 @@ const (
 type Usefulness struct {
 	share  atomic.Uint32 // in errorShareUnit
 	streak atomic.Uint32 // final errors since the last useful response
+
+	lastServed atomic.Int64 // to within servedResolution; 0 if never
 }
 
 // Served records a useful response.
-func (u *Usefulness) Served() {
+func (u *Usefulness) Served(now time.Duration) {
+	if !u.ServedWithin(servedResolution, now) {
+		u.lastServed.Store(int64(now))
+	}
 	if share := u.share.Load(); share != 0 {
 		u.share.Store(share * (errorShareSamples - 1) / errorShareSamples)
 		u.streak.Store(0)
 	}
+}
+
+// ServedWithin reports whether there was a useful response less than d before now.
+func (u *Usefulness) ServedWithin(d, now time.Duration) bool {
+	return within(d, time.Duration(u.lastServed.Load()), now)
 }
 
 // Erred records an error. final is false if it may pass by itself, as a 429 does.

@@ -3,6 +3,7 @@ package evidence
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestUsefulness(t *testing.T) {
@@ -10,7 +11,7 @@ func TestUsefulness(t *testing.T) {
 		u := new(Usefulness)
 		for _, r := range responses {
 			if r == '.' {
-				u.Served()
+				u.Served(time.Hour)
 			} else {
 				u.Erred(r == 'x')
 			}
@@ -36,5 +37,21 @@ func TestUsefulness(t *testing.T) {
 		if own.Doubtful(other) != c.doubtful || own.ServesNothing(other) != c.servesNothing {
 			t.Errorf("%+v: got %v and %v", c, own.Doubtful(other), own.ServesNothing(other))
 		}
+	}
+}
+
+func TestAnErrorIsNoUsefulResponse(t *testing.T) {
+	var u Usefulness
+	u.Erred(true)
+	if u.ServedWithin(time.Minute, time.Second) {
+		t.Error("an endpoint that has only erred counts as serving")
+	}
+	u.Served(time.Hour)
+	u.Erred(true)
+	if !u.ServedWithin(time.Minute, time.Hour+59*time.Second) {
+		t.Error("an error has erased the response before it")
+	}
+	if u.ServedWithin(time.Minute, time.Hour+time.Minute) {
+		t.Error("an old response still counts")
 	}
 }

@@ -32,8 +32,8 @@ func TestUnlikeEndpoints(t *testing.T) {
 		"a pod with fast 404s":                 {world: world{a: always(404, 2*ms), b: always(200, 80*ms)}, protocols: all, maxFailed: 170},
 		"the same under load":                  {world: world{a: always(404, 2*ms), b: always(200, 300*ms)}, protocols: "Do", calls: 6000, maxFailed: 3150},
 		"a pod with fast 429s":                 {world: world{a: always(429, 2*ms), b: always(200, 300*ms), write: true}, protocols: transports, maxFailed: 60},
-		"a hedge at a standby with 401":        {world: world{config: hedged, a: healthy.except(5*sec, 9*sec, always(200, 300*ms)), b: always(401, ms), standby: true}, protocols: transports},
-		"a hedge at a standby with errors":     {world: world{config: hedged, a: healthy.except(5*sec, 9*sec, always(200, 300*ms)), b: always(401, ms), standby: true}, protocols: "Do", maxFailed: 3}, // The first one at each member could be a 404.
+		"a hedge at a standby with 401":        {world: world{config: hedged, a: healthy.except(5*sec, 9*sec, always(200, 300*ms)), b: always(401, ms), standby: true}, protocols: all},
+		"a hedge at a standby with 404":        {world: world{config: hedged, a: healthy.except(5*sec, 9*sec, always(200, 300*ms)), b: always(404, ms), standby: true}, protocols: all},
 		"a hedged lookup of a missing key":     {world: world{config: hedged, a: healthy.except(5*sec, 5100*ms, always(404, time.Minute)), b: always(404, ms), standby: true}, protocols: all, maxFailed: 1, maxLatency: sec},
 		"an outage beside a standby with 401":  {world: world{a: outage, b: always(401, ms), standby: true}, protocols: all, maxFailed: 55},
 		"an outage beside a passive 401":       {world: world{config: passive, a: outage, b: always(401, ms)}, protocols: transports, maxFailed: 70},
