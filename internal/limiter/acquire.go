@@ -29,6 +29,7 @@ type Request struct {
 	Share             float64       // share of the limit that it may use; 0 means all. It may exceed 1
 	PeersSucceed      bool          // other processes currently get responses from the endpoint
 	Yields            bool          // it is spillover traffic at an endpoint that has callers of its own
+	Impatient         bool          // with Yields: its call cannot wait long for a slot
 	UsualConcurrency  float64       // with Yields: other requests that are usually in flight; may be infinite
 	Overloaded        bool          // the cluster throttles calls because responses are slow
 	Fleet             FleetEvidence // with Overloaded: what the members have observed
@@ -94,11 +95,7 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 	}
 	l.rate.busyFleet = req.UsualRate*float64(req.FleetSize) >= negligibleFleetRPS
 	l.followOverload(now, &req)
-	if !req.Yields {
-		l.spillover = nil
-	} else if l.spillover == nil {
-		l.spillover = newSpilloverLimit(l.fleetSize, req.UsualConcurrency)
-	}
+	l.followSpillover(now, &req)
 	l.lastRequest = now
 	l.pauseEnd = req.PauseEnd
 	l.onlyEndpoint = req.OnlyEndpoint

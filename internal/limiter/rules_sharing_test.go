@@ -52,6 +52,26 @@ func TestResponseMovesTheSpilloverLimit(t *testing.T) {
 	})
 }
 
+// The baseline is 200 ms, so the endpoint's own callers are assumed to wait for 2 s.
+func TestQueueThatSpilloverMayCause(t *testing.T) {
+	patient := Request{Yields: true, Timeout: 10 * sec}
+	impatient := Request{Yields: true, Timeout: 10 * sec, Impatient: true}
+	allowed := func(since time.Duration, first, second Request) time.Duration {
+		l := limited()
+		l.followSpillover(t0-since, &first)
+		l.followSpillover(t0, &second)
+		l.timeout = second.Timeout
+		l.lastRequest = t0
+		return l.allowedDelay()
+	}
+	checkRules(t, []rule{
+		{"a long timeout does not lengthen it", allowed(sec, patient, patient), 180 * ms},
+		{"it does for calls that cannot wait", allowed(sec, patient, impatient), 980 * ms},
+		{"other calls between them do not shorten it", allowed(sec, impatient, patient), 980 * ms},
+		{"it is short again once they have ceased", allowed(21*sec, impatient, patient), 180 * ms},
+	})
+}
+
 func TestUsualConcurrencyCountsHealthyResponses(t *testing.T) {
 	usual := func(state ...given) float64 { return limited(state...).end(success(200 * ms)).UsualConcurrency() }
 	earlier := func(l *Limiter) { l.recordConcurrency(10) }

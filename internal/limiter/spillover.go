@@ -64,6 +64,8 @@ type spilloverLimit struct {
 	lastCut    time.Duration // when the limit was last halved
 	slowStreak int32         // slow responses in a row, weighted by their latency
 
+	lastImpatient time.Duration // when a request with Request.Impatient last asked for admission
+
 	samples   float32       // weight of the responses in variation, up to averagedResponses
 	inOrder   time.Duration // latency of the last response that was not overtaken
 	variation time.Duration // mean by which concurrent requests have exceeded inOrder
@@ -71,7 +73,7 @@ type spilloverLimit struct {
 
 func newSpilloverLimit(fleetSize int32, usualConcurrency float64) *spilloverLimit {
 	share := min(spilloverInitialLimit, spilloverFleetLimit/float64(fleetSize))
-	return &spilloverLimit{limit: share + usualConcurrencyFactor*usualConcurrency, lastCut: never}
+	return &spilloverLimit{limit: share + usualConcurrencyFactor*usualConcurrency, lastCut: never, lastImpatient: never}
 }
 
 // UsualConcurrency returns how many requests are in flight during a typical one while the
@@ -87,9 +89,27 @@ func (l *Limiter) recordConcurrency(inFlight int) {
 	l.usualConcurrency.Store(math.Float32bits(float32(mean + (float64(inFlight)-mean)/float64(l.concurrencySamples))))
 }
 
-// allowedDelay returns the queueing delay that spillover traffic may cause.
+// followSpillover creates or drops the spillover limit, as the request requires.
+func (l *Limiter) followSpillover(now time.Duration, req *Request) {
+	if !req.Yields {
+		l.spillover = nil
+		return
+	}
+	if l.spillover == nil {
+		l.spillover = newSpilloverLimit(l.fleetSize, req.UsualConcurrency)
+	}
+	if req.Impatient {
+		l.spillover.lastImpatient = now
+	}
+}
+
+// allowedDelay returns the queueing delay that spillover traffic may cause. A short queue at the endpoint
+// moves the wait into this process. Calls that cannot wait here would fail instead, so they keep a longer one.
 func (l *Limiter) allowedDelay() time.Duration {
-	timeout := min(l.timeout, max(ownCallerTimeout, ownCallerBaselines*l.baseline))
+	timeout := l.timeout
+	if l.lastRequest-l.spillover.lastImpatient > idleReset {
+		timeout = min(timeout, max(ownCallerTimeout, ownCallerBaselines*l.baseline))
+	}
 	return max(time.Duration(spilloverTargetFraction*float64(timeout-l.baseline)), variationFactor*l.spillover.variation, 1)
 }
 

@@ -33,6 +33,7 @@ type Request struct {
 	Queued            bool // its call has been refused before, and has waited
 	Resent            bool // its call has been sent before, and has waited since
 	Urgent            bool // with Queued: its wait is about to end
+	Impatient         bool // see limiter.Request
 	Renews            bool // its transport replaces stale connections by itself
 	Probe             bool // Gate has admitted it as one of the fleet's probes
 	Ahead             int  // waiting calls that have precedence over it
@@ -130,7 +131,7 @@ func (e *Endpoint) limiterRequest(now time.Duration, a *model.Advice, as Request
 		Timeout: as.Timeout, TimeoutFromClient: as.TimeoutFromClient, TimeoutUnset: as.TimeoutUnset, Retry: as.Retry, Queued: as.Queued, Ahead: as.Ahead, Share: part, PeersSucceed: a.PeersSucceed,
 		UsualRate: a.UsualRate, FleetSize: a.FleetSize, OnlyEndpoint: as.OnlyEndpoint, Lenient: as.Lenient, Probe: as.Probe, Recovering: a.Outage.State == model.Recovering,
 		Random: float64(as.Spread*0x9e3779b9>>8) / (1 << 24), PauseEnd: procpause.LastEnd(now),
-		FleetSlowFrom: fleetSlowFrom(a), OwnLatency: procpause.OwnLatency(now), HasStandby: as.HasStandby,
+		FleetSlowFrom: fleetSlowFrom(a), OwnLatency: procpause.OwnLatency(now), HasStandby: as.HasStandby, Impatient: as.Impatient,
 	}
 }
 

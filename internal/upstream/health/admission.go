@@ -229,6 +229,7 @@ func (at *Attempt) acquireSlot() error {
 		Retry:             n > First,
 		Diverted:          n == Diverted,
 		Queued:            at.Queued,
+		Impatient:         at.Impatient,
 		Probe:             at.shared,
 		Ahead:             int(at.Ahead),
 		OnlyEndpoint:      (r.Indispensable() || r.Standalone) && !r.Evidence.Abandoned(),

@@ -32,6 +32,8 @@ type Attempt struct {
 	Ended time.Duration
 	Verdict
 
+	Impatient bool // its call cannot wait long for a slot; a group sets this before Begin
+
 	// A wait queue sets these before Begin.
 	Ahead  int32 // waiting calls that have precedence at the concurrency limit
 	Queued bool  // the queue has released its call, which has been counted as demand before

@@ -1,0 +1,72 @@
+package ordinary
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+// workerPool is a server with two workers and a queue.
+type workerPool struct {
+	mu   sync.Mutex
+	free [2]time.Time // when each worker has finished its requests
+}
+
+// enqueue adds a request that takes the given time, and returns its latency.
+func (p *workerPool) enqueue(work time.Duration) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	slices.SortFunc(p.free[:], time.Time.Compare)
+	queued := max(time.Until(p.free[0]), 0)
+	p.free[0] = time.Now().Add(queued + work)
+	return queued + work
+}
+
+// The standby is 90 % full, and requests queue there for up to 200 ms while it is slow.
+func TestCallsThatCannotWaitQueueAtABusyStandbyZone(t *testing.T) {
+	for name, c := range map[string]struct {
+		policy   retry.Policy
+		failFast bool
+	}{
+		"the defaults":   {},
+		"fail-fast":      {failFast: true},
+		"MaxAttempts: 2": {policy: retry.Policy{MaxAttempts: 2}},
+	} {
+		inVirtualTime(t, name, func(t *testing.T) {
+			g := newGroup(t, failover.Config{
+				Zone:      "a",
+				Endpoints: []failover.Endpoint{{Name: "a", Zone: "a"}, {Name: "b", Zone: "b"}},
+				Retry:     c.policy,
+			})
+			began := time.Now()
+			var standby workerPool
+			serve := func(ctx context.Context, e failover.Endpoint) error {
+				elapsed := time.Since(began)
+				switch {
+				case e.Name == "a" && elapsed < 5*time.Second:
+					return sleep(ctx, 20*ms)
+				case e.Name == "a":
+					return errors.New("down")
+				case elapsed%(4*time.Second) > 3400*ms:
+					return sleep(ctx, standby.enqueue(27*ms))
+				}
+				return sleep(ctx, standby.enqueue(16*ms))
+			}
+			failed := failures(3000, 10*ms, 10*time.Second, func(ctx context.Context) error {
+				if c.failFast {
+					ctx = retry.WithFailFast(ctx)
+				}
+				return g.Do(ctx, serve)
+			})
+			if failed > 0 {
+				t.Errorf("%d calls have failed", failed)
+			}
+		})
+	}
+}
