@@ -18,7 +18,7 @@ import (
 // Entries rank by their Priority, and then by their order; zones do not matter. Replicas recognize
 // an entry by the host and path of its URL, whatever its login is, and otherwise by its name. Calls
 // wait during a switch, whatever the retry settings are, unless Queue.MaxWait is negative or Await
-// is set without it.
+// is set without it. The mode cannot be combined with Config.Discover.
 //
 // This is not consensus. The sides of a network partition may use different endpoints, and the
 // group neither fences nor promotes a database.

@@ -37,7 +37,8 @@ func WithAffinity(ctx context.Context, key string) context.Context {
 }
 
 // firstFor returns the balancer's choice for the first attempt of a call. affinity is the hash of
-// its key, or 0 if it has none.
+// its key, or 0 if it has none. With four pods or fewer, skipping one also moves keys between the
+// others.
 func (r *endpointTable) firstFor(affinity uint64) balancer.Step {
 	if affinity == 0 {
 		return r.First(r)

@@ -29,6 +29,8 @@ import (
 //
 // In a Cluster, three replicas check each endpoint, and the others follow two of them. Each replica
 // checks an endpoint on its own machine itself. A group with a check runs a goroutine until Close.
+//
+// With Config.Shadow, a replica runs its own checks. Without a Cluster, it then only logs the results.
 type HealthCheck struct {
 	// Check returns nil if e can take calls. It must be safe for concurrent use, and return when ctx
 	// ends: an endpoint has only one check at a time, and fails while that is overdue. A panic counts

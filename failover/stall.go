@@ -94,7 +94,7 @@ func (t *target) stalledUntil(ctx context.Context, terms *attempts.Terms) time.D
 	return since + min(timeout, maxStallHold, g.current().maxWait()/2)
 }
 
-// stallRejection returns the error for a call that stalledUntil holds back. A response may have
+// stallRejection returns the error for a call that stalledUntil delays. A response may have
 // reset the detector since then.
 func (t *target) stallRejection() error {
 	d, now := &t.group.stall, clock.Now()

@@ -95,6 +95,8 @@ func (s *switcher) reachesOnlyOthers(ctx context.Context, active string) bool {
 	return true
 }
 
+// sendProbe sends an OPTIONS request or a gRPC health check through the group's newest transport. It has
+// the context values of a failed call, but not its headers. Any response passes.
 func sendProbe(ctx context.Context, e Endpoint) error {
 	return checker.Request{Endpoint: e.forTransport(), Probe: true}.Send(ctx)
 }

@@ -18,7 +18,8 @@ import (
 type Policy struct {
 	// MaxAttempts is the maximum number of attempts per call, including the first. The default is
 	// 3, or 5 if successes earn tokens (see BudgetConfig.Ratio). 1 or a negative value means no
-	// retries.
+	// retries. If it is unset, a call that waits in a failover.Group can also be sent as a probe,
+	// which does not count towards the default.
 	//
 	// In a failover.Group, any value shortens the wait in an outage unless Queue.MaxWait is set too.
 	MaxAttempts int

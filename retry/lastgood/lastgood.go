@@ -14,6 +14,10 @@
 //     retry.ErrSuperseded. A caller gets another's transient error only after three loads have
 //     failed on its behalf, or one if it fails fast.
 //
+// If loads slow each other down at the server, rule 4 can make one fail that needs over half of its
+// deadline. Loads that began before a Forget still count towards rule 5, so a read can take up to twice
+// as long as a load if its key is written several times meanwhile.
+//
 // There is no limit across keys. Only Config.MaxEntries limits the number of refreshes, so a load
 // function without a concurrency limit can have that many calls open at a server that hangs.
 //

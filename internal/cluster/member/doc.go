@@ -7,6 +7,8 @@
 //
 // Each service has three aggregators, chosen by rendezvous hashing. A verdict is one aggregator's
 // decision about an endpoint. Advice is what is in force at a member, derived from the verdicts.
+// If two aggregators crash at once, no new decision applies until memberlist has noticed, which takes
+// some seconds.
 //
 // A member has two roles. As a reporter, it sends its counters to the aggregators of the services
 // that it uses (report.go, outbox.go) and turns the verdicts that it receives into advice (view.go,

@@ -12,7 +12,8 @@ import (
 // maxAliases bounds the memory for other programs' addresses.
 const maxAliases = 1024
 
-// hostsOf returns the value of Message.Hosts for a list.
+// hostsOf returns the value of Message.Hosts for a list. It is nil if two entries differ only in their
+// ports, because a host then does not identify a server.
 func hostsOf(entries []Entry) (hosts []uint32) {
 	for _, e := range entries {
 		host := hash(withoutPort(e.Address))

@@ -9,7 +9,7 @@ import (
 // This file connects a Budget to the fleet's retry budget. While the budget is pooled, most of its
 // bucket is a reserve that it spends only if the aggregators cannot be reached. What it earns
 // beyond the bucket is lent to the fleet. Tokens therefore move between members, but none is
-// created.
+// created. A member that falls back to its reserve adds up to 21 tokens to the fleet's burst.
 
 // Fleet is the source of the tokens that other members have earned. Package retryshare implements
 // it.
