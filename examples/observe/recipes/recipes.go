@@ -121,7 +121,7 @@ func (s signer) RoundTrip(req *http.Request) (*http.Response, error) {
 
 func signedClient(group *failover.Group, sign func(*http.Request) error) *http.Client {
 	base := failoverhttp.Wrap(nil, func(next http.RoundTripper) http.RoundTripper { return signer{next, sign} })
-	transport := failoverhttp.NewTransport(group, base)
+	transport := failoverhttp.NewTransport(group, base).Only("payments")
 	transport.Resend = func(r *http.Request) bool { return r.Method == http.MethodPut || r.Method == http.MethodDelete }
 	return &http.Client{Transport: transport}
 }
@@ -139,7 +139,7 @@ func tracedClient(telemetry *otel.Telemetry, group *failover.Group) *http.Client
 	base := failoverhttp.Wrap(nil, func(next http.RoundTripper) http.RoundTripper {
 		return otelhttp.NewTransport(telemetry.Resends(next))
 	})
-	return &http.Client{Transport: failoverhttp.NewTransport(group, base)}
+	return &http.Client{Transport: failoverhttp.NewTransport(group, base).Only("payments")}
 }
 
 func tracedConn(group *failover.Group, creds credentials.TransportCredentials) (*failovergrpc.Conn, error) {

@@ -155,7 +155,7 @@ func TestTracedHTTP(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer group.Close()
-	if err := getJSON(t.Context(), tracedClient(telemetry, group), server.URL, new([]string)); err != nil {
+	if err := getJSON(t.Context(), tracedClient(telemetry, group), "http://payments/", new([]string)); err != nil {
 		t.Fatal(err)
 	}
 	server.Close() // waits for the handlers, and so for their spans
@@ -201,7 +201,7 @@ func TestClientSpansOfFailedAttempts(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer group.Close()
-	if err := getJSON(t.Context(), tracedClient(telemetry, group), server.URL, new([]string)); err != nil {
+	if err := getJSON(t.Context(), tracedClient(telemetry, group), "http://payments/", new([]string)); err != nil {
 		t.Fatal(err)
 	}
 
