@@ -29,7 +29,7 @@
 // The manual has more:
 //
 //   - [Deployment]: manifests, alerts, key rotation, troubleshooting
-//   - [How it works], with a glossary
+//   - [How it works]: an overview of the whole library
 //   - [Incident records], as found in Cluster.Incidents, Hooks.Incident, the log and
 //     Config.IncidentFile
 //   - [Operators], who can overrule the cluster if Config.Operators is set

@@ -145,7 +145,10 @@
 // The number of attribute sets is limited. After the first 500 pairs of service and endpoint,
 // further endpoints are counted as the endpoint _OTHER, and services beyond the first 250 as
 // the service _OTHER. Observed metrics cover up to 500 endpoints and 500 budgets in use at the time.
-// If an endpoint is named by its URL, only the host is recorded.
+//
+// An HTTP endpoint without a name is recorded as the host of its URL. Any other URL is recorded as
+// its path, or as its host if the path has a secret or another server of the group has the same
+// path.
 //
 // # Baggage
 //

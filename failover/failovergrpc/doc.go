@@ -46,8 +46,10 @@
 //
 // The timeout of a method's config limits the whole call, including all attempts, the waits between
 // them and the life of a stream. Its waitForReady acts like the call option WaitForReady, which
-// takes precedence. Its limits on message sizes apply to each attempt. The group's policy and
-// budget replace retryPolicy, hedgingPolicy and retryThrottling.
+// takes precedence. Such a call waits for gRPC's reconnect backoff, which can take longer than the
+// group's wait queue, and it also waits for a connection that cannot succeed. A message above the
+// config's size limits ends the call with RESOURCE_EXHAUSTED, without a retry. The group's policy
+// and budget replace retryPolicy, hedgingPolicy and retryThrottling.
 //
 // The config may come from a resolver or from grpc.WithDefaultServiceConfig. Calls follow a change
 // within 100 ms. If the endpoints have different configs, a call takes its timeout and waitForReady

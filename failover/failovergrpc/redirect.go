@@ -19,12 +19,23 @@ import (
 // DialOptions. Its connection reports the state of c, so grpc.WithBlock waits for any endpoint. Its
 // grpc.WithAuthority and grpc.WithUserAgent apply to all calls of c, unless NewClient or an earlier
 // client has set them. An endpoint whose certificate does not cover that authority is dialed with
-// its own name instead.
+// its own name instead. To allow only one name, pass grpc.WithAuthority to NewClient.
+//
+// A blocking dial ends only with its context's error, even with grpc.WithReturnConnectionError or
+// grpc.FailOnNonTempDialError. Make a call to get the cause. A client that has its own resolver or
+// grpc.WithDisableServiceConfig may still wait for its original target. If its resolver supplies a
+// service config, as etcd's does, add grpc.WithDisableServiceConfig. Otherwise dial without
+// grpc.WithBlock.
 //
 // The client's connection carries no calls, so its target and its other options have no effect:
-// credentials, dialer, keepalive, stats handlers, service config and the rest that docs/grpc.md
-// lists. Pass those that the calls need to NewClient. If the client keeps its credentials to itself,
-// or dials particular servers with the same options, use the function DialOptions instead.
+// credentials, dialers, proxies, resolvers, reconnect backoff, keepalive, the idle timeout, service
+// configs, health checks, buffer and flow-control sizes, compressors, stats handlers and channelz.
+// Pass those that the calls need to NewClient. The group's policy replaces grpc.WithDisableRetry
+// and grpc.WithMaxCallAttempts.
+//
+// If the client keeps its credentials to itself, or dials particular servers with the same options,
+// use the function DialOptions instead. etcd's client does both: it would lose the token of its
+// Username and Password, and calls for one member, such as Defragment, would be redirected.
 //
 // Closing the client does not end its calls. Close c as well.
 func (c *Conn) DialOptions() []grpc.DialOption {

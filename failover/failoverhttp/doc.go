@@ -33,7 +33,9 @@
 //   - Failures are a 5xx status other than 501 and 505, a transport error, and a response body that
 //     breaks off midway. A rejected certificate, an impossible address and a CONNECT that a proxy
 //     denies are failures too, but such a request is retried only if the group has another
-//     endpoint, or if this one has succeeded within the last two minutes.
+//     endpoint, or if this one has succeeded within the last two minutes. A proxy's response to
+//     CONNECT is no denial if it is 408, 429, or a 5xx status other than 501 and 505. A denial with
+//     the proxy's own reason phrase, such as "403 Filtered", may be retried before it is recognized.
 //   - Neutral results are other retryable statuses, such as 429, which may concern only one
 //     customer's quota, and failures that an Internal endpoint attributes to a downstream
 //     dependency.
@@ -51,7 +53,13 @@
 // The responses of gRPC and gRPC-Web, and the streams of Connect, have status 200 even if the call has
 // failed. They count by their own code, like the equivalent HTTP status. After a wait or a retry, the
 // headers Connect-Timeout-Ms and Grpc-Timeout are shortened by the time that has passed, unless the
-// request appears to be signed.
+// request appears to be signed. It appears so if it has an Authorization other than Bearer, Basic,
+// Token or ApiKey, or if the name of a header or query parameter has a word such as signature, sig,
+// mac or jws.
+//
+// A stream is retried only if its error comes promptly and before any message. A later failure goes
+// to the caller, and still counts against the endpoint. The exception is deadline_exceeded after a
+// message of Connect or gRPC-Web, which is how many watches end.
 //
 // # Headers for internal endpoints
 //

@@ -53,8 +53,12 @@ func sectionsAt(tree any, path string) (found []any) {
 // unknown keys, zeros and numbers out of range. It reports these to the standard logger. Use FromMap
 // to make them errors.
 //
+// Earlier versions of mapstructure do not call this method. They drop keys such as max_wait without
+// an error, and read "await: 30" as 30 ns.
+//
 // A struct that embeds Settings inherits this method, so its other fields are not decoded. Use a
-// named field with the tag `mapstructure:",squash"`, which reads the same keys.
+// named field with the tag `mapstructure:",squash"`, which reads the same keys, or set
+// mapstructure's DisableUnmarshaler.
 //
 // Struct tags were rejected: they would check nothing, and match only one spelling of each key.
 func (s *Settings) UnmarshalMapstructure(tree any) error {
