@@ -87,10 +87,13 @@ const sheddingShare = 0.55
 // amongSiblings returns the outcome by which outlier detection compares t with its siblings. Load
 // shedding counts as a failure only there, so it costs nothing if all of them shed alike.
 func (t *target) amongSiblings(o *outcome, r *attempts.Result) model.Outcome {
-	if r.Mark.Throttled && t.usefulness.ErrorShare() >= sheddingShare {
-		return model.Failure
+	if !r.Mark.Throttled || t.usefulness.ErrorShare() < sheddingShare {
+		return o.Outcome
 	}
-	return o.Outcome
+	if t.anyOther(func(other *target) bool { return other.Evidence.KeepsThrottling() }) {
+		return o.Outcome // The 429s may be meant for one customer, who would get them anywhere.
+	}
+	return model.Failure
 }
 
 // addLoadEvidence records whether t can carry the calls of endpoints that fail their health check.

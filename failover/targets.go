@@ -131,7 +131,7 @@ func (r *endpointTable) siblings() []outlier.Sibling {
 		all[i] = outlier.Sibling{
 			Name: t.Name, Stats: t.outcomes, InFlight: max(t.inFlight.AwaitingResponse()-t.Shared.LongLived(), 0), Weight: t.weight() * t.warmup, Rebalanced: r.RebalanceShare(i), Capacity: t.Capacity,
 			SlowFrom:   t.Advice().SlowFrom,
-			Restricted: r.Restricted(i) || t.Evidence.KeepsThrottling(), OtherTier: !r.IsPreferred(i), ClusterEjected: t.Advice().Eject > 0, Forced: t.forcedClosed(),
+			Restricted: r.Restricted(i), OtherTier: !r.IsPreferred(i), ClusterEjected: t.Advice().Eject > 0, Forced: t.forcedClosed(),
 		}
 	}
 	return all

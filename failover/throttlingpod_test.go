@@ -73,3 +73,25 @@ func TestAPodThatThrottlesOneCustomerKeepsTheOthers(t *testing.T) {
 		}
 	})
 }
+
+// A customer who makes a tenth of the calls is throttled everywhere, and the pod a fails a tenth of the
+// rest, in short bursts.
+func TestAThrottledCustomerKeepsNoBadPodInUse(t *testing.T) {
+	config := failover.Config{Endpoints: grouptest.Named("a", "b", "c"), Retry: retry.Policy{MaxAttempts: 1}}
+	inFleets(t, config, nil, func(t testing.TB, groups []*failover.Group) {
+		var atBadPod, lost atomic.Int32
+		callInTurn(groups, 6000, 20*ms, 2*time.Second, func(ctx context.Context, call int, e failover.Endpoint) error {
+			if call%10 == 0 {
+				return errThrottledForGood
+			}
+			if e.Name == "a" && atBadPod.Add(1)%30 < 3 {
+				lost.Add(1)
+				return grouptest.ErrDown
+			}
+			return succeedAfter(ctx, 10*ms)
+		})
+		if n := lost.Load(); n > 90 {
+			t.Errorf("the others lost %d calls, want at most half of the 180 that they would lose without ejection", n)
+		}
+	})
+}
