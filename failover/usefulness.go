@@ -38,6 +38,18 @@ func (t *target) deniesCallsOf(other *endpointStats) bool {
 	return t.denies.Load() && t.usefulness.ServesNothing(&other.usefulness)
 }
 
+// errsLike reports whether the error at t is a single one of a working endpoint, and the other endpoint
+// has lately returned errors too. A 404 is then most likely the right response, however rare it is.
+func (t *target) errsLike(other *target, now time.Duration) bool {
+	if t.usefulness.Streak() > 1 {
+		return false
+	}
+	if !t.usefulness.ServedWithin(workingServerWithin, now) {
+		return false
+	}
+	return other.usefulness.ErrorShare() > 0
+}
+
 // graceFor returns how long a hedged call's attempt at other may go on after a final error at t.
 func (t *target) graceFor(ctx context.Context, other *target) time.Duration {
 	if !t.usefulness.Doubtful(&other.usefulness) {
@@ -47,8 +59,8 @@ func (t *target) graceFor(ctx context.Context, other *target) time.Duration {
 	grace := max(minGrace, graceTails*other.Evidence.Tail())
 	if t.denies.Load() {
 		grace *= time.Duration(min(t.usefulness.Streak(), maxGraceSteps))
-	} else if t.usefulness.Streak() == 1 && t.usefulness.ServedWithin(workingServerWithin, now) {
-		return 0 // A single 404 from a working endpoint is most likely right, however rare it is.
+	} else if t.errsLike(other, now) {
+		return 0
 	} else if !other.Evidence.SucceededWithin(workingServerWithin, now) {
 		return 0
 	}

@@ -111,8 +111,6 @@ func applyRules(l *Limits, s *State, v *View, step *Step) (rule uint8, do Action
 	case v.Next >= Elsewhere: // 4. Another endpoint can take the call at once.
 		step.TakesOver = v.Next == TakeOver
 		return 4, Move
-	case s.reached > 0 && s.reached == l.Sends-1 && hasLastResort(l, s, v): // By rule 10, with the last of MaxAttempts.
-		return 10, LastResort
 	case s.Latest().Kind == attempts.Hopeless && !v.Moves: // 5. Waiting cannot cure the error.
 		return 5, Fail
 	}

@@ -48,15 +48,17 @@ func TestOnlyRetriesOfThrottledCallsGoToAnExcludedEndpoint(t *testing.T) {
 		method          string
 		capacity        rate.Limit
 		reachesExcluded bool
+		maxAttempts     int
 	}{
-		"reads beyond the capacity": {http.MethodGet, 12, true},
-		"reads that can wait":       {http.MethodGet, 20, false},
-		"writes":                    {http.MethodPost, 12, false},
+		"reads beyond the capacity": {http.MethodGet, 12, true, 0},
+		"reads that can wait":       {http.MethodGet, 20, false, 0},
+		"writes":                    {http.MethodPost, 12, false, 0},
+		"reads with two attempts":   {http.MethodGet, 20, false, 2},
 	} {
 		inVirtualTime(t, name, func(t *testing.T) {
 			var atPrimary atomic.Int32
 			capacity := rate.NewLimiter(c.capacity, 2)
-			g := newGroup(t, failover.Config{HealthCheck: failoverhttp.HealthCheck("/healthz")})
+			g := newGroup(t, failover.Config{HealthCheck: failoverhttp.HealthCheck("/healthz"), Retry: retry.Policy{MaxAttempts: c.maxAttempts}})
 			via := failoverhttp.NewTransport(g, respond(func(r *http.Request) int {
 				isCheck := r.URL.Path == "/healthz"
 				switch {
@@ -114,29 +116,46 @@ func TestARareCutAtTheStandbyExcusesNoCutsAtThePrimary(t *testing.T) {
 	})
 }
 
-func TestAHedgeReturnsASingleFinalErrorAtOnce(t *testing.T) {
-	inVirtualTime(t, "404", func(t *testing.T) {
-		var slow atomic.Bool
-		g := newGroup(t, failover.Config{Retry: retry.Policy{Hedge: &retry.Hedge{Delay: 30 * ms}}})
-		via := failoverhttp.NewTransport(g, respond(func(r *http.Request) int {
-			if !slow.Load() {
-				return http.StatusOK
+// The primary takes 2 s for the last two reads, and the standby responds to their hedges with 404.
+func TestWhenAHedgeReturnsAFinalErrorAtOnce(t *testing.T) {
+	for name, c := range map[string]struct {
+		standbyServes, primaryErrs bool
+		atOnce                     bool
+	}{
+		"both work, and both return 404s": {standbyServes: true, primaryErrs: true, atOnce: true},
+		"the standby has served nothing":  {primaryErrs: true},
+		"the primary has every item":      {standbyServes: true},
+	} {
+		inVirtualTime(t, name, func(t *testing.T) {
+			g := newGroup(t, failover.Config{Retry: retry.Policy{Hedge: &retry.Hedge{Delay: 30 * ms}}})
+			read := func(status int, atPrimary time.Duration) (took time.Duration) {
+				via := failoverhttp.NewTransport(g, respond(func(r *http.Request) int {
+					if r.URL.Host == "a" {
+						sleep(r.Context(), atPrimary)
+					}
+					return status
+				}))
+				began := time.Now()
+				failures(1, 0, 5*time.Second, request(via, http.MethodGet))
+				return time.Since(began)
 			}
-			if r.URL.Host == "a" {
-				sleep(r.Context(), 2*time.Second)
+			if c.primaryErrs {
+				read(http.StatusNotFound, 0)
 			}
-			return http.StatusNotFound
-		}))
-		failures(100, 10*ms, time.Second, request(via, http.MethodGet))
-		slow.Store(true)
-		for _, waits := range []bool{false, true} {
-			began := time.Now()
-			failures(1, 0, 5*time.Second, request(via, http.MethodGet))
-			if took := time.Since(began); (took > 500*ms) != waits {
-				t.Errorf("the call took %v; waiting for the other attempt is expected: %v", took, waits)
+			for range 50 {
+				read(http.StatusOK, 0)
 			}
-		}
-	})
+			if c.standbyServes {
+				read(http.StatusOK, 2*time.Second)
+			}
+			if took := read(http.StatusNotFound, 2*time.Second); (took < 500*ms) != c.atOnce {
+				t.Errorf("the first 404 took %v", took)
+			}
+			if took := read(http.StatusNotFound, 2*time.Second); took < 500*ms {
+				t.Errorf("the second 404 in a row took %v, want it to wait for the primary", took)
+			}
+		})
+	}
 }
 
 // warnings is a log of the lines at level Warn.
