@@ -167,7 +167,7 @@ func lastRelease(s *State, v *View, since time.Duration) time.Duration {
 	// A baseline of 0 is unknown, so the call then keeps the wider margin.
 	if s.awaitsSlot() && s.At.Baseline > 0 {
 		needed := s.At.Baseline
-		if s.At.SlowedDown {
+		if s.At.SlowedDown && s.At.HighBaseline { // The baseline may be the length of a stall.
 			needed = min(needed, (deadline-s.began)/maxBaselineDivisor)
 		}
 		last = deadline - needed - deadlineMargin
