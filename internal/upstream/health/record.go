@@ -120,8 +120,8 @@ type Breaker interface {
 	Hasten(paced bool) bool
 
 	// BeginProbation closes the state machine until its next failure, which opens it again unless a
-	// success has come first. It returns false and changes nothing if the program has set how long the
-	// breaker stays open, or if an operator has frozen it.
+	// success has come first. It returns false and changes nothing if the program has chosen when the
+	// breaker opens and closes, or if an operator has frozen it.
 	BeginProbation() bool
 
 	// MinOpen returns model.BreakerRules.MinOpen, which Hasten leaves to its callers.
