@@ -88,6 +88,15 @@ func (s *Settings) FullWait(t *attempts.Terms) bool {
 	return s.Basis(t.Attempts) <= ByMaxWait && !impatient(t)
 }
 
+// WaitsByDefault reports whether a call with the given Terms has the full wait, and the program has set
+// no limit on waiting.
+func (s *Settings) WaitsByDefault(t *attempts.Terms) bool {
+	if s.MaxWait != 0 || s.MaxCalls != 0 {
+		return false
+	}
+	return s.FullWait(t)
+}
+
 func impatient(t *attempts.Terms) bool { return t.FailFast || t.Sheddable() }
 
 // Limits are the numbers that apply to one call. The defaults have been filled in.

@@ -32,17 +32,21 @@ func (p *workerPool) enqueue(work time.Duration) time.Duration {
 func TestCallsThatCannotWaitQueueAtABusyStandbyZone(t *testing.T) {
 	for name, c := range map[string]struct {
 		policy   retry.Policy
+		queue    failover.QueueConfig
 		failFast bool
 	}{
-		"the defaults":   {},
-		"fail-fast":      {failFast: true},
-		"MaxAttempts: 2": {policy: retry.Policy{MaxAttempts: 2}},
+		"the defaults":     {},
+		"fail-fast":        {failFast: true},
+		"MaxAttempts: 2":   {policy: retry.Policy{MaxAttempts: 2}},
+		"a short MaxWait":  {queue: failover.QueueConfig{MaxWait: 100 * ms}},
+		"a small MaxCalls": {queue: failover.QueueConfig{MaxCalls: 5}},
 	} {
 		inVirtualTime(t, name, func(t *testing.T) {
 			g := newGroup(t, failover.Config{
 				Zone:      "a",
 				Endpoints: []failover.Endpoint{{Name: "a", Zone: "a"}, {Name: "b", Zone: "b"}},
 				Retry:     c.policy,
+				Queue:     c.queue,
 			})
 			began := time.Now()
 			var standby workerPool

@@ -32,7 +32,7 @@ type Attempt struct {
 	Ended time.Duration
 	Verdict
 
-	Impatient bool // its call cannot wait long for a slot; a group sets this before Begin
+	Impatient bool // its call may be unable to wait long for a slot; a group sets this before Begin
 
 	// A wait queue sets these before Begin.
 	Ahead  int32 // waiting calls that have precedence at the concurrency limit
