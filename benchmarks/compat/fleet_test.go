@@ -53,7 +53,7 @@ func newFleet(ctx context.Context, t *testing.T, each int, builds []built) (*fle
 				"-cluster", "compat", "-keys", key, "-operator", f.key, "-rejoin", "5s",
 				"-zone", string(rune('a' + i%2)), "-seeds", strings.Join(seeds, ","),
 				"-url", server.URL(), "-services", strings.Join(services, ","), "-capacity", "1000",
-				"-rate", "20", "-timeout", "500ms", "-deadline", "2s", "-limiter", "ours", "-limit", "10000", "-burst", "10000",
+				"-rate", "20", "-timeout", "500ms", "-deadline", "2s", "-limit", "10000", "-burst", "10000",
 			}
 			m, err := start(ctx, fmt.Sprintf("%s member %d", b.name, i+1), b, args, f.notify)
 			if err != nil {

@@ -73,11 +73,8 @@ func (n *Network) Add(h *Host) (err error) {
 }
 
 // Start starts a program on the host, with the given hostname. Removing the host kills the program.
-func (h *Host) Start(cmd *exec.Cmd, hostname string) error { return h.StartAs(0, cmd, hostname) }
-
-// StartAs is like Start, but runs the program with a user ID that firewall rules can match.
-func (h *Host) StartAs(user uint32, cmd *exec.Cmd, hostname string) error {
-	cmd.SysProcAttr = processAttributes(user)
+func (h *Host) Start(cmd *exec.Cmd, hostname string) error {
+	cmd.SysProcAttr = processAttributes()
 	return h.t.do(func() error { return errors.Join(setHostname(hostname), cmd.Start()) })
 }
 

@@ -31,13 +31,8 @@ func replaceFile(old, by string) error {
 }
 
 // processAttributes returns attributes that kill a process when the thread that started it exits.
-// Unless user is 0, the process runs with that user and group ID.
-func processAttributes(user uint32) *syscall.SysProcAttr {
-	a := &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if user != 0 {
-		a.Credential = &syscall.Credential{Uid: user, Gid: user}
-	}
-	return a
+func processAttributes() *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 }
 
 // openTap creates a TAP interface, and returns the file that carries its frames.

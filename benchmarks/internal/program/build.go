@@ -45,7 +45,7 @@ func Build(ctx context.Context, checkout, tree, out string, replace map[string]s
 		return err
 	}
 	args := []string{
-		"build", "-buildvcs=false", "-ldflags=-s -w", "-tags=noredis", "-overlay", overlay,
+		"build", "-buildvcs=false", "-ldflags=-s -w", "-overlay", overlay,
 		"-o", out + string(filepath.Separator), "./builtwith/replica",
 	}
 	cmd := exec.CommandContext(ctx, "go", append(args, more...)...)

@@ -22,11 +22,8 @@ type client struct {
 
 // connect creates the quota, if there is one, and a Murmuration client for each service.
 func (r *replica) connect() (err error) {
-	if r.limiter == "ours" {
+	if r.limit > 0 {
 		limit := quota.Limit{Count: r.limit, Per: time.Second, Burst: r.burst}
-		if r.perMinute {
-			limit = quota.Limit{Count: 60 * r.limit, Per: time.Minute}
-		}
 		if r.quota, err = quota.New("vendor", quota.Config{Cluster: r.member, Limit: limit}); err != nil {
 			return err
 		}
@@ -65,7 +62,7 @@ func (r *replica) addGroup(service string, endpoints ...string) error {
 		return err
 	}
 	if strings.HasPrefix(r.requestURL(), "http") {
-		r.addHTTPClient(service, failoverhttp.NewTransport(g, r.transport()))
+		r.addHTTPClient(service, failoverhttp.NewTransport(g, nil))
 		return nil
 	}
 	conn, err := testbed.Dial(g)
@@ -75,27 +72,6 @@ func (r *replica) addGroup(service string, endpoints ...string) error {
 	call := func(ctx context.Context) error { return testbed.Check(ctx, conn, "") }
 	r.traffic.clients = append(r.traffic.clients, client{service, call})
 	return nil
-}
-
-// connectWithoutLibrary creates the client of a rate limiter with which Murmuration is compared.
-func (r *replica) connectWithoutLibrary() (err error) {
-	transport := http.RoundTripper(testbed.NewTransport(r.idleConns))
-	switch r.limiter {
-	case "none":
-	case "store", "store-open":
-		transport, err = newRedisLimiter(&r.settings, transport)
-	default:
-		err = fmt.Errorf("unknown -limiter %q", r.limiter)
-	}
-	r.addHTTPClient(r.services, transport)
-	return err
-}
-
-func (r *replica) transport() http.RoundTripper {
-	if r.idleConns == 0 {
-		return nil
-	}
-	return testbed.NewTransport(r.idleConns)
 }
 
 func (r *replica) requestURL() string { return strings.TrimPrefix(r.url, "dns+") }

@@ -1,10 +1,9 @@
 // Command replica is one replica of a service that joins a cluster and calls a backend over HTTP or
-// gRPC. The hosts and quota benchmarks and the compat test run it as separate processes. It is also
+// gRPC. The hosts benchmark and the compat test run it as separate processes. It is also
 // built with the latest release of the library, so it must use only API that the release has.
 //
 // It prints its status as a line of JSON every 250 ms, and reads one command per line:
 //
-//	demand RATE           make RATE calls per second at random times, in addition to -rate
 //	order KIND SERVICE    place an override, for example: order force-open stock
 //	revoke SERVICE        revoke all overrides of the service
 //
@@ -23,7 +22,6 @@ import (
 	"os"
 	"os/signal"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -40,14 +38,12 @@ type settings struct {
 	cluster, bind, keys, seeds, zone, operatorKey string
 	rejoin                                        time.Duration
 
-	url, services            string
-	extraServices, idleConns int
-	rate, capacity           float64
-	timeout, deadline        time.Duration
+	url, services     string
+	extraServices     int
+	rate, capacity    float64
+	timeout, deadline time.Duration
 
-	limiter, redis   string
-	limit, burst     float64
-	perMinute, quiet bool
+	limit, burst float64
 }
 
 func main() {
@@ -63,16 +59,11 @@ func main() {
 	flag.StringVar(&s.services, "services", "backend", "comma-separated names of services, each with the backend as its endpoint")
 	flag.IntVar(&s.extraServices, "extra-services", 0, "number of further services, with long names and three endpoints each")
 	flag.Float64Var(&s.capacity, "capacity", 0, "if positive, declare the endpoints as internal, in zone a, with this capacity")
-	flag.IntVar(&s.idleConns, "idle-conns", 0, "idle HTTP connections to keep; 0 selects the library's default transport")
 	flag.Float64Var(&s.rate, "rate", 0, "calls per second at fixed intervals, to all services in turn")
 	flag.DurationVar(&s.timeout, "timeout", 0, "attempt timeout; 0 for none")
 	flag.DurationVar(&s.deadline, "deadline", 3*time.Second, "timeout of a whole call")
-	flag.StringVar(&s.limiter, "limiter", "", "rate limiter: ours, or without Murmuration store, store-open or none; empty for Murmuration without a quota")
-	flag.StringVar(&s.redis, "redis", "127.0.0.1:6379", "address of Redis, for the limiters store and store-open")
-	flag.Float64Var(&s.limit, "limit", 100, "rate limit, in calls per second")
+	flag.Float64Var(&s.limit, "limit", 0, "shared rate limit, in calls per second; 0 for none")
 	flag.Float64Var(&s.burst, "burst", 100, "burst size of the rate limit")
-	flag.BoolVar(&s.perMinute, "minute", false, "configure the quota as a limit per minute")
-	flag.BoolVar(&s.quiet, "quiet", false, "print only one empty status, when the replica is ready")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	r := &replica{settings: s, log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
@@ -88,20 +79,14 @@ func main() {
 type replica struct {
 	settings
 	log      *slog.Logger
-	member   *gossip.Cluster // nil if the limiter is not Murmuration's
-	quota    *quota.Limiter  // nil without a quota
+	member   *gossip.Cluster
+	quota    *quota.Limiter // nil without a quota
 	operator ed25519.PrivateKey
 	console  string // URL
 	traffic  traffic
 }
 
 func (r *replica) run(ctx context.Context) (err error) {
-	if r.limiter != "" && r.limiter != "ours" {
-		if err := r.connectWithoutLibrary(); err != nil {
-			return err
-		}
-		return r.serve(ctx)
-	}
 	if err := r.join(ctx); err != nil {
 		return err
 	}
@@ -146,10 +131,6 @@ func (r *replica) serve(ctx context.Context) error {
 		}
 	}()
 	statusTick, quotaTick := time.Tick(statusInterval), time.Tick(time.Second)
-	if r.quiet {
-		statusTick = nil
-		fmt.Println("{}")
-	}
 	if r.quota == nil {
 		quotaTick = nil
 	}
@@ -162,9 +143,6 @@ func (r *replica) serve(ctx context.Context) error {
 		select {
 		case <-callTick:
 			r.traffic.startCall(r.deadline)
-		case <-r.traffic.nextArrival:
-			r.traffic.startCall(r.deadline)
-			r.traffic.scheduleArrival()
 		case <-statusTick:
 			err = r.printStatus()
 		case <-quotaTick:
@@ -186,18 +164,11 @@ func (r *replica) serve(ctx context.Context) error {
 // drain waits for in-flight calls, so that the last status includes them.
 func (r *replica) drain() error {
 	r.traffic.inFlight.Wait()
-	if r.quiet {
-		return nil
-	}
 	return r.printStatus()
 }
 
 func (r *replica) execute(command []string) error {
 	switch {
-	case len(command) == 2 && command[0] == "demand":
-		rate, err := strconv.ParseFloat(command[1], 64)
-		r.traffic.setDemand(rate)
-		return err
 	case len(command) == 3 && command[0] == "order" && r.operator != nil:
 		return r.order(command[1], command[2])
 	case len(command) == 2 && command[0] == "revoke" && r.operator != nil:
@@ -218,13 +189,11 @@ type status struct {
 }
 
 func (r *replica) printStatus() error {
-	s := status{callStats: r.traffic.snapshot(), Console: r.console}
-	if m := r.member; m != nil {
-		s.Addr, s.Health, s.Overrides = m.Addr(), m.Health(), m.Overrides()
-		s.Endpoints = slices.DeleteFunc(m.Endpoints(), func(e gossip.Endpoint) bool {
-			return !slices.Contains(commaList(r.services), e.Service)
-		})
-	}
+	m := r.member
+	s := status{callStats: r.traffic.snapshot(), Console: r.console, Addr: m.Addr(), Health: m.Health(), Overrides: m.Overrides()}
+	s.Endpoints = slices.DeleteFunc(m.Endpoints(), func(e gossip.Endpoint) bool {
+		return !slices.Contains(commaList(r.services), e.Service)
+	})
 	if r.quota != nil {
 		if q := r.quota.Explain(); q.By == quota.ByStewards {
 			s.Sharing = q.Live

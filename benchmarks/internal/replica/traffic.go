@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -20,10 +19,6 @@ type traffic struct {
 	clients  []client
 	started  int
 	inFlight sync.WaitGroup
-
-	demand      float64 // calls per second of the Poisson process
-	arrivalAt   time.Time
-	nextArrival <-chan time.Time // fires at arrivalAt; nil without demand
 
 	mu    sync.Mutex
 	stats callStats
@@ -45,19 +40,6 @@ type serviceStats struct {
 
 // maxErrors limits the errors in one status. Scenarios examine errors only if there are few.
 const maxErrors = 20
-
-func (t *traffic) setDemand(rate float64) {
-	t.demand, t.arrivalAt = rate, time.Now()
-	t.scheduleArrival()
-}
-
-func (t *traffic) scheduleArrival() {
-	t.nextArrival = nil
-	if t.demand > 0 {
-		t.arrivalAt = t.arrivalAt.Add(testbed.Gap(t.demand))
-		t.nextArrival = time.After(time.Until(t.arrivalAt))
-	}
-}
 
 // startCall starts a call to the next service in round-robin order.
 func (t *traffic) startCall(timeout time.Duration) {
