@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -24,16 +23,7 @@ type trial struct {
 	fleet    *testbed.Fleet    // empty unless the strategy gossips
 	clients  []strategy.Client // by member; a restart replaces them all
 	calls    [][]call          // by member; each written by its own goroutine
-	open     [][]float64
-
-	// In a chain, servers is the last tier, and these are the others.
-	relays     []*world.Relay
-	downstream [][]strategy.Client // the clients of the relays, starting with the first tier
-}
-
-// callers returns the clients, grouped by the tier that they call.
-func (e *trial) callers() [][]strategy.Client {
-	return append([][]strategy.Client{e.members()}, e.downstream...)
+	open     []float64         // the members' mean admit ratio, every sampleInterval
 }
 
 // members returns the current clients of the members.
@@ -47,7 +37,6 @@ func (e *trial) members() []strategy.Client {
 type call struct {
 	due, began, ended time.Duration
 	ok                bool
-	own               bool            // the first tier of a chain serves it without a downstream call
 	reloads           int             // how often the user repeats it after a failure
 	sent              []time.Duration // attempts
 }
@@ -88,9 +77,6 @@ func incident(ctx context.Context, p *world.Plan, protocol string, l []strategy.
 
 // prepare starts the servers and the members.
 func (e *trial) prepare(ctx context.Context, p *world.Plan, overGRPC bool) error {
-	if p.Tiers > 0 {
-		return e.chain(ctx, p, overGRPC)
-	}
 	e.env = strategy.Env{GRPC: overGRPC, Zoned: p.Zoned, Pods: p.Pods > 0}
 	for z := range p.Servers() {
 		s := world.NewServer(p, z)
@@ -165,7 +151,7 @@ func (b *lab) run(ctx context.Context, show *progress) error {
 			e.calls = append(e.calls, make([]call, len(due)))
 			calls := e.calls[m]
 			for i, d := range due {
-				calls[i].due, calls[i].own, calls[i].reloads = d, b.plan.Own(i), b.plan.Reloads(i)
+				calls[i].due, calls[i].reloads = d, b.plan.Reloads(i)
 			}
 		}
 	}
@@ -215,9 +201,6 @@ func (b *lab) drive(ctx context.Context, e *trial, member int, due []time.Durati
 func (b *lab) call(ctx context.Context, client strategy.Client, c *call) {
 	ctx, cancel := context.WithTimeout(ctx, strategy.Deadline)
 	defer cancel()
-	if c.own {
-		ctx = strategy.WithPath(ctx, world.Own)
-	}
 	ctx, trip := strategy.NewAttemptLog(ctx)
 	err := client.Call(ctx)
 	c.ended, c.ok = time.Since(b.start), err == nil
@@ -241,16 +224,12 @@ func (b *lab) watch(show *progress, finished <-chan struct{}) {
 		}
 		now := time.Since(b.start)
 		for _, e := range b.trials {
-			for tier, clients := range e.callers() {
-				sum := 0.0
-				for _, c := range clients {
-					sum += c.AdmitRatio()
-				}
-				if len(e.open) == tier {
-					e.open = append(e.open, nil)
-				}
-				e.open[tier] = append(e.open[tier], sum/float64(len(clients)))
+			clients := e.members()
+			sum := 0.0
+			for _, c := range clients {
+				sum += c.AdmitRatio()
 			}
+			e.open = append(e.open, sum/float64(len(clients)))
 		}
 		show.at(b.plan, now)
 	}
@@ -260,10 +239,7 @@ func (b *lab) watch(show *progress, finished <-chan struct{}) {
 func (b *lab) close() {
 	var all []strategy.Client
 	for _, e := range b.trials {
-		for _, r := range e.relays {
-			r.Close()
-		}
-		all = slices.Concat(append(e.callers(), all)...)
+		all = append(all, e.members()...)
 	}
 	closeAll(all)
 	for _, e := range b.trials {

@@ -6,7 +6,6 @@
 //	go run ./incident -all -json > results.json
 //	go run ./incident -all -markdown
 //	go run ./incident -scenario pods -protocol grpc -markdown
-//	go run ./incident -scenario C3-hang -timeouts shorter,longer
 //
 // Murmuration has its defaults unless -attempt-timeout or -defaults=false is given.
 // Progress goes to standard error.
@@ -20,7 +19,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -34,7 +32,6 @@ func main() { command.Main("incident", run) }
 // options are the command's flags.
 type options struct {
 	scenario, strategy, protocol, html, svg    string
-	timeouts                                   string
 	all, json, markdown, quiet, list, defaults bool
 	attemptTimeout                             bool
 
@@ -51,14 +48,13 @@ type options struct {
 func (o *options) parse(args []string, stderr io.Writer) error {
 	f := flag.NewFlagSet("incident", flag.ContinueOnError)
 	f.SetOutput(stderr)
-	f.StringVar(&o.scenario, "scenario", "S1", "scenarios: names, separated by commas, or all, pods for those of single pods, or chains for the call chains")
+	f.StringVar(&o.scenario, "scenario", "S1", "scenarios: names, separated by commas, or all, or pods for those of single pods")
 	f.BoolVar(&o.all, "all", false, "every scenario; the same as -scenario all")
 	f.StringVar(&o.strategy, "strategy", "all", "strategies: names, separated by commas, or all")
 	f.BoolVar(&o.defaults, "defaults", true, "give Murmuration its defaults, which have no attempt timeout; false gives it the retry schedule of the other strategies")
-	f.BoolVar(&o.attemptTimeout, "attempt-timeout", false, "add the attempt timeout of the other strategies to Murmuration's defaults; -timeouts implies this unless -defaults is given")
+	f.BoolVar(&o.attemptTimeout, "attempt-timeout", false, "add the attempt timeout of the other strategies to Murmuration's defaults")
 	f.StringVar(&o.protocol, "protocol", "http", "http or grpc")
-	f.IntVar(&o.members, "members", 30, "members per strategy; in a chain, the callers and each tier have a third of this number")
-	f.StringVar(&o.timeouts, "timeouts", "equal", "attempt timeouts in a chain: equal, shorter or longer at the first tier (a list runs each), or one per tier, as in 2s,1s,500ms")
+	f.IntVar(&o.members, "members", 30, "members per strategy")
 	f.Float64Var(&o.capacity, "capacity", 200, "total capacity of each strategy's servers, in requests per second")
 	f.Float64Var(&o.load, "load", .8, "first attempts, as a share of the capacity; with zones it is 0.68, with pods 0.6")
 	f.DurationVar(&o.warm, "warm", 6*time.Second, "duration of the healthy period before the fault")
@@ -74,21 +70,15 @@ func (o *options) parse(args []string, stderr io.Writer) error {
 	if err := f.Parse(args); err != nil {
 		return err
 	}
-	given := map[string]bool{}
-	f.Visit(func(f *flag.Flag) { given[f.Name] = true })
-	if given["timeouts"] && !given["defaults"] && !given["attempt-timeout"] {
-		o.attemptTimeout = true
-	}
 	return o.check(f.Args())
 }
 
-// configuration returns Murmuration's configuration. The scenarios must have been found.
+// configuration returns Murmuration's configuration.
 func (o *options) configuration() strategy.Configuration {
-	chains := len(o.scenarios) > 0 && o.scenarios[0].Tiers > 0
 	switch {
-	case !o.defaults && !chains:
+	case !o.defaults:
 		return strategy.SharedSchedule
-	case !o.defaults || o.attemptTimeout: // In a chain, the strategies share only the timeouts.
+	case o.attemptTimeout:
 		return strategy.WithTimeout
 	default:
 		return strategy.Defaults
@@ -115,15 +105,12 @@ func (o *options) check(rest []string) error {
 	}
 	for i := range o.scenarios {
 		s, first := &o.scenarios[i], &o.scenarios[0]
-		if (s.Pods > 0) != (first.Pods > 0) || (s.Tiers > 0) != (first.Tiers > 0) {
-			bad("-scenario: pod and chain scenarios have their own strategies, and need a separate run")
+		if (s.Pods > 0) != (first.Pods > 0) {
+			bad("-scenario: pod scenarios have their own strategies, and need a separate run")
 			break
 		}
 		if s.Zoned && o.members < 2 {
 			bad("-members is %d; %s needs one in each zone", o.members, s.ID)
-		}
-		if _, err := o.variants(s.Tiers); err != nil {
-			bad("-timeouts: %s: %w", s.ID, err)
 		}
 	}
 	if o.protocol != "http" && o.protocol != "grpc" {
@@ -148,7 +135,7 @@ func (o *options) check(rest []string) error {
 		bad("-seeds is %d; it must be from 1 to 100", o.seeds)
 	}
 	if o.svg != "" && len(o.plans()) > 1 {
-		bad("-svg draws one run; name one scenario, one seed, and one kind of timeouts")
+		bad("-svg draws one run; name one scenario and one seed")
 	}
 	if o.members < 1 || o.members > 200 {
 		bad("-members is %d; it must be from 1 to 200", o.members)
@@ -170,52 +157,16 @@ func (o *options) check(rest []string) error {
 
 // strategiesFor returns the strategies that apply to a scenario.
 func strategiesFor(s *world.Scenario) strategy.Set {
-	switch {
-	case s.Pods > 0:
+	if s.Pods > 0 {
 		return strategy.Pods
-	case s.Tiers > 0:
-		return strategy.Chains
 	}
 	return strategy.All
 }
 
-// variants returns the attempt timeouts of the tiers for each run that -timeouts asks for. Without
-// tiers, it returns one run with no timeouts.
-func (o *options) variants(tiers int) (l [][]time.Duration, err error) {
-	if tiers == 0 {
-		return [][]time.Duration{nil}, nil
-	}
-	var each []time.Duration
-	for word := range strings.SplitSeq(o.timeouts, ",") {
-		if v := world.Timeouts(word, tiers); v != nil {
-			if !slices.ContainsFunc(l, func(x []time.Duration) bool { return slices.Equal(x, v) }) {
-				l = append(l, v)
-			}
-			continue
-		}
-		d, err := time.ParseDuration(word)
-		if err != nil || d < 10*time.Millisecond {
-			return nil, fmt.Errorf("%q is none of equal, shorter and longer, and no duration from 10ms on", word)
-		}
-		each = append(each, d)
-	}
-	if each == nil {
-		return l, nil
-	}
-	if l != nil || len(each) != tiers {
-		return nil, fmt.Errorf("%s is not one for each of %d tiers", o.timeouts, tiers)
-	}
-	return [][]time.Duration{each}, nil
-}
-
 // plan applies the flags to a scenario, for the n-th seed.
 func (o *options) plan(s world.Scenario, n int) world.Plan {
-	members := o.members
-	if s.Tiers > 0 {
-		members = max(members/3, 2)
-	}
 	return world.Plan{
-		Scenario: s.Scaled(o.scale), Members: members, Capacity: o.capacity,
+		Scenario: s.Scaled(o.scale), Members: o.members, Capacity: o.capacity,
 		Load: o.load, Onset: o.warm, Seed: o.seed + uint64(n),
 	}
 }
@@ -223,13 +174,8 @@ func (o *options) plan(s world.Scenario, n int) world.Plan {
 // plans returns all runs in order.
 func (o *options) plans() (l []world.Plan) {
 	for _, s := range o.scenarios {
-		variants, _ := o.variants(s.Tiers) // validated by check
-		for _, timeouts := range variants {
-			for n := range o.seeds {
-				p := o.plan(s, n)
-				p.Timeouts = timeouts
-				l = append(l, p)
-			}
+		for n := range o.seeds {
+			l = append(l, o.plan(s, n))
 		}
 	}
 	return l

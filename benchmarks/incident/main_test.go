@@ -141,12 +141,6 @@ func TestBadFlags(t *testing.T) {
 	if err := run(t.Context(), []string{"-scenario", "F1r", "-members", "1"}, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), "one in each zone") {
 		t.Errorf("one member in two zones: %v", err)
 	}
-	for _, x := range [][2]string{{"equal,often", `"often"`}, {"1s,1s", "3 tiers"}, {"longer,1s,1s", "3 tiers"}, {"1s,1s,0s", `"0s"`}} {
-		err := run(t.Context(), []string{"-scenario", "C3-hang", "-timeouts", x[0]}, io.Discard, io.Discard)
-		if err == nil || !strings.Contains(err.Error(), "-timeouts: C3-hang") || !strings.Contains(err.Error(), x[1]) {
-			t.Errorf("-timeouts %s: %v", x[0], err)
-		}
-	}
 	var b bytes.Buffer
 	if err := run(t.Context(), []string{"-list"}, &b, io.Discard); err != nil || !strings.Contains(b.String(), "F2-70t") || !strings.Contains(b.String(), "grpc-throttle") {
 		t.Errorf("the list is %q, %v", b.String(), err)
@@ -160,11 +154,6 @@ func TestConfiguration(t *testing.T) {
 		"-defaults":        strategy.Defaults,
 		"-attempt-timeout": strategy.WithTimeout,
 		"-defaults=false":  strategy.SharedSchedule,
-
-		"-scenario chains":                            strategy.Defaults,
-		"-scenario chains -defaults=false":            strategy.WithTimeout,
-		"-scenario chains -timeouts longer":           strategy.WithTimeout,
-		"-scenario chains -timeouts longer -defaults": strategy.Defaults,
 	} {
 		var o options
 		if err := o.parse(strings.Fields(args), io.Discard); err != nil {

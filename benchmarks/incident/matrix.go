@@ -14,10 +14,9 @@ type tableMeasure struct {
 	cell  func(*Result) string
 }
 
-func oneServer(r *Report) bool { return !r.Zoned && !hasPods(r) && !isChain(r) }
+func oneServer(r *Report) bool { return !r.Zoned && !hasPods(r) }
 func hasZones(r *Report) bool  { return r.Zoned }
 func hasPods(r *Report) bool   { return r.Pods > 0 }
-func isChain(r *Report) bool   { return r.Tiers > 0 }
 func hasNoPods(r *Report) bool { return !hasPods(r) }
 
 var tableMeasures = []tableMeasure{
@@ -30,7 +29,6 @@ var tableMeasures = []tableMeasure{
 	{"calls that succeed, %", hasPods, func(x *Result) string { return fmt.Sprintf("%.2f", x.succeeded()) }},
 	{"p99 latency, ms", hasPods, func(x *Result) string { return fmt.Sprintf("%.0f", x.P99All) }},
 	{"attempts at the bad pod after the first 2 s", hasPods, func(x *Result) string { return fmt.Sprint(x.AttemptsBad) }},
-	{"successes before, during and after the fault / seconds until recovery / attempts per call at the last tier / seconds for which each tier was restricted", isChain, chainCell},
 }
 
 // matrix prints a Markdown table for each measure, with a row per run and a column per strategy.
@@ -69,9 +67,6 @@ func rowName(r *Report, withSeed bool) string {
 	name := r.Title
 	if withSeed {
 		name += fmt.Sprint(", seed ", r.Seed)
-	}
-	if isChain(r) {
-		name += ", " + r.timeouts()
 	}
 	if r.Invalid != "" {
 		name += " (INVALID)"

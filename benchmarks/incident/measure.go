@@ -33,10 +33,7 @@ type Report struct {
 	LateMax  float64     `json:"late_max_ms"` // maximum delay in starting a call
 	TickMax  float64     `json:"tick_max_ms"` // maximum delay of a 50 ms tick
 	Zoned    bool        `json:"zoned"`
-	Pods     int         `json:"pods,omitempty"`       // the first one fails
-	Tiers    int         `json:"tiers,omitempty"`      // the last one fails
-	Timeouts []float64   `json:"timeouts_s,omitempty"` // attempt timeouts, by tier
-	Allowed  float64     `json:"allowed,omitempty"`    // maximum attempts per call of a single tier
+	Pods     int         `json:"pods,omitempty"` // the first one fails
 	Results  []Result    `json:"results"`
 	Step     float64     `json:"series_step_s"`
 	Current  [][]float64 `json:"series_capacity"` // by zone or pod
@@ -52,7 +49,7 @@ type Result struct {
 	FaultGoodput  float64  `json:"fault_goodput"` // goodput during the fault
 	Amplification float64  `json:"amplification"` // attempts per call, from the onset to 10 s after the fault
 	AttemptsDown  int      `json:"attempts_down"` // attempts that reached a server while it was down
-	Recovery      *float64 `json:"recovery_s"`    // see recovery and chainRecovery; null if it never recovered
+	Recovery      *float64 `json:"recovery_s"`    // see recovery; null if it never recovered
 	Peak          float64  `json:"peak"`          // most attempts in a second after the fault, relative to the capacity
 	Refused       int      `json:"refused"`       // calls for which no attempt was sent
 	Needless      float64  `json:"needless"`      // share of all calls that were refused although the server would have responded in time
@@ -73,8 +70,6 @@ type Result struct {
 	Succeeded []*float64  `json:"series_ok"`      // share of the calls due in each step; null if there were none
 	Ratio     []*float64  `json:"series_amp"`     // attempts sent per call due
 	Open      []float64   `json:"series_open"`    // mean admit ratio for the preferred endpoint
-
-	Chain *Chain `json:"chain,omitempty"`
 }
 
 var percentiles = []float64{50, 75, 90, 95, 99, 99.5, 99.9, 100}
@@ -96,7 +91,7 @@ const settleTime = 10 * time.Second
 func (b *lab) report(protocol string) *Report {
 	p := b.plan
 	r := &Report{
-		Scenario: p.ID, Title: p.Title, Protocol: protocol, Members: p.Members, Seed: p.Seed, Scale: p.Scale, Zoned: p.Zoned, Pods: p.Pods, Tiers: p.Tiers,
+		Scenario: p.ID, Title: p.Title, Protocol: protocol, Members: p.Members, Seed: p.Seed, Scale: p.Scale, Zoned: p.Zoned, Pods: p.Pods,
 		Onset: p.Onset.Seconds(), End: p.End().Seconds(), Traffic: p.Traffic().Seconds(), Step: sampleInterval.Seconds(),
 	}
 	bins := int((p.Traffic() + sampleInterval - 1) / sampleInterval)
@@ -116,12 +111,6 @@ func (b *lab) report(protocol string) *Report {
 			}
 		}
 		r.Results = append(r.Results, e.result(p, bins))
-	}
-	if p.Tiers > 0 {
-		r.Allowed = allowed(b.trials[0].calls, p)
-		for _, d := range p.Timeouts {
-			r.Timeouts = append(r.Timeouts, d.Seconds())
-		}
 	}
 	offered := make([]float64, bins)
 	for _, calls := range b.trials[0].calls {
@@ -191,7 +180,7 @@ func (e *trial) result(p *world.Plan, bins int) Result {
 		}
 	}
 	r.Calls, r.Failed, r.Goodput, r.FaultGoodput = calls, calls-ok, testbed.Ratio(ok, calls), testbed.Ratio(okInFault, inFault)
-	if p.Pods == 0 && p.Tiers == 0 {
+	if p.Pods == 0 {
 		r.Needless = testbed.Ratio(world.Servable(e.servers, refused, strategy.AttemptTimeout), calls)
 		r.Unretried = testbed.Ratio(world.Servable(e.servers, unretried, strategy.AttemptTimeout), calls)
 	}
@@ -223,10 +212,7 @@ func (e *trial) result(p *world.Plan, bins int) Result {
 			r.Own, r.PeakB = testbed.Ratio(okOwn, own), testbed.Round(testbed.Peak(arrived, time.Second, p.Onset+time.Second, p.Traffic())/p.CapacityOf(z))
 		}
 	}
-	r.Open = e.open[0][:min(len(e.open[0]), bins)]
-	if p.Tiers > 0 {
-		r.Chain, r.Recovery = e.chainResult(p, bins), chainRecovery(e.calls, p.End(), p.Traffic())
-	}
+	r.Open = e.open[:min(len(e.open), bins)]
 	for i := range due {
 		r.Succeeded = append(r.Succeeded, share(good[i], due[i]))
 		r.Ratio = append(r.Ratio, share(sent[i], due[i]))
@@ -242,7 +228,15 @@ func atBadPod(p *world.Plan, arrived []time.Duration) int {
 // recovery returns the recovery time of the calls, as testbed.Recovery defines it.
 func recovery(calls [][]call, end, traffic time.Duration) *float64 {
 	return testbed.Recovery(end, traffic, func(from, to time.Duration) (ok, all int) {
-		return succeeded(calls, from, to, func(*call) bool { return true })
+		for _, member := range calls {
+			for _, c := range member {
+				if from <= c.due && c.due < to {
+					all++
+					ok += one(c.ok)
+				}
+			}
+		}
+		return ok, all
 	})
 }
 

@@ -71,16 +71,10 @@ func ran(t *testing.T, scenario string, calls map[string][]call) *lab {
 		t.Fatal(err)
 	}
 	p := &world.Plan{Scenario: l[0], Members: 2, Capacity: 20, Load: .5, Onset: 2 * sec, Seed: 1}
-	if p.Tiers > 0 {
-		p.Timeouts = world.Timeouts("equal", p.Tiers)
-	}
 	b := &lab{plan: p, ticks: []time.Duration{0}}
 	for _, w := range strategiesFor(&l[0]) {
 		if c, ok := calls[w.Name]; ok {
-			e := &trial{strategy: w, calls: [][]call{c, nil}, open: [][]float64{{1}}}
-			for range p.Tiers - 1 {
-				e.open = append(e.open, []float64{1, .5, .995, 0})
-			}
+			e := &trial{strategy: w, calls: [][]call{c, nil}, open: []float64{1}}
 			for z := range p.Servers() {
 				e.servers = append(e.servers, world.NewServer(p, z))
 			}

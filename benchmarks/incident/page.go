@@ -2,10 +2,8 @@ package main
 
 import (
 	"embed"
-	"fmt"
 	"html/template"
 	"io"
-	"slices"
 
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/strategy"
 )
@@ -19,7 +17,7 @@ var assets embed.FS
 var colours = map[string]string{
 	"none": "#8a8a86", "backoff": "#d98200", "retryablehttp": "#a8672c", "failsafe": "#3d8bd9", "gobreaker": "#a45cc9",
 	"grpc-throttle": "#d6568c", strategy.Ours: "#1f9d55", strategy.OursRPC: "#1f9d55",
-	"bulkhead": "#1b4f8a", "pair": "#a45cc9", "round-robin": "#d98200", strategy.OursAlone: "#7fc29b", strategy.OursRPCAlone: "#7fc29b",
+	"bulkhead": "#1b4f8a", "round-robin": "#d98200", strategy.OursAlone: "#7fc29b", strategy.OursRPCAlone: "#7fc29b",
 	"grpc-round-robin": "#d98200", "grpc-least-request": "#3d8bd9", "grpc-outlier": "#a45cc9", "grpc-outlier-tuned": "#d6568c",
 }
 
@@ -73,13 +71,6 @@ func plots(r Report) []figure {
 	}
 	if r.Pods > 0 {
 		l[0].Title, l[3].Title = "Attempts per second at the bad pod, and its capacity", "Share of first attempts that may go to the bad pod"
-	}
-	if r.Tiers > 0 {
-		l[0].Title = "Attempts per second at the last tier; calls offered and capacity"
-		l[3] = figure{"tier1", "Admit ratio: share of first attempts that may go to tier 1"}
-		for tier := 2; tier <= r.Tiers; tier++ {
-			l = slices.Insert(l, 2+tier, figure{fmt.Sprint("tier", tier), fmt.Sprintf("The same of tier %d", tier)})
-		}
 	}
 	if r.Zoned {
 		l[0] = figure{"load", "Attempts per second in zone A, and its capacity"}

@@ -64,7 +64,7 @@ func TestVendored(t *testing.T) {
 func TestList(t *testing.T) {
 	var out strings.Builder
 	list(&out)
-	for _, w := range slices.Concat(strategy.All, strategy.Pods, strategy.Chains) {
+	for _, w := range slices.Concat(strategy.All, strategy.Pods) {
 		if !strings.Contains(out.String(), w.Config) || !strings.Contains(out.String(), w.Zones) {
 			t.Errorf("the configuration of %s is missing", w.Name)
 		}

@@ -32,8 +32,6 @@ func picture(w io.Writer, reports []Report) error {
 		zone, where = 1, " in zone B"
 	case r.Pods > 0:
 		where = " at the bad pod"
-	case r.Tiers > 0:
-		where = " at the last tier"
 	}
 	ok, load := r.panel("calls that succeed, %"), r.panel("attempts per second"+where)
 	ok.Y.Max, load.Y.Max = 100, 3.5*r.Capacity[zone] // Higher loads are clipped.

@@ -14,7 +14,7 @@ import (
 // TestPicture checks that the SVG is well-formed, and shows every strategy in its colour in both
 // plots.
 func TestPicture(t *testing.T) {
-	for id, set := range map[string]strategy.Set{"S1": strategy.All, "F1r": strategy.All, "P1": strategy.Pods, "C3-hang": strategy.Chains} {
+	for id, set := range map[string]strategy.Set{"S1": strategy.All, "F1r": strategy.All, "P1": strategy.Pods} {
 		calls := map[string][]call{}
 		for _, w := range set {
 			calls[w.Name] = steady(29*sec, during(2*sec, 12*sec), 1)

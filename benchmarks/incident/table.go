@@ -16,9 +16,6 @@ func (r *Report) columns() []string {
 	if r.Pods > 0 {
 		return []string{"strategy", "succeeded, %", "p50", "p99 ms", "attempts at the bad pod", "attempts over calls"}
 	}
-	if r.Tiers > 0 {
-		return r.chainColumns()
-	}
 	l := []string{"strategy", "goodput", "amplification", "attempts while down", "recovery", "peak after", "p50", "p99", "p99.9 ms", "refused at once", "harm, %"}
 	if r.Zoned {
 		l = append(l, "in the fault", "B's own", "B's peak")
@@ -36,9 +33,6 @@ func (r *Report) row(x *Result) []string {
 	}
 	if r.Pods > 0 {
 		return []string{x.Strategy, fmt.Sprintf("%.2f", x.succeeded()), ms(x.P50), fmt.Sprintf("%.0f", x.P99All), fmt.Sprint(x.AttemptsBad), fmt.Sprintf("%.2f", x.Amplification)}
-	}
-	if r.Tiers > 0 {
-		return r.chainRow(x)
 	}
 	l := []string{
 		x.Strategy, fmt.Sprintf("%.3f", x.Goodput), fmt.Sprintf("%.2f", x.Amplification), fmt.Sprint(x.AttemptsDown),
@@ -73,13 +67,9 @@ func (r *Report) Measured() string {
 	for _, x := range r.Capacity {
 		capacity += x
 	}
-	tiers := ""
-	if r.Tiers > 0 {
-		tiers = fmt.Sprintf(" Each tier has as many replicas. The attempts' timeouts are %s, the first tier's first. One tier alone would send at most %.2f attempts per call.", r.timeouts(), r.Allowed)
-	}
 	return fmt.Sprintf(
-		"%d members, %.0f calls per second on average, capacity %.0f/s, over %s, seed %d; fault from %.1f to %.1f s, calls until %.1f s. Calls were made up to %.0f ms late (p99 %.1f), ticks %.0f ms.%s%s",
-		r.Members, demand, capacity, r.Protocol, r.Seed, r.Onset, r.End, r.Traffic, r.LateMax, r.LateP99, r.TickMax, tiers, r.configured())
+		"%d members, %.0f calls per second on average, capacity %.0f/s, over %s, seed %d; fault from %.1f to %.1f s, calls until %.1f s. Calls were made up to %.0f ms late (p99 %.1f), ticks %.0f ms.%s",
+		r.Members, demand, capacity, r.Protocol, r.Seed, r.Onset, r.End, r.Traffic, r.LateMax, r.LateP99, r.TickMax, r.configured())
 }
 
 // configured returns a sentence that names Murmuration's configuration, after a space.
@@ -106,7 +96,7 @@ func (r *Report) table(w io.Writer) error {
 // list prints the scenarios and strategies.
 func list(w io.Writer) {
 	fmt.Fprintln(w, "scenarios")
-	for _, s := range slices.Concat(world.All, world.Pods, world.Chains) {
+	for _, s := range slices.Concat(world.All, world.Pods) {
 		fmt.Fprintf(w, "  %-8s %s; then %v\n", s.ID, s.Title, s.After)
 	}
 	fmt.Fprintf(w, "strategies: %d attempts at most, each %v, except with Murmuration's defaults; a user waits %v\n", strategy.MaxAttempts, strategy.AttemptTimeout, strategy.Deadline)
@@ -116,9 +106,5 @@ func list(w io.Writer) {
 	fmt.Fprintf(w, "strategies with pods: %d attempts at most\n", strategy.PodAttempts)
 	for _, x := range strategy.Pods {
 		fmt.Fprintf(w, "  %-22s %s.\n", x.Name, x.Config)
-	}
-	fmt.Fprintln(w, "strategies with tiers")
-	for _, x := range strategy.Chains {
-		fmt.Fprintf(w, "  %-18s %s.\n", x.Name, x.Config)
 	}
 }

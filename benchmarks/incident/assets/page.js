@@ -49,8 +49,6 @@ function series(r, kind) {
       return { head: [extra("capacity", [8, 4])], data: [r.series_capacity[1], ...of((x) => x.series_arrived[1])] }
     case "ok": return { head: [], data: of((x) => x.series_ok), range: [0, 1.02] }
     case "amp": return { head: [], data: of((x) => x.series_amp) }
-    case "tier1": case "tier2": case "tier3":
-      return { head: [], data: of((x) => x.chain.series_open[kind.slice(4) - 1]), range: [0, 1.02] }
     default: return { head: [], data: of((x) => x.series_open), range: [0, 1.02] }
   }
 }

@@ -19,9 +19,6 @@ type State struct {
 	Fails   float64 // probability of an immediate 503 that is unrelated to load
 	Bug     bool    // those errors are 500, for which it is unclear whether a retry helps
 	Loses   float64 // probability that a request is dropped without a response
-
-	Pushback   float64       // fraction of the rejections that carry a Retry-After
-	MinLatency time.Duration // minimum latency, even with an empty queue
 }
 
 // Down reports whether no request can succeed.
@@ -33,10 +30,9 @@ func WarmingUp(fraction float64) State { return State{Share: min(0.3+0.7*fractio
 
 // The errors of a Queue.
 var (
-	ErrRefused  = errors.New("the server refuses")
-	ErrPushback = StatusError{Code: http.StatusServiceUnavailable, RetryAfter: 2 * time.Second}
-	ErrBug      = StatusError{Code: http.StatusInternalServerError}
-	ErrDropped  = errors.New("the server has dropped the request")
+	ErrRefused = errors.New("the server refuses")
+	ErrBug     = StatusError{Code: http.StatusInternalServerError}
+	ErrDropped = errors.New("the server has dropped the request")
 )
 
 // IntegrationStep is the time step in which a Queue integrates work over a changing capacity.
@@ -118,7 +114,7 @@ func (q *Queue) Enqueue(now time.Duration) (time.Duration, error) {
 	if !q.NoHistory {
 		q.busy = append(q.busy, Span{begin, q.idleAt})
 	}
-	return max(q.idleAt, now+state.MinLatency), nil
+	return q.idleAt, nil
 }
 
 // injectedError draws the error of a request that arrives in a state, or nil.
@@ -127,8 +123,6 @@ func (q *Queue) injectedError(s State) error {
 		q.Rand = rand.New(rand.NewPCG(random.Uint64(), 0))
 	}
 	switch random := q.Rand.Float64(); {
-	case s.Refuses && random < s.Pushback:
-		return ErrPushback
 	case s.Refuses:
 		return ErrRefused
 	case random < s.Fails && s.Bug:

@@ -23,7 +23,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 )
 
@@ -34,10 +33,7 @@ type Handler func(ctx context.Context, path string) error
 
 // A StatusError is a response with an HTTP status other than 200. Over gRPC, 503 becomes
 // UNAVAILABLE, 504 becomes DEADLINE_EXCEEDED, and any other status becomes INTERNAL.
-type StatusError struct {
-	Code       int
-	RetryAfter time.Duration // pushback that a Server sends; zero for none
-}
+type StatusError struct{ Code int }
 
 func (e StatusError) Error() string { return "status " + strconv.Itoa(e.Code) }
 
@@ -161,11 +157,7 @@ func statusOf(err error) StatusError {
 func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	body := "ok\n"
 	if err := s.Handler(r.Context(), strings.TrimPrefix(r.URL.Path, "/")); err != nil {
-		e := statusOf(err)
-		if e.RetryAfter > 0 {
-			w.Header().Set("Retry-After", strconv.Itoa(int(e.RetryAfter.Seconds())))
-		}
-		w.WriteHeader(e.Code)
+		w.WriteHeader(statusOf(err).Code)
 		body = err.Error() + "\n"
 	}
 	if !s.NoBody {
@@ -183,13 +175,8 @@ func (h healthService) Check(ctx context.Context, r *healthpb.HealthCheckRequest
 	if err == nil {
 		return &healthpb.HealthCheckResponse{Status: healthpb.HealthCheckResponse_SERVING}, nil
 	}
-	e := statusOf(err)
-	if e.RetryAfter > 0 {
-		pushback := strconv.FormatInt(e.RetryAfter.Milliseconds(), 10)
-		_ = grpc.SetTrailer(ctx, metadata.Pairs("grpc-retry-pushback-ms", pushback))
-	}
 	code := codes.Internal
-	switch e.Code {
+	switch statusOf(err).Code {
 	case http.StatusServiceUnavailable:
 		code = codes.Unavailable
 	case http.StatusGatewayTimeout:

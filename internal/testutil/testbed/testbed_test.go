@@ -46,11 +46,9 @@ func TestQueue(t *testing.T) {
 			{1500 * ms, 2150 * ms, nil},
 			{3000 * ms, 3100 * ms, nil},
 		},
-		WarmingUp(0):                           {{1000 * ms, 1333 * ms, nil}},
-		{Share: 1, MinLatency: time.Second}:    {{1000 * ms, 2000 * ms, nil}},
-		{Share: 1, Refuses: true}:              {{1500 * ms, 0, ErrRefused}, {2000 * ms, 2100 * ms, nil}},
-		{Share: 1, Refuses: true, Pushback: 1}: {{1500 * ms, 0, ErrPushback}},
-		{Share: 1, Fails: 1, Bug: true}:        {{1500 * ms, 0, ErrBug}},
+		WarmingUp(0):                    {{1000 * ms, 1333 * ms, nil}},
+		{Share: 1, Refuses: true}:       {{1500 * ms, 0, ErrRefused}, {2000 * ms, 2100 * ms, nil}},
+		{Share: 1, Fails: 1, Bug: true}: {{1500 * ms, 0, ErrBug}},
 	} {
 		q := &Queue{Capacity: 10, MaxQueued: 1, StateAt: during(fault)}
 		for _, r := range requests {

@@ -40,21 +40,9 @@ func (t *AttemptLog) Sent() []time.Time {
 	return t.sent
 }
 
-type pathKey struct{}
-
-// WithPath returns a context whose call requests the given path. The default path is empty.
-func WithPath(ctx context.Context, path string) context.Context {
-	return context.WithValue(ctx, pathKey{}, path)
-}
-
-func path(ctx context.Context) string {
-	s, _ := ctx.Value(pathKey{}).(string)
-	return s
-}
-
 // check sends one gRPC request.
 func check(ctx context.Context, conn grpc.ClientConnInterface) error {
-	return testbed.Check(ctx, conn, path(ctx))
+	return testbed.Check(ctx, conn, "")
 }
 
 func recordAttempt(ctx context.Context) {
@@ -75,7 +63,7 @@ func (n recordingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // get sends one HTTP request. Unlike testbed.Get, it passes Retry-After on to cenkalti/backoff.
 func get(ctx context.Context, c *http.Client, url string) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/"+path(ctx), http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/", http.NoBody)
 	if err != nil {
 		return err
 	}
@@ -102,12 +90,11 @@ func responseError(resp *http.Response) error {
 // sender makes single attempts over HTTP or gRPC.
 type sender struct {
 	attempt func(ctx context.Context, endpoint int) error // without a timeout
-	timeout time.Duration
 	closers []func()
 }
 
 func newSender(e *Env) (*sender, error) {
-	w := &sender{timeout: e.timeout()}
+	w := &sender{}
 	if !e.GRPC {
 		tr := testbed.NewTransport(maxIdleConns)
 		c := &http.Client{Transport: recordingTransport{tr}}
@@ -132,7 +119,7 @@ func newSender(e *Env) (*sender, error) {
 
 // once makes one attempt within its timeout.
 func (w *sender) once(ctx context.Context, endpoint int) error {
-	ctx, cancel := context.WithTimeout(ctx, w.timeout)
+	ctx, cancel := context.WithTimeout(ctx, AttemptTimeout)
 	defer cancel()
 	return w.attempt(ctx, endpoint)
 }

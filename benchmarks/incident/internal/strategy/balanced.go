@@ -28,7 +28,7 @@ const balancedConfig = `{
 			"maxAttempts": %d, "initialBackoff": "%gs", "maxBackoff": "%gs", "backoffMultiplier": 2,
 			"retryableStatusCodes": ["UNAVAILABLE", "DEADLINE_EXCEEDED"]
 		}
-	}]%s
+	}]
 }`
 
 // Each algorithm of the outlier detection is disabled unless the config names it.
@@ -45,14 +45,6 @@ const (
 )
 
 func newBalanced(balancer string) func(context.Context, Env) (Client, error) {
-	return newThrottledBalanced(balancer, "")
-}
-
-// newThrottledBalanced is like newBalanced, with retry throttling unless throttling is empty.
-func newThrottledBalanced(balancer, throttling string) func(context.Context, Env) (Client, error) {
-	if throttling != "" {
-		throttling = `, "retryThrottling": ` + throttling
-	}
 	return func(_ context.Context, e Env) (Client, error) {
 		var pods resolver.State
 		for _, at := range e.Endpoints {
@@ -61,8 +53,8 @@ func newThrottledBalanced(balancer, throttling string) func(context.Context, Env
 		r := manual.NewBuilderWithScheme("pods")
 		r.InitialState(pods)
 		conn, err := grpc.NewClient("pods:///backend", grpc.WithResolvers(r), testbed.Plaintext(),
-			grpc.WithDefaultServiceConfig(fmt.Sprintf(balancedConfig, balancer, e.attempts(), baseDelay.Seconds(), maxDelay.Seconds(), throttling)),
-			grpc.WithStatsHandler(timeoutHandler{timeout: e.timeout()}))
+			grpc.WithDefaultServiceConfig(fmt.Sprintf(balancedConfig, balancer, e.attempts(), baseDelay.Seconds(), maxDelay.Seconds())),
+			grpc.WithStatsHandler(timeoutHandler{}))
 		if err != nil {
 			return nil, err
 		}

@@ -1,7 +1,6 @@
 package strategy
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -18,26 +17,23 @@ import (
 type groupClient struct {
 	client    *testbed.Client
 	cluster   *gossip.Cluster // nil without a cluster
-	preferred string          // the preferred endpoint; empty if AdmitRatio averages over all
+	preferred string          // the preferred endpoint
 }
 
 // policy returns the retry policy of Murmuration's configuration.
 func (e *Env) policy() retry.Policy {
 	switch e.configuration {
 	case WithTimeout:
-		return retry.Policy{AttemptTimeout: e.timeout()}
+		return retry.Policy{AttemptTimeout: AttemptTimeout}
 	case SharedSchedule:
-		return retry.Policy{MaxAttempts: e.attempts(), BaseDelay: baseDelay, MaxDelay: maxDelay, AttemptTimeout: e.timeout()}
+		return retry.Policy{MaxAttempts: e.attempts(), BaseDelay: baseDelay, MaxDelay: maxDelay, AttemptTimeout: AttemptTimeout}
 	default:
 		return retry.Policy{}
 	}
 }
 
 func newOurs(ctx context.Context, e Env) (Client, error) {
-	c := &groupClient{}
-	if e.Tier == "" {
-		c.preferred = e.Endpoints[e.Preferred].Name
-	}
+	c := &groupClient{preferred: e.Endpoints[e.Preferred].Name}
 	zone := ""
 	if e.Zoned {
 		zone = c.preferred
@@ -50,7 +46,7 @@ func newOurs(ctx context.Context, e Env) (Client, error) {
 	}
 	f := failover.Config{Cluster: c.cluster, Zone: zone, Retry: e.policy()}
 	for _, at := range e.Endpoints {
-		x := failover.Endpoint{Name: at.Name, URL: at.URL, Internal: e.Tier != ""}
+		x := failover.Endpoint{Name: at.Name, URL: at.URL}
 		if e.GRPC {
 			x.URL = at.Addr
 		}
@@ -60,13 +56,11 @@ func newOurs(ctx context.Context, e Env) (Client, error) {
 		f.Endpoints = append(f.Endpoints, x)
 	}
 	config := testbed.ClientConfig{
-		Service: cmp.Or(e.Tier, "backend"), Group: &f, GRPC: e.GRPC,
+		Service: "backend", Group: &f, GRPC: e.GRPC,
 		Transport:   testbed.NewTransport(maxIdleConns),
 		Middleware:  func(base http.RoundTripper) http.RoundTripper { return recordingTransport{base} },
 		GRPCOptions: []grpc.DialOption{grpc.WithStatsHandler(recordingHandler{})},
-	}
-	if e.Tier == "" {
-		config.RetryStatus = func(code int) bool { return code >= 500 } // like the other strategies
+		RetryStatus: func(code int) bool { return code >= 500 }, // like the other strategies
 	}
 	if c.client, err = testbed.NewClient(config); err != nil {
 		return nil, errors.Join(err, c.cluster.Close())
@@ -80,18 +74,15 @@ func newOursAlone(ctx context.Context, e Env) (Client, error) {
 	return newOurs(ctx, e)
 }
 
-func (c *groupClient) Call(ctx context.Context) error { return c.client.Call(ctx, path(ctx)) }
+func (c *groupClient) Call(ctx context.Context) error { return c.client.Call(ctx, "") }
 
 func (c *groupClient) AdmitRatio() float64 {
-	endpoints := c.client.Group.Explain().Endpoints
-	sum := 0.
-	for _, e := range endpoints {
+	for _, e := range c.client.Group.Explain().Endpoints {
 		if e.Name == c.preferred {
 			return min(e.Phi, 1-e.Avoided.Share)
 		}
-		sum += e.Phi // Ejection is ignored, because those calls go to other replicas.
 	}
-	return sum / float64(len(endpoints))
+	return 0
 }
 
 func (c *groupClient) Close() {

@@ -68,7 +68,7 @@ type retryableClient struct {
 
 func newRetryable(_ context.Context, e Env) (Client, error) {
 	c := &retryableClient{idle: testbed.NewTransport(maxIdleConns), url: e.Endpoints[e.Preferred].URL}
-	c.client = peerclient.RetryableHTTP(&http.Client{Transport: recordingTransport{c.idle}, Timeout: e.timeout()}, e.schedule(0))
+	c.client = peerclient.RetryableHTTP(&http.Client{Transport: recordingTransport{c.idle}, Timeout: AttemptTimeout}, e.schedule(0))
 	next := e.order()
 	c.client.RequestLogHook = func(_ retryablehttp.Logger, r *http.Request, n int) {
 		r.URL.Host = e.Endpoints[next(n)].Addr
@@ -77,7 +77,7 @@ func newRetryable(_ context.Context, e Env) (Client, error) {
 }
 
 func (c *retryableClient) Call(ctx context.Context) error {
-	req, err := retryablehttp.NewRequestWithContext(ctx, http.MethodGet, c.url+"/"+path(ctx), nil)
+	req, err := retryablehttp.NewRequestWithContext(ctx, http.MethodGet, c.url+"/", nil)
 	if err != nil {
 		return err
 	}

@@ -3,19 +3,13 @@
 package strategy
 
 import (
-	"cmp"
 	"context"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
-	"github.com/murmuration-go/murmuration/retry/retrygrpc"
-	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
 // Every call ends after Deadline. The other parameters are common to the other libraries, and apply
@@ -28,7 +22,6 @@ const (
 	baseDelay      = 100 * time.Millisecond
 	maxDelay       = 2 * time.Second
 	openFor        = 5 * time.Second  // open period of the other libraries' breakers
-	pairOpenFor    = 10 * time.Second // open period of the breaker around go-retryablehttp
 	breakerWindow  = 10 * time.Second // rolling window of these breakers
 	minCalls       = 10               // minimum calls in the rolling window for a breaker to open
 )
@@ -48,14 +41,9 @@ type Env struct {
 	Zoned     bool
 	Pods      bool // the endpoints are equivalent, and a call may start at any
 
-	Tier    string        // in a chain, the name of the called tier, whose endpoints are pods
-	Timeout time.Duration // attempt timeout; defaults to AttemptTimeout
-
 	configuration Configuration // of Murmuration
 	alone         bool          // without a cluster
 }
-
-func (e *Env) timeout() time.Duration { return cmp.Or(e.Timeout, AttemptTimeout) }
 
 // attempts returns the maximum number of attempts of a call.
 func (e *Env) attempts() int {
@@ -82,10 +70,10 @@ func (e *Env) order() func(i int) int {
 
 // Client is the client of one member.
 type Client interface {
-	// Call makes one call. Its context may carry an AttemptLog and a path.
+	// Call makes one call. Its context may carry an AttemptLog.
 	Call(ctx context.Context) error
 	// AdmitRatio returns the fraction of first attempts that may currently go to the preferred
-	// endpoint, the first pod, or the called tier.
+	// endpoint or the first pod.
 	AdmitRatio() float64
 	// Close releases the client's resources.
 	Close()
@@ -98,10 +86,6 @@ type Strategy struct {
 	Config    string // description of the configuration
 	Zones     string // description of its behaviour with two zones
 	New       func(ctx context.Context, e Env) (Client, error)
-
-	// The HTTP middleware and gRPC options of servers that make their own calls with this strategy.
-	Middleware func(http.Handler) http.Handler
-	Options    []grpc.ServerOption
 }
 
 // The names of Murmuration's strategies.
@@ -235,30 +219,6 @@ var Pods = Set{
 	{
 		Name: OursRPC, RPC: true, New: newOurs,
 		Config: "failovergrpc, the same",
-	},
-}
-
-// Chains are the strategies for call chains. All tiers use the same strategy.
-var Chains = Set{
-	{
-		Name: "pair", HTTP: true, New: newPair,
-		Config: "sony/gobreaker v2 around hashicorp/go-retryablehttp: 2 retries, 100 ms x2 to 2 s; opens when half of 20 or more calls in 10 s fail, for 10 s",
-	},
-	{
-		Name: "backoff", HTTP: true, RPC: true, New: newBackoff,
-		Config: "cenkalti/backoff v5 as above, with 2 retries",
-	},
-	{
-		Name: "grpc-throttle", HTTP: true, RPC: true, New: newThrottledBalanced(`{"round_robin": {}}`, throttling),
-		Config: "grpc-go's retryPolicy and retryThrottling as above, with 2 retries, and round_robin",
-	},
-	{
-		Name: Ours, HTTP: true, New: newOurs, Middleware: retryhttp.Handler,
-		Config: "failoverhttp and retryhttp.Handler; Internal endpoints; one cluster of all tiers",
-	},
-	{
-		Name: OursRPC, RPC: true, New: newOurs, Options: []grpc.ServerOption{grpc.ChainUnaryInterceptor(retrygrpc.UnaryServerInterceptor)},
-		Config: "failovergrpc and retrygrpc's interceptor, the same",
 	},
 }
 

@@ -27,9 +27,6 @@ func member(t *testing.T, w *Strategy, protocol, scenario string) Client {
 	}
 	p := &world.Plan{Scenario: l[0], Members: 2, Capacity: 1000, Load: .5, Seed: 1}
 	e := Env{Fleet: new(testbed.Fleet), GRPC: w.OverGRPC(protocol), Zoned: p.Zoned, Pods: p.Pods > 0}
-	if p.Tiers > 0 {
-		e.Tier, e.Pods, e.Timeout = "orders", true, 100*time.Millisecond
-	}
 	for z := range p.Servers() {
 		s := world.NewServer(p, z)
 		if err := s.Listen(e.GRPC); err != nil {
@@ -117,10 +114,8 @@ func TestAttemptTimeout(t *testing.T) {
 
 // TestDefaults checks that Murmuration sets no retry policy unless it is configured to.
 func TestDefaults(t *testing.T) {
-	for _, e := range []Env{{}, {Tier: "orders", Timeout: time.Second}} {
-		if got := e.policy(); !reflect.DeepEqual(got, retry.Policy{}) {
-			t.Errorf("got the policy %+v in tier %q, want the zero value", got, e.Tier)
-		}
+	if got := new(Env).policy(); !reflect.DeepEqual(got, retry.Policy{}) {
+		t.Errorf("got the policy %+v, want the zero value", got)
 	}
 }
 
@@ -139,33 +134,6 @@ func TestPods(t *testing.T) {
 				}
 			}
 			t.Errorf("%s: no call has met the bad pod", id)
-		})
-	}
-}
-
-// TestChains checks that the client of a tier uses the given timeout, and makes at most two
-// retries, or four with Murmuration's default attempts.
-func TestChains(t *testing.T) {
-	for _, id := range []string{"C1-refuse", "C1-hang"} {
-		Chains.each(t, WithTimeout, func(t *testing.T, w *Strategy, protocol string) {
-			c := member(t, w, protocol, id)
-			if open := c.AdmitRatio(); open != 1 {
-				t.Errorf("%s: before all calls %v of them may go", id, open)
-			}
-			ctx, trip := NewAttemptLog(retry.WithFailFast(t.Context())) // attempts from the wait queue have their own bound
-			if err := c.Call(ctx); err == nil {
-				t.Errorf("%s: no error", id)
-			}
-			sent, most := trip.Sent(), 3
-			if strings.HasPrefix(w.Name, Ours) {
-				most = 5
-			}
-			if len(sent) < 2 || len(sent) > most {
-				t.Fatalf("%s: %d attempts", id, len(sent))
-			}
-			if d := sent[1].Sub(sent[0]); id == "C1-hang" && (d < 100*time.Millisecond || d >= AttemptTimeout) {
-				t.Errorf("the second attempt comes %v after the first", d)
-			}
 		})
 	}
 }

@@ -3,7 +3,6 @@ package strategy
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/sony/gobreaker/v2"
 	"google.golang.org/grpc"
@@ -29,17 +28,15 @@ const serviceConfig = `{
 			"retryableStatusCodes": ["UNAVAILABLE", "DEADLINE_EXCEEDED"]
 		}
 	}],
-	"retryThrottling": ` + throttling + `
+	"retryThrottling": {"maxTokens": 10, "tokenRatio": 0.1}
 }`
-
-const throttling = `{"maxTokens": 10, "tokenRatio": 0.1}`
 
 func newThrottle(_ context.Context, e Env) (Client, error) {
 	c := &throttled{env: e}
 	config := fmt.Sprintf(serviceConfig, MaxAttempts, baseDelay.Seconds(), maxDelay.Seconds())
 	for _, at := range e.Endpoints {
 		conn, err := grpc.NewClient(at.Addr, testbed.Plaintext(),
-			grpc.WithDefaultServiceConfig(config), grpc.WithStatsHandler(timeoutHandler{timeout: e.timeout()}))
+			grpc.WithDefaultServiceConfig(config), grpc.WithStatsHandler(timeoutHandler{}))
 		if err != nil {
 			c.Close()
 			return nil, err
@@ -78,14 +75,13 @@ func (c *throttled) Close() {
 // retried.
 type timeoutHandler struct {
 	nopHandler
-	timeout time.Duration
 }
 
 type cancelKey struct{}
 
-func (t timeoutHandler) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context {
+func (timeoutHandler) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context {
 	recordAttempt(ctx)
-	ctx, cancel := context.WithTimeout(ctx, t.timeout)
+	ctx, cancel := context.WithTimeout(ctx, AttemptTimeout)
 	return context.WithValue(ctx, cancelKey{}, cancel)
 }
 

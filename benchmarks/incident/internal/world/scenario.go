@@ -25,7 +25,6 @@ type Scenario struct {
 	Short     bool          // the server rejects requests beyond a queue of 100 ms
 	Path      bool          // the first member's network path breaks
 	Pods      int           // number of equivalent servers, of which the first fails; 0 for one server per zone
-	Tiers     int           // length of the call chain, whose last tier fails; 0 for direct calls
 	Surge     float64       // demand during the fault, as a share of the capacity; 0 for no change
 	Scale     float64       // factor that was applied to the times in the title; 0 for none
 
@@ -86,8 +85,7 @@ func pauses(long, period time.Duration) func(time.Duration) State {
 
 var refuses, hole = State{Share: 1, Refuses: true}, State{Share: 1, Loses: 1}
 
-// All are the scenarios in table order, except those of Pods and Chains, which have other
-// strategies.
+// All are the scenarios in table order, except those of Pods, which have other strategies.
 var All = slices.Concat(
 	[]Scenario{
 		{ID: "S1", Title: "the server stalls for 10 s, its backlog intact", Fault: 10 * sec, After: 30 * sec, at: always(State{})},
@@ -150,38 +148,16 @@ func ofTen(l ...Scenario) []Scenario {
 	return l
 }
 
-// Chains are the incidents of call chains: callers, one to three tiers, and a fault in the last
-// tier. The scenarios with one tier are the baseline for the others.
-var Chains = slices.Concat(chained(1, "the only tier"), chained(2, "the second of two tiers"), chained(3, "the last of three tiers"))
-
-func chained(tiers int, last string) []Scenario {
-	l := []Scenario{
-		{ID: "half", Title: "has half of its capacity for 10 s", at: always(State{Share: .5})},
-		{ID: "slow", Title: "takes 1.5 s for each request, and a tenth of the load, for 10 s", at: always(State{Share: .1, MinLatency: 1500 * time.Millisecond})},
-		{ID: "stall", Title: "stalls for 10 s, and then processes its backlog", at: always(State{})},
-		{ID: "hang", Title: "drops all requests for 10 s", at: always(hole)},
-		{ID: "refuse", Title: "refuses for 10 s, every fifth time with a Retry-After", at: always(State{Share: 1, Refuses: true, Pushback: .2})},
-	}
-	for i := range l {
-		s := &l[i]
-		s.ID, s.Title = fmt.Sprintf("C%d-%s", tiers, s.ID), last+" "+s.Title
-		s.Tiers, s.Fault, s.After = tiers, 10*sec, 20*sec
-	}
-	return l
-}
-
-// Find returns the scenarios in a comma-separated list. The names all, pods and chains stand for
-// All, Pods and Chains. The error lists every unknown name.
+// Find returns the scenarios in a comma-separated list. The names all and pods stand for All and
+// Pods. The error lists every unknown name.
 func Find(list string) (found []Scenario, err error) {
 	switch list {
 	case "all":
 		return All, nil
 	case "pods":
 		return Pods, nil
-	case "chains":
-		return Chains, nil
 	}
-	known := slices.Concat(All, Pods, Chains)
+	known := slices.Concat(All, Pods)
 	var unknown []string
 	for id := range strings.SplitSeq(list, ",") {
 		i := slices.IndexFunc(known, func(s Scenario) bool { return s.ID == id })

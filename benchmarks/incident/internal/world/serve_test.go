@@ -18,7 +18,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/murmuration-go/murmuration/benchmarks/internal/proxy"
-	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -90,47 +89,6 @@ func TestOverGRPC(t *testing.T) {
 		if status.Code(err) != x.want {
 			t.Errorf("%s: %v, want %v", x.id, err, x.want)
 		}
-	}
-}
-
-// TestRelay checks that a relay calls the next tier, except for requests to the path Own.
-func TestRelay(t *testing.T) {
-	last := started(t, "C2-refuse", false, true)
-	r, err := NewRelay(false, nil, nil, func(ctx context.Context) error {
-		if code := get(t, last.URL); code != http.StatusOK {
-			return testbed.ErrRefused
-		}
-		return ctx.Err()
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
-	if got := get(t, r.URL+"/"+Own); got != http.StatusOK || len(last.Arrived()) != 0 {
-		t.Errorf("status %d for what the relay answers by itself, of which the next tier gets %d", got, len(last.Arrived()))
-	}
-	if got := get(t, r.URL); got != http.StatusServiceUnavailable || len(last.Arrived()) != 1 {
-		t.Errorf("status %d where the next tier refuses, which gets %d", got, len(last.Arrived()))
-	}
-}
-
-// TestPushback checks that some rejections carry a Retry-After.
-func TestPushback(t *testing.T) {
-	s := started(t, "C1-refuse", false, true)
-	told := 0
-	for range 100 {
-		resp, err := http.Get(s.URL)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_ = resp.Body.Close()
-		if resp.Header.Get("Retry-After") == "2" {
-			told++
-		}
-	}
-	http.DefaultClient.CloseIdleConnections()
-	if told < 5 || told > 40 {
-		t.Errorf("%d of 100 have a Retry-After, want about a fifth", told)
 	}
 }
 

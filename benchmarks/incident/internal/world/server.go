@@ -3,7 +3,6 @@ package world
 import (
 	"context"
 	"math/rand/v2"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -11,16 +10,13 @@ import (
 )
 
 // Server is a zone's server or a pod: a queue that follows the State of a scenario.
-//
-// A Server may listen at several addresses. It then models replicas that share one capacity, such
-// as that of a common database.
 type Server struct {
 	testbed.Queue
 	URL    string // for HTTP
 	Addr   string // for gRPC
 	plan   *Plan
-	index  int // of the zone or the pod
-	close  []func()
+	index  int          // of the zone or the pod
+	close  func()       // nil until it listens
 	cached atomic.Int64 // successes since the onset, which refill the cache
 }
 
@@ -41,14 +37,14 @@ func NewServer(p *Plan, index int) *Server {
 	return s
 }
 
-// Listen starts the server on loopback, over HTTP or gRPC. It listens at Addr if that is set.
+// Listen starts the server on loopback, over HTTP or gRPC.
 func (s *Server) Listen(overGRPC bool) error {
-	l := &testbed.Server{Handler: s.serve, GRPC: overGRPC, Addr: s.Addr}
+	l := &testbed.Server{Handler: s.serve, GRPC: overGRPC}
 	if err := l.Start(context.Background()); err != nil {
 		return err
 	}
 	s.Addr, s.URL = l.Addr, "http://"+l.Addr
-	s.close = append(s.close, l.Close)
+	s.close = l.Close
 	return nil
 }
 
@@ -81,8 +77,8 @@ func (s *Server) stateAt(t time.Duration) State {
 
 // Close stops the server and aborts its in-flight requests.
 func (s *Server) Close() {
-	for _, f := range slices.Backward(s.close) {
-		f()
+	if s.close != nil {
+		s.close()
 	}
 }
 

@@ -122,15 +122,6 @@ func TestFates(t *testing.T) {
 	}
 }
 
-// TestTimeouts checks the named timeout variants for three tiers.
-func TestTimeouts(t *testing.T) {
-	for name, want := range map[string][]time.Duration{"equal": {sec, sec, sec}, "shorter": {sec, 2 * sec, 3 * sec}, "longer": {3 * sec, 2 * sec, sec}, "1s": nil} {
-		if got := Timeouts(name, 3); !slices.Equal(got, want) {
-			t.Errorf("%s: %v, want %v", name, got, want)
-		}
-	}
-}
-
 // TestShortQueue checks that a short queue rejects requests that would wait more than 100 ms.
 func TestShortQueue(t *testing.T) {
 	s := NewServer(plan(t, "S3r"), 0)
@@ -221,7 +212,7 @@ func TestZones(t *testing.T) {
 // keeps a scenario's shape.
 func TestScenarios(t *testing.T) {
 	seen := map[string]bool{}
-	for _, s := range slices.Concat(All, Pods, Chains) {
+	for _, s := range slices.Concat(All, Pods) {
 		if seen[s.ID] {
 			t.Errorf("there are two %s", s.ID)
 		}

@@ -16,7 +16,6 @@ type Plan struct {
 	Load     float64       // first attempts, as a share of the capacity; ignored with zones and pods
 	Onset    time.Duration // duration of the healthy period before the fault
 	Seed     uint64
-	Timeouts []time.Duration // attempt timeouts of a chain, starting with the first tier
 }
 
 // The capacities and demands of zones A and B, as fractions of the total capacity.
@@ -95,10 +94,6 @@ func (p *Plan) Demand(member int, t time.Duration) float64 {
 	return p.Capacity * load / float64(p.Members)
 }
 
-// Own reports whether the first tier of a chain serves a member's n-th call without a downstream
-// call. That applies to every tenth call.
-func (p *Plan) Own(n int) bool { return p.Tiers > 1 && n%10 == 9 }
-
 // ReloadAfter is how long a user waits before repeating a failed call.
 const ReloadAfter = 2 * time.Second
 
@@ -109,22 +104,6 @@ func (p *Plan) Reloads(n int) int {
 		return 0
 	}
 	return bits.TrailingZeros(uint(n + 1))
-}
-
-// Timeouts returns the attempt timeouts of a chain, starting with the first tier. The name says how
-// the timeouts of earlier tiers compare with later ones: equal, shorter or longer.
-func Timeouts(name string, tiers int) (l []time.Duration) {
-	for i := range tiers {
-		switch name {
-		case "equal":
-			l = append(l, sec)
-		case "shorter":
-			l = append(l, time.Duration(i+1)*sec)
-		case "longer":
-			l = append(l, time.Duration(tiers-i)*sec)
-		}
-	}
-	return l
 }
 
 // Arrivals draws the times of one member's calls, as a Poisson process. It uses thinning to follow
