@@ -71,6 +71,10 @@ type Status struct {
 	Grant      Grant         // always zero; kept for compatibility
 	Speed      Speed         // recent and usual latency of the endpoint
 	Avoided    Avoidance     // whether and why the cluster has ejected the endpoint
+
+	// LimitReason says why the concurrency limit last changed. It is empty if there is no limit. The
+	// text is for people, and may change between releases.
+	LimitReason string
 }
 
 // State returns what the breaker does with calls now. Reading the state never changes it.
@@ -87,6 +91,9 @@ func (b *Breaker) Status() Status {
 		Override: a.Override, RetriesOff: a.RetriesOff, Routing: a.Routing,
 		UnderWay: w.InFlight, Window: int(w.Limit), Surge: w.SpikeAdmitRatio,
 		Pushback: a.Pushback(now), Failing: a.FailingMembers, Avoided: a.Ejected(now), Speed: a.Advised().Speed,
+	}
+	if st.Window > 0 {
+		st.LimitReason = w.Reason.String()
 	}
 	switch {
 	case a.ReplacesBreaker() || r.DecidedBy == SourceCluster:

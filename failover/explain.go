@@ -172,6 +172,9 @@ func (x Explanation) String() string {
 		if e.Window > 0 {
 			fmt.Fprintf(&b, "; %d requests are in flight, with a concurrency limit of %d", e.UnderWay, e.Window)
 		}
+		if e.LimitReason != "" {
+			fmt.Fprintf(&b, " (%s)", e.LimitReason)
+		}
 		if e.Surge > 0 {
 			fmt.Fprintf(&b, "; this process admits %.3g%% of its first attempts because of a traffic spike", 100*e.Surge)
 		}

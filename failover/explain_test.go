@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -120,7 +122,7 @@ func TestExplanationString(t *testing.T) {
 			state("c", breaker.Status{State: breaker.Closed, Phi: 1, Retries: breaker.RetryRatio, Source: breaker.SourceCluster, Evidence: cluster}),
 			state("d", breaker.Status{State: breaker.Open, Age: time.Second, Evidence: breaker.Evidence{Reporters: 1, Failures: 10, Outcomes: 10, Window: 10 * time.Second}}),
 			state("f", breaker.Status{State: breaker.Dimmed, Phi: .5, Classes: breaker.ClassShares{CriticalPlus: 1, Critical: .5}, Source: breaker.SourceCluster}),
-			state("g", breaker.Status{State: breaker.Closed, Phi: 1, Window: 12, UnderWay: 3}),
+			state("g", breaker.Status{State: breaker.Closed, Phi: 1, Window: 12, UnderWay: 3, LimitReason: "lowered because the endpoint did not respond"}),
 			state("e", breaker.Status{State: breaker.Open, Source: breaker.SourceOperator, Override: order}),
 		},
 		Decisions: []failover.Decision{{At: time.Date(2026, 3, 1, 2, 0, 0, 0, time.UTC), Endpoint: "b", State: "dimmed", Phi: .4, Retries: breaker.RetryNone, Evidence: local}},
@@ -133,7 +135,7 @@ b: 40% of first attempts are admitted, and no retries (decided by this process: 
 c: all first attempts are admitted, and only as many retries as they earn (decided by the cluster: 0 of 60 attempts failed within 500 ms, successes take 210 ms, usually 23 ms)
 d: its breaker is open (decided by this process: 10 of 10 attempts failed within 10 s, 1 s ago)
 f: 50% of first attempts are admitted (by class: critical-plus 100%, critical 50%, sheddable-plus 0%, sheddable 0%) (decided by the cluster)
-g: all calls are admitted; 3 requests are in flight, with a concurrency limit of 12
+g: all calls are admitted; 3 requests are in flight, with a concurrency limit of 12 (lowered because the endpoint did not respond)
 e: 0% of first attempts are admitted (decided by an operator: force-open by ann until 1970-01-01T00:00:00Z: "deploy")
 02:00:00.000 b: 40% of first attempts are admitted, and no retries (decided by this process: 41 of 60 attempts failed within 500 ms)`
 	if got := x.String(); got != want {
@@ -171,4 +173,54 @@ func TestExplainReportsLatencyIncrease(t *testing.T) {
 	if text := g.Explain().String(); !strings.Contains(text, "successes take 24 ms, usually 4 ms") || strings.Count(text, "usually") != 1 {
 		t.Errorf("it says %s", text)
 	}
+}
+
+// TestExplainReportsReasonForLimit checks that the reason follows the changes of the concurrency
+// limit, and ends with the limit.
+func TestExplainReportsReasonForLimit(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		g := grouptest.New(t, failover.Config{Endpoints: grouptest.Named("a"), Retry: retry.Policy{AttemptTimeout: time.Second}})
+		// send makes concurrent calls to a server with a queue: the latency grows with its length.
+		send := func(calls int, serviceTime time.Duration) {
+			var all sync.WaitGroup
+			var queued atomic.Int64
+			for range calls {
+				all.Go(func() {
+					_ = g.Do(retry.WithFailFast(t.Context()), func(ctx context.Context, _ failover.Endpoint) error {
+						select {
+						case <-time.After(time.Duration(queued.Add(1)) * serviceTime):
+							return nil
+						case <-ctx.Done():
+							return ctx.Err()
+						}
+					})
+				})
+			}
+			all.Wait()
+		}
+		expect := func(when, reason string) {
+			t.Helper()
+			x := g.Explain()
+			e := x.Endpoints[0]
+			if e.LimitReason != reason {
+				t.Errorf("%s: got the reason %q, want %q", when, e.LimitReason, reason)
+			}
+			text := fmt.Sprintf("a concurrency limit of %d (%s)", e.Window, reason)
+			if strings.Contains(x.String(), text) != (reason != "") {
+				t.Errorf("%s: got the explanation %s", when, x)
+			}
+		}
+
+		for range 30 { // Negligible traffic would get no limit.
+			send(1, 10*time.Millisecond)
+			time.Sleep(100 * time.Millisecond)
+		}
+		expect("while the endpoint is healthy", "")
+		send(10, 90*time.Millisecond)
+		expect("after slow responses", "adjusted to keep the latency near its target")
+		send(20, time.Hour)
+		expect("in a hang", "lowered because the endpoint did not respond")
+		time.Sleep(time.Minute)
+		expect("after the limit has expired", "")
+	})
 }

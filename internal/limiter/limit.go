@@ -18,7 +18,23 @@ const (
 	Drain                         // it was lowered to the demand, while the cluster drains a queue
 	AcceptedLatency               // it was raised to the usual demand, because load does not cause the latency
 	Recovery                      // it was raised for the probes or retries after an outage
+	Spillover                     // only in State: the lower limit for spillover traffic is in effect
 )
+
+// String returns the reason as a clause about the limit, for operators.
+func (r Reason) String() string { return reasonTexts[r] }
+
+var reasonTexts = [...]string{
+	Reset:           "lifted because its evidence was out of date",
+	Negligible:      "lifted because this process sends very few requests",
+	Onset:           "set just above the recent peak because responses became slow",
+	Latency:         "adjusted to keep the latency near its target",
+	NoResponses:     "lowered because the endpoint did not respond",
+	Drain:           "lowered so that the endpoint's queue can drain",
+	AcceptedLatency: "raised to the usual demand because load does not cause the latency",
+	Recovery:        "raised to allow probes and retries after an outage",
+	Spillover:       "adjusted so that spillover traffic yields to the endpoint's own callers",
+}
 
 // setLimit is the only writer of the limit.
 func (l *Limiter) setLimit(limit float64, reason Reason) {

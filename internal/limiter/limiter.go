@@ -44,7 +44,7 @@
 // # Files
 //
 //   - limiter.go: the state, and its snapshot
-//   - limit.go: every change of the limit, and its reason
+//   - limit.go: the reasons for a change of the limit, and setLimit, which the other files call
 //   - acquire.go: admission of a request
 //   - release.go: adjustment of the limit and the baseline after a response
 //   - unresponsive.go: detection of an unresponsive endpoint, and its recovery
@@ -250,6 +250,7 @@ func (l *Limiter) ReadState(now time.Duration, s *State) {
 	}
 	if y := l.spillover; y != nil && now-max(l.lastSlow, l.lastRefusal) <= limitExpiry && y.limit < l.limit {
 		s.Limit = max(y.limit, 1)
+		s.Reason = Spillover
 	}
 	if now-l.lastRefusal <= refusalMemory {
 		s.AdmitRatio = l.admitRatio

@@ -229,7 +229,20 @@ func TestReasonForTheLimit(t *testing.T) {
 		{"a probe", reason(limited(limitOf(1)).ask(Request{Probe: true})), Recovery},
 		{"a probe that changes nothing", reason(limited().end(success(900 * ms)).ask(Request{Probe: true})), Latency},
 		{"a latency that the cluster accepts", reason(limited().ask(Request{FleetSlowFrom: 500 * ms})), AcceptedLatency},
+		{"a lower limit for spillover", reason(limited(spilloverOf(2)).end(success(900 * ms))), Spillover},
+		{"a higher limit for spillover", reason(limited(limitOf(1), spilloverOf(20)).ask(Request{Probe: true})), Recovery},
 	})
+}
+
+func TestEachReasonHasItsOwnText(t *testing.T) {
+	seen := map[string]bool{}
+	for r := Reset; r <= Spillover; r++ {
+		text := r.String()
+		if text == "" || seen[text] {
+			t.Errorf("reason %d has the text %q", r, text)
+		}
+		seen[text] = true
+	}
 }
 
 // At a high request rate, the usual baseline catches up with a stall long before its backlog has gone.
