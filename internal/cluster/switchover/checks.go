@@ -31,13 +31,14 @@ const (
 	NotFound        // it is Rejected because the server lacks what it asks for
 )
 
+// rejected reports whether the server objects to the check itself.
+func (h Health) rejected() bool { return h == Rejected || h == NotFound }
+
 // checkState is the result of the health checks of one endpoint.
 type checkState struct {
 	passing     bool
-	standby     bool          // the last result was Standby
-	rejected    bool          // the last result was Rejected or NotFound
-	wasRejected bool          // a result since it last passed was one of those
-	notFound    bool          // the last result was NotFound
+	result      Health        // the last one; Failing if there is none
+	wasRejected bool          // a result since it last passed was Rejected or NotFound
 	conclusive  bool          // since it last passed, it has been Standby, or has kept failing while another entry passed
 	failures    uint64        // in a row
 	served      bool          // a call has succeeded between two of them
@@ -101,7 +102,7 @@ func (m *Machine) pollNeedsCheck(now time.Duration) bool {
 
 // Checked records the result of a health check. Only the Name and the Address of e count.
 func (m *Machine) Checked(now time.Duration, e Entry, h Health) {
-	failed := h == Failing || h == Rejected || h == NotFound
+	failed := h == Failing || h.rejected()
 	i := slices.IndexFunc(m.entries, func(own Entry) bool { return own.Name == e.Name && own.Address == e.Address })
 	switch {
 	case i < 0 || !m.shouldCheck(now):
@@ -133,11 +134,9 @@ func (m *Machine) recordCheck(now time.Duration, i int, h Health) {
 	if !c.passing {
 		c.failures++
 	}
-	c.standby = h == Standby
-	c.notFound = h == NotFound
-	c.rejected = h == Rejected || c.notFound
-	c.wasRejected = c.rejected || c.wasRejected && !c.passing
-	c.conclusive = c.standby || c.conclusive && !c.passing
+	c.result = h
+	c.wasRejected = h.rejected() || c.wasRejected && !c.passing
+	c.conclusive = h == Standby || c.conclusive && !c.passing
 	succeededMeanwhile := m.evidence.succeeded && m.evidence.lastSuccess > c.since+lateSuccess
 	c.served = !c.passing && i == m.active && succeededMeanwhile
 	m.checks[m.ids[i]] = c

@@ -26,7 +26,7 @@ type comeback struct {
 
 // anyResponds reports whether the last check of any entry has shown that its server works.
 func (m *Machine) anyResponds() bool {
-	return slices.ContainsFunc(m.ids, func(id ID) bool { return m.checks[id].passing || m.checks[id].standby })
+	return slices.ContainsFunc(m.ids, func(id ID) bool { return m.checks[id].passing || m.checks[id].result == Standby })
 }
 
 // trackComeback applies rule 6 to a result for entry i that has not been recorded yet.
@@ -125,8 +125,8 @@ func (m *Machine) failureIsMeaningless(i int) bool {
 		return false
 	}
 	// A 404 or a redirect at this entry alone may be how a standby says that it is not the leader.
-	missingOnlyHere := c.notFound && !m.checks[m.ids[m.active]].wasRejected
-	checkIsBroken := c.rejected && !missingOnlyHere
+	missingOnlyHere := c.result == NotFound && !m.checks[m.ids[m.active]].wasRejected
+	checkIsBroken := c.result.rejected() && !missingOnlyHere
 	if !checkIsBroken && !m.checkRefuted {
 		return false
 	}
