@@ -68,13 +68,26 @@ func addStopReason(e *retry.Error, reason error) {
 // caller is at fault. If the outage is still short, it marks the request as worth retrying later, so
 // that its client can wait in its own queue.
 func (l *retryLoop) reportToRequest(ctx context.Context, request *attempts.Request) {
-	shed := l.Queued == waitqueue.Evicted || l.Queued == waitqueue.Declined
-	if l.mayRecoverSoon() && l.Limits.Full && !shed && !l.Last.TooSlow {
+	if l.clientShouldWait() {
 		request.Postpone()
 	}
 	if ctx.Err() == nil && l.serviceAtFault() {
 		request.CallFailed(l.group.service)
 	}
+}
+
+// clientShouldWait reports whether the client of the incoming request should retry it later.
+func (l *retryLoop) clientShouldWait() bool {
+	if !l.mayRecoverSoon() {
+		return false
+	}
+	if !l.Limits.Full {
+		return false // The call was not allowed the full wait.
+	}
+	if l.Queued == waitqueue.Evicted || l.Queued == waitqueue.Declined {
+		return false // The queue has shed the call.
+	}
+	return !l.Last.TooSlow
 }
 
 // mayRecoverSoon reports whether the call has failed for a reason that is worth waiting out.

@@ -47,7 +47,9 @@ type resumeBackoff struct {
 func (p *resumeBackoff) next(endpoint string, offset int64) (delay time.Duration, ok bool) {
 	switch {
 	case offset > p.resumedAt, p.shortParts == 0:
-		p.source, p.empty, p.excluded = endpoint, nil, nil
+		p.source = endpoint
+		p.empty = nil
+		p.excluded = nil
 	case endpoint == p.source:
 	case slices.Contains(p.empty, endpoint):
 		p.excluded = append(p.excluded, endpoint)

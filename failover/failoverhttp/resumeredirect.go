@@ -138,7 +138,10 @@ func (c *redirectChain) allowsNewServer(u *url.URL) bool {
 }
 
 func sameServer(a, b *url.URL) bool {
-	return a != nil && b != nil && a.Scheme == b.Scheme && sameHost(a, b.Scheme, b.Host)
+	if a == nil || b == nil {
+		return false
+	}
+	return a.Scheme == b.Scheme && sameHost(a, b.Scheme, b.Host)
 }
 
 func isRedirect(code int) bool {

@@ -134,7 +134,9 @@ func (s *Schedule) Silent(now time.Duration, overdue uint64) {
 		return
 	}
 	*s = Schedule{score: s.score, failing: true, silent: true, timedOut: true, since: now, lastCall: now}
-	s.outcomes, s.failures, s.timeouts = overdue, overdue, overdue
+	s.outcomes = overdue
+	s.failures = overdue
+	s.timeouts = overdue
 }
 
 // OnlySilent reports whether Silent is the only reason to withhold calls.

@@ -93,7 +93,13 @@ func (d *queueDetector) add(now, took time.Duration) bool {
 }
 
 func (s *strain) idle(now time.Duration) bool {
-	return s.score == 0 && s.throttled == 0 && !s.recent(now) && !s.carriesMost
+	if s.score != 0 || s.throttled != 0 {
+		return false
+	}
+	if s.carriesMost {
+		return false
+	}
+	return !s.recent(now)
 }
 
 // recent reports whether a new strain would count as a repetition of the last one.
