@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the tables anew that docs/configuration.md and docs/telemetry.md have of the code")
+var update = flag.Bool("update", false, "regenerate .ci/exported.txt, and the tables of docs/configuration.md and docs/telemetry.md")
 
 // mark precedes generated text on a page, and madeEnd follows it.
 const (
