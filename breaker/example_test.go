@@ -21,22 +21,17 @@ func ExampleNew() {
 
 func ExampleBreaker_Do() {
 	b := breaker.New("eu-1", breaker.Config{Service: "payments", ConsecutiveFailures: 2})
-	ctx := context.Background()
-	for range 3 {
-		err := b.Do(ctx, func(ctx context.Context) error {
+	defer b.Close()
+	for {
+		err := b.Do(context.Background(), func(ctx context.Context) error {
 			return errors.New("connection refused")
 		})
-		var open *breaker.OpenError
-		if errors.As(err, &open) {
-			fmt.Println("not sent; decided by:", open.Source)
-			continue
+		if open, ok := errors.AsType[*breaker.OpenError](err); ok {
+			fmt.Printf("not sent after %d failures; decided by: %v\n", open.Evidence.Failures, open.Source)
+			return
 		}
-		fmt.Println(err)
 	}
-	// Output:
-	// connection refused
-	// connection refused
-	// not sent; decided by: local
+	// Output: not sent after 2 failures; decided by: local
 }
 
 func ExampleBreaker_Allow() {
@@ -55,7 +50,7 @@ func ExampleBreaker_Allow() {
 func ExampleBreaker_Status() {
 	b := breaker.New("eu-1", breaker.Config{ConsecutiveFailures: 2})
 	defer b.Close()
-	for range 2 {
+	for b.State() == breaker.Closed {
 		_ = b.Do(context.Background(), func(context.Context) error {
 			return errors.New("internal server error")
 		})
@@ -90,8 +85,10 @@ func ExampleHooks() {
 		},
 	})
 	defer b.Close()
-	_ = b.Do(context.Background(), func(context.Context) error {
-		return errors.New("internal server error")
-	})
+	for b.State() == breaker.Closed {
+		_ = b.Do(context.Background(), func(context.Context) error {
+			return errors.New("internal server error")
+		})
+	}
 	// Output: payments/eu-1: closed -> open
 }

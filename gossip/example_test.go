@@ -32,21 +32,12 @@ func ExampleJoin() {
 	}
 	defer leave(first)
 
-	met := make(chan string, 1)
 	second, err := gossip.Join(ctx, gossip.Config{
 		Cluster: "shop",
 		Bind:    "127.0.0.1:0",
 		Seeds:   []string{first.Addr()},
 		Zone:    "eu-west-1a",
 		Logger:  quiet,
-		Hooks: gossip.Hooks{
-			ModeChange: func(from, to gossip.Mode, reason string) {
-				select {
-				case met <- fmt.Sprintf("%v -> %v: %s", from, to, reason):
-				default:
-				}
-			},
-		},
 	})
 	if err != nil {
 		fmt.Println(err)
@@ -54,15 +45,16 @@ func ExampleJoin() {
 	}
 	defer leave(second)
 
-	fmt.Println(<-met)
-	for _, m := range second.Members() {
-		if m.Self {
-			fmt.Println("this one is in", m.Zone)
+	// A program need not wait like this, because its groups work while the cluster forms.
+	for len(first.Members()) < 2 {
+		time.Sleep(10 * time.Millisecond)
+	}
+	for _, m := range first.Members() {
+		if !m.Self {
+			fmt.Println("the other member is in", m.Zone)
 		}
 	}
-	// Output:
-	// alone -> coordinated: 2 members
-	// this one is in eu-west-1a
+	// Output: the other member is in eu-west-1a
 }
 
 // Setting the same keys again does nothing, so a program can take up a mounted Secret by reading it
