@@ -189,8 +189,8 @@ func ExampleTelemetry_Inject() {
 	}
 	defer g.Close()
 
-	client := &http.Client{Transport: failoverhttp.NewTransport(g, t.Inject(nil))}
-	req, _ := http.NewRequestWithContext(context.Background(), http.MethodGet, server.URL, nil)
+	client := &http.Client{Transport: failoverhttp.NewTransport(g, t.Inject(nil)).Only("payments")}
+	req, _ := http.NewRequestWithContext(context.Background(), http.MethodGet, "http://payments/balance", nil)
 	resp, err := client.Do(req)
 	if err != nil {
 		fmt.Println(err)

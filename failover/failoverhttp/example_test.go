@@ -6,6 +6,7 @@ import (
 	"log"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -29,13 +30,13 @@ func ExampleNewTransport() {
 			{Name: "west", URL: west.URL + "/v1"},
 			{Name: "east", URL: east.URL + "/v1", Priority: 1},
 		},
-		Retry: retry.Policy{AttemptTimeout: 2 * time.Second},
-		Queue: failover.QueueConfig{MaxWait: 10 * time.Second},
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
-	client := &http.Client{Transport: failoverhttp.NewTransport(group, nil)}
+	defer group.Close()
+	// Without Only, the requests for any other host would go to the group too.
+	client := &http.Client{Transport: failoverhttp.NewTransport(group, nil).Only("payments")}
 
 	resp, err := client.Get("http://payments/invoices/7") // west or east fills in the host
 	if err != nil {
@@ -80,7 +81,7 @@ func ExampleNewPerHost() {
 
 	transport, err := failoverhttp.NewPerHost(failoverhttp.PerHostConfig{
 		// Each host gets its own circuit breaker and retry budget with these settings.
-		Default: failover.Config{Retry: retry.Policy{AttemptTimeout: 2 * time.Second}},
+		Default: failover.Config{Retry: retry.Policy{MaxAttempts: 3}},
 		Configure: func(_ string, t *failoverhttp.Transport) {
 			t.RetryStatus = func(code int) bool { return code == 429 || code >= 500 }
 		},
@@ -140,4 +141,73 @@ func ExampleWrap() {
 	// Output:
 	// attempt: 503 Service Unavailable
 	// attempt: 200 OK
+}
+
+// The first response breaks off after a few bytes, and the caller still reads the whole file.
+func ExampleTransport_resume() {
+	const file = "the whole file"
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("ETag", `"v1"`) // A download can only be resumed with a validator.
+		if r.Header.Get("Range") == "" {
+			w.Header().Set("Content-Length", fmt.Sprint(len(file)))
+			fmt.Fprint(w, file[:4])
+			return
+		}
+		fmt.Println("the download is resumed")
+		http.ServeContent(w, r, "", time.Time{}, strings.NewReader(file))
+	}))
+	defer server.Close()
+
+	group, err := failover.New("files", failover.Config{Endpoints: []failover.Endpoint{{URL: server.URL}}})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer group.Close()
+	transport := failoverhttp.NewTransport(group, nil).Only("files")
+	transport.Resume = true
+	client := &http.Client{Transport: transport}
+	defer client.CloseIdleConnections()
+
+	resp, err := client.Get("http://files/report.txt")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	fmt.Printf("%q %v\n", body, err)
+	// Output:
+	// the download is resumed
+	// "the whole file" <nil>
+}
+
+// A POST is normally sent only once. This server promises that it has not processed a request to
+// which it responds with 429, so such a request may be sent again.
+func ExampleTransport_resendStatus() {
+	var requests atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) == 1 {
+			w.WriteHeader(http.StatusTooManyRequests)
+			return
+		}
+		w.WriteHeader(http.StatusCreated)
+	}))
+	defer server.Close()
+
+	group, err := failover.New("payments", failover.Config{Endpoints: []failover.Endpoint{{URL: server.URL}}})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer group.Close()
+	transport := failoverhttp.NewTransport(group, nil).Only("payments")
+	transport.ResendStatus = func(code int) bool { return code == http.StatusTooManyRequests }
+	client := &http.Client{Transport: transport}
+	defer client.CloseIdleConnections()
+
+	resp, err := client.Post("http://payments/charges", "application/json", strings.NewReader(`{"cents": 250}`))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer resp.Body.Close()
+	fmt.Println(resp.Status, "after", requests.Load(), "attempts")
+	// Output: 201 Created after 2 attempts
 }

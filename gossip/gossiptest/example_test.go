@@ -49,7 +49,7 @@ func ExampleCluster_Dim() {
 	if err != nil {
 		panic(err)
 	}
-	client := &http.Client{Transport: failoverhttp.NewTransport(payments, nil)}
+	client := &http.Client{Transport: failoverhttp.NewTransport(payments, nil).Only("payments")}
 	checkout := func(w http.ResponseWriter, _ *http.Request) {
 		resp, err := client.Post("http://payments/charge", "application/json", nil)
 		switch {

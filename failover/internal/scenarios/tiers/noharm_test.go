@@ -1,6 +1,7 @@
 package tiers
 
 import (
+	"runtime"
 	"testing"
 	"time"
 
@@ -8,13 +9,16 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-func TestMain(m *testing.M) { testenv.RunCPUBound(m) }
+func TestMain(m *testing.M) {
+	runtime.GOMAXPROCS(1) // In virtual time, more threads mostly wake each other.
+	testenv.RunCPUBound(m)
+}
 
 // TestNoHarm checks that a cluster loses about as few calls as plain calls and separate replicas
 // do, when the last tier fails. Each case depends on the rule that it is named after. The results
 // vary with the scheduling of goroutines, so the test compares means.
 func TestNoHarm(t *testing.T) {
-	testenv.SlowOnly(t, "takes a minute or two")
+	testenv.SlowOnly(t, "takes several minutes")
 	nettest.SkipUnderRace(t)
 	const toleranceAfter = 0.05 // of the success rate after the fault
 	for _, tc := range []struct {
