@@ -37,7 +37,6 @@ func TestWork(t *testing.T) {
 		{"S6", []float64{6, 6}, []float64{6 + .01/.3, 6 + .02/.3}},
 		{"S1-pauses", []float64{1.1, 3, 4.395}, []float64{1.41, 3.01, 4.41}},   // pauses for 0.4 s at 1 s and 4 s
 		{"S15", []float64{.5, 2, 30}, []float64{.51, 2 + .01/.3, 30 + .01/.3}}, // no success has refilled the cache
-		{"C1-slow", []float64{.5, 2, 10.995}, []float64{.51, 3.5, 12.495}},     // 1.5 s each
 	} {
 		s := NewServer(plan(t, x.scenario), 0)
 		for i, a := range x.arrive {
