@@ -24,28 +24,34 @@ func TestNoHarm(t *testing.T) {
 	for _, tc := range []struct {
 		rule      string
 		scenario  scenario
+		others    []client
 		tolerance float64 // of the success rate during the fault; without the rule, the deficit is at least twice as large
 		runs      uint64  // a server near saturation collapses in some runs with any client, so it needs many
 	}{
 		{
-			rule:      "a tier that reports a failing dependency is not unresponsive",
-			scenario:  scenario{rate: 30, attemptTimeout: time.Second, slowQuery: 1500 * time.Millisecond},
+			rule:     "a tier that reports a failing dependency is not unresponsive",
+			scenario: scenario{rate: 30, attemptTimeout: time.Second, slowQuery: 1500 * time.Millisecond},
+			// The rule saves the calls for the stock, as plain calls do. Whether a group also saves
+			// some others varies by more than the tolerance, so separate replicas are left out.
+			others:    []client{plain},
 			tolerance: 0.03, runs: 6,
 		},
 		{
 			rule:      "no tier retries a timeout at a slow endpoint",
 			scenario:  scenario{rate: 40, attemptTimeout: 400 * time.Millisecond, slowQuery: 250 * time.Millisecond},
+			others:    []client{plain, standalone},
 			tolerance: 0.05, runs: 90,
 		},
 		{
 			rule:      "calls without any timeout wait",
 			scenario:  scenario{rate: 30, stall: true},
+			others:    []client{plain, standalone},
 			tolerance: 0.15, runs: 6,
 		},
 	} {
 		t.Run(tc.rule, func(t *testing.T) {
 			during, after := meanSuccessRates(t, tc.scenario, clustered, tc.runs)
-			for _, other := range []client{plain, standalone} {
+			for _, other := range tc.others {
 				otherDuring, otherAfter := meanSuccessRates(t, tc.scenario, other, tc.runs)
 				if during < otherDuring-tc.tolerance {
 					t.Errorf("during the fault, %.2f of the calls succeed with a cluster, and %.2f with %s", during, otherDuring, other)
