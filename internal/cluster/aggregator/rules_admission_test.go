@@ -56,6 +56,21 @@ func TestAdmitRatioAfterOneTick(t *testing.T) {
 	})
 }
 
+// The ticks after a pause show a queue, and too low a throughput. The queue drains by itself.
+func TestPauseIsNotOverload(t *testing.T) {
+	throttles := func(slowTicks int) bool {
+		s := steady(latencyOf(0.7), inFlightOf(300))
+		for i := range slowTicks {
+			s.controller.step(t0+time.Duration(i)*Tick, &s.obs)
+		}
+		return s.controller.admitRatio < 1
+	}
+	checkRules(t, []rule{
+		{"two slow ticks may be a pause", throttles(2), false},
+		{"three are an overload", throttles(3), true},
+	})
+}
+
 func TestReasonForTheAdmitRatio(t *testing.T) {
 	slow, probes := latencyOf(0.7), admitting(0.01)
 	checkRules(t, []rule{
