@@ -286,6 +286,19 @@ func TestServerEndsBeforeItsClient(t *testing.T) {
 	}
 }
 
+func TestReadBecause(t *testing.T) {
+	for value, want := range map[string][]string{
+		"payments ledger, stock": {"payments", "ledger"}, "a%2C+b": {"a, b"}, "*": nil, "": nil, "%1B[2J": nil,
+	} {
+		if got := retrygrpc.ReadBecause(metadata.Pairs(retrygrpc.Because, value)); !slices.Equal(got, want) {
+			t.Errorf("%q names %q, want %q", value, got, want)
+		}
+	}
+	if got := retrygrpc.ReadBecause(nil); got != nil {
+		t.Errorf("an empty trailer names %q", got)
+	}
+}
+
 func TestReadWaited(t *testing.T) {
 	for value, want := range map[string]time.Duration{"430": 430 * time.Millisecond, "-1": 0, "soon": 0, "": 0, "99999999999999999999": 0} {
 		if got := retrygrpc.ReadWaited(metadata.Pairs("murmuration-waited", value)); got != want {

@@ -190,3 +190,13 @@ func FuzzTimeout(f *testing.F) {
 		})).ServeHTTP(httptest.NewRecorder(), r)
 	})
 }
+
+func TestReadWaited(t *testing.T) {
+	for values, want := range map[string]time.Duration{
+		"430": 430 * time.Millisecond, "430 20": 20 * time.Millisecond, "soon 20": 20 * time.Millisecond, "-1": 0, "0": 0, "": 0,
+	} {
+		if got := retryhttp.ReadWaited(http.Header{retryhttp.Waited: strings.Fields(values)}); got != want {
+			t.Errorf("%q is read as %v, want %v", values, got, want)
+		}
+	}
+}
