@@ -231,3 +231,27 @@ func TestASharedHangCountsFromTheDeadline(t *testing.T) {
 		return r.HangLead
 	})
 }
+
+func TestWaitAfterASelectedResponse(t *testing.T) {
+	selected := unavailable
+	selected.Mark.Selected = true
+	paused := selected
+	paused.Pause = sec
+	servedMeanwhile := Condition{LastSuccessBegan: now + 1}
+	after := func(at Condition, results ...attempts.Result) func(*scene) {
+		return func(x *scene) { x.after(at, results...) }
+	}
+	base := newScene(Limits{Queue: true, Full: true, Wait: 20 * sec})
+	base.v.Left = time.Minute
+	rules[time.Duration]{
+		{"a quarter if the endpoint serves others between two", after(servedMeanwhile, selected, selected), 5 * sec},
+		{"all of it if it does not", after(Condition{LastSuccessBegan: now}, selected, selected), 20 * sec},
+		{"all of it after the first one", after(servedMeanwhile, selected), 20 * sec},
+		{"all of it after another response", after(servedMeanwhile, selected, selected, unavailable), 20 * sec},
+		{"all of it after a request for a pause", after(servedMeanwhile, selected, paused), 20 * sec},
+	}.check(t, base, func(x *scene) time.Duration {
+		var r waitqueue.Request
+		ok := queueRequest(&x.l, &x.s, &x.v, &r)
+		return orNever(r.Until-now, ok)
+	})
+}

@@ -9,8 +9,8 @@ func TestWhatAMemberReportsOfItsCalls(t *testing.T) {
 	of := func(r *rig) Report { return r.report(r.now) }
 	hanging := func(r *rig) { r.Hanging(r.now, 5) }
 	unusable := func(r *rig) { r.Unusable(r.now, r.now) }
-	rareFailures := func(n time.Duration) *rig {
-		return running().sees(View{Frozen: true}).calls(every(20*sec, failing)).run(n * 20 * sec)
+	rareFailures := func(n int) *rig {
+		return running().sees(View{Frozen: true}).calls(every(20*sec, failing)).run(time.Duration(n) * 20 * sec)
 	}
 	checkRules(t, []rule{
 		{"no calls", of(running()), Report{}},

@@ -87,3 +87,15 @@ func TestPauseIsAStrainFromTwelveCalls(t *testing.T) {
 		{"the pause is over", throttle(12, time.Second), false},
 	}.check(t, func(r *Record) bool { return summaryOf(r, at(3000)).Strained })
 }
+
+func TestOnlySeveralThrottledCallsKeepThrottling(t *testing.T) {
+	for calls, want := range map[int]bool{0: false, 1: false, 10: true} {
+		var r Record
+		for range calls {
+			r.CallThrottled(time.Hour, false)
+		}
+		if got := r.KeepsThrottling(); got != want {
+			t.Errorf("after %d calls: got %v", calls, got)
+		}
+	}
+}
