@@ -25,7 +25,7 @@ func WithPropagators(p propagation.TextMapPropagator) Option {
 // request's headers, including the number of earlier attempts (see WithBaggage). Use it if your HTTP
 // client has no instrumentation that does so:
 //
-//	client := &http.Client{Transport: failoverhttp.NewTransport(g, t.Inject(nil))}
+//	client := &http.Client{Transport: failoverhttp.NewTransport(g, t.Inject(nil)).Only("payments")}
 //
 // A nil base means http.DefaultTransport.
 func (t *Telemetry) Inject(base http.RoundTripper) http.RoundTripper {
@@ -55,7 +55,7 @@ func (t *Telemetry) Extract(next http.Handler) http.Handler {
 //	base := failoverhttp.Wrap(nil, func(next http.RoundTripper) http.RoundTripper {
 //		return otelhttp.NewTransport(t.Resends(next))
 //	})
-//	client := &http.Client{Transport: failoverhttp.NewTransport(g, base)}
+//	client := &http.Client{Transport: failoverhttp.NewTransport(g, base).Only("payments")}
 //
 // A nil base means http.DefaultTransport.
 func (t *Telemetry) Resends(base http.RoundTripper) http.RoundTripper { return wrap(base, t.resend) }

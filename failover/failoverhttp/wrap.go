@@ -14,7 +14,7 @@ import (
 // Host.
 //
 //	base := failoverhttp.Wrap(nil, func(next http.RoundTripper) http.RoundTripper { return otelhttp.NewTransport(next) })
-//	client := &http.Client{Transport: failoverhttp.NewTransport(group, base)}
+//	client := &http.Client{Transport: failoverhttp.NewTransport(group, base).Only("payments")}
 //
 // A nil base means http.DefaultTransport. The RoundTripper that around returns must send a request
 // at most once, with a context derived from the request's. Wrap and NewTransport each call around
