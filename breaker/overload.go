@@ -57,8 +57,8 @@ func (b *Breaker) bypassedForTimeouts(now time.Duration) bool {
 	if now-b.record.Evidence.BypassedAt() >= model.IdleExpiryInGroup {
 		return false
 	}
-	// A silent endpoint gets too few requests for the limiter to find it unresponsive.
-	return b.record.Evidence.MayBeSilent() || b.shared.LimiterState(now).Unresponsive
+	// An overdue endpoint gets too few requests for the limiter to find it unresponsive.
+	return b.record.Evidence.MayBeOverdue() || b.shared.LimiterState(now).Unresponsive
 }
 
 // limitHelps reports whether timeouts can be left to the concurrency limit. They cannot if this

@@ -90,7 +90,7 @@ func (m *machine) BypassError(now time.Duration, use evidence.Use, shared bool) 
 			return OpenError{Source: SourceLocal, Age: max(now-time.Duration(l.openedAt.Load()), 0), Evidence: l.evidence()}
 		}
 		v, age := b.record.Evidence.BypassEvidence(now)
-		if b.record.Evidence.OnlySilent() {
+		if b.record.Evidence.OnlyOverdue() {
 			return OpenError{Source: SourceLocal, Age: age + b.record.Evidence.OverdueAfter(), Evidence: v, withheld: forStall}
 		}
 		if v.Failures == 0 { // Only other members have seen the failures.

@@ -75,7 +75,7 @@ func (r *endpointTable) Overdue(i int) bool {
 	if t.inFlight.AwaitingResponse() == 0 {
 		return false // After a timeout, only another call can show that the endpoint responds again.
 	}
-	return t.Evidence.FallsSilent(clock.Now())
+	return t.Evidence.HasOverdueRequest(clock.Now())
 }
 
 func (r *endpointTable) Excluded(i int) bool {

@@ -64,8 +64,8 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 		at.Probe = opts.probe && t.Evidence.Unreached()
 	}
 	timeout := opts.timeout
-	if t.Evidence.MayBeSilent() && g.leavesSilentEndpoints() {
-		t.Evidence.CheckSilence(clock.Now())
+	if t.Evidence.MayBeOverdue() && g.leavesOverdueEndpoints() {
+		t.Evidence.CheckOverdue(clock.Now())
 	}
 	failing := t.mayBeFailing()
 	var err error
@@ -150,7 +150,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 		g.recordKeyed(terms.Affinity, at.Outcome)
 	}
 	if at.Outcome != model.Slow {
-		t.Evidence.EndSilence()
+		t.Evidence.ClearOverdue()
 	}
 	if err == nil || g.endsStall(&r.Result) {
 		g.stall.reset()

@@ -60,14 +60,14 @@ func (t *target) isAlternative(now time.Duration) bool {
 	return state.Use != evidence.FailsCheck || !t.othersCarry(now)
 }
 
-// leavesSilentEndpoints reports whether silence moves calls. It does not if the program has set when an
+// leavesOverdueEndpoints reports whether overdue requests move calls. They do not if the program has set when an
 // endpoint is failing. Nor does it among the pods of an active/passive entry: a pod that gets no calls
 // could not show that the whole entry hangs.
-func (g *Group) leavesSilentEndpoints() bool {
+func (g *Group) leavesOverdueEndpoints() bool {
 	return g.switcher == nil && !g.current().ownBreakerRule()
 }
 
-// anotherKeepsUp reports whether the calls of the silent endpoint t would go to one that has no queue.
+// anotherKeepsUp reports whether the calls of the overdue endpoint t would go to one that has no queue.
 func (t *target) anotherKeepsUp(now time.Duration) bool {
 	table := t.group.table.Load()
 	var alternatives, keepUp uint64
@@ -167,7 +167,7 @@ func (t *target) bypass(ctx context.Context, terms *attempts.Terms, timeout time
 	if t.MayNest(terms, now) {
 		return timeout, nil // It is part of an attempt that has been admitted.
 	}
-	if t.Evidence.OnlySilent() && !t.anotherKeepsUp(now) {
+	if t.Evidence.OnlyOverdue() && !t.anotherKeepsUp(now) {
 		return timeout, nil
 	}
 	a, kind := t.Advice(), t.kindOf(terms)

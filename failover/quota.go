@@ -138,9 +138,9 @@ func (l *retryLoop) acquireAtAnyEndpoint(ctx context.Context) (attemptCtx contex
 }
 
 // mayReturnTo reports whether a call that finds no quota elsewhere may return to an endpoint that has
-// refused it. It may do so once if the endpoint is only silent, because silence must cost no call.
+// refused it. It may do so once if the endpoint is only overdue, because a pause must cost no call.
 func (l *retryLoop) mayReturnTo(endpoint int) bool {
-	return !l.returnedForQuota && l.targets[endpoint].Evidence.OnlySilent()
+	return !l.returnedForQuota && l.targets[endpoint].Evidence.OnlyOverdue()
 }
 
 // moveForQuota moves the current attempt to an endpoint that has quota for it sooner.

@@ -17,8 +17,8 @@ import (
 
 // known is a View whose results are set by a test, with one bit for each endpoint.
 type known struct {
-	errors [MaxEndpoints]float64
-	silent uint64 // the endpoints that have never responded
+	errors  [MaxEndpoints]float64
+	unknown uint64 // the endpoints that have never responded
 
 	off, alone, trouble, takes uint64
 	calls                      [MaxEndpoints]int // in flight
@@ -68,7 +68,7 @@ func (k *known) Unreachable(i int) bool           { return k.lost&(1<<i) != 0 }
 func (k *known) RetriesPaused(i int) bool         { return k.alone&(1<<i) != 0 }
 func (k *known) Slow(int) bool                    { return false }
 func (k *known) Restricted(i int) bool            { return k.trouble&(1<<i) != 0 }
-func (k *known) ErrorShare(i int) (float64, bool) { return k.errors[i], k.silent&(1<<i) == 0 }
+func (k *known) ErrorShare(i int) (float64, bool) { return k.errors[i], k.unknown&(1<<i) == 0 }
 func (k *known) AcceptsSpillover(i int) bool      { return k.takes&(1<<i) != 0 }
 func (k *known) OpenFor(i int) time.Duration      { return k.openFor[i] }
 

@@ -62,7 +62,7 @@ const (
 	TakeOver             // it takes over one that did not reach its endpoint
 	RetryRefused         // no endpoint accepts the retry any more; its refusal gives the reason
 	EjectionProbe        // it tests whether an ejected endpoint has recovered; see Table.ProbeTimeout
-	LastResort           // its call would fail otherwise, so it may go to an endpoint that is silent or fails its health check
+	LastResort           // its call would fail otherwise, so it may go to an endpoint that is overdue or fails its health check
 )
 
 // Action is what to do.

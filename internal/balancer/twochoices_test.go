@@ -209,11 +209,11 @@ func TestRebalancing(t *testing.T) {
 
 func TestOnlyKnownErrorSharesKeepACallAtABusyEndpoint(t *testing.T) {
 	table := NewTable("", tier(2, 0))
-	for silent, want := range map[uint64]int{0: 0, 1: 1} {
-		v := &known{silent: silent}
+	for unknown, want := range map[uint64]int{0: 0, 1: 1} {
+		v := &known{unknown: unknown}
 		v.calls[0], v.errors[1] = 10, 0.7
 		if got := table.bestOfTwo(v, table.preferredSet, 0); got != want {
-			t.Errorf("with the silent set %b, the call goes to %d, want %d", silent, got, want)
+			t.Errorf("with the unresponsive set %b, the call goes to %d, want %d", unknown, got, want)
 		}
 	}
 }

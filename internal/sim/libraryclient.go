@@ -150,7 +150,7 @@ func (c *libraryClient) End(now time.Duration, a *Attempt, o Outcome, took time.
 	t.calls.End()
 	record.Add(now, outcome, a.RetryAfter)
 	if outcome != model.Slow {
-		record.EndSilence()
+		record.ClearOverdue()
 	}
 	record.Reached(now, !a.Unreached)
 	c.outcomes[a.Endpoint].Add(outcome, took)

@@ -67,7 +67,7 @@ func (c *libraryClient) judgeUntimed(a *Attempt, e *model.AttemptResult, took ti
 	}
 }
 
-// anotherKeepsUp is that method in failover/bypass.go. It reports whether an alternative to a silent
+// anotherKeepsUp is that method in failover/bypass.go. It reports whether an alternative to an overdue
 // endpoint has no queue.
 func (c *libraryClient) anotherKeepsUp(at int) bool {
 	return c.anyOther(at, func(other int) bool {
@@ -85,13 +85,13 @@ func (c *libraryClient) probeTimeout(a *Attempt) time.Duration {
 	return timeout
 }
 
-// bypassedForTimeouts is that method of breaker.Breaker. It reports whether an endpoint is silent or
+// bypassedForTimeouts is that method of breaker.Breaker. It reports whether an endpoint is overdue or
 // unresponsive, and calls have recently gone elsewhere.
 func (c *libraryClient) bypassedForTimeouts(now time.Duration, at int) bool {
 	if now-c.records[at].BypassedAt() >= model.IdleExpiryInGroup {
 		return false
 	}
-	return c.records[at].MayBeSilent() || c.eps[at].LimiterState(now).Unresponsive
+	return c.records[at].MayBeOverdue() || c.eps[at].LimiterState(now).Unresponsive
 }
 
 // hasStandby returns health.Record.HasStandby for an endpoint.

@@ -60,7 +60,7 @@ func TestOnlyTheDeadlineEndsAnUntimedAttempt(t *testing.T) {
 }
 
 // The real client loses about 12 calls here, whatever their deadline.
-func TestUntimedCallsLeaveASilentEndpoint(t *testing.T) {
+func TestUntimedCallsLeaveAnOverdueEndpoint(t *testing.T) {
 	t.Parallel()
 	for _, deadline := range []time.Duration{10 * time.Second, 30 * time.Second} {
 		server := sim.ServerConfig{Workers: 20} // A request takes 20 ms.

@@ -161,11 +161,11 @@ func (f *flight[V]) isFull(w *caller[V]) bool {
 	return len(f.loads) >= maxLoads
 }
 
-// replaceable returns the load that makes room in a full flight. It is the second oldest, so that
+// replaceable returns the load that frees a slot in a full flight. It is the second oldest, so that
 // the oldest can finish however slow the server is.
 func (f *flight[V]) replaceable() *load[V] { return f.loads[1] }
 
-// dueAt returns when a load is to begin for w, or to be cancelled to make room for one. It returns
+// dueAt returns when a load is to begin for w, or to be cancelled to free a slot for one. It returns
 // false if time alone will not bring that about.
 func (f *flight[V]) dueAt(w *caller[V]) (time.Time, bool) {
 	if w.ctx.Err() != nil {
@@ -175,7 +175,7 @@ func (f *flight[V]) dueAt(w *caller[V]) (time.Time, bool) {
 		return f.wantsLoadAt(w), true
 	}
 	if slices.ContainsFunc(f.loads, (*load[V]).cancelled) {
-		return time.Time{}, false // That load makes room when it returns or is abandoned.
+		return time.Time{}, false // That load frees its slot when it returns or is abandoned.
 	}
 	l := f.replaceable()
 	return later(f.wantsLoadAt(w), l.began.Add(l.owner.timeout/2)), true

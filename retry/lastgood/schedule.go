@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// errReplaced is the cause with which a load is cancelled to make room for another.
+// errReplaced is the cause with which a load is cancelled to free a slot for another.
 var errReplaced = fmt.Errorf("lastgood: the load hangs, and is replaced: %w", context.Canceled)
 
 // flightOf returns the flight of a key, which it creates if necessary. The caller holds mu.

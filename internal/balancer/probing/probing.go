@@ -68,7 +68,7 @@ type Schedule struct {
 	score     int
 	successes int // in a row
 	failing   bool
-	silent    bool          // it counts as failing only because of Silent
+	overdue   bool          // it counts as failing only because of MarkOverdue
 	shared    bool          // the shared breaker has been open since the endpoint began to fail
 	since     time.Duration // when it began to fail
 	timedOut  bool          // the last attempt has timed out
@@ -121,32 +121,32 @@ func (s *Schedule) Failed(now time.Duration, f Failure) {
 }
 
 func (s *Schedule) beginFailing(now time.Duration) {
-	s.score, s.silent = failingScore, false
+	s.score, s.overdue = failingScore, false
 	if !s.failing {
 		s.failing, s.partial, s.since, s.lastCall, s.credit = true, false, now, now, 0
 	}
 }
 
-// Silent records that the endpoint has left some requests without a response, although none may have
+// MarkOverdue records that the endpoint has left some requests without a response, although none may have
 // failed yet. It counts as failing until any attempt succeeds, or until failures confirm that.
-func (s *Schedule) Silent(now time.Duration, overdue uint64) {
+func (s *Schedule) MarkOverdue(now time.Duration, requests uint64) {
 	if s.failing {
 		return
 	}
-	*s = Schedule{score: s.score, failing: true, silent: true, timedOut: true, since: now, lastCall: now}
-	s.outcomes = overdue
-	s.failures = overdue
-	s.timeouts = overdue
+	*s = Schedule{score: s.score, failing: true, overdue: true, timedOut: true, since: now, lastCall: now}
+	s.outcomes = requests
+	s.failures = requests
+	s.timeouts = requests
 }
 
-// OnlySilent reports whether Silent is the only reason to withhold calls.
-func (s *Schedule) OnlySilent() bool { return s.silent }
+// OnlyOverdue reports whether MarkOverdue is the only reason to withhold calls.
+func (s *Schedule) OnlyOverdue() bool { return s.overdue }
 
 // Succeeded records a successful attempt that began at the given time. One that was in flight when
-// the endpoint began to fail does not show a recovery, but it ends a silence.
+// the endpoint began to fail does not show a recovery, but it undoes MarkOverdue.
 func (s *Schedule) Succeeded(began time.Duration, k Kind) {
-	if s.silent {
-		s.silent, s.failing = false, false
+	if s.overdue {
+		s.overdue, s.failing = false, false
 	}
 	if s.failing && began < s.since {
 		return

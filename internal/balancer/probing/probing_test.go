@@ -57,26 +57,26 @@ func TestAtMostOneInTenRareWritesIsAProbe(t *testing.T) {
 	}
 }
 
-func TestSilence(t *testing.T) {
+func TestMarkOverdue(t *testing.T) {
 	const now = time.Hour
-	silent := func(s *Schedule) { s.Silent(now, 3) }
+	overdue := func(s *Schedule) { s.MarkOverdue(now, 3) }
 	fails := func(s *Schedule) { s.beginFailing(now) }
 	earlierSuccess := func(s *Schedule) { s.Succeeded(now-time.Second, Repeatable) }
 	for name, tc := range map[string]struct {
-		history             []func(*Schedule)
-		failing, onlySilent bool
+		history              []func(*Schedule)
+		failing, onlyOverdue bool
 	}{
-		"it counts as failing":              {[]func(*Schedule){silent}, true, true},
-		"any success ends it":               {[]func(*Schedule){silent, earlierSuccess}, false, false},
-		"failures confirm it":               {[]func(*Schedule){silent, fails, earlierSuccess}, true, false},
-		"it does not weaken known failures": {[]func(*Schedule){fails, silent}, true, false},
+		"it counts as failing":              {[]func(*Schedule){overdue}, true, true},
+		"any success ends it":               {[]func(*Schedule){overdue, earlierSuccess}, false, false},
+		"failures confirm it":               {[]func(*Schedule){overdue, fails, earlierSuccess}, true, false},
+		"it does not weaken known failures": {[]func(*Schedule){fails, overdue}, true, false},
 	} {
 		var s Schedule
 		for _, event := range tc.history {
 			event(&s)
 		}
-		if s.failing != tc.failing || s.OnlySilent() != tc.onlySilent {
-			t.Errorf("%s: failing is %v, and OnlySilent is %v", name, s.failing, s.OnlySilent())
+		if s.failing != tc.failing || s.OnlyOverdue() != tc.onlyOverdue {
+			t.Errorf("%s: failing is %v, and OnlyOverdue is %v", name, s.failing, s.OnlyOverdue())
 		}
 	}
 }

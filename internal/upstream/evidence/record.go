@@ -31,8 +31,8 @@ type Record struct {
 	lastLatency atomic.Int64    // of that success
 	gap         quantile.Median // of the times between successes that reach successResolution
 
-	// Missing responses; see responses.go, silence.go and untimed.go.
-	unanswered    unanswered
+	// Missing responses; see responses.go, overdue.go and untimed.go.
+	pending       pendingRequests
 	missed        atomic.Uint32                   // attempts abandoned since the last success
 	cancellations atomic.Uint32                   // distinct cancellations since then
 	unreachedAt   atomic.Int64                    // when the last attempt failed to reach the endpoint; 0 if it reached it

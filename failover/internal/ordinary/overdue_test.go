@@ -41,7 +41,7 @@ func (p *pausingPrimary) calls(g *failover.Group) func(context.Context) error {
 	return func(ctx context.Context) error { return g.Do(ctx, p.serve) }
 }
 
-func TestNewCallsLeaveASilentEndpointWhateverTheirDeadline(t *testing.T) {
+func TestNewCallsLeaveAnOverdueEndpointWhateverTheirDeadline(t *testing.T) {
 	for _, deadline := range []time.Duration{2 * time.Second, time.Minute} {
 		inVirtualTime(t, deadline.String(), func(t *testing.T) {
 			g := newGroup(t, failover.Config{})
@@ -52,7 +52,7 @@ func TestNewCallsLeaveASilentEndpointWhateverTheirDeadline(t *testing.T) {
 	}
 }
 
-func TestTheStatusAndTheLogNameASilence(t *testing.T) {
+func TestTheStatusAndTheLogNameAnOverdueEndpoint(t *testing.T) {
 	inVirtualTime(t, "a pause of 4 s", func(t *testing.T) {
 		var log warnings
 		g := log.group(t, failover.Config{})
@@ -68,7 +68,7 @@ func TestTheStatusAndTheLogNameASilence(t *testing.T) {
 	})
 }
 
-func TestWhichCallsLeaveASilentEndpoint(t *testing.T) {
+func TestWhichCallsLeaveAnOverdueEndpoint(t *testing.T) {
 	for name, c := range map[string]struct {
 		config   failover.Config
 		pause    time.Duration
@@ -129,7 +129,7 @@ func withSmallStandbyQuota(t *testing.T) *failover.Group {
 }
 
 func TestAStandbyWithoutQuota(t *testing.T) {
-	inVirtualTime(t, "calls stay at a silent primary", func(t *testing.T) {
+	inVirtualTime(t, "calls stay at an overdue primary", func(t *testing.T) {
 		if n := failures(300, 50*ms, 10*time.Second, pauseFor(3*time.Second).calls(withSmallStandbyQuota(t))); n > 0 {
 			t.Errorf("%d calls have failed", n)
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-func TestSilence(t *testing.T) {
+func TestOverdueEndpoint(t *testing.T) {
 	const start, ms = time.Hour, time.Millisecond
 	for _, c := range []struct {
 		name     string
@@ -17,17 +17,17 @@ func TestSilence(t *testing.T) {
 		sent     []time.Duration
 		response bool // an attempt ends after the second request
 		at       time.Duration
-		silent   bool
+		overdue  bool
 	}{
-		{name: "three overdue requests", latency: 20 * ms, sent: []time.Duration{0, 100 * ms, 200 * ms}, at: 500 * ms, silent: true},
+		{name: "three overdue requests", latency: 20 * ms, sent: []time.Duration{0, 100 * ms, 200 * ms}, at: 500 * ms, overdue: true},
 		{name: "the third is not overdue", latency: 20 * ms, sent: []time.Duration{0, 100 * ms, 200 * ms}, at: 499 * ms},
-		{name: "later ones do not delay it", latency: 20 * ms, sent: []time.Duration{0, 100 * ms, 200 * ms, 400 * ms}, at: 500 * ms, silent: true},
+		{name: "later ones do not delay it", latency: 20 * ms, sent: []time.Duration{0, 100 * ms, 200 * ms, 400 * ms}, at: 500 * ms, overdue: true},
 		{name: "two requests", latency: 20 * ms, sent: []time.Duration{0, 100 * ms}, at: time.Minute},
 		{name: "a burst", latency: 20 * ms, sent: []time.Duration{0, 50 * ms, 99 * ms, 100 * ms}, at: time.Minute},
 		{name: "a response in between", latency: 20 * ms, sent: []time.Duration{0, 100 * ms, 200 * ms, 300 * ms}, response: true, at: time.Minute},
 		{name: "an unknown latency", sent: []time.Duration{0, 100 * ms, 200 * ms}, at: time.Minute},
 		{name: "a slow endpoint", latency: time.Second, sent: []time.Duration{0, 100 * ms, 200 * ms}, at: 2000 * ms},
-		{name: "a slow endpoint, later", latency: time.Second, sent: []time.Duration{0, 100 * ms, 200 * ms}, at: 2500 * ms, silent: true},
+		{name: "a slow endpoint, later", latency: time.Second, sent: []time.Duration{0, 100 * ms, 200 * ms}, at: 2500 * ms, overdue: true},
 		{name: "a slow last response", latency: 20 * ms, last: time.Second, sent: []time.Duration{0, 100 * ms, 200 * ms}, at: 2199 * ms},
 	} {
 		var r Record
@@ -38,21 +38,21 @@ func TestSilence(t *testing.T) {
 		for i, at := range c.sent {
 			r.AwaitResponse(start + at)
 			if i == 1 && c.response {
-				r.EndSilence()
+				r.ClearOverdue()
 			}
 		}
-		r.CheckSilence(start + c.at)
-		if r.OnlySilent() != c.silent || r.Troubled() != c.silent {
-			t.Errorf("%s: OnlySilent = %v, Troubled = %v", c.name, r.OnlySilent(), r.Troubled())
+		r.CheckOverdue(start + c.at)
+		if r.OnlyOverdue() != c.overdue || r.Troubled() != c.overdue {
+			t.Errorf("%s: OnlyOverdue = %v, Troubled = %v", c.name, r.OnlyOverdue(), r.Troubled())
 		}
 		r.AddForRouting(start, start+c.at, model.Success, probing.Failure{})
 		if r.Troubled() {
-			t.Errorf("%s: the success of an earlier request has not ended the silence", c.name)
+			t.Errorf("%s: the success of an earlier request has not cleared the overdue requests", c.name)
 		}
 	}
 }
 
-func TestFallsSilent(t *testing.T) {
+func TestHasOverdueRequest(t *testing.T) {
 	const start, ms = time.Hour, time.Millisecond
 	for _, c := range []struct {
 		name string
@@ -72,11 +72,11 @@ func TestFallsSilent(t *testing.T) {
 		for _, at := range c.sent {
 			r.AwaitResponse(start + at)
 		}
-		if got := r.FallsSilent(start + c.at); got != c.want {
+		if got := r.HasOverdueRequest(start + c.at); got != c.want {
 			t.Errorf("%s: got %v", c.name, got)
 		}
-		r.EndSilence()
-		if r.FallsSilent(start + c.at) {
+		r.ClearOverdue()
+		if r.HasOverdueRequest(start + c.at) {
 			t.Errorf("%s: a response has not ended it", c.name)
 		}
 	}
