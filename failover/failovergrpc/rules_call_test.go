@@ -225,6 +225,10 @@ func TestAttemptsOfAUnaryCall(t *testing.T) {
 			{"a partial reply is cleared for a retry", run(resendable, plain, breaksOnce), list(codes.OK, "2", 2)},
 			{"it stays if there is none", run(t.Context(), plain, breaksOnce), list(codes.Unavailable, "1", 1)},
 			{"the reply of a hedge replaces the caller's", run(resendable, hedged, slowOnce), list(codes.OK, "", 2)},
+			{"other attempts write to the caller's", run(resendable, hedged, func(_ int, a *attempt, reply *wrapperspb.StringValue) error {
+				reply.Value = fmt.Sprint("own reply: ", a.reply != nil)
+				return nil
+			}), list(codes.OK, "own reply: false", 1)},
 			{"only a repeatable call is hedged", run(t.Context(), hedged, slowOnce), list(codes.OK, "slow", 1)},
 			{"only an internal endpoint learns of earlier attempts", list(run(t.Context(), internal, numbered)[1], run(t.Context(), plain, numbered)[1]), "[[1] []]"},
 			{"only its successes report a downstream time", list(waited(true, nil), waited(false, nil), waited(true, errBroken)), "[1s 0s 0s]"},

@@ -300,6 +300,7 @@ func TestOverrides(t *testing.T) {
 		{"so does a pin of an unknown entry", under(prefer("z")).calls(failing).run(5 * sec).state(), "a pinned"},
 		{"so does a freeze", under(View{Frozen: true}).calls(failing).run(5 * sec).state(), "a pinned"},
 		{"a freeze blocks nothing within the grace period", under(View{Frozen: true}).calls(failing).run(sec).state(), "a"},
+		{"a freeze replaces an earlier reason", running(live("p")).peerReports("p", served).calls(failing).run(1200 * ms).calls(nil).sees(View{Frozen: true}).tick().state(), "a"},
 		{"a drain leaves the active entry", under(drain("a")).state(), "b"},
 		{"it skips other drained entries", under(drain("a", "b"), threeEntries).state(), "c"},
 		{"it stays if all are drained", under(drain("a", "b")).state(), "a"},
@@ -361,6 +362,7 @@ func TestChoiceThatLeavesAllLists(t *testing.T) {
 	readdressed.tick()
 	checkRules(t, []rule{
 		{"calls go to the first entry at once", removed().Active(), "b"},
+		{"they need not wait", removed().Ready(), true},
 		{"a one-way group holds them", removed(oneWay).Ready(), false},
 		{"the status names the unknown entry", removed().status().Previous, "a"},
 		{"it gives the reason", removed().status().Reason, model.SwitchUnknownEndpoint},

@@ -111,6 +111,7 @@ func TestWhichChoiceIsAdopted(t *testing.T) {
 		{"a starting member takes a minority's", newcomer(live("p", "q")).learns(minority).Active(), "b"},
 		{"so does one that has guessed after it was made", guess(time.Minute), "b"},
 		{"one that has started before does not", guess(sec), "a"},
+		{"nor does one that has seen a switch", running(live("p", "q")).learns(choiceOf(1, "a")).receives(Message{Kind: Announce, Choice: minority, Age: time.Minute}).Active(), "a"},
 		{"adopting it confirms it", newcomer().learns(unconfirmed).choice.Unconfirmed, false},
 		{"a confirmed one replaces an unconfirmed one", running().calls(failing).switched().learns(choiceOf(1, "a")).Active(), "a"},
 		{"it keeps the time at which it was made", age(atB()), sec},
