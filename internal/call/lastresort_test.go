@@ -9,17 +9,14 @@ import (
 
 func TestWhenACallMakesItsLastResort(t *testing.T) {
 	limited := attempts.Result{Err: errAttempt, Kind: attempts.Throttled, Repeat: true}
-	sends := func(n int) func(*scene) { return func(x *scene) { x.l.Sends = n } }
 	noRetry := func(x *scene) { x.v.Mode = coord.RetryNone }
 	base := newScene(Limits{}, limited)
 	base.v.Next, base.v.Mode, base.v.LastResort = Again, coord.RetryAll, true
 	rules[bool]{
 		{"not while it can retry", unchanged, false},
 		{"when it cannot", noRetry, true},
-		{"as the last of MaxAttempts", sends(2), true},
-		{"not before that", sends(3), false},
-		{"not as its only request", func(x *scene) { x.l.Sends = 1; x.after(Condition{}, refused) }, false},
-		{"not without an endpoint for it", func(x *scene) { x.l.Sends, x.v.LastResort = 2, false }, false},
+		{"not in place of the last of MaxAttempts", func(x *scene) { x.l.Sends = 2 }, false},
+		{"not without an endpoint for it", func(x *scene) { noRetry(x); x.v.LastResort = false }, false},
 		{"not twice", func(x *scene) { noRetry(x); x.s.usedLastResort = true }, false},
 		{"it may cost a token", func(x *scene) { noRetry(x); x.l.Pays = true }, true},
 		{"not if that was denied", func(x *scene) { noRetry(x); x.l.Pays, x.s.Denied = true, ErrBudgetExhausted }, false},
