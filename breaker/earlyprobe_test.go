@@ -141,3 +141,32 @@ func TestOnlyADefaultBreakerProbesEarly(t *testing.T) {
 		})
 	}
 }
+
+// TestProbationNeedsTheDefaultRules checks that an open breaker closes without a success only if the
+// program has chosen neither when it opens nor how long it stays open.
+func TestProbationNeedsTheDefaultRules(t *testing.T) {
+	for name, tc := range map[string]struct {
+		config breaker.Config
+		want   breaker.State
+	}{
+		"defaults":            {breaker.Config{}, breaker.Closed},
+		"OpenTimeout":         {breaker.Config{OpenTimeout: 10 * time.Second}, breaker.Open},
+		"ConsecutiveFailures": {breaker.Config{ConsecutiveFailures: 3}, breaker.Open},
+		"FailureRatio":        {breaker.Config{FailureRatio: 0.5}, breaker.Open},
+		"MinRequests":         {breaker.Config{MinRequests: 3}, breaker.Open},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
+				b := breaker.New("a", tc.config)
+				times(100, b, errDown)
+				if b.State() != breaker.Open {
+					t.Fatalf("the breaker is %v after 100 failures", b.State())
+				}
+				began := breaker.RecordOf(b).BeginProbation()
+				if began != (tc.want == breaker.Closed) || b.State() != tc.want {
+					t.Errorf("BeginProbation returned %v and left the breaker %v, want %v", began, b.State(), tc.want)
+				}
+			})
+		})
+	}
+}
