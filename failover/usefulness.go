@@ -39,7 +39,7 @@ func (t *target) deniesCallsOf(other *endpointStats) bool {
 }
 
 // errsLike reports whether the error at t is a single one of a working endpoint, and the other endpoint
-// has lately returned errors too. A 404 is then most likely the right response, however rare it is.
+// has errors among its recent responses too. A 404 is then most likely the right response, however rare it is.
 func (t *target) errsLike(other *target, now time.Duration) bool {
 	if t.usefulness.Streak() > 1 {
 		return false

@@ -210,7 +210,7 @@ type State struct {
 	LongestWait      time.Duration // the age of the oldest tracked request that counts as in flight
 	HighBaseline     bool          // the baseline exceeds half the timeout: no time to retry
 	SlowedDown       bool          // the baseline is far above its moving average
-	RecentSlowdown   bool          // it has been lately; at a high request rate, the average follows within a second
+	RecentSlowdown   bool          // SlowedDown has held within slowdownTimeouts timeouts; at a high request rate it lasts under a second
 }
 
 // State returns a snapshot of the limiter. A nil Limiter has no limit.
