@@ -127,10 +127,7 @@ func signedClient(group *failover.Group, sign func(*http.Request) error) *http.C
 }
 
 func tracedGroup(telemetry *otel.Telemetry, url string) (*failover.Group, error) {
-	config := failover.Config{
-		Endpoints: []failover.Endpoint{{URL: url}},
-		Retry:     retry.Policy{AttemptTimeout: time.Second},
-	}
+	config := failover.Config{Endpoints: []failover.Endpoint{{URL: url}}}
 	telemetry.Instrument(&config)
 	return failover.New("payments", config)
 }
