@@ -53,7 +53,8 @@ func (r *requestRate) add(now time.Duration, untracked uint32) {
 }
 
 // admit reports whether a request passes spike throttling. sinceSlow is the time since the last slow
-// response.
+// response. A spike drops to the usual rate plus spikeMarginRPS, which then rises gradually for as
+// long as no response is slow.
 func (r *requestRate) admit(now, sinceSlow time.Duration, req *Request) bool {
 	r.expected = r.usual
 	if now-r.since < rateWarmup {

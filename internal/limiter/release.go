@@ -40,7 +40,8 @@ type Result struct {
 	PauseEnd     time.Duration // when the last process pause ended
 }
 
-// Release records the result of a request, and adjusts the limit.
+// Release records the result of a request, and adjusts the limit. A caller that hangs up may leave
+// work behind at the endpoint, which the limit does not count.
 func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 	if l.ReleaseFast(p, r.Latency) {
 		return

@@ -41,7 +41,8 @@ func List(names []string) []Member {
 // Mix(Hash(member) xor Hash(service)), and ties are broken by name.
 //
 // All members with the same list select the same aggregators. When a member joins or leaves, the
-// aggregators change only for the services for which it ranks high.
+// aggregators change only for the services for which it ranks high. If an aggregator crashes, the
+// next member in the ranking takes its place.
 func Top(members []Member, service string) []string {
 	type ranked struct {
 		name  string
