@@ -36,6 +36,8 @@
 //     endpoint, or if this one has succeeded within the last two minutes. A proxy's response to
 //     CONNECT is no denial if it is 408, 429, or a 5xx status other than 501 and 505. A denial with
 //     the proxy's own reason phrase, such as "403 Filtered", may be retried before it is recognized.
+//     A call waits, whatever its method, if the host or the proxy refuses connections, if its name
+//     does not resolve, or if the proxy responds to CONNECT with a status such as 429 or 503.
 //   - Neutral results are other retryable statuses, such as 429, which may concern only one
 //     customer's quota, and failures that an Internal endpoint attributes to a downstream
 //     dependency.

@@ -121,7 +121,8 @@ func (d *download) await(w *outageWait, f *continuationFailure) error {
 //
 // The first call may use any endpoint, and waits like any call. An endpoint that cannot continue the
 // download is then excluded, and the download waits for the others by itself. The group's queue
-// cannot do that, because the successes of the excluded endpoint would release the call.
+// cannot do that, because the successes of the excluded endpoint would release the call. With the
+// default settings, the download waits for up to 15 s.
 func (d *download) continueFrom(req *http.Request, hint attempts.Hint, wait *outageWait) *continuationFailure {
 	excluded := slices.Clone(d.backoff.excluded)
 	for {

@@ -60,6 +60,7 @@ func Assess(f *Facts) State {
 	return s
 }
 
+// use returns which calls an endpoint gets. The first rule that applies decides.
 func use(f *Facts) Use {
 	switch {
 	case f.Advice.Overridden():

@@ -11,7 +11,8 @@ import (
 // A circuit breaker closes when a probe succeeds. If the probe is a long upload, or goes to a server that
 // always takes many seconds, calls would be rejected for all that time although the server is back. But
 // an endpoint that has been failing quickly would have failed the probe by then. So a probe that
-// outlasts the failures admits calls again, until the next one fails.
+// outlasts the failures admits calls again, until the next one fails. That applies only in a group
+// with no healthy alternative, and only if the program has set neither thresholds nor OpenTimeout.
 
 // quickFailure is the longest time after which a failure counts as quick.
 const quickFailure = time.Second
