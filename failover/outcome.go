@@ -60,7 +60,7 @@ func (t *target) publish(o *outcome, r *attempts.Result, released *waitqueue.Cal
 		g.switcher.observe(t, o, r)
 	}
 	if t.outcomes != nil && g.detectsOutliers() { // nil until the table with t's siblings is published
-		t.outcomes.Add(t.amongSiblings(o, r), o.took)
+		t.addOutlierEvidence(o, r)
 		if g.balancing.Load().outliers.Due(o.ended) {
 			g.detectOutliers(o.ended)
 		}
@@ -78,22 +78,6 @@ func (t *target) publish(o *outcome, r *attempts.Result, released *waitqueue.Cal
 	if t.pod != nil {
 		t.pod.recordAttempt(r)
 	}
-}
-
-// sheddingShare is the share of errors from which an endpoint's 429s count as load shedding. Fewer may
-// concern one customer, and ejection would then move many calls that the endpoint serves.
-const sheddingShare = 0.55
-
-// amongSiblings returns the outcome by which outlier detection compares t with its siblings. Load
-// shedding counts as a failure only there, so it costs nothing if all of them shed alike.
-func (t *target) amongSiblings(o *outcome, r *attempts.Result) model.Outcome {
-	if !r.Mark.Throttled || t.usefulness.ErrorShare() < sheddingShare {
-		return o.Outcome
-	}
-	if t.anyOther(func(other *target) bool { return other.Evidence.KeepsThrottling() }) {
-		return o.Outcome // The 429s may be meant for one customer, who would get them anywhere.
-	}
-	return model.Failure
 }
 
 // addLoadEvidence records whether t can carry the calls of endpoints that fail their health check.

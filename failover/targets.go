@@ -67,6 +67,8 @@ type endpointStats struct {
 	usefulness  evidence.Usefulness
 	denies      atomic.Bool // its last error was attempts.Mark.Denied
 
+	blamedForShedding atomic.Bool // outlier detection holds its 429s against it, and no later failure
+
 	keyedCalls balancer.KeyedCalls
 	nameHash   uint64 // the balancer.AffinityHash of its name
 }
@@ -131,7 +133,8 @@ func (r *endpointTable) siblings() []outlier.Sibling {
 		all[i] = outlier.Sibling{
 			Name: t.Name, Stats: t.outcomes, InFlight: max(t.inFlight.AwaitingResponse()-t.Shared.LongLived(), 0), Weight: t.weight() * t.warmup, Rebalanced: r.RebalanceShare(i), Capacity: t.Capacity,
 			SlowFrom:   t.Advice().SlowFrom,
-			Restricted: r.Restricted(i), OtherTier: !r.IsPreferred(i), ClusterEjected: t.Advice().Eject > 0, Forced: t.forcedClosed(),
+			Restricted: r.Restricted(i) || r.throttlesDisplacedCalls(t),
+			OtherTier:  !r.IsPreferred(i), ClusterEjected: t.Advice().Eject > 0, Forced: t.forcedClosed(),
 		}
 	}
 	return all

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
@@ -92,6 +94,27 @@ func TestAThrottledCustomerKeepsNoBadPodInUse(t *testing.T) {
 		})
 		if n := lost.Load(); n > 90 {
 			t.Errorf("the others lost %d calls, want at most half of the 180 that they would lose without ejection", n)
+		}
+	})
+}
+
+// Each pod allows 26 calls a second and gets 20, so two cannot serve the calls of the third. The pod a
+// throttles all calls for 2 s. It gets 40 calls in that time.
+func TestAPodGetsItsCallsBackIfItsSiblingsThrottleThem(t *testing.T) {
+	inFleets(t, failover.Config{Endpoints: grouptest.Named("a", "b", "c")}, []int{3}, func(t testing.TB, groups []*failover.Group) {
+		limits := map[string]*rate.Limiter{"a": rate.NewLimiter(26, 13), "b": rate.NewLimiter(26, 13), "c": rate.NewLimiter(26, 13)}
+		onset := time.Now().Add(10 * time.Second)
+		failed := callInTurn(groups, 4200, time.Second/60, 10*time.Second, func(ctx context.Context, _ int, e failover.Endpoint) error {
+			if age := time.Since(onset); e.Name == "a" && age >= 0 && age < 2*time.Second {
+				return errThrottledForGood
+			}
+			if !limits[e.Name].Allow() {
+				return errThrottledForGood
+			}
+			return succeedAfter(ctx, 10*ms)
+		})
+		if failed > 80 {
+			t.Errorf("%d of 4,200 calls failed, want at most 80", failed)
 		}
 	})
 }
