@@ -147,6 +147,9 @@ func (t *target) excludedFor(use evidence.Use, now time.Duration) bool {
 	case evidence.FailsCheck:
 		return t.othersCarry(now)
 	case evidence.Pausing:
+		if t.Evidence.FailsCheck() && t.othersCarry(now) {
+			return true // A pause does not lift the exclusion by a health check.
+		}
 		return !t.Shared.WatchOnly() && t.HasAlternative()
 	default:
 		return false

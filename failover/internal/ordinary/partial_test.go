@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/retry"
@@ -80,6 +81,42 @@ func TestOnlyRetriesOfThrottledCallsGoToAnExcludedEndpoint(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Both endpoints throttle a customer who makes most of the calls. The excluded primary gets only that
+// customer's last attempts, so it seems to ask all requests for a pause.
+func TestAPauseLiftsNoExclusion(t *testing.T) {
+	inVirtualTime(t, "the standby pauses too", func(t *testing.T) {
+		var throttledAtPrimary, othersAtPrimary atomic.Int32
+		g := newGroup(t, failover.Config{HealthCheck: failoverhttp.HealthCheck("/healthz"), Breaker: breaker.Config{ConsecutiveFailures: 5}})
+		via := failoverhttp.NewTransport(g, respond(func(r *http.Request) int {
+			isCheck := r.URL.Path == "/healthz"
+			throttled := !isCheck && r.Method == http.MethodGet
+			switch {
+			case r.URL.Host == "a" && isCheck:
+				return http.StatusServiceUnavailable
+			case r.URL.Host == "a" && throttled:
+				throttledAtPrimary.Add(1)
+			case r.URL.Host == "a":
+				othersAtPrimary.Add(1)
+			}
+			if throttled {
+				return http.StatusTooManyRequests
+			}
+			return http.StatusOK
+		}))
+		time.Sleep(5 * time.Second)
+		var customer sync.WaitGroup
+		customer.Go(func() { failures(60, time.Second, 5*time.Second, request(via, http.MethodGet)) })
+		failed := failures(11, 5300*ms, 5*time.Second, request(via, http.MethodHead))
+		customer.Wait()
+		if throttledAtPrimary.Load() < 5 {
+			t.Fatalf("the primary throttled only %d requests, which is no pause", throttledAtPrimary.Load())
+		}
+		if failed > 0 || othersAtPrimary.Load() > 0 {
+			t.Errorf("of the 11 other calls, %d failed and %d went to the excluded endpoint", failed, othersAtPrimary.Load())
+		}
+	})
 }
 
 // lasting is a body that ends with err after some time.
