@@ -62,11 +62,27 @@ func checkRules(t *testing.T, rules func(*testing.T) []rule) {
 	virtualtime.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Hour) }) // Timers and dials end meanwhile.
 		for _, r := range rules(t) {
-			if got, want := fmt.Sprint(r.got), fmt.Sprint(r.want); got != want {
+			if got, want := fmt.Sprint(printable(r.got)), fmt.Sprint(printable(r.want)); got != want {
 				t.Errorf("%s: got %q, want %q", r.name, got, want)
 			}
 		}
 	})
+}
+
+// printable replaces metadata by plain maps, because newer versions of gRPC redact it in print.
+func printable(value any) any {
+	switch v := value.(type) {
+	case metadata.MD:
+		return map[string][]string(v)
+	case []any:
+		var all []any
+		for _, element := range v {
+			all = append(all, printable(element))
+		}
+		return all
+	default:
+		return value
+	}
 }
 
 // list makes one value of several results.
