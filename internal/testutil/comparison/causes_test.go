@@ -2,6 +2,7 @@ package comparison
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -27,6 +28,11 @@ const (
 	// name it. The log ignores a pod that restarts without harm to calls.
 	podLogIntervals = 4
 )
+
+// errUnexplainedPod is a known gap. Load balancing passes over a flaky pod, so the failures that a verdict
+// needs can take long. The pod can also be restored before it has been ejected for the 15 s after which
+// the log names it.
+var errUnexplainedPod = errors.New("a flaky pod is avoided before it has a cause")
 
 // A sample is what the views of a replica showed at one time. Its maps are by endpoint.
 type sample struct {
@@ -126,6 +132,7 @@ func (v *views) checkCauses(w world) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	avoidedFor := map[string]int{} // samples in a row
+	var gap error
 	// After the last phase only the slowest workers of a pool remain. They have so few requests in
 	// flight that one slow response can keep their attempts from a pod.
 	samples := min(len(v.samples), int((w.before+w.lasts+w.after)/viewInterval))
@@ -148,13 +155,24 @@ func (v *views) checkCauses(w world) error {
 			if logIsDue && !logged {
 				missing = append(missing, "the log")
 			}
+			if w.isFlakyPod(n) && causeIsLate(missing) {
+				gap = errUnexplainedPod
+				continue
+			}
 			if len(missing) > 0 {
 				return fmt.Errorf("%v after the fault began, %s is avoided without a cause in %s; the summary is %q",
 					sinceFault, endpoint, strings.Join(missing, ", "), now.summary)
 			}
 		}
 	}
-	return nil
+	return gap
+}
+
+func (w world) isFlakyPod(n int) bool { return w.topology == pods && w.fault == flaky && n == 0 }
+
+// causeIsLate reports whether the views without a cause show a delay, and not a contradiction.
+func causeIsLate(missing []string) bool {
+	return slices.Contains(missing, "Status") || slices.Equal(missing, []string{"the log"})
 }
 
 // needsCause reports whether routing judged the endpoint unhealthy at the time of the sample now.

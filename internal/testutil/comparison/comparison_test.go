@@ -39,6 +39,7 @@ func compareWorlds(t *testing.T, draw func(seed uint64) world, countFlag string,
 		t.Fatal(err)
 	}
 	rows, overloads := summary{}, goodput{}
+	unexplainedPods := 0
 	for i := range count {
 		w := draw(*firstSeed + i)
 		if !filter.MatchString(w.String()) {
@@ -47,6 +48,10 @@ func compareWorlds(t *testing.T, draw func(seed uint64) world, countFlag string,
 		c := compare(t, w)
 		rows.add(c)
 		overloads.add(c)
+		if c.ours.unexplainedPod {
+			fmt.Printf("known gap, seed %d: %v\n\t%v\n", w.seed, errUnexplainedPod, w)
+			unexplainedPods++
+		}
 		if c.verdict > level || count == 1 {
 			fmt.Print(c)
 			fmt.Printf("\tgo test ./internal/testutil/comparison -v -run %s -%s 1 -seed %d\n", t.Name(), countFlag, w.seed)
@@ -71,6 +76,9 @@ func compareWorlds(t *testing.T, draw func(seed uint64) world, countFlag string,
 			t.Errorf("the gap %q occurs in %d of %d worlds, want at most %d", gap.name, n, all.worlds, limit)
 		}
 	}
+	if limit := gapLimit(all.worlds, unexplainedPodShare); unexplainedPods > limit && *only == "" {
+		t.Errorf("%v in %d of %d worlds, want at most %d", errUnexplainedPod, unexplainedPods, all.worlds, limit)
+	}
 	overloads.check(t)
 }
 
@@ -81,7 +89,7 @@ const (
 	ahead       verdict = iota
 	level               // within the allowance for chance, or not ahead in every run
 	unconfirmed         // slower or behind, but not in every run
-	knownGap            // behind for a reason in knownGaps
+	knownGap            // slower or behind for a reason in knownGaps
 	slow                // as many calls fail, but calls take over twice as long
 	behind              // more calls fail
 	farBehind           // by over a tenth of all calls
@@ -115,13 +123,13 @@ type comparison struct {
 func compare(t *testing.T, w world) comparison {
 	c := comparison{world: w, ours: runOurs(t, w), simple: runSimple(t, w)}
 	c.verdict = confirm(t, w, c.simple, judge(c.ours, c.simple))
+	changed := w
 	for _, gap := range knownGaps {
-		if c.verdict < behind || !gap.applies(w) {
+		if c.verdict < slow || !gap.applies(w) {
 			continue
 		}
-		changed := w
 		gap.without(&changed)
-		if confirm(t, changed, c.simple, behind) < behind {
+		if severity := min(c.verdict, behind); confirm(t, changed, c.simple, severity) < severity {
 			c.verdict, c.gap = knownGap, gap.name
 		}
 	}

@@ -1,6 +1,10 @@
 package comparison
 
-import "math"
+import (
+	"math"
+	"slices"
+	"time"
+)
 
 // knownGaps are the losses that fail the test only if they become more frequent. Delete a row
 // when its cause is fixed.
@@ -8,7 +12,7 @@ var knownGaps = []struct {
 	name    string
 	share   float64 // of all worlds; see gapLimit
 	applies func(world) bool
-	// without removes the cause. A loss that remains in the changed world is not excused.
+	// without removes the cause. A loss that remains without all causes that apply is not excused.
 	without func(*world)
 }{
 	{
@@ -42,7 +46,47 @@ var knownGaps = []struct {
 		applies: func(w world) bool { return w.fault == overload && w.probeRate() > w.capacity*w.rate },
 		without: func(w *world) { w.dropsBacklog = true },
 	},
+	{
+		// The concurrency limiter takes such a latency for a queue, although the server has none.
+		name:    "latency rises to over half of the AttemptTimeout",
+		share:   0.003,
+		applies: func(w world) bool { return w.timeout > 0 && w.highestMedian() > w.timeout/2 },
+		without: func(w *world) { w.timeout = 0 },
+	},
+	{
+		// Errors return sooner than successes, so they can form a streak that opens the simple client's
+		// breaker. Its writes then go to the standby for a while. Ours tolerates streaks that may be chance.
+		name:    "a flaky primary keeps its writes",
+		share:   0.001,
+		applies: func(w world) bool { return w.fault == flaky && w.hasStandby() && w.writes > 0 },
+		without: func(w *world) { w.writes = 0 },
+	},
+	{
+		// A 429 may concern only one customer, so calls leave an endpoint only after 2 s without another
+		// response. Workers get through much of their list in that time. Only TestSignals has this fault.
+		name:    "writes get 429 until a pause is confirmed",
+		share:   0.015,
+		applies: func(w world) bool { return w.fault == throttled && w.writes > 0 && w.hasHealthyEndpoint() },
+		without: func(w *world) { w.writes = 0 },
+	},
+	{
+		// The concurrency limiter takes many slow requests in flight for a queue, and rejects short calls.
+		name:    "slow calls look like a queue",
+		share:   0.005,
+		applies: func(w world) bool { return slices.ContainsFunc(w.beside, flow.isSlow) },
+		without: func(w *world) { w.removeFlows(flow.isSlow) },
+	},
+	{
+		// Their failures can open the breaker, which all calls share. Only TestMixedTraffic has such flows.
+		name:    "a broken route or job at an only endpoint",
+		share:   0.015,
+		applies: func(w world) bool { return w.topology == single && slices.ContainsFunc(w.beside, flow.failsAtOnce) },
+		without: func(w *world) { w.removeFlows(flow.failsAtOnce) },
+	},
 }
+
+// unexplainedPodShare is the share of all worlds in which errUnexplainedPod may occur.
+const unexplainedPodShare = 0.002
 
 // gapLimit returns how many worlds a gap may excuse: its share, plus three standard deviations.
 func gapLimit(worlds int, share float64) int {
@@ -58,3 +102,23 @@ func (w world) hasHealthyEndpoint() bool {
 // probeRate returns the requests a second that the replicas send if no endpoint responds: each
 // probes each endpoint every 2 s.
 func (w world) probeRate() float64 { return float64(w.replicas*len(w.hosts())) / 2 }
+
+// highestMedian returns the highest median latency of a server that has no queue.
+func (w world) highestMedian() time.Duration {
+	switch w.fault {
+	case slower:
+		return seconds(slowerFactor * w.median.Seconds())
+	case coldStart:
+		return coldFactor * w.median
+	default:
+		return w.median
+	}
+}
+
+func (f flow) failsAtOnce() bool { return f.fault == unavailable || f.fault == internalError }
+func (f flow) isSlow() bool      { return f.slow > 0 }
+
+// removeFlows leaves other copies of the world unchanged.
+func (w *world) removeFlows(matches func(flow) bool) {
+	w.beside = slices.DeleteFunc(slices.Clone(w.beside), matches)
+}

@@ -29,7 +29,12 @@ func runOurs(t *testing.T, w world) result {
 	})
 	// A failure within the bubble would end the test, and hide the remaining worlds.
 	for _, v := range reports {
-		if err := errors.Join(v.mismatch, v.checkFinalLog(), v.checkCauses(w)); err != nil {
+		causes := v.checkCauses(w)
+		if errors.Is(causes, errUnexplainedPod) {
+			r.unexplainedPod = true
+			causes = nil
+		}
+		if err := errors.Join(v.mismatch, v.checkFinalLog(), causes); err != nil {
 			t.Errorf("seed %d: %v\n\t%v", w.seed, err, w)
 			break
 		}

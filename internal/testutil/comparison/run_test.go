@@ -16,12 +16,13 @@ type fleet func(*testing.T, world) []client
 
 // A result describes the calls of one fleet in one run.
 type result struct {
-	calls, failed int
-	early         int           // calls that began before the fault
-	servedInFault int           // calls that succeeded while the fault lasted
-	took          time.Duration // by all calls together
-	lastError     error
-	failedAt      map[int]int // failed calls by the second in which they began; the fault begins at 0
+	calls, failed  int
+	early          int           // calls that began before the fault
+	servedInFault  int           // calls that succeeded while the fault lasted
+	took           time.Duration // by all calls together
+	lastError      error
+	failedAt       map[int]int // failed calls by the second in which they began; the fault begins at 0
+	unexplainedPod bool        // see errUnexplainedPod
 }
 
 // record counts a call. Its times are relative to the start of the fault.

@@ -283,6 +283,12 @@ func (s *server) injectFault(ctx context.Context, f fault) error {
 	return nil
 }
 
+// These are the factors by which faults raise the latency.
+const (
+	slowerFactor = 1.75
+	coldFactor   = 4 // at the beginning of the warmUp
+)
+
 // work draws the time for which a share of a request's work occupies a handler.
 func (s *server) work(op operation, share float64) time.Duration {
 	s.mu.Lock()
@@ -291,7 +297,7 @@ func (s *server) work(op operation, share float64) time.Duration {
 	var pause time.Duration
 	switch uptime := time.Since(s.ends); {
 	case s.faultAt(time.Now()) == slower:
-		factor = 1.75
+		factor = slowerFactor
 	case s.faultAt(time.Now()) == halfSpeed:
 		factor = 2
 	case s.faultAt(time.Now()) == stall:
@@ -301,7 +307,7 @@ func (s *server) work(op operation, share float64) time.Duration {
 	case s.faultFor(op) == expensive:
 		return seconds(share * s.world.expensiveWork().Seconds())
 	case s.fault == coldStart && 0 <= uptime && uptime < warmUp:
-		factor = 4 - 3*uptime.Seconds()/warmUp.Seconds()
+		factor = coldFactor - (coldFactor-1)*uptime.Seconds()/warmUp.Seconds()
 	}
 	return pause + seconds(share*factor*s.world.asFlow(op.flow).latency(s.random).Seconds())
 }
