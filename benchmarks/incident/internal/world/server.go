@@ -37,9 +37,9 @@ func NewServer(p *Plan, index int) *Server {
 	return s
 }
 
-// Listen starts the server on loopback, over HTTP or gRPC.
+// Listen starts the server on loopback, over HTTP or gRPC. It listens at Addr if that is set.
 func (s *Server) Listen(overGRPC bool) error {
-	l := &testbed.Server{Handler: s.serve, GRPC: overGRPC}
+	l := &testbed.Server{Handler: s.serve, GRPC: overGRPC, Addr: s.Addr}
 	if err := l.Start(context.Background()); err != nil {
 		return err
 	}
