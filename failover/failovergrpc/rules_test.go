@@ -260,6 +260,7 @@ func (l *lab) serve(_ any, s grpc.ServerStream) error {
 	case nil:
 		return s.SendMsg(wrapperspb.Int32(healthServing))
 	case errNotServing:
+		time.Sleep(ms) // gRPC uses a new connection just before it reports it as ready.
 		return s.SendMsg(wrapperspb.Int32(0))
 	case errHangs:
 		<-s.Context().Done()
