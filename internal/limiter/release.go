@@ -191,8 +191,9 @@ func (l *Limiter) updateBaseline(now time.Duration, n, busy int, latency time.Du
 	if latency > l.target() && l.usualBaseline < l.timeout/fastServerDivisor {
 		// After a step in latency, requests pile up behind one that was sent at the usual concurrency. A
 		// queue that grew so fast would have set a limit before it reached the target. That is not
-		// so at a slow server, whose first late responses arrive only when the queue is long.
-		early = 2*n < busy
+		// so at a slow server, whose first late responses arrive only when the queue is long. One
+		// request is added, because small counts often double by chance.
+		early = 2*(n+1) <= busy
 	}
 	ahead := int(l.baselineInFlight)
 	if !early {
