@@ -65,7 +65,8 @@ type endpointStats struct {
 	breaker     *breaker.Breaker
 	tailLatency quantile.P95 // recorded only if calls are hedged
 	usefulness  evidence.Usefulness
-	denies      atomic.Bool // its last error was attempts.Mark.Denied
+	denies      atomic.Bool  // its last error was attempts.Mark.Denied
+	errorStatus atomic.Int64 // the attempts.Mark.Status of its last error
 
 	blamedForShedding atomic.Bool // outlier detection holds its 429s against it, and no later failure
 

@@ -23,6 +23,7 @@ const (
 func (t *target) recordError(o *outcome, r *attempts.Result) {
 	t.usefulness.Erred(o.Proper())
 	t.denies.Store(r.Mark.Denied)
+	t.errorStatus.Store(int64(r.Mark.Status))
 	if r.Mark.Unprepared {
 		t.Evidence.AddUnprepared(o.ended)
 	}
@@ -39,7 +40,7 @@ func (t *target) deniesCallsOf(other *endpointStats) bool {
 }
 
 // errsLike reports whether the error at t is a single one of a working endpoint, and the other endpoint
-// has errors among its recent responses too. A 404 is then most likely the right response, however rare it is.
+// has recently returned the same status. A 404 is then most likely the right response, however rare it is.
 func (t *target) errsLike(other *target, now time.Duration) bool {
 	if t.usefulness.Streak() > 1 {
 		return false
@@ -47,7 +48,10 @@ func (t *target) errsLike(other *target, now time.Duration) bool {
 	if !t.usefulness.ServedWithin(workingServerWithin, now) {
 		return false
 	}
-	return other.usefulness.ErrorShare() > 0
+	if other.usefulness.ErrorShare() == 0 {
+		return false
+	}
+	return other.errorStatus.Load() == t.errorStatus.Load()
 }
 
 // graceFor returns how long a hedged call's attempt at other may go on after a final error at t.

@@ -156,11 +156,14 @@ func TestARareCutAtTheStandbyExcusesNoCutsAtThePrimary(t *testing.T) {
 // The primary takes 2 s for the last two reads, and the standby responds to their hedges with 404.
 func TestWhenAHedgeReturnsAFinalErrorAtOnce(t *testing.T) {
 	for name, c := range map[string]struct {
-		standbyServes, primaryErrs bool
-		atOnce                     bool
+		standbyServes bool
+		primaryError  int // the status of an earlier response, if any
+		atOnce        bool
 	}{
-		"both work, and both return 404s": {standbyServes: true, primaryErrs: true, atOnce: true},
-		"the standby has served nothing":  {primaryErrs: true},
+		"both work, and both return 404s": {standbyServes: true, primaryError: http.StatusNotFound, atOnce: true},
+		"the primary has returned a 400":  {standbyServes: true, primaryError: http.StatusBadRequest},
+		"the primary has returned a 403":  {standbyServes: true, primaryError: http.StatusForbidden},
+		"the standby has served nothing":  {primaryError: http.StatusNotFound},
 		"the primary has every item":      {standbyServes: true},
 	} {
 		inVirtualTime(t, name, func(t *testing.T) {
@@ -176,8 +179,8 @@ func TestWhenAHedgeReturnsAFinalErrorAtOnce(t *testing.T) {
 				failures(1, 0, 5*time.Second, request(via, http.MethodGet))
 				return time.Since(began)
 			}
-			if c.primaryErrs {
-				read(http.StatusNotFound, 0)
+			if c.primaryError != 0 {
+				read(c.primaryError, 0)
 			}
 			for range 50 {
 				read(http.StatusOK, 0)
