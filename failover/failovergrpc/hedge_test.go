@@ -2,14 +2,18 @@ package failovergrpc_test
 
 import (
 	"context"
+	"net"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	testpb "google.golang.org/grpc/interop/grpc_testing"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
@@ -96,6 +100,55 @@ func TestNoHedgeWithoutAReply(t *testing.T) {
 			err := s.conn.Invoke(failovergrpc.WithResend(t.Context()), "/m", &testpb.Empty{}, reply)
 			if err != nil || attempts != 1 {
 				t.Errorf("%T: %d attempts, %v", reply, attempts, err)
+			}
+		})
+	}
+}
+
+// slowPrimary responds with the requested code. At the authority "a", it takes 2 s if FillServerId is set.
+type slowPrimary struct {
+	testpb.UnimplementedTestServiceServer
+}
+
+func (slowPrimary) UnaryCall(ctx context.Context, r *testpb.SimpleRequest) (*testpb.SimpleResponse, error) {
+	atPrimary := metadata.ValueFromIncomingContext(ctx, ":authority")[0] == "a"
+	if atPrimary && r.GetFillServerId() {
+		select {
+		case <-ctx.Done():
+		case <-time.After(2 * time.Second):
+		}
+	}
+	return &testpb.SimpleResponse{}, status.Error(codes.Code(r.GetResponseStatus().GetCode()), "as requested")
+}
+
+// The primary takes 2 s for the last two calls, and the standby responds to the last hedge with NotFound.
+// That ends the call at once only if the primary has recently returned the same code.
+func TestHedgeComparesTheCodesOfErrors(t *testing.T) {
+	for earlier, atOnce := range map[codes.Code]bool{codes.NotFound: true, codes.InvalidArgument: false, codes.ResourceExhausted: false} {
+		virtualtime.Test(t, func(t *testing.T) {
+			server := grpc.NewServer()
+			testpb.RegisterTestServiceServer(server, slowPrimary{})
+			listener := bufconn.Listen(1 << 16)
+			go server.Serve(listener)
+			t.Cleanup(server.Stop)
+			dialer := grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) })
+			c := failover.Config{Retry: retry.Policy{Hedge: &retry.Hedge{Delay: 30 * time.Millisecond}}}
+			s := newSetup(t, c, []grpc.DialOption{dialer}, "passthrough:///a", "passthrough:///b")
+			call := func(code codes.Code, slow bool) time.Duration {
+				began := time.Now()
+				request := &testpb.SimpleRequest{ResponseStatus: &testpb.EchoStatus{Code: int32(code)}, FillServerId: slow}
+				if _, err := s.client.UnaryCall(failovergrpc.WithResend(t.Context()), request); status.Code(err) != code {
+					t.Fatalf("got %v, want %v", err, code)
+				}
+				return time.Since(began)
+			}
+			call(earlier, false)
+			for range 50 {
+				call(codes.OK, false)
+			}
+			call(codes.OK, true)
+			if took := call(codes.NotFound, true); (took < 500*time.Millisecond) != atOnce {
+				t.Errorf("after %v at the primary, NotFound took %v", earlier, took)
 			}
 		})
 	}
