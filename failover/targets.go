@@ -66,7 +66,7 @@ type endpointStats struct {
 	tailLatency quantile.P95 // recorded only if calls are hedged
 	usefulness  evidence.Usefulness
 	denies      atomic.Bool  // its last error was attempts.Mark.Denied
-	errorStatus atomic.Int64 // the attempts.Mark.Status of its last error
+	errorStatus atomic.Int64 // of its last error; see statusOf
 
 	blamedForShedding atomic.Bool // outlier detection holds its 429s against it, and no later failure
 

@@ -23,7 +23,7 @@ const (
 func (t *target) recordError(o *outcome, r *attempts.Result) {
 	t.usefulness.Erred(o.Proper())
 	t.denies.Store(r.Mark.Denied)
-	t.errorStatus.Store(int64(r.Mark.Status))
+	t.errorStatus.Store(statusOf(r))
 	if r.Mark.Unprepared {
 		t.Evidence.AddUnprepared(o.ended)
 	}
@@ -32,6 +32,20 @@ func (t *target) recordError(o *outcome, r *attempts.Result) {
 			other.Hasten(true) // bypass still spares the calls that a probe would cost.
 		}
 	}
+}
+
+// grpcError matches *failovergrpc.StatusError without importing gRPC.
+type grpcError interface {
+	error
+	GRPCCode() uint32
+}
+
+// statusOf returns the gRPC code or the HTTP status of an attempt's error, or 0 if it has none.
+func statusOf(r *attempts.Result) int64 {
+	if e, ok := attempts.FindError[grpcError](r.Err); ok {
+		return int64(e.GRPCCode())
+	}
+	return int64(r.Mark.HTTPStatus)
 }
 
 // deniesCallsOf reports whether t refuses all calls, although the other endpoint used to serve them.

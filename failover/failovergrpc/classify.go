@@ -134,7 +134,6 @@ func (c *call) classify(loop context.Context, a *attempt, at stage, err error) e
 		m.Unreached, m.Hopeless = true, cannotEverConnect(e.status)
 	}
 	m.Cause = a.causeChain(code)
-	m.Status = int(code)
 	m.Denied = code == codes.Unauthenticated
 	m.Unavailable = code == codes.Unavailable
 	m.Throttled = code == codes.ResourceExhausted && !a.failedLocally(e.status)

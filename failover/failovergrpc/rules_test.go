@@ -184,8 +184,8 @@ func marksOf(err error) string {
 	}
 	mark := reflect.ValueOf(attempts.MarkOf(err))
 	for i := range mark.NumField() {
-		if name := mark.Type().Field(i).Name; name != "Status" && !mark.Field(i).IsZero() {
-			words = append(words, "+"+name)
+		if !mark.Field(i).IsZero() {
+			words = append(words, "+"+mark.Type().Field(i).Name)
 		}
 	}
 	if attempts.IsNeutral(err) {

@@ -113,7 +113,7 @@ func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, intern
 		err = fmt.Errorf("gRPC status %s: %w", status, err)
 	}
 	m := attempts.Mark{Cause: chain, Unavailable: isGateway(code), Throttled: code == http.StatusTooManyRequests, Holder: a.exchange}
-	m.Status = code
+	m.HTTPStatus = code
 	m.Denied = code == http.StatusUnauthorized || code == http.StatusPaymentRequired
 	unusable := a.t.failsOn(code)
 	retryable := unusable || a.selects(code, wanted)

@@ -206,7 +206,7 @@ func marksOf(err error) string {
 	var words []string
 	mark := reflect.ValueOf(attempts.MarkOf(err))
 	for i := range mark.NumField() {
-		if name := mark.Type().Field(i).Name; name != "Holder" && name != "Status" && !mark.Field(i).IsZero() {
+		if name := mark.Type().Field(i).Name; name != "Holder" && name != "HTTPStatus" && !mark.Field(i).IsZero() {
 			words = append(words, name)
 		}
 	}
