@@ -188,11 +188,9 @@ func (l *Limiter) updateBaseline(now time.Duration, n, busy int, latency time.Du
 		l.soloLatency = latency
 	}
 	early := 4*n <= busy // it was near the front of a burst
-	if latency > l.target() && l.usualBaseline < l.timeout/fastServerDivisor {
-		// After a step in latency, requests pile up behind one that was sent at the usual concurrency. A
-		// queue that grew so fast would have set a limit before it reached the target. That is not
-		// so at a slow server, whose first late responses arrive only when the queue is long. One
-		// request is added, because small counts often double by chance.
+	if l.mayBeStep(latency) {
+		// After a step in latency, requests pile up behind one that was sent at the usual concurrency.
+		// One request is added, because small counts often double by chance.
 		early = 2*(n+1) <= busy
 	}
 	ahead := int(l.baselineInFlight)
@@ -215,6 +213,15 @@ func (l *Limiter) updateBaseline(now time.Duration, n, busy int, latency time.Du
 		l.slowedAt = now
 	}
 	l.usualBaseline += (l.baseline - l.usualBaseline) / baselineSamples
+}
+
+// mayBeStep reports whether a response may show a step in latency rather than a queue. A queue would
+// have set a limit before it reached the target. That is not so at a slow server, whose first late
+// responses arrive only when the queue is long.
+func (l *Limiter) mayBeStep(latency time.Duration) bool {
+	unlimited := math.IsInf(l.limit, 1)
+	fastServer := l.usualBaseline < l.timeout/fastServerDivisor
+	return latency > l.target() && unlimited && fastServer
 }
 
 // slowedDown reports whether the baseline is far above its moving average.

@@ -1,6 +1,7 @@
 package limiter
 
 import (
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -48,9 +49,10 @@ func TestOvertaking(t *testing.T) {
 }
 
 func TestBaselineEstimate(t *testing.T) {
-	atFastServer := func(n, busy int, latency time.Duration) time.Duration {
+	unlimited := math.Inf(1)
+	from := func(baseline time.Duration, limit float64, n, busy int, latency time.Duration) time.Duration {
 		l := limited()
-		l.baseline, l.usualBaseline = 50*ms, 50*ms
+		l.baseline, l.usualBaseline, l.limit = baseline, baseline, limit
 		l.updateBaseline(t0, n, busy, latency)
 		return l.baseline
 	}
@@ -74,11 +76,12 @@ func TestBaselineEstimate(t *testing.T) {
 		{"a request behind another is not alone", after([]response{{1, 1, sec}, {2, 1, sec}}), 200 * ms},
 		{"a request before another is not alone", after([]response{{1, 2, sec}, {1, 1, sec}}), 200 * ms},
 		{"the front of a burst raises it", after([]response{{2, 8, sec}}), sec},
-		{"so does the front of a pile-up above the target", atFastServer(4, 10, sec), sec},
-		{"not if requests have only doubled", atFastServer(4, 9, sec), 50 * ms},
-		{"not if two requests have followed a lone one", atFastServer(1, 3, sec), 50 * ms},
-		{"not within the target", atFastServer(4, 10, 400*ms), 50 * ms},
-		{"not at a slow server", after([]response{{4, 10, sec}}), 200 * ms},
+		{"so does the front of a pile-up above the target", from(50*ms, unlimited, 4, 10, sec), sec},
+		{"not if requests have only doubled", from(50*ms, unlimited, 4, 9, sec), 50 * ms},
+		{"not if two requests have followed a lone one", from(50*ms, unlimited, 1, 3, sec), 50 * ms},
+		{"not within the target", from(50*ms, unlimited, 4, 10, 400*ms), 50 * ms},
+		{"not at a slow server", from(200*ms, unlimited, 4, 10, sec), 200 * ms},
+		{"not once a queue has set a limit", from(50*ms, 20, 4, 10, sec), 50 * ms},
 		{"a queue within the burst is discounted", after([]response{{1, 8, sec}, {2, 8, 3 * sec}}), 1500 * ms},
 		{"the next burst starts afresh", after([]response{{1, 8, sec}, {8, 8, sec}, {2, 8, 2 * sec}}), 2 * sec},
 		{"three cache hits do not lower it", limited().end(hit, hit, hit).baseline, 200 * ms},
