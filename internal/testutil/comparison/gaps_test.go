@@ -39,6 +39,14 @@ var knownGaps = []struct {
 		without: func(w *world) { w.fault = refused },
 	},
 	{
+		// Waiting calls are released only as earlier ones succeed, which takes seconds at a cold server
+		// that is slow anyway. The simple client sends them all at once, and has no MaxWait.
+		name:    "the backlog for a cold server outlasts MaxWait",
+		share:   0.001,
+		applies: func(w world) bool { return w.topology == single && w.fault == coldStart && w.maxWait > 0 },
+		without: func(w *world) { w.maxWait = w.deadline },
+	},
+	{
 		// The probes then build a backlog, which delays the recovery. A simple client whose breaker stays
 		// open for 10 s sends fewer. Slower probes would delay the recovery from every other hang.
 		name:    "probes alone overload a tiny server",
