@@ -127,6 +127,9 @@ func queueRequest(l *Limits, s *State, v *View, r *waitqueue.Request) bool {
 		if !l.Full && s.awaitsSlot() {
 			last -= min((now+v.Left-s.began)/fallbackDivisor, maxFallbackTime)
 		}
+		if s.doubtsBaseline() {
+			r.RaisedLatency = s.At.Baseline + deadlineMargin
+		}
 		r.LastChance = last <= r.Until
 		r.Until = min(r.Until, last)
 		r.Deadline = now + v.Left
@@ -167,7 +170,7 @@ func lastRelease(s *State, v *View, since time.Duration) time.Duration {
 	// A baseline of 0 is unknown, so the call then keeps the wider margin.
 	if s.awaitsSlot() && s.At.Baseline > 0 {
 		needed := s.At.Baseline
-		if s.At.SlowedDown && s.At.HighBaseline { // The baseline may be the length of a stall.
+		if s.doubtsBaseline() {
 			needed = min(needed, (deadline-s.began)/maxBaselineDivisor)
 		}
 		last = deadline - needed - deadlineMargin
@@ -180,6 +183,10 @@ func lastRelease(s *State, v *View, since time.Duration) time.Duration {
 	}
 	return last
 }
+
+// doubtsBaseline reports whether the call awaits a slot at an endpoint whose baseline may be the length
+// of a stall.
+func (s *State) doubtsBaseline() bool { return s.awaitsSlot() && s.At.SlowedDown && s.At.HighBaseline }
 
 // slotWait returns how long a call may wait for a busy endpoint. Only a deadline shows that its
 // caller wants to wait longer than by default.

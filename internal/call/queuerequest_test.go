@@ -56,6 +56,27 @@ func TestQueueRequest(t *testing.T) {
 	}
 }
 
+func TestRaisedLatency(t *testing.T) {
+	limits := Limits{Queue: true, SlotWait: 19 * time.Second}
+	const baseline = 8 * time.Second
+	for _, tc := range []struct {
+		name string
+		last attempts.Result
+		at   Condition
+		want time.Duration
+	}{
+		{"after a stall", atLimit, Condition{Baseline: baseline, SlowedDown: true, HighBaseline: true}, baseline + deadlineMargin},
+		{"at a server that is always slow", atLimit, Condition{Baseline: baseline, HighBaseline: true}, 0},
+		{"at a server that is still fast enough", atLimit, Condition{Baseline: baseline, SlowedDown: true}, 0},
+	} {
+		var r waitqueue.Request
+		queueRequest(&limits, stateAfter(&limits, tc.at, tc.last), &View{Now: now, Left: 10 * time.Second}, &r)
+		if r.RaisedLatency != tc.want {
+			t.Errorf("%s: got %v, want %v", tc.name, r.RaisedLatency, tc.want)
+		}
+	}
+}
+
 func withMinDelay(l Limits, d time.Duration) Limits {
 	l.Backoff.Min, l.MaxOutage = d, waitqueue.DefaultMaxOutage
 	return l

@@ -16,8 +16,9 @@
 //     callers are the most likely to be still there. Last in a class come calls that have failed
 //     while the server served others. A call expires if it cannot get a response before its
 //     deadline. If it is unsent and waits for a slot, it is set aside instead, until the latency
-//     has halved. New calls leave free slots to waiting ones, except those that have failed, and
-//     a released call leaves them to released calls that precede it.
+//     has halved. A Request.RaisedLatency counts as the latency until then. New calls leave free
+//     slots to waiting ones, except those that have failed, and a released call leaves them to
+//     released calls that precede it.
 //  4. Long outages. When nothing has succeeded for Config.MaxOutage, waiting calls are evicted, and
 //     later ones are declined until an attempt succeeds, except while a probe is in flight. Outages
 //     that follow each other closely add up.

@@ -140,17 +140,33 @@ func (q *Core) release(now time.Duration, l *lane, n int) {
 func (q *Core) next(now time.Duration, l *lane) *Call {
 	for len(l.calls) > 0 {
 		c := l.calls[0]
-		if d := c.request.Deadline; d == 0 || d-now > q.expected {
+		if d := c.request.Deadline; d == 0 || d-now > q.neededTime(c) {
 			return c
 		}
 		l.miss(now, c)
-		if c.request.Late && !c.request.Resent {
+		if c.request.mayOutwaitLatency() {
 			q.setAside(c)
 		} else {
 			q.wake(c, Expired)
 		}
 	}
 	return nil
+}
+
+// neededTime returns how much time a call must have left to be sent. Until responses disprove a raised
+// latency, a call with less time would only time out, and that would lower the concurrency limit.
+func (q *Core) neededTime(c *Call) time.Duration {
+	raised := c.request.RaisedLatency
+	if q.hasHalved(raised) {
+		return q.expected
+	}
+	return max(q.expected, raised)
+}
+
+// hasHalved reports whether responses now take less than half of the given latency. The expected
+// latency alone does not show that, because it starts from 0 after an outage.
+func (q *Core) hasHalved(latency time.Duration) bool {
+	return max(q.expected, q.fastest) < latency/2
 }
 
 // setAside takes a call out of its lane while responses are too slow for it. If the overload ends
@@ -160,12 +176,12 @@ func (q *Core) setAside(c *Call) {
 	q.paused = append(q.paused, c)
 	c.pausedIndex = len(q.paused)
 	c.aside = true
-	q.asideLatency = q.expected
+	q.asideLatency = q.neededTime(c)
 }
 
 // restoreSetAside returns those calls to their lanes once the latency has halved.
 func (q *Core) restoreSetAside() {
-	if q.expected >= q.asideLatency/2 {
+	if !q.hasHalved(q.asideLatency) {
 		return
 	}
 	q.asideLatency = 0

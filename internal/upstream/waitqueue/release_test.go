@@ -40,6 +40,29 @@ func TestSetAsideOnlyUnsentCalls(t *testing.T) {
 	}
 }
 
+// The response that ends an outage began before it ended, so the queue expects no latency from it.
+func TestSetAsideWhileLatencyIsRaised(t *testing.T) {
+	const raised = 4 * sec
+	for name, c := range map[string]struct {
+		left, latency time.Duration
+		want          Outcome
+	}{
+		"the latency stays high":   {left: 3 * sec, latency: raised},
+		"it has not quite halved":  {left: 3 * sec, latency: raised / 2},
+		"it has halved":            {left: 3 * sec, latency: raised/2 - ms, want: Released},
+		"the call has enough time": {left: 5 * sec, latency: raised, want: Released},
+	} {
+		r := newRig()
+		call, _ := r.add(Request{Reason: Limited, Deadline: r.now + c.left, RaisedLatency: raised})
+		r.markDown(r.now-sec, r.MaxOutage)
+		r.succeed(nil, raised)
+		r.succeed(nil, c.latency)
+		if call.outcome != c.want {
+			t.Errorf("%s: outcome %d, want %d", name, call.outcome, c.want)
+		}
+	}
+}
+
 func TestCallsThatASuccessReleases(t *testing.T) {
 	full := func(r *rig, last Request) {
 		last.Resent = true

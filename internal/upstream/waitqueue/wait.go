@@ -101,6 +101,10 @@ type Request struct {
 	// how much later a process on its own would have found it.
 	HangLead time.Duration
 
+	// RaisedLatency is set if the endpoint's latency has just risen to it, and Until disregards that. After
+	// a stall the latency soon falls again, but after a lasting slowdown it does not.
+	RaisedLatency time.Duration
+
 	Swap         bool // it is a new call that gives its turn to the next waiting one
 	LastChance   bool // its deadline has set Until, when it may be released once more; see Core.Expire
 	Late         bool // the concurrency limit has rejected it, or it has timed out at a slow server
@@ -118,6 +122,9 @@ type Request struct {
 // addsLoad reports whether a lasting overload is a reason not to wait. It is not for a call that only
 // the failures of other requests have kept from being sent: the server may well serve this one.
 func (r *Request) addsLoad() bool { return r.Resent || r.Late || r.Reason != Unavailable }
+
+// mayOutwaitLatency reports whether a call keeps waiting while responses are too slow for its deadline.
+func (r *Request) mayOutwaitLatency() bool { return r.Late && !r.Resent || r.RaisedLatency > 0 }
 
 // Call is the state of one call, which lasts over all of its waits. The zero Call is ready to use.
 // A Call belongs to one Queue, whose lock guards it.
