@@ -188,7 +188,7 @@ func (l *Limiter) updateBaseline(now time.Duration, n, busy int, latency time.Du
 		l.soloLatency = latency
 	}
 	early := 4*n <= busy // it was near the front of a burst
-	if l.mayBeStep(latency) {
+	if l.mayBeStep(now, latency) {
 		// After a step in latency, requests pile up behind one that was sent at the usual concurrency.
 		// One request is added, because small counts often double by chance.
 		early = 2*(n+1) <= busy
@@ -215,13 +215,19 @@ func (l *Limiter) updateBaseline(now time.Duration, n, busy int, latency time.Du
 	l.usualBaseline += (l.baseline - l.usualBaseline) / baselineSamples
 }
 
-// mayBeStep reports whether a response may show a step in latency rather than a queue. A queue would
-// have set a limit before it reached the target. That is not so at a slow server, whose first late
-// responses arrive only when the queue is long.
-func (l *Limiter) mayBeStep(latency time.Duration) bool {
-	unlimited := math.IsInf(l.limit, 1)
-	fastServer := l.usualBaseline < l.timeout/fastServerDivisor
-	return latency > l.target() && unlimited && fastServer
+// mayBeStep reports whether a response may show a step in latency rather than a queue.
+func (l *Limiter) mayBeStep(now, latency time.Duration) bool {
+	if latency <= l.target() {
+		return false
+	}
+	if now-l.lastOnTarget < latency/2 { // A queue grows gradually, so timely responses have just arrived.
+		return false
+	}
+	if !math.IsInf(l.limit, 1) { // An earlier queue may have set the limit, and may still be there.
+		return false
+	}
+	// At a slow server, the first late responses arrive only when the queue is long.
+	return l.usualBaseline < l.timeout/fastServerDivisor
 }
 
 // slowedDown reports whether the baseline is far above its moving average.

@@ -53,7 +53,14 @@ func TestBaselineEstimate(t *testing.T) {
 	from := func(baseline time.Duration, limit float64, n, busy int, latency time.Duration) time.Duration {
 		l := limited()
 		l.baseline, l.usualBaseline, l.limit = baseline, baseline, limit
+		l.lastOnTarget = t0 - latency
 		l.updateBaseline(t0, n, busy, latency)
+		return l.baseline
+	}
+	afterTimelyResponse := func(ago time.Duration) time.Duration {
+		l := limited(limitOf(unlimited), baselineOf(50*ms))
+		l.usualBaseline, l.lastOnTarget = l.baseline, t0-ago
+		l.updateBaseline(t0, 4, 10, sec)
 		return l.baseline
 	}
 	type response struct {
@@ -82,6 +89,8 @@ func TestBaselineEstimate(t *testing.T) {
 		{"not within the target", from(50*ms, unlimited, 4, 10, 400*ms), 50 * ms},
 		{"not at a slow server", from(200*ms, unlimited, 4, 10, sec), 200 * ms},
 		{"not once a queue has set a limit", from(50*ms, 20, 4, 10, sec), 50 * ms},
+		{"not just after a timely response", afterTimelyResponse(499 * ms), 50 * ms},
+		{"but after a gap of half its latency", afterTimelyResponse(500 * ms), sec},
 		{"a queue within the burst is discounted", after([]response{{1, 8, sec}, {2, 8, 3 * sec}}), 1500 * ms},
 		{"the next burst starts afresh", after([]response{{1, 8, sec}, {8, 8, sec}, {2, 8, 2 * sec}}), 2 * sec},
 		{"three cache hits do not lower it", limited().end(hit, hit, hit).baseline, 200 * ms},
