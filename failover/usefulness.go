@@ -65,7 +65,11 @@ func (t *target) errsLike(other *target, now time.Duration) bool {
 	if other.usefulness.ErrorShare() == 0 {
 		return false
 	}
-	return other.errorStatus.Load() == t.errorStatus.Load()
+	status := t.errorStatus.Load()
+	if status == 0 { // The program's own errors may differ in any way.
+		return false
+	}
+	return other.errorStatus.Load() == status
 }
 
 // graceFor returns how long a hedged call's attempt at other may go on after a final error at t.

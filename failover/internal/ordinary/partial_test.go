@@ -1,7 +1,9 @@
 package ordinary
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"net/http"
@@ -258,4 +260,28 @@ func TestAnAssumedTimeoutIsReportedOnce(t *testing.T) {
 			log.want(t, times, "its calls have no timeout")
 		})
 	}
+}
+
+// The errors of Group.Do have no status, so one at the primary does not confirm another at the standby.
+func TestHedgeWaitsForThePrimaryAfterAnErrorWithoutStatus(t *testing.T) {
+	inVirtualTime(t, "Group.Do", func(t *testing.T) {
+		g := newGroup(t, failover.Config{Retry: retry.Policy{Hedge: &retry.Hedge{Delay: 30 * ms}}})
+		read := func(latency time.Duration, atPrimary, atStandby error) error {
+			return g.Do(t.Context(), func(ctx context.Context, e failover.Endpoint) error {
+				if e.Name == "b" {
+					return atStandby
+				}
+				return cmp.Or(sleep(ctx, latency), atPrimary)
+			})
+		}
+		final := func(text string) error { return retry.Permanent(breaker.Neutral(errors.New(text))) }
+		read(ms, final("bad request"), nil)
+		for range 50 {
+			read(ms, nil, nil)
+		}
+		read(300*ms, nil, nil)
+		if err := read(300*ms, nil, final("not found")); err != nil {
+			t.Errorf("got %v, want the primary's success", err)
+		}
+	})
 }
