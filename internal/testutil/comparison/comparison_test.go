@@ -128,6 +128,9 @@ func compare(t *testing.T, w world) comparison {
 		if c.verdict < slow || !gap.applies(w) {
 			continue
 		}
+		if gap.small && c.verdict == farBehind {
+			continue
+		}
 		gap.without(&changed)
 		if severity := min(c.verdict, behind); confirm(t, changed, c.simple, severity) < severity {
 			c.verdict, c.gap = knownGap, gap.name

@@ -14,6 +14,8 @@ var knownGaps = []struct {
 	applies func(world) bool
 	// without removes the cause. A loss that remains without all causes that apply is not excused.
 	without func(*world)
+	// small limits the gap to a tenth of the calls. Set it if without would also hide other causes.
+	small bool
 }{
 	{
 		name:    "the settings end the wait early",
@@ -31,6 +33,44 @@ var knownGaps = []struct {
 			return outlastsMaxWait && w.traffic == workers && !w.hasHealthyEndpoint()
 		},
 		without: func(w *world) { w.maxWait = w.lasts + w.after },
+	},
+	{
+		// The queue gives up on a lasting overload, and fails its calls. The simple client's calls keep
+		// waiting, in its backoff or at the server, so the last ones succeed when the overload ends.
+		name:    "the wait ends before the overload does",
+		share:   0.001,
+		applies: func(w world) bool { return w.fault == overload && w.lasts > w.deadline },
+		without: func(w *world) { w.maxWait = w.lasts + w.after },
+		small:   true,
+	},
+	{
+		// After such an overload the queue can take seconds to open its window, and until then releases
+		// only probes. The last batch expires meanwhile.
+		name:    "a batch without an AttemptTimeout is released too late",
+		share:   0.001,
+		applies: func(w world) bool { return w.fault == overload && w.traffic == batches && w.timeout == 0 },
+		without: func(w *world) { w.timeout = w.deadline / 3 },
+		small:   true,
+	},
+	{
+		// An error that Group.Do does not recognise is no reason to wait, so only the budget pays for its
+		// retry. If many calls fail before slower successes earn tokens, the budget runs out.
+		name:  "errors of Group.Do exhaust the retry budget",
+		share: 0.001,
+		applies: func(w world) bool {
+			return w.entry == viaDo && w.topology == single && (w.fault == flaky || w.fault == unavailable)
+		},
+		without: func(w *world) { w.entry = viaHTTP },
+	},
+	{
+		// The open breaker uses up most of the deadline. The queue then releases the batch gradually,
+		// whereas the simple client sends it at once.
+		name:  "a batch is released too late after the OpenTimeout",
+		share: 0.001,
+		applies: func(w world) bool {
+			return w.settings.openTimeout > 0 && w.traffic == batches && !w.hasHealthyEndpoint()
+		},
+		without: func(w *world) { w.settings.openTimeout = time.Second },
 	},
 	{
 		name:    "slow release of the backlog to a cold server",
@@ -76,6 +116,14 @@ var knownGaps = []struct {
 		share:   0.015,
 		applies: func(w world) bool { return w.fault == throttled && w.writes > 0 && w.hasHealthyEndpoint() },
 		without: func(w *world) { w.writes = 0 },
+	},
+	{
+		// Responses that break together count as one failure, because they may have shared a connection.
+		// One batch therefore does not move the calls. Only TestSignals has this fault.
+		name:    "a cut batch counts as one failure",
+		share:   0.002,
+		applies: func(w world) bool { return w.fault == cut && w.traffic == batches && w.hasHealthyEndpoint() },
+		without: func(w *world) { w.traffic = steady },
 	},
 	{
 		// The concurrency limiter takes many slow requests in flight for a queue, and rejects short calls.
