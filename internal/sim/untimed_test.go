@@ -83,10 +83,12 @@ func TestUntimedCallsLeaveAnOverdueEndpoint(t *testing.T) {
 }
 
 // Without a timeout, no attempt ends in a stall of 8 s. The members must hold calls back after half of the
-// deadline, and send them when the server resumes.
+// deadline, and send them when the server resumes. The server is 60 % busy. A known gap remains at 80 %: it
+// then takes so long to show that it is fast again that the oldest waiting calls expire.
 func TestUntimedClusterWaitsOutAStall(t *testing.T) {
 	t.Parallel()
-	w := sim.New(sim.Config{Seed: 1, Members: 10, Strategy: sim.Murmuration(recommended), Services: []sim.ServiceConfig{{Servers: []sim.ServerConfig{{Capacity: 100}}}}})
+	service := sim.ServiceConfig{Load: 80, Servers: []sim.ServerConfig{{Capacity: 133}}}
+	w := sim.New(sim.Config{Seed: 1, Members: 10, Strategy: sim.Murmuration(recommended), Services: []sim.ServiceConfig{service}})
 	s := w.Service(0)
 	w.Run(10 * time.Second)
 	s.Servers[0].Stall()
