@@ -133,6 +133,14 @@ var knownGaps = []struct {
 		without: func(w *world) { w.removeFlows(flow.isSlow) },
 	},
 	{
+		// Each attempt occupies a handler beyond its timeout, so retries multiply the load that plain calls
+		// cause. Only TestMixedTraffic has such flows.
+		name:    "retries of expensive requests fill the server",
+		share:   0.005,
+		applies: func(w world) bool { return w.timeout > 0 && slices.ContainsFunc(w.beside, flow.isExpensive) },
+		without: func(w *world) { w.settings.maxAttempts = 1 },
+	},
+	{
 		// Their failures can open the breaker, which all calls share. Only TestMixedTraffic has such flows.
 		name:    "a broken route or job at an only endpoint",
 		share:   0.015,
@@ -172,6 +180,7 @@ func (w world) highestMedian() time.Duration {
 }
 
 func (f flow) failsAtOnce() bool { return f.fault == unavailable || f.fault == internalError }
+func (f flow) isExpensive() bool { return f.fault == expensive }
 func (f flow) isSlow() bool      { return f.slow > 0 }
 
 // removeFlows leaves other copies of the world unchanged.
