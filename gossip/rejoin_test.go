@@ -29,6 +29,12 @@ func TestPausedMemberRejoins(t *testing.T) {
 			}
 			f.members = append(f.members, m)
 		}
+		// Gossip about a join can miss a member, and only a push/pull repairs that.
+		for _, m := range f.members[1:] {
+			if _, err := m.ml.Load().Join([]string{f.members[0].Addr()}); err != nil {
+				t.Fatal(err)
+			}
+		}
 		f.until(t, "complete lists", time.Minute, f.complete(n))
 		sleeper := f.members[n-1]
 		f.net.Sleep(sleeper.Addr())
