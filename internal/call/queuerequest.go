@@ -123,11 +123,11 @@ func queueRequest(l *Limits, s *State, v *View, r *waitqueue.Request) bool {
 		return true
 	}
 	if v.Left != Forever {
-		last := lastRelease(s, v, since)
+		last := lastRelease(l, s, v, since)
 		if !l.Full && s.awaitsSlot() {
 			last -= min((now+v.Left-s.began)/fallbackDivisor, maxFallbackTime)
 		}
-		if s.doubtsBaseline() {
+		if s.doubtsBaseline(l) {
 			r.RaisedLatency = s.At.Baseline + deadlineMargin
 		}
 		r.LastChance = last <= r.Until
@@ -163,14 +163,14 @@ func queueRequest(l *Limits, s *State, v *View, r *waitqueue.Request) bool {
 
 // lastRelease returns when a call with a deadline must leave the queue, so that an attempt can still
 // succeed. since is when its wait began.
-func lastRelease(s *State, v *View, since time.Duration) time.Duration {
+func lastRelease(l *Limits, s *State, v *View, since time.Duration) time.Duration {
 	deadline := v.Now + v.Left
 	last := deadline - latencyMargin*s.At.Latency - deadlineMargin
 	// The median includes the time in the server's queue, which a call that awaits a slot spends here.
 	// A baseline of 0 is unknown, so the call then keeps the wider margin.
 	if s.awaitsSlot() && s.At.Baseline > 0 {
 		needed := s.At.Baseline
-		if s.doubtsBaseline() {
+		if s.doubtsBaseline(l) {
 			needed = min(needed, (deadline-s.began)/maxBaselineDivisor)
 		}
 		last = deadline - needed - deadlineMargin
@@ -185,8 +185,11 @@ func lastRelease(s *State, v *View, since time.Duration) time.Duration {
 }
 
 // doubtsBaseline reports whether the call awaits a slot at an endpoint whose baseline may be the length
-// of a stall.
-func (s *State) doubtsBaseline() bool { return s.awaitsSlot() && s.At.SlowedDown && s.At.HighBaseline }
+// of a stall. Without the full wait, a call trusts the baseline: if the slowdown lasted, a late attempt would
+// use up the time for its fallback.
+func (s *State) doubtsBaseline(l *Limits) bool {
+	return l.Full && s.awaitsSlot() && s.At.SlowedDown && s.At.HighBaseline
+}
 
 // slotWait returns how long a call may wait for a busy endpoint. Only a deadline shows that its
 // caller wants to wait longer than by default.

@@ -34,7 +34,8 @@ func TestQueueRequest(t *testing.T) {
 		{"await", Limits{Await: 60 * s}, results{refused}, Condition{}, patient, 60 * s},
 		{"no timeout", Limits{Untimed: 30 * s}, results{atLimit}, Condition{ExpectedHang: 7 * s}, patient, 7 * s},
 		{"slot", Limits{Queue: true, SlotWait: 9 * s}, results{atLimit}, Condition{Baseline: s}, View{Left: 5 * s}, 4*s - 500*ms - deadlineMargin},
-		{"slot after a stall", Limits{Queue: true, SlotWait: 19 * s}, results{atLimit}, Condition{Baseline: 8 * s, SlowedDown: true, HighBaseline: true}, View{Left: 10 * s}, 7*s - deadlineMargin},
+		{"slot after a stall", full, results{atLimit}, Condition{Baseline: 8 * s, SlowedDown: true, HighBaseline: true}, View{Left: 10 * s}, 7500*ms - deadlineMargin},
+		{"slot after a stall, with time for a fallback", Limits{Queue: true, SlotWait: 19 * s}, results{atLimit}, Condition{Baseline: 8 * s, SlowedDown: true, HighBaseline: true}, View{Left: 10 * s}, 1500*ms - deadlineMargin},
 		{"slot after a slowdown", Limits{Queue: true, SlotWait: 19 * s}, results{atLimit}, Condition{Baseline: 4 * s, SlowedDown: true}, View{Left: 10 * s}, 5500*ms - deadlineMargin},
 		{"slot at a slow server", Limits{Queue: true, SlotWait: 19 * s}, results{atLimit}, Condition{Baseline: 6 * s}, View{Left: 10 * s}, 3500*ms - deadlineMargin},
 		{"slot, unknown baseline", Limits{Queue: true, SlotWait: 9 * s}, results{atLimit}, Condition{Latency: s}, View{Left: 5 * s}, 3*s - 500*ms - deadlineMargin},
@@ -57,7 +58,7 @@ func TestQueueRequest(t *testing.T) {
 }
 
 func TestRaisedLatency(t *testing.T) {
-	limits := Limits{Queue: true, SlotWait: 19 * time.Second}
+	limits := Limits{Queue: true, Full: true, SlotWait: 19 * time.Second}
 	const baseline = 8 * time.Second
 	for _, tc := range []struct {
 		name string
