@@ -20,6 +20,7 @@ type attemptOptions struct {
 	released   *waitqueue.Call // nil unless the wait queue has released the call for this attempt
 	probe      bool            // it has done so as its probe
 	lastResort bool            // see balancer.LastResort
+	rerouted   bool            // the call has just bypassed an overdue endpoint
 	ahead      int             // waiting calls that have precedence at the concurrency limit
 }
 
@@ -27,6 +28,7 @@ type attemptOptions struct {
 type attemptResult struct {
 	attempts.Result
 	admitted bool           // the group has run the function, which may still have sent nothing
+	overdue  bool           // the call has bypassed the endpoint, which is overdue but not yet failing
 	verdict  health.Verdict // how the breaker has classified it
 
 	// refusedAt spares a refusal a second reading of the clock. It is 0 if time may have passed since.
@@ -54,6 +56,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 		number = health.Diverted
 	}
 	var at health.Attempt
+	at.Rerouting = opts.rerouted
 	at.Ahead = int32(opts.ahead)
 	at.Impatient = t.hasOthers && !g.current().calls.WaitsByDefault(terms)
 	if opts.released != nil { // the queue has paced it, so it is admitted as a first attempt
@@ -75,7 +78,10 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 	if failing && err == nil && !opts.lastResort {
 		timeout, err = t.bypass(ctx, terms, timeout)
 		if err != nil {
+			r.overdue = t.noteBypass()
 			err = at.Bypass(ctx, terms, &t.Record, number, err)
+		} else if t.callsLeave() { // The attempt is a probe, and does not end the rerouting.
+			at.Rerouting = true
 		}
 	}
 	if err == nil {

@@ -83,6 +83,18 @@ func (t *target) anotherKeepsUp(now time.Duration) bool {
 	return table.NearestOf(alternatives)&keepUp != 0
 }
 
+// callsLeave reports whether new calls leave t because it is overdue.
+func (t *target) callsLeave() bool { return t.Evidence.OnlyOverdue() && t.anotherKeepsUp(clock.Now()) }
+
+// noteBypass tells the limiter of an overdue endpoint that a call has bypassed it, and reports whether t is one.
+func (t *target) noteBypass() (overdue bool) {
+	if !t.Evidence.OnlyOverdue() {
+		return false
+	}
+	t.Shared.RecordOverdueBypass()
+	return true
+}
+
 // replacesUnthrottledSiblings reports whether the load of t has at least doubled, because siblings fail
 // their health check that have served their own share without a 429.
 func (t *target) replacesUnthrottledSiblings() bool {

@@ -35,6 +35,7 @@ type retryLoop struct {
 	failedAt    *target            // that of the last attempt that was sent and failed
 	lastVerdict health.Verdict     // how the breaker has classified that attempt
 	lastRefusal *breaker.OpenError // nil unless the last attempt, apart from spillover, was refused
+	leftOverdue bool               // the last attempt has bypassed an overdue endpoint
 	diversion   diversion          // set if the call has spilled over since its last wait
 	pauses      requestedPauses
 	lastResort  int // the endpoint for call.LastResort, if View.LastResort is set
@@ -122,7 +123,7 @@ func sendAttempt[T any](ctx context.Context, l *retryLoop, fn attemptFunc[T], he
 
 // options returns the options for the current attempt.
 func (l *retryLoop) options(timeout time.Duration) attemptOptions {
-	opts := attemptOptions{timeout: timeout, lastResort: l.step.For == balancer.LastResort}
+	opts := attemptOptions{timeout: timeout, lastResort: l.step.For == balancer.LastResort, rerouted: l.leftOverdue}
 	if l.Released != 0 {
 		opts.released, opts.probe = l.Place, l.Released == waitqueue.Probe
 		opts.ahead = l.group.queue.Load().AheadOf(l.Place)
@@ -136,6 +137,7 @@ func (l *retryLoop) options(timeout time.Duration) attemptOptions {
 // l.step, waits until that is due, and returns true.
 func (l *retryLoop) goesOn(ctx context.Context, r *attemptResult) bool {
 	g, t := l.group, l.at
+	l.leftOverdue = r.overdue
 	if r.admitted && l.noteInnerQuotaFull(t, r.Err) {
 		return true
 	}

@@ -36,6 +36,7 @@ type Request struct {
 	FleetSlowFrom     time.Duration // the highest latency that is normal for the cluster; 0 unless it decides, and admits all
 	UsualRate         float64       // usual requests per second of similar processes; 0 if unknown
 	Moved             bool          // traffic has only moved here from other endpoints
+	Rerouting         bool          // calls currently bypass an overdue endpoint, this one or another; see rerouting.go
 	Probe             bool          // the cluster paces it as a probe
 	Recovering        bool          // the shared circuit breaker has just closed
 	OnlyEndpoint      bool          // no other endpoint could take the request
@@ -83,6 +84,7 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 	// be hours out of date.
 	if l.lastOnTarget == never || now-l.lastRequest > idleReset {
 		l.missStreak = 0
+		l.idleByRerouting = 0
 		l.lastOnTarget = now
 		l.rate = requestRate{}
 		l.setLimit(math.Inf(1), Reset)
@@ -96,6 +98,7 @@ func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
 	l.rate.busyFleet = req.UsualRate*float64(req.FleetSize) >= negligibleFleetRPS
 	l.followOverload(now, &req)
 	l.followSpillover(now, &req)
+	l.followRerouting(now, &req)
 	l.lastRequest = now
 	l.pauseEnd = req.PauseEnd
 	l.onlyEndpoint = req.OnlyEndpoint

@@ -48,6 +48,7 @@
 //   - acquire.go: admission of a request
 //   - release.go: adjustment of the limit and the baseline after a response
 //   - unresponsive.go: detection of an unresponsive endpoint, and its recovery
+//   - rerouting.go: the time in which an endpoint gets no requests, because calls leave an overdue one
 //   - overload.go: the reaction to an overload that the cluster reports
 //   - spillover.go: the rules for spillover traffic
 //   - inflight.go: the queue of in-flight requests, and the lock-free fast path
@@ -117,6 +118,10 @@ type Limiter struct {
 	lost           int8  // recent requests that timed out although later ones succeeded; see recordLost
 	timeoutStreak  int8  // timeouts in a row, up to unresponsiveAfter
 	unresponsive   bool  // the endpoint is unresponsive
+
+	// See rerouting.go.
+	rerouting       bool          // the latest call has bypassed this endpoint or another one, which was overdue
+	idleByRerouting time.Duration // time without requests since lastOnTarget that rerouting explains
 
 	// Copied from the latest Request.
 	onlyEndpoint bool
@@ -231,7 +236,7 @@ func (l *Limiter) ReadState(now time.Duration, s *State) {
 	l.dropAbandoned(now)
 	s.InFlight = l.tracked + l.untracked()
 	s.Missed = cmp.Or(l.missStreak, int(l.lastMissStreak))
-	s.MissingResponses = l.missStreak > 1 && now-l.lastOnTarget > l.timeout/2
+	s.MissingResponses = l.missStreak > 1 && l.timeWithoutResponse(now) > l.timeout/2
 	s.Unresponsive = l.unresponsive
 	if l.unresponsive && l.estimator.assumes(l.lastRequest) {
 		s.AssumedTimeout = l.timeout

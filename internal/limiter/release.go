@@ -142,6 +142,7 @@ func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
 // markResponsive records that the endpoint responds in time. The caller must hold l.mu.
 func (l *Limiter) markResponsive(now time.Duration) {
 	l.lastOnTarget = now
+	l.idleByRerouting = 0
 	l.missStreak = 0
 	l.unresponsive = false
 }

@@ -42,6 +42,8 @@ type callState struct {
 	retryAt     int           // the endpoint of view.Route, or -1
 	wantedAfter int32         // the last attempt that Counts.RetriesWanted includes
 
+	leftOverdue bool // the last attempt has bypassed an overdue endpoint
+
 	admission admission
 	took      time.Duration   // the last attempt
 	place     *waitqueue.Call // nil until the queue learns of the call

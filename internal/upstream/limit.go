@@ -34,6 +34,7 @@ type Request struct {
 	Resent            bool // its call has been sent before, and has waited since
 	Urgent            bool // with Queued: its wait is about to end
 	Impatient         bool // see limiter.Request
+	Rerouting         bool // see limiter.Request
 	Renews            bool // its transport replaces stale connections by itself
 	Probe             bool // Gate has admitted it as one of the fleet's probes
 	Ahead             int  // waiting calls that have precedence over it
@@ -54,6 +55,7 @@ func (e *Endpoint) Acquire(now time.Duration, a *model.Advice, as Request) (limi
 	}
 	c := e.limiterRequest(now, a, as)
 	c.Moved = e.trafficShifted()
+	c.Rerouting = as.Rerouting
 	c.AmongSeveral = len(e.service.Endpoints()) > 1
 	if c.Yields {
 		c.UsualConcurrency = e.service.usualConcurrency()
@@ -178,6 +180,13 @@ func (e *Endpoint) Release(now time.Duration, s limiter.Permit, o model.Outcome,
 func (e *Endpoint) RecordDemand(now time.Duration) {
 	if e != nil {
 		e.limiter.RecordDemand(now)
+	}
+}
+
+// RecordOverdueBypass reports to the limiter that a call has gone elsewhere, because the endpoint is overdue.
+func (e *Endpoint) RecordOverdueBypass() {
+	if e != nil {
+		e.limiter.RecordBypass()
 	}
 }
 

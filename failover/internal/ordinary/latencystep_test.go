@@ -112,3 +112,24 @@ func TestWorkerPoolCostsNoCallsAfterItHasEnded(t *testing.T) {
 		}
 	})
 }
+
+// Both endpoints depend on one database. The primary is overdue first, so the standby gets a few calls early.
+func TestCallsSucceedWhenThePrimaryAndTheStandbySlowDown(t *testing.T) {
+	inVirtualTime(t, "from 100 ms to 4 s of 5 s", func(t *testing.T) {
+		g := newGroup(t, failover.Config{})
+		begin := time.Now().Add(10 * time.Second)
+		end := begin.Add(5 * time.Second)
+		const calls = 2500
+		failed := failures(calls, 10*ms, 5*time.Second, func(ctx context.Context) error {
+			return g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error {
+				if now := time.Now(); now.After(begin) && now.Before(end) {
+					return sleep(ctx, vary(4*time.Second))
+				}
+				return sleep(ctx, vary(100*ms))
+			})
+		})
+		if failed > 0 {
+			t.Errorf("%d of %d calls have failed", failed, calls)
+		}
+	})
+}

@@ -230,6 +230,7 @@ func (at *Attempt) acquireSlot() error {
 		Diverted:          n == Diverted,
 		Queued:            at.Queued,
 		Impatient:         at.Impatient,
+		Rerouting:         at.Rerouting,
 		Probe:             at.shared,
 		Ahead:             int(at.Ahead),
 		OnlyEndpoint:      (r.Indispensable() || r.Standalone) && !r.Evidence.Abandoned(),

@@ -32,7 +32,9 @@ type Attempt struct {
 	Ended time.Duration
 	Verdict
 
-	Impatient bool // its call may be unable to wait long for a slot; a group sets this before Begin
+	// A group sets these before Begin.
+	Impatient bool // its call may be unable to wait long for a slot
+	Rerouting bool // its call has just bypassed an overdue endpoint, or it probes one that other calls bypass
 
 	// A wait queue sets these before Begin.
 	Ahead  int32 // waiting calls that have precedence at the concurrency limit
