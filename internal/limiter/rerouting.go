@@ -15,7 +15,8 @@ func (l *Limiter) RecordBypass() {
 }
 
 // followRerouting adds the time since the last request to the idle time, if rerouting has begun or ended
-// meanwhile. The caller must hold l.mu.
+// meanwhile. At a pod that also has calls of its own, that includes short gaps between the two kinds.
+// The caller must hold l.mu.
 func (l *Limiter) followRerouting(now time.Duration, req *Request) {
 	if l.rerouting == req.Rerouting {
 		return
