@@ -17,11 +17,12 @@ type attemptOptions struct {
 	timeout   time.Duration // its AttemptTimeout
 	diversion *diversion    // nil unless the attempt is a spillover
 
-	released   *waitqueue.Call // nil unless the wait queue has released the call for this attempt
-	probe      bool            // it has done so as its probe
-	lastResort bool            // see balancer.LastResort
-	rerouted   bool            // the call has just bypassed an overdue endpoint
-	ahead      int             // waiting calls that have precedence at the concurrency limit
+	released      *waitqueue.Call // nil unless the wait queue has released the call for this attempt
+	probe         bool            // it has done so as its probe
+	lastResort    bool            // see balancer.LastResort
+	ejectionProbe bool            // see balancer.EjectionProbe
+	rerouted      bool            // the call has just bypassed an overdue endpoint
+	ahead         int             // waiting calls that have precedence at the concurrency limit
 }
 
 // attemptResult is how one attempt has ended.
@@ -76,7 +77,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *ca
 		err = t.checkSpillover()
 	}
 	if failing && err == nil && !opts.lastResort {
-		timeout, err = t.bypass(ctx, terms, timeout)
+		timeout, err = t.bypass(ctx, terms, opts)
 		if err != nil {
 			r.overdue = t.noteBypass()
 			err = at.Bypass(ctx, terms, &t.Record, number, err)

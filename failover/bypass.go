@@ -169,9 +169,9 @@ func (t *target) excludedFor(use evidence.Use, now time.Duration) bool {
 }
 
 // bypass returns the rejection of an attempt that should go to another endpoint than t. Otherwise
-// it returns the timeout for the attempt, which may be shorter than the given one.
-func (t *target) bypass(ctx context.Context, terms *attempts.Terms, timeout time.Duration) (time.Duration, error) {
-	now := clock.Now()
+// it returns the timeout for the attempt, which may be shorter than that of opts.
+func (t *target) bypass(ctx context.Context, terms *attempts.Terms, opts *attemptOptions) (time.Duration, error) {
+	now, timeout := clock.Now(), opts.timeout
 	state := t.Assess(now)
 	if t.excludedFor(state.Use, now) {
 		return 0, t.BypassError(now, state.Use, state.Shared)
@@ -186,7 +186,7 @@ func (t *target) bypass(ctx context.Context, terms *attempts.Terms, timeout time
 		return timeout, nil
 	}
 	a, kind := t.Advice(), t.kindOf(terms)
-	admitted, unresponsive := t.Evidence.AdmitsProbe(now, kind, a, state.Shared, random.Float64)
+	admitted, unresponsive := t.Evidence.AdmitsProbe(now, kind, opts.ejectionProbe, a, state.Shared, random.Float64)
 	needsTimeout := unresponsive && kind == probing.Repeatable && !terms.LongLived()
 	switch {
 	case admitted && !needsTimeout, !t.HasAlternative():

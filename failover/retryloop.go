@@ -124,6 +124,7 @@ func sendAttempt[T any](ctx context.Context, l *retryLoop, fn attemptFunc[T], he
 // options returns the options for the current attempt.
 func (l *retryLoop) options(timeout time.Duration) attemptOptions {
 	opts := attemptOptions{timeout: timeout, lastResort: l.step.For == balancer.LastResort, rerouted: l.leftOverdue}
+	opts.ejectionProbe = l.step.For == balancer.EjectionProbe
 	if l.Released != 0 {
 		opts.released, opts.probe = l.Place, l.Released == waitqueue.Probe
 		opts.ahead = l.group.queue.Load().AheadOf(l.Place)

@@ -12,6 +12,9 @@
 //     first, and every 25 s in the end. At most one in ten such calls is a probe.
 //
 // While the shared breaker is open, these are the mean intervals of the whole fleet.
+//
+// Outlier ejection chooses its probes from hundreds of calls. Taking one in ten of them again would
+// keep a recovered pod out ten times as long, so only the intervals apply to them.
 package probing
 
 import (
@@ -178,12 +181,15 @@ func (s *Schedule) Follow(now time.Duration, a *model.Advice, open bool, random 
 }
 
 // Admits reports whether a call may go to the endpoint although another one is healthy. fleetSize is
-// the number of replicas that call it, or 0 if unknown. A probe stays due until Sent is called.
-func (s *Schedule) Admits(now time.Duration, k Kind, fleetSize int) bool {
+// the number of replicas that call it, or 0 if unknown. ejectionProbe says that outlier ejection has chosen
+// the call as its probe. A probe stays due until Sent is called.
+func (s *Schedule) Admits(now time.Duration, k Kind, fleetSize int, ejectionProbe bool) bool {
 	interval := min(max((now-s.since)/2, minInterval), maxInterval)
 	switch {
 	case !s.failing || s.passed:
 		return true
+	case s.overdue && ejectionProbe:
+		return true // Ejection has already moved the other calls, which is the purpose of MarkOverdue.
 	case !s.endsCall(k):
 		if s.safeUntil = now + interval; !s.timedOut || s.partial {
 			return true
@@ -199,7 +205,7 @@ func (s *Schedule) Admits(now time.Duration, k Kind, fleetSize int) bool {
 		elapsed = min(elapsed, activePeriod) / time.Duration(fleetSize)
 	}
 	earned := float64(elapsed) / float64(interval)
-	if s.endsCall(k) {
+	if s.endsCall(k) && !ejectionProbe {
 		earned = min(earned, maxLossyCredit)
 	}
 	s.credit += earned

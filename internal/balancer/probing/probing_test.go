@@ -10,7 +10,7 @@ import (
 func callsUntilProbe(s *Schedule, from, gap time.Duration, after func()) int {
 	const giveUp = 1000
 	for n := 1; n < giveUp; n++ {
-		if s.Admits(from+time.Duration(n)*gap, Unrepeatable, 1) {
+		if s.Admits(from+time.Duration(n)*gap, Unrepeatable, 1, false) {
 			return n
 		}
 		after()
@@ -24,7 +24,7 @@ var lossy = Failure{Kind: Unrepeatable, EndsCall: true, Opened: true}
 func TestLateTimestampsEarnNoCredit(t *testing.T) {
 	const start = time.Hour
 	for name, late := range map[string]func(*Schedule){
-		"Admits": func(s *Schedule) { s.Admits(start, Unrepeatable, 1) },
+		"Admits": func(s *Schedule) { s.Admits(start, Unrepeatable, 1, false) },
 		"Sent":   func(s *Schedule) { s.Sent(start) },
 		"Failed": func(s *Schedule) { s.Failed(start, lossy) },
 	} {
@@ -53,6 +53,30 @@ func TestAtMostOneInTenRareWritesIsAProbe(t *testing.T) {
 		s.Failed(time.Hour, lossy)
 		if n := callsUntilProbe(&s, time.Hour, gap, func() {}); n < 10 || n > 11 {
 			t.Errorf("with a call every %v, call %d is the probe; want the tenth or the eleventh", gap, n)
+		}
+	}
+}
+
+func TestEjectionProbesAreLimitedOnlyByTheInterval(t *testing.T) {
+	const onset = time.Hour
+	overdue := func(s *Schedule) { s.MarkOverdue(onset, 3) }
+	fails := func(s *Schedule) { s.Failed(onset, lossy) }
+	for name, tc := range map[string]struct {
+		history       func(*Schedule)
+		after         time.Duration
+		ejectionProbe bool
+		want          bool
+	}{
+		"failing, within the interval":    {fails, time.Second, true, false},
+		"failing, after the interval":     {fails, time.Minute, true, true},
+		"failing, and an ordinary write":  {fails, time.Minute, false, false},
+		"only overdue":                    {overdue, time.Second, true, true},
+		"only overdue, an ordinary write": {overdue, time.Second, false, false},
+	} {
+		var s Schedule
+		tc.history(&s)
+		if got := s.Admits(onset+tc.after, Unrepeatable, 1, tc.ejectionProbe); got != tc.want {
+			t.Errorf("%s: Admits returns %t, want %t", name, got, tc.want)
 		}
 	}
 }

@@ -240,7 +240,7 @@ func openBreaker(r *Record, o model.Outcome) {
 
 func TestAdmitsProbe(t *testing.T) {
 	admits := func(r *Record, sharedOpen bool) bool {
-		admitted, _ := r.AdmitsProbe(at(2000), probing.Unrepeatable, &model.Advice{}, sharedOpen, func() float64 { return 0 })
+		admitted, _ := r.AdmitsProbe(at(2000), probing.Unrepeatable, false, &model.Advice{}, sharedOpen, func() float64 { return 0 })
 		return admitted
 	}
 	histories[bool]{

@@ -71,8 +71,8 @@ func (r *Record) SuspectQueue(now, took time.Duration) {
 }
 
 // AdmitsProbe reports whether a call may go to the endpoint although another one is healthy, and
-// whether that call is likely to time out. The other arguments are those of probing.Schedule.Follow.
-func (r *Record) AdmitsProbe(now time.Duration, k probing.Kind, a *model.Advice, sharedOpen bool, random func() float64) (admitted, unresponsive bool) {
+// whether that call is likely to time out. The other arguments are those of probing.Schedule.Admits and Follow.
+func (r *Record) AdmitsProbe(now time.Duration, k probing.Kind, ejectionProbe bool, a *model.Advice, sharedOpen bool, random func() float64) (admitted, unresponsive bool) {
 	t := r.lockTrouble()
 	defer r.unlockTrouble(t, now)
 	t.probes.Follow(now, a, sharedOpen, random)
@@ -80,7 +80,7 @@ func (r *Record) AdmitsProbe(now time.Duration, k probing.Kind, a *model.Advice,
 	if lasted {
 		t.probes.Expedite()
 	}
-	return t.probes.Admits(now, k, a.FleetSize), t.probes.Unresponsive()
+	return t.probes.Admits(now, k, a.FleetSize, ejectionProbe), t.probes.Unresponsive()
 }
 
 // BypassEvidence returns why AdmitsProbe withholds calls; see probing.Schedule.Evidence.
