@@ -13,8 +13,8 @@
 //
 // While the shared breaker is open, these are the mean intervals of the whole fleet.
 //
-// Outlier ejection chooses its probes from hundreds of calls. Taking one in ten of them again would
-// keep a recovered pod out ten times as long, so only the intervals apply to them.
+// The limit of one in ten does not apply to the probes of outlier ejection. They are already a small
+// share of the calls, so the limit would keep a recovered pod out ten times as long.
 package probing
 
 import (
@@ -189,7 +189,7 @@ func (s *Schedule) Admits(now time.Duration, k Kind, fleetSize int, ejectionProb
 	case !s.failing || s.passed:
 		return true
 	case s.overdue && ejectionProbe:
-		return true // Ejection has already moved the other calls, which is the purpose of MarkOverdue.
+		return true // MarkOverdue only has to move calls, and ejection has already moved most of them.
 	case !s.endsCall(k):
 		if s.safeUntil = now + interval; !s.timedOut || s.partial {
 			return true

@@ -57,7 +57,7 @@ func TestAtMostOneInTenRareWritesIsAProbe(t *testing.T) {
 	}
 }
 
-func TestEjectionProbesAreLimitedOnlyByTheInterval(t *testing.T) {
+func TestWhichEjectionProbesAreAdmitted(t *testing.T) {
 	const onset = time.Hour
 	overdue := func(s *Schedule) { s.MarkOverdue(onset, 3) }
 	fails := func(s *Schedule) { s.Failed(onset, lossy) }
