@@ -31,8 +31,9 @@ const (
 
 // errUnexplainedPod is a known gap. Load balancing passes over a flaky pod, so the failures that a verdict
 // needs can take long. The pod can also be restored before it has been ejected for the 15 s after which
-// the log names it.
-var errUnexplainedPod = errors.New("a flaky pod is avoided before it has a cause")
+// the log names it. Those 15 s also begin again if a probe fails between two batches, because the log
+// then sees only failures, and takes the next successes for the end of an outage.
+var errUnexplainedPod = errors.New("a faulty pod is avoided before it has a cause")
 
 // A sample is what the views of a replica showed at one time. Its maps are by endpoint.
 type sample struct {
@@ -159,6 +160,10 @@ func (v *views) checkCauses(w world) error {
 				gap = errUnexplainedPod
 				continue
 			}
+			if w.isHangingPod(n) && w.traffic == batches && lacksOnlyTheLog(missing) {
+				gap = errUnexplainedPod
+				continue
+			}
 			if len(missing) > 0 {
 				return fmt.Errorf("%v after the fault began, %s is avoided without a cause in %s; the summary is %q",
 					sinceFault, endpoint, strings.Join(missing, ", "), now.summary)
@@ -168,11 +173,14 @@ func (v *views) checkCauses(w world) error {
 	return gap
 }
 
-func (w world) isFlakyPod(n int) bool { return w.topology == pods && w.fault == flaky && n == 0 }
+func (w world) isFlakyPod(n int) bool   { return w.topology == pods && w.fault == flaky && n == 0 }
+func (w world) isHangingPod(n int) bool { return w.topology == pods && w.fault == hang && n == 0 }
+
+func lacksOnlyTheLog(missing []string) bool { return slices.Equal(missing, []string{"the log"}) }
 
 // causeIsLate reports whether the views without a cause show a delay, and not a contradiction.
 func causeIsLate(missing []string) bool {
-	return slices.Contains(missing, "Status") || slices.Equal(missing, []string{"the log"})
+	return slices.Contains(missing, "Status") || lacksOnlyTheLog(missing)
 }
 
 // needsCause reports whether routing judged the endpoint unhealthy at the time of the sample now.

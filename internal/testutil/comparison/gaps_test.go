@@ -58,7 +58,7 @@ var knownGaps = []struct {
 		name:  "errors of Group.Do exhaust the retry budget",
 		share: 0.001,
 		applies: func(w world) bool {
-			return w.entry == viaDo && w.topology == single && (w.fault == flaky || w.fault == unavailable)
+			return w.entry == viaDo && w.topology != pods && (w.fault == flaky || w.fault == unavailable)
 		},
 		without: func(w *world) { w.entry = viaHTTP },
 	},
@@ -124,6 +124,22 @@ var knownGaps = []struct {
 		share:   0.002,
 		applies: func(w world) bool { return w.fault == cut && w.traffic == batches && w.hasHealthyEndpoint() },
 		without: func(w *world) { w.traffic = steady },
+	},
+	{
+		// The successes before the fault keep the ratio in the breaker's window low for seconds. The simple
+		// client's breaker also opens after six failures in a row. Only TestSignals has this fault.
+		name:    "cut responses reach a FailureRatio late",
+		share:   0.002,
+		applies: func(w world) bool { return w.fault == cut && w.settings.failureRatio > 0 && w.hasHealthyEndpoint() },
+		without: func(w *world) { w.settings = defaults },
+	},
+	{
+		// A probe succeeds when its response begins, so the breaker closes again and no call waits. The
+		// simple client's breaker judges the whole response. Only TestSignals has this fault.
+		name:    "an only endpoint that cuts responses keeps its calls",
+		share:   0.002,
+		applies: func(w world) bool { return w.fault == cut && w.topology == single },
+		without: func(w *world) { w.fault = unavailable },
 	},
 	{
 		// The concurrency limiter takes many slow requests in flight for a queue, and rejects short calls.
