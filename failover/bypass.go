@@ -60,41 +60,6 @@ func (t *target) isAlternative(now time.Duration) bool {
 	return state.Use != evidence.FailsCheck || !t.othersCarry(now)
 }
 
-// leavesOverdueEndpoints reports whether overdue requests move calls. They do not if the program has set when an
-// endpoint is failing. Nor does it among the pods of an active/passive entry: a pod that gets no calls
-// could not show that the whole entry hangs.
-func (g *Group) leavesOverdueEndpoints() bool {
-	return g.switcher == nil && !g.current().ownBreakerRule()
-}
-
-// anotherKeepsUp reports whether the calls of the overdue endpoint t would go to one that has no queue.
-func (t *target) anotherKeepsUp(now time.Duration) bool {
-	table := t.group.table.Load()
-	var alternatives, keepUp uint64
-	for i, other := range table.targets {
-		if other.endpointStats == t.endpointStats || other.disabled || !other.isAlternative(now) {
-			continue
-		}
-		alternatives |= 1 << i
-		if load := other.LimiterState(); t.Evidence.YieldsTo(load.LongestWait, load.Baseline) {
-			keepUp |= 1 << i
-		}
-	}
-	return table.NearestOf(alternatives)&keepUp != 0
-}
-
-// callsLeave reports whether new calls leave t because it is overdue.
-func (t *target) callsLeave() bool { return t.Evidence.OnlyOverdue() && t.anotherKeepsUp(clock.Now()) }
-
-// noteBypass tells the limiter of an overdue endpoint that a call has bypassed it, and reports whether t is one.
-func (t *target) noteBypass() (overdue bool) {
-	if !t.Evidence.OnlyOverdue() {
-		return false
-	}
-	t.Shared.RecordOverdueBypass()
-	return true
-}
-
 // replacesUnthrottledSiblings reports whether the load of t has at least doubled, because siblings fail
 // their health check that have served their own share without a 429.
 func (t *target) replacesUnthrottledSiblings() bool {

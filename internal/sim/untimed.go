@@ -72,7 +72,7 @@ func (c *libraryClient) judgeUntimed(a *Attempt, e *model.AttemptResult, took ti
 func (c *libraryClient) anotherKeepsUp(at int) bool {
 	return c.anyOther(at, func(other int) bool {
 		load := c.eps[other].LimiterState(c.now())
-		return c.records[at].YieldsTo(load.LongestWait, load.Baseline) && c.isAlternative(other)
+		return c.records[at].YieldsTo(&c.records[other], load.LongestWait, load.Baseline) && c.isAlternative(other)
 	})
 }
 

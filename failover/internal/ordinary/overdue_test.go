@@ -103,6 +103,17 @@ func TestWhichCallsLeaveAnOverdueEndpoint(t *testing.T) {
 	}
 }
 
+// Only a call can show that an unused standby hangs. It should cost no more than one that returns errors.
+func TestAPauseLosesFewCallsToAHangingStandby(t *testing.T) {
+	inVirtualTime(t, "100 calls a second", func(t *testing.T) {
+		p := pauseFor(3 * time.Second)
+		p.standby = func() time.Duration { return time.Hour }
+		if n := failures(1500, 10*ms, 10*time.Second, p.calls(newGroup(t, failover.Config{}))); n > 7 {
+			t.Errorf("%d calls have failed, want at most 7", n)
+		}
+	})
+}
+
 // The endpoint c has no queue, but it is b that would get the calls.
 func TestTheNearestStandbyDecidesWhetherCallsLeave(t *testing.T) {
 	inVirtualTime(t, "b has a queue", func(t *testing.T) {

@@ -97,6 +97,12 @@ func (r *Record) OnlyOverdue() bool {
 // YieldsTo reports whether another endpoint should get the calls of this overdue one. It should not
 // if it has a queue, because this one may only be pausing, and would then respond sooner. longestWait
 // is the age of the other's oldest request in flight, and baseline its latency without load.
-func (r *Record) YieldsTo(longestWait, baseline time.Duration) bool {
+//
+// An endpoint that has not succeeded since this one last did may hang too, and all calls that move
+// there would be lost. It therefore gets only the usual latency for its first response, without minOverdue.
+func (r *Record) YieldsTo(other *Record, longestWait, baseline time.Duration) bool {
+	if other.lastSuccess.Load() <= r.lastSuccess.Load() {
+		return longestWait <= overdueFactor*max(baseline, r.Tail())
+	}
 	return longestWait <= overdueFactor*baseline+r.OverdueAfter()
 }
