@@ -1,8 +1,11 @@
 package failover
 
 import (
+	"math/bits"
+	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/balancer/outlier"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
@@ -14,6 +17,30 @@ import (
 // could not show that the whole entry hangs.
 func (g *Group) leavesOverdueEndpoints() bool {
 	return g.switcher == nil && !g.current().ownBreakerRule()
+}
+
+// yields reports whether the calls of the overdue endpoint t should go elsewhere.
+func (t *target) yields(now time.Duration) bool {
+	return !t.leftToBalancer(now) && t.anotherKeepsUp(now)
+}
+
+// leftToBalancer reports whether load balancing already keeps most calls from the overdue endpoint t.
+func (t *target) leftToBalancer(now time.Duration) bool {
+	table := t.group.table.Load()
+	at := slices.IndexFunc(table.targets, func(e *target) bool { return e.endpointStats == t.endpointStats })
+	if at < 0 {
+		return false // The endpoint has just been removed.
+	}
+	var siblings outlier.SiblingTally
+	for set := table.SiblingsOf(at); set != 0; set &= set - 1 {
+		switch s := table.targets[bits.TrailingZeros64(set)]; {
+		case s.Evidence.OnlyOverdue():
+			siblings.AddOverdue()
+		case s.isAlternative(now):
+			siblings.AddHealthy(s.unanswered())
+		}
+	}
+	return siblings.Balances(t.unanswered())
 }
 
 // anotherKeepsUp reports whether the calls of the overdue endpoint t would go to one that has no queue.
@@ -33,7 +60,7 @@ func (t *target) anotherKeepsUp(now time.Duration) bool {
 }
 
 // callsLeave reports whether new calls leave t because it is overdue.
-func (t *target) callsLeave() bool { return t.Evidence.OnlyOverdue() && t.anotherKeepsUp(clock.Now()) }
+func (t *target) callsLeave() bool { return t.Evidence.OnlyOverdue() && t.yields(clock.Now()) }
 
 // noteBypass tells the limiter of an overdue endpoint that a call has bypassed it, and reports whether t is one.
 func (t *target) noteBypass() (overdue bool) {

@@ -208,8 +208,16 @@ func (t *Table) InUse(endpoint int) bool { return t.off&(1<<endpoint) == 0 }
 
 // HasSibling reports whether another endpoint is as near as this one, so that View.InFlight may be
 // called for it.
-func (t *Table) HasSibling(endpoint int) bool {
-	return slices.ContainsFunc(t.tiers, func(tier uint64) bool { return tier&(1<<endpoint) != 0 && tier&(tier-1) != 0 })
+func (t *Table) HasSibling(endpoint int) bool { return t.SiblingsOf(endpoint) != 0 }
+
+// SiblingsOf returns the bit set of the other endpoints in use that are as near as this one.
+func (t *Table) SiblingsOf(endpoint int) uint64 {
+	for _, tier := range t.tiers {
+		if tier&(1<<endpoint) != 0 {
+			return tier &^ (1 << endpoint)
+		}
+	}
+	return 0
 }
 
 func (t *Table) len() int { return len(t.weights) }

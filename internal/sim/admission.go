@@ -46,7 +46,7 @@ func (c *libraryClient) try(a *Attempt) (_ rejection, ok bool) {
 		}
 		return rejection{kind: attempts.Open}, false
 	}
-	if c.records[at].OnlyOverdue() && c.anotherKeepsUp(at) {
+	if c.records[at].OnlyOverdue() && c.yields(at) {
 		r.Rerouting = true
 	}
 	if r.Probe, ok = health.ApplyAdvice(now, ep, adv, r); !ok {

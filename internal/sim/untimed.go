@@ -1,9 +1,11 @@
 package sim
 
 import (
+	"math/bits"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/balancer/outlier"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
@@ -67,7 +69,25 @@ func (c *libraryClient) judgeUntimed(a *Attempt, e *model.AttemptResult, took ti
 	}
 }
 
-// anotherKeepsUp is that method in failover/bypass.go. It reports whether an alternative to an overdue
+// yields is that method in failover/overdue.go. It reports whether the calls of an overdue endpoint
+// should go elsewhere.
+func (c *libraryClient) yields(at int) bool { return !c.leftToBalancer(at) && c.anotherKeepsUp(at) }
+
+// leftToBalancer is that method in failover/overdue.go.
+func (c *libraryClient) leftToBalancer(at int) bool {
+	var siblings outlier.SiblingTally
+	for set := c.table.SiblingsOf(at); set != 0; set &= set - 1 {
+		switch i := bits.TrailingZeros64(set); {
+		case c.records[i].OnlyOverdue():
+			siblings.AddOverdue()
+		case c.isAlternative(i):
+			siblings.AddHealthy(c.inFlight[i].AwaitingResponse())
+		}
+	}
+	return siblings.Balances(c.inFlight[at].AwaitingResponse())
+}
+
+// anotherKeepsUp is that method in failover/overdue.go. It reports whether an alternative to an overdue
 // endpoint has no queue.
 func (c *libraryClient) anotherKeepsUp(at int) bool {
 	return c.anyOther(at, func(other int) bool {

@@ -188,8 +188,6 @@ func (s *Schedule) Admits(now time.Duration, k Kind, fleetSize int, ejectionProb
 	switch {
 	case !s.failing || s.passed:
 		return true
-	case s.overdue && ejectionProbe:
-		return true // MarkOverdue only has to move calls, and ejection has already moved most of them.
 	case !s.endsCall(k):
 		if s.safeUntil = now + interval; !s.timedOut || s.partial {
 			return true

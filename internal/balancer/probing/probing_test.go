@@ -59,22 +59,17 @@ func TestAtMostOneInTenRareWritesIsAProbe(t *testing.T) {
 
 func TestWhichEjectionProbesAreAdmitted(t *testing.T) {
 	const onset = time.Hour
-	overdue := func(s *Schedule) { s.MarkOverdue(onset, 3) }
-	fails := func(s *Schedule) { s.Failed(onset, lossy) }
 	for name, tc := range map[string]struct {
-		history       func(*Schedule)
 		after         time.Duration
 		ejectionProbe bool
 		want          bool
 	}{
-		"failing, within the interval":    {fails, time.Second, true, false},
-		"failing, after the interval":     {fails, time.Minute, true, true},
-		"failing, and an ordinary write":  {fails, time.Minute, false, false},
-		"only overdue":                    {overdue, time.Second, true, true},
-		"only overdue, an ordinary write": {overdue, time.Second, false, false},
+		"within the interval": {time.Second, true, false},
+		"after the interval":  {time.Minute, true, true},
+		"an ordinary write":   {time.Minute, false, false},
 	} {
 		var s Schedule
-		tc.history(&s)
+		s.Failed(onset, lossy)
 		if got := s.Admits(onset+tc.after, Unrepeatable, 1, tc.ejectionProbe); got != tc.want {
 			t.Errorf("%s: Admits returns %t, want %t", name, got, tc.want)
 		}
