@@ -52,7 +52,7 @@ func (t *target) anotherKeepsUp(now time.Duration) bool {
 			continue
 		}
 		alternatives |= 1 << i
-		if load := other.LimiterState(); t.Evidence.YieldsTo(&other.Evidence, load.LongestWait, load.Baseline) {
+		if load := other.LimiterState(); t.Evidence.YieldsTo(&other.Evidence, load.InFlight, load.LongestWait, load.Baseline) {
 			keepUp |= 1 << i
 		}
 	}

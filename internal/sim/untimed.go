@@ -92,7 +92,7 @@ func (c *libraryClient) leftToBalancer(at int) bool {
 func (c *libraryClient) anotherKeepsUp(at int) bool {
 	return c.anyOther(at, func(other int) bool {
 		load := c.eps[other].LimiterState(c.now())
-		return c.records[at].YieldsTo(&c.records[other], load.LongestWait, load.Baseline) && c.isAlternative(other)
+		return c.records[at].YieldsTo(&c.records[other], load.InFlight, load.LongestWait, load.Baseline) && c.isAlternative(other)
 	})
 }
 

@@ -105,11 +105,27 @@ func TestWhichCallsLeaveAnOverdueEndpoint(t *testing.T) {
 
 // Only a call can show that an unused standby hangs. It should cost no more than one that returns errors.
 func TestAPauseLosesFewCallsToAHangingStandby(t *testing.T) {
-	inVirtualTime(t, "100 calls a second", func(t *testing.T) {
+	inVirtualTime(t, "500 calls a second", func(t *testing.T) {
 		p := pauseFor(3 * time.Second)
 		p.standby = func() time.Duration { return time.Hour }
-		if n := failures(1500, 10*ms, 10*time.Second, p.calls(newGroup(t, failover.Config{}))); n > 7 {
+		if n := failures(4500, 2*ms, 10*time.Second, p.calls(newGroup(t, failover.Config{}))); n > 7 {
 			t.Errorf("%d calls have failed, want at most 7", n)
+		}
+	})
+}
+
+// A NAT may have dropped the standby's idle connection.
+func TestCallsMoveToAStandbyThatHasLostItsFirstRequest(t *testing.T) {
+	inVirtualTime(t, "10 calls a second", func(t *testing.T) {
+		p := pauseFor(time.Hour)
+		p.standby = func() time.Duration {
+			if p.atStandby.Load() == 1 {
+				return time.Hour
+			}
+			return 20 * ms
+		}
+		if n := failures(200, 100*ms, 10*time.Second, p.calls(newGroup(t, failover.Config{}))); n > 10 {
+			t.Errorf("%d calls have failed, which is more than those of a second", n)
 		}
 	})
 }

@@ -20,6 +20,10 @@ const (
 	// overdueFactor is the multiple of the usual latency after which a request is overdue.
 	overdueFactor = 2
 
+	// maxUnprovenRequests limits the requests in flight that move to an endpoint which has not succeeded
+	// since the overdue one last did. It is about as many as a standby that returns errors costs.
+	maxUnprovenRequests = 7
+
 	// pendingMask selects the count in a pendingRequests, and must be able to hold overdueRequests.
 	pendingMask = 3
 )
@@ -94,15 +98,14 @@ func (r *Record) OnlyOverdue() bool {
 	return t.probes.OnlyOverdue()
 }
 
-// YieldsTo reports whether another endpoint should get the calls of this overdue one. It should not
-// if it has a queue, because this one may only be pausing, and would then respond sooner. longestWait
-// is the age of the other's oldest request in flight, and baseline its latency without load.
-//
-// An endpoint that has not succeeded since this one last did may hang too, and all calls that move
-// there would be lost. It therefore gets only the usual latency for its first response, without minOverdue.
-func (r *Record) YieldsTo(other *Record, longestWait, baseline time.Duration) bool {
-	if other.lastSuccess.Load() <= r.lastSuccess.Load() {
-		return longestWait <= overdueFactor*max(baseline, r.Tail())
+// YieldsTo reports whether the endpoint other should get the calls of this overdue one. inFlight is the
+// number of the other's requests in flight, longestWait the age of the oldest, and baseline its latency
+// without load.
+func (r *Record) YieldsTo(other *Record, inFlight int, longestWait, baseline time.Duration) bool {
+	unproven := other.lastSuccess.Load() <= r.lastSuccess.Load()
+	if unproven && inFlight >= maxUnprovenRequests {
+		return false // It may hang too, and then all calls that move there are lost.
 	}
+	// If it has a queue, this endpoint may respond sooner, because it may only be pausing.
 	return longestWait <= overdueFactor*baseline+r.OverdueAfter()
 }

@@ -87,16 +87,16 @@ func TestWhenAnOverdueEndpointYields(t *testing.T) {
 	for _, c := range []struct {
 		name                  string
 		succeeded             time.Duration // when the other endpoint last did; 0 if never
+		inFlight              int
 		longestWait, baseline time.Duration
 		want                  bool
 	}{
 		{name: "an idle standby", want: true},
-		{name: "its first response may still come in time", longestWait: 30 * ms, want: true},
-		{name: "its first response is late", longestWait: 60 * ms},
-		{name: "it is known to be slower", succeeded: start - time.Minute, longestWait: 200 * ms, baseline: 100 * ms, want: true},
-		{name: "an old success does not count", succeeded: start - time.Minute, longestWait: 201 * ms, baseline: 100 * ms},
-		{name: "it has responded", succeeded: start + time.Second, longestWait: 500 * ms, baseline: 100 * ms, want: true},
-		{name: "it has responded, but has a queue", succeeded: start + time.Second, longestWait: 501 * ms, baseline: 100 * ms},
+		{name: "it has a few requests", inFlight: 6, longestWait: 300 * ms, want: true},
+		{name: "it has many, and has never succeeded", inFlight: 7},
+		{name: "an old success does not count", succeeded: start - time.Minute, inFlight: 7},
+		{name: "it has succeeded since", succeeded: start + time.Second, inFlight: 100, longestWait: 500 * ms, baseline: 100 * ms, want: true},
+		{name: "it has a queue", succeeded: start + time.Second, inFlight: 1, longestWait: 501 * ms, baseline: 100 * ms},
 	} {
 		var overdue, other Record
 		for range 100 {
@@ -106,7 +106,7 @@ func TestWhenAnOverdueEndpointYields(t *testing.T) {
 		if c.succeeded != 0 {
 			other.Add(c.succeeded, model.Success, 0)
 		}
-		if got := overdue.YieldsTo(&other, c.longestWait, c.baseline); got != c.want {
+		if got := overdue.YieldsTo(&other, c.inFlight, c.longestWait, c.baseline); got != c.want {
 			t.Errorf("%s: got %t, want %t", c.name, got, c.want)
 		}
 	}
