@@ -70,6 +70,17 @@ func (l *Limiter) untracked() int {
 	return int(n - l.abandoned)
 }
 
+// longestWait returns the age of the oldest tracked request in flight, or 0 if there is none. The queue
+// can begin with requests that have ended, once those that they have overtaken are dropped.
+func (l *Limiter) longestWait(now time.Duration) time.Duration {
+	for _, r := range l.queue[l.head:] {
+		if !r.ended {
+			return now - r.sentAt
+		}
+	}
+	return 0
+}
+
 // track appends a request to the queue. n is the number of requests in flight, including this one.
 func (l *Limiter) track(now time.Duration, n int) Permit {
 	// Reclaim the space before head.

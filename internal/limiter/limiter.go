@@ -243,9 +243,7 @@ func (l *Limiter) ReadState(now time.Duration, s *State) {
 	}
 	s.ToleratesMisses = l.lastCut <= l.lastOnTarget && l.harmlessMisses() > 0
 	s.Baseline = l.baseline
-	if l.head < len(l.queue) {
-		s.LongestWait = now - l.queue[l.head].sentAt
-	}
+	s.LongestWait = l.longestWait(now)
 	s.HighBaseline = model.LeavesNoHeadroom(l.baseline, l.timeout)
 	s.SlowedDown = l.slowedDown()
 	s.RecentSlowdown = l.slowedAt != 0 && now-l.slowedAt < slowdownTimeouts*l.timeout

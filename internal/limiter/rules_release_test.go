@@ -35,6 +35,14 @@ func TestResponseMovesTheLimit(t *testing.T) {
 	})
 }
 
+func TestLongestWait(t *testing.T) {
+	wait := func(r Result) time.Duration { return limited(pending(3, sec)).end(r).State(t0).LongestWait }
+	checkRules(t, []rule{
+		{"it is the age of the oldest request", wait(failure(ms)), sec},
+		{"a response that has overtaken all others leaves none", wait(success(200 * ms)), time.Duration(0)},
+	})
+}
+
 func TestOvertaking(t *testing.T) {
 	left := func(r Result, state ...given) int {
 		return limited(append(state, pending(3, sec))...).end(r).State(t0).InFlight

@@ -3,6 +3,7 @@ package ordinary
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -126,6 +127,30 @@ func TestCallsMoveToAStandbyThatHasLostItsFirstRequest(t *testing.T) {
 		}
 		if n := failures(200, 100*ms, 10*time.Second, p.calls(newGroup(t, failover.Config{}))); n > 10 {
 			t.Errorf("%d calls have failed, which is more than those of a second", n)
+		}
+	})
+}
+
+// Each second brings two calls, and the standby responds to the later one first. It is idle in between.
+func TestCallsStayAtAStandbyThatRespondsOutOfOrder(t *testing.T) {
+	inVirtualTime(t, "a hanging primary", func(t *testing.T) {
+		p := pauseFor(time.Hour)
+		p.standby = func() time.Duration {
+			if p.atStandby.Load()%2 == 1 {
+				return 25 * ms
+			}
+			return 15 * ms
+		}
+		call := p.calls(newGroup(t, failover.Config{}))
+		var failed atomic.Int32
+		var pairs sync.WaitGroup
+		for range 30 {
+			pairs.Go(func() { failed.Add(int32(failures(2, 2*ms, time.Minute, call))) })
+			time.Sleep(time.Second)
+		}
+		pairs.Wait()
+		if n := failed.Load(); n > 8 {
+			t.Errorf("%d calls have failed, which is more than those of 4 s", n)
 		}
 	})
 }
