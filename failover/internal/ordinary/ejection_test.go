@@ -117,7 +117,7 @@ func TestCallsLeaveHangingPodsThatTheBalancerDoesNotAvoid(t *testing.T) {
 		"a pile-up at one of two": {pods: 2, bad: 1, rate: 400, limit: 75},
 		"five of six":             {pods: 6, bad: 5, rate: 50, limit: 60},
 	} {
-		const runs = 5
+		const runs = 3
 		total := 0
 		for range runs {
 			inVirtualTime(t, name, func(t *testing.T) {

@@ -20,8 +20,8 @@ const (
 	// overdueFactor is the multiple of the usual latency after which a request is overdue.
 	overdueFactor = 2
 
-	// maxUnprovenRequests limits the requests in flight that move to an endpoint which has not succeeded
-	// since the overdue one last did. It is about as many as a standby that returns errors costs.
+	// maxUnprovenRequests is the in-flight count from which no more calls move to an endpoint that has not
+	// succeeded since the overdue one last did. A standby that returns errors costs about as many calls.
 	maxUnprovenRequests = 7
 
 	// pendingMask selects the count in a pendingRequests, and must be able to hold overdueRequests.
