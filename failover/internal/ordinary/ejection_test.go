@@ -2,7 +2,6 @@ package ordinary
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"slices"
 	"sync"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 )
 
 // timeUntilPodReturns sends five writes a second to three pods, of which one hangs for two minutes. It
@@ -86,7 +86,7 @@ func dropsRequests(t *testing.T, pods []failover.Endpoint, bad int, rate float64
 	var calls sync.WaitGroup
 	for time.Since(recovery) < 20*time.Second {
 		calls.Go(func() { lost.Add(int32(failures(1, 0, 5*time.Second, write))) })
-		time.Sleep(time.Duration(rand.ExpFloat64() / rate * float64(time.Second)))
+		time.Sleep(time.Duration(random.ExpFloat64() / rate * float64(time.Second)))
 	}
 	calls.Wait()
 	return int(lost.Load()), float64(atFirst.Load()) / float64(atAll.Load())
