@@ -37,10 +37,10 @@ func (t *target) leftToBalancer(now time.Duration) bool {
 		case s.Evidence.OnlyOverdue():
 			siblings.AddOverdue()
 		case s.isAlternative(now):
-			siblings.AddHealthy(s.unanswered())
+			siblings.AddHealthy(s.awaitingResponse())
 		}
 	}
-	return siblings.Balances(t.unanswered())
+	return siblings.Balances(t.awaitingResponse())
 }
 
 // anotherKeepsUp reports whether the calls of the overdue endpoint t would go to one that has no queue.

@@ -127,15 +127,17 @@ func (t *target) place() balancer.Place {
 	return balancer.Place{Zone: t.Zone, Priority: t.Priority, Weight: t.weight() * t.warmup, Preferred: t.override == model.RouteHere, Off: t.disabled}
 }
 
-// unanswered returns how many attempts in flight have no response yet, apart from long-lived ones.
-func (t *target) unanswered() int { return max(t.inFlight.AwaitingResponse()-t.Shared.LongLived(), 0) }
+// awaitingResponse returns how many attempts in flight have no response yet, apart from long-lived ones.
+func (t *target) awaitingResponse() int {
+	return max(t.inFlight.AwaitingResponse()-t.Shared.LongLived(), 0)
+}
 
 // siblings returns the input of outlier detection for each endpoint.
 func (r *endpointTable) siblings() []outlier.Sibling {
 	all := make([]outlier.Sibling, len(r.targets))
 	for i, t := range r.targets {
 		all[i] = outlier.Sibling{
-			Name: t.Name, Stats: t.outcomes, InFlight: t.unanswered(), Weight: t.weight() * t.warmup, Rebalanced: r.RebalanceShare(i), Capacity: t.Capacity,
+			Name: t.Name, Stats: t.outcomes, InFlight: t.awaitingResponse(), Weight: t.weight() * t.warmup, Rebalanced: r.RebalanceShare(i), Capacity: t.Capacity,
 			SlowFrom:   t.Advice().SlowFrom,
 			Restricted: r.Restricted(i) || r.throttlesDisplacedCalls(t),
 			OtherTier:  !r.IsPreferred(i), ClusterEjected: t.Advice().Eject > 0, Forced: t.forcedClosed(),

@@ -21,7 +21,9 @@ func (s *SiblingTally) AddOverdue() { s.overdue++ }
 // its recovery, and without them a partial ejection grows into a full one.
 func (s *SiblingTally) Balances(inFlight int) bool {
 	if s.overdue >= s.healthy {
-		return false // With this endpoint, most are overdue. Both of two choices often are, and ejection stops at half.
+		// Counting this endpoint, most are overdue. The balancer then often draws two overdue
+		// endpoints, and outlier ejection may remove only half of all endpoints.
+		return false
 	}
 	return !exceedsSibling(float64(inFlight), float64(s.busiest))
 }
