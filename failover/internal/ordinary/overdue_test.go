@@ -115,6 +115,26 @@ func TestAPauseLosesFewCallsToAHangingStandby(t *testing.T) {
 	})
 }
 
+// The standby serves one request at a time, and five a second. Its queue would outlast the deadline.
+func TestACapacityKeepsTheCallsOfAPauseFromASmallStandby(t *testing.T) {
+	inVirtualTime(t, "100 calls a second", func(t *testing.T) {
+		var mu sync.Mutex
+		var idleAt time.Time
+		p := pauseFor(3 * time.Second)
+		p.standby = func() time.Duration {
+			mu.Lock()
+			defer mu.Unlock()
+			latency := max(time.Until(idleAt), 0) + 200*ms
+			idleAt = time.Now().Add(latency)
+			return latency
+		}
+		g := newGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b", Priority: 1, Capacity: 5}}})
+		if n := failures(1000, 10*ms, 5*time.Second, p.calls(g)); n > 0 {
+			t.Errorf("%d calls have failed, and the standby has got %d", n, p.atStandby.Load())
+		}
+	})
+}
+
 // A NAT may have dropped the standby's idle connection.
 func TestCallsMoveToAStandbyThatHasLostItsFirstRequest(t *testing.T) {
 	inVirtualTime(t, "10 calls a second", func(t *testing.T) {
