@@ -212,10 +212,27 @@ func (g *Group) applyChecksTo(route *Group) {
 	// A check that fails everywhere distinguishes nothing, and is probably wrong.
 	passesSomewhere := slices.ContainsFunc(targets, func(t *target) bool { return !checker.Fails(failing, t.Name) })
 	for _, t := range targets {
-		t.setCheckFailing(passesSomewhere && checker.Fails(failing, t.Name))
+		fails := checker.Fails(failing, t.Name)
+		t.recordCheck(clock.Now(), fails)
+		t.setCheckFailing(passesSomewhere && fails)
 	}
 	mostFail := route.mostFailCheck()
 	for _, t := range targets {
 		t.Evidence.SetCarriesMost(clock.Now(), mostFail && !t.Evidence.FailsCheck())
 	}
+}
+
+// recordCheck records whether the endpoint fails its health check, whatever the others do.
+func (s *endpointStats) recordCheck(now time.Duration, fails bool) {
+	if !fails {
+		s.checkFailsSince.Store(0)
+		return
+	}
+	s.checkFailsSince.CompareAndSwap(0, int64(now))
+}
+
+// refutesCheck reports whether the endpoint has served a call while it has been failing its health check.
+func (s *endpointStats) refutesCheck(now time.Duration) bool {
+	since := time.Duration(s.checkFailsSince.Load())
+	return since != 0 && s.Evidence.SucceededWithin(now-since, now)
 }

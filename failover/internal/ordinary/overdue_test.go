@@ -3,6 +3,8 @@ package ordinary
 import (
 	"context"
 	"errors"
+	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
@@ -113,6 +116,61 @@ func TestAPauseLosesFewCallsToAHangingStandby(t *testing.T) {
 			t.Errorf("%d calls have failed, want at most 7", n)
 		}
 	})
+}
+
+func TestAPauseLosesFewCallsToAStandbyThatReturnsOnly404(t *testing.T) {
+	inVirtualTime(t, "100 calls a second", func(t *testing.T) {
+		p := pauseFor(3 * time.Second)
+		via := failoverhttp.NewTransport(newGroup(t, failover.Config{}), respond(func(r *http.Request) int {
+			_ = p.serve(r.Context(), failover.Endpoint{Name: r.URL.Host})
+			if r.URL.Host == "b" {
+				return http.StatusNotFound
+			}
+			return http.StatusOK
+		}))
+		if n := failures(1000, 10*ms, 10*time.Second, request(via, http.MethodGet)); n > 7 {
+			t.Errorf("%d calls have failed, want at most 7", n)
+		}
+	})
+}
+
+// The pause holds the primary's health checks too, so that the check soon fails everywhere.
+func TestWhichHealthChecksKeepTheCallsOfAPauseFromTheStandby(t *testing.T) {
+	for name, c := range map[string]struct {
+		wrongAt  []string // the endpoints whose check always fails
+		route    string
+		min, max int32 // of the calls that go to the standby
+	}{
+		"the standby passes":            {min: 45, max: 60},
+		"the standby fails":             {wrongAt: []string{"b"}},
+		"the standby fails for a route": {wrongAt: []string{"b"}, route: "reports"},
+		"the check is wrong everywhere": {wrongAt: []string{"a", "b"}, min: 45, max: 60},
+	} {
+		inVirtualTime(t, name, func(t *testing.T) {
+			p := pauseFor(3 * time.Second)
+			g := newGroup(t, failover.Config{HealthCheck: failover.HealthCheck{Check: func(ctx context.Context, e failover.Endpoint) error {
+				if slices.Contains(c.wrongAt, e.Name) {
+					return errors.New("unhealthy")
+				}
+				if e.Name == "b" {
+					return nil
+				}
+				return p.serve(ctx, e)
+			}}})
+			if c.route != "" {
+				g = g.Route(c.route)
+			}
+			failed := failures(300, 50*ms, 10*time.Second, func(ctx context.Context) error {
+				if time.Now().Before(p.begins.Add(-2 * time.Second)) {
+					return nil // The first checks have not ended yet.
+				}
+				return g.Do(ctx, p.serve)
+			})
+			if n := p.atStandby.Load(); failed > 0 || n < c.min || n > c.max {
+				t.Errorf("%d calls have failed, and the standby has got %d; want %d to %d", failed, n, c.min, c.max)
+			}
+		})
+	}
 }
 
 // The standby serves one request at a time, and five a second. Its queue would outlast the deadline.
