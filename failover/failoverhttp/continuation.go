@@ -68,6 +68,9 @@ func (r representation) askFrom(h http.Header, offset int64) {
 // rangeIn returns the part of the content that resp has. It returns an error unless that includes
 // the byte at the offset next.
 func (r representation) rangeIn(resp *http.Response, next int64) (byteRange, error) {
+	if isRedirect(resp.StatusCode) {
+		return byteRange{}, fmt.Errorf("%w; a redirect to a new server needs Transport.ResumeRedirect", &StatusError{StatusCode: resp.StatusCode})
+	}
 	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusPartialContent {
 		return byteRange{}, &StatusError{StatusCode: resp.StatusCode}
 	}

@@ -166,7 +166,7 @@ func (d *download) continueAt(req *http.Request, hint attempts.Hint) *continuati
 		if err != nil {
 			return &continuationFailure{err: err, transient: true, unguarded: unguarded}
 		}
-		if next := d.redirects.follow(req, resp); next != nil {
+		if next := d.redirects.follow(req, resp, d.t.ResumeRedirect); next != nil {
 			_ = resp.Body.Close()
 			req = next
 			hint.Endpoint, hint.Avoid = "", false // The redirect says where the next request begins.

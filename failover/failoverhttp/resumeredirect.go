@@ -72,8 +72,8 @@ func isPlainGet(req *http.Request) bool {
 func (c *redirectChain) redirected() bool { return c.link != c.first }
 
 // follow returns the request to which resp redirects req. It returns nil if resp is no redirect, or
-// one that the program may not want to follow.
-func (c *redirectChain) follow(req *http.Request, resp *http.Response) *http.Request {
+// one that the program may not want to follow. allowsNewServer is Transport.ResumeRedirect.
+func (c *redirectChain) follow(req *http.Request, resp *http.Response, allowsNewServer func(*url.URL) bool) *http.Request {
 	if !isRedirect(resp.StatusCode) || resp.Header.Get("Location") == "" {
 		return nil
 	}
@@ -90,8 +90,8 @@ func (c *redirectChain) follow(req *http.Request, resp *http.Response) *http.Req
 		next.Header, next.Host = earlier.Header, earlier.Host
 		return next
 	}
-	if !c.allowsNewServer(to) {
-		return nil
+	if allowsNewServer == nil || !allowsNewServer(to) {
+		return nil // CheckRedirect may forbid that server.
 	}
 	for _, name := range contentHeaders {
 		if values, ok := c.first.Header[name]; ok {
@@ -127,14 +127,6 @@ func lastRequestTo(u *url.URL, requests []*http.Request) *http.Request {
 		}
 	}
 	return nil
-}
-
-// allowsNewServer reports whether the client has followed a redirect to another server, with no more
-// encryption than u has.
-func (c *redirectChain) allowsNewServer(u *url.URL) bool {
-	return slices.ContainsFunc(c.elsewhere, func(req *http.Request) bool {
-		return u.Scheme == "https" || u.Scheme == req.URL.Scheme
-	})
 }
 
 func sameServer(a, b *url.URL) bool {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -355,7 +356,7 @@ func TestDownloadAfterARedirect(t *testing.T) {
 			{"a hang there is a stall", of(cut, sender(hanging)).reason(), errStalled},
 			{"a continuation may be redirected", fetchFrom(t, cut, redirectTo("/new"), whole).outcome(), list("aaa", nil)},
 			{"not in a loop", fetchFrom(t, cut, redirectTo("/new")).outcome(), list(strings.Repeat("a", 12), "it is redirected too often")},
-			{"nor to a first mirror", mirrored(turns{cut, link}, whole).run(t).outcome(), list("aa", "HTTP status 302 Found")},
+			{"nor to a first mirror", mirrored(turns{cut, link}, whole).run(t).outcome(), list("aa", "HTTP status 302 Found; a redirect to a new server needs Transport.ResumeRedirect")},
 		}
 	})
 }
@@ -365,10 +366,11 @@ func TestRedirectsThatAContinuationFollows(t *testing.T) {
 		first := func() *http.Request {
 			return getOf("https://a/file", "Accept", "x", "Authorization", "a", "Cookie", "a")
 		}
+		onlyN := func(to *url.URL) bool { return to.Host == "n" }
 		// follow returns the headers with which a redirect of the first request is followed, or nil.
 		follow := func(code int, location string, earlier ...*http.Request) any {
 			c := newRedirectChain(append([]*http.Request{first()}, earlier...))
-			if next := c.follow(first(), responseOf(code, "Location", location)); next != nil {
+			if next := c.follow(first(), responseOf(code, "Location", location), onlyN); next != nil {
 				return next.Header
 			}
 			return nil
@@ -391,9 +393,9 @@ func TestRedirectsThatAContinuationFollows(t *testing.T) {
 			{"an earlier redirect shows which it may get", follow(301, "/new", getOf("https://a/old", "Accept", "y", "Cookie", "b", "Referer", "r")), headerOf("Accept", "y", "Cookie", "b")},
 			{"a known mirror gets those of its last request", follow(302, "https://m/new", mirror("https", "1"), mirror("https", "2")), headerOf("Key", "2")},
 			{"a new mirror gets no credentials", follow(303, "https://n/new", mirror("http", "1")), headerOf("Accept", "x")},
-			{"it may use http if the first did", follow(308, "http://n/new", mirror("http", "1")), headerOf("Accept", "x")},
-			{"it must not lose TLS", list(follow(302, "http://m/new", mirror("https", "1")), follow(302, "http://a/new")), list(nil, nil)},
-			{"the client must have left the server before", follow(302, "https://n/new", getOf("https://a/old")), nil},
+			{"it may be the first mirror", follow(308, "https://n/new"), headerOf("Accept", "x")},
+			{"the program must allow it", follow(302, "https://o/new", mirror("https", "1")), nil},
+			{"a known server must not lose TLS", list(follow(302, "http://m/new", mirror("https", "1")), follow(302, "http://a/new")), list(nil, nil)},
 			{"these are no redirects", list(follow(304, "/new"), follow(302, ""), follow(302, "%")), list(nil, nil, nil)},
 			{"a GET may be repeated for a new link", repeated(func(r *http.Request) { r.Body = http.NoBody }), "a"},
 			{"other requests may not", list(repeated(func(r *http.Request) { r.Method = http.MethodPost }), repeated(func(r *http.Request) { r.Body = new(source) })), list("m", "m")},

@@ -1,8 +1,11 @@
 package downloads
 
 import (
+	"errors"
 	"io"
 	"net/http"
+	"net/url"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -22,19 +25,22 @@ func (k keyAdder) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestAnExpiredLinkIsRenewed(t *testing.T) {
+	toMirror := func(to *url.URL) bool { return to.Host == "mirror.test" }
 	clients := map[string]func(*testing.T, http.RoundTripper) http.RoundTripper{
 		"a group": func(t *testing.T, base http.RoundTripper) http.RoundTripper {
 			via, _ := resuming(t, base, "http://a.test")
+			via.ResumeRedirect = toMirror
 			return via
 		},
 		"Only": func(t *testing.T, base http.RoundTripper) http.RoundTripper {
 			via, _ := resuming(t, base, "http://a.test")
+			via.ResumeRedirect = toMirror
 			return via.Only("a.test")
 		},
 		"any host": func(t *testing.T, base http.RoundTripper) http.RoundTripper {
 			p, _ := failoverhttp.NewPerHost(failoverhttp.PerHostConfig{
 				Base: base, Hosts: map[string]failover.Config{"store.test": {}},
-				Configure: func(_ string, t *failoverhttp.Transport) { t.Resume = true },
+				Configure: func(_ string, t *failoverhttp.Transport) { t.Resume, t.ResumeRedirect = true, toMirror },
 			})
 			t.Cleanup(func() { p.Close() })
 			return p
@@ -61,6 +67,30 @@ func TestAnExpiredLinkIsRenewed(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestANewLinkDoesNotLeadToAServerThatCheckRedirectForbids(t *testing.T) {
+	overBothProtocols(t, func(t *testing.T, serve func(http.Handler) *http.Transport) {
+		mux := http.NewServeMux()
+		mux.Handle("a.test/", byRange(redirect("http://store.test/old"), redirect("http://forbidden.test/new")))
+		mux.Handle("store.test/", byRange(cut(file(1, `"1"`), cutAt, 0), status(403)))
+		mux.HandleFunc("forbidden.test/", func(http.ResponseWriter, *http.Request) { t.Error("the forbidden server got a request") })
+		via, _ := resuming(t, serve(mux), "http://a.test")
+		client := http.Client{Transport: via, CheckRedirect: func(r *http.Request, _ []*http.Request) error {
+			if r.URL.Host != "store.test" {
+				return errors.New("the host is not allowed")
+			}
+			return nil
+		}}
+		resp, err := client.Get("http://a.test/file")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		if _, err := io.ReadAll(resp.Body); err == nil || !strings.Contains(err.Error(), "ResumeRedirect") {
+			t.Errorf("got %v; want an error that names ResumeRedirect", err)
+		}
+	})
 }
 
 func TestAPostIsNotRepeatedForANewLink(t *testing.T) {
