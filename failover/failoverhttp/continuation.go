@@ -69,7 +69,7 @@ func (r representation) askFrom(h http.Header, offset int64) {
 // the byte at the offset next.
 func (r representation) rangeIn(resp *http.Response, next int64) (byteRange, error) {
 	if isRedirect(resp.StatusCode) {
-		return byteRange{}, fmt.Errorf("%w; a redirect to a new server needs Transport.ResumeRedirect", &StatusError{StatusCode: resp.StatusCode})
+		return byteRange{}, fmt.Errorf("%w, which is not followed; see Transport.ResumeRedirect", &StatusError{StatusCode: resp.StatusCode})
 	}
 	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusPartialContent {
 		return byteRange{}, &StatusError{StatusCode: resp.StatusCode}

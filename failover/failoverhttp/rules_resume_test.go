@@ -356,7 +356,7 @@ func TestDownloadAfterARedirect(t *testing.T) {
 			{"a hang there is a stall", of(cut, sender(hanging)).reason(), errStalled},
 			{"a continuation may be redirected", fetchFrom(t, cut, redirectTo("/new"), whole).outcome(), list("aaa", nil)},
 			{"not in a loop", fetchFrom(t, cut, redirectTo("/new")).outcome(), list(strings.Repeat("a", 12), "it is redirected too often")},
-			{"nor to a first mirror", mirrored(turns{cut, link}, whole).run(t).outcome(), list("aa", "HTTP status 302 Found; a redirect to a new server needs Transport.ResumeRedirect")},
+			{"nor to a first mirror", mirrored(turns{cut, link}, whole).run(t).outcome(), list("aa", "HTTP status 302 Found, which is not followed; see Transport.ResumeRedirect")},
 		}
 	})
 }
