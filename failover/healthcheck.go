@@ -212,9 +212,7 @@ func (g *Group) applyChecksTo(route *Group) {
 	// A check that fails everywhere distinguishes nothing, and is probably wrong.
 	passesSomewhere := slices.ContainsFunc(targets, func(t *target) bool { return !checker.Fails(failing, t.Name) })
 	for _, t := range targets {
-		fails := checker.Fails(failing, t.Name)
-		t.recordCheck(clock.Now(), fails)
-		t.setCheckFailing(passesSomewhere && fails)
+		t.setCheckFailing(passesSomewhere && checker.Fails(failing, t.Name))
 	}
 	mostFail := route.mostFailCheck()
 	for _, t := range targets {
@@ -222,17 +220,7 @@ func (g *Group) applyChecksTo(route *Group) {
 	}
 }
 
-// recordCheck records whether the endpoint fails its health check, whatever the others do.
-func (s *endpointStats) recordCheck(now time.Duration, fails bool) {
-	if !fails {
-		s.checkFailsSince.Store(0)
-		return
-	}
-	s.checkFailsSince.CompareAndSwap(0, int64(now))
-}
-
-// refutesCheck reports whether the endpoint has served a call while it has been failing its health check.
-func (s *endpointStats) refutesCheck(now time.Duration) bool {
-	since := time.Duration(s.checkFailsSince.Load())
-	return since != 0 && s.Evidence.SucceededWithin(now-since, now)
+// checkFails reports whether t fails its health check, even if that excludes nothing because all endpoints do.
+func (t *target) checkFails() bool {
+	return checker.Fails(cmp.Or(t.group.parent, t.group).checker.Load().Failing(), t.Name)
 }

@@ -43,34 +43,31 @@ func (t *target) leftToBalancer(now time.Duration) bool {
 	return siblings.Balances(t.awaitingResponse())
 }
 
-// anotherKeepsUp reports whether the calls of the overdue endpoint t would go to one that seems to work
-// and has no queue.
+// anotherKeepsUp reports whether the calls of the overdue endpoint t would go to one that has no queue,
+// and to none that seems broken.
 func (t *target) anotherKeepsUp(now time.Duration) bool {
 	table := t.group.table.Load()
-	var alternatives, keepUp uint64
+	var alternatives, broken, keepUp uint64
 	for i, other := range table.targets {
 		if other.endpointStats == t.endpointStats || other.disabled || !other.isAlternative(now) {
 			continue
 		}
 		alternatives |= 1 << i
 		if other.seemsBrokenBeside(t, now) {
-			continue
+			broken |= 1 << i
 		}
 		if load := other.LimiterState(); t.Evidence.YieldsTo(&other.Evidence, load.InFlight, load.LongestWait, load.Baseline) {
 			keepUp |= 1 << i
 		}
 	}
-	return table.NearestOf(alternatives)&keepUp != 0
+	nearest := table.NearestOf(alternatives)
+	return nearest&keepUp != 0 && nearest&broken == 0
 }
 
 // seemsBrokenBeside reports whether t would probably serve calls worse than the overdue endpoint, which
-// may only be pausing. Routing ignores both signs while every endpoint seems to fail.
+// may only be pausing. A check that fails everywhere counts here, because a pause fails that endpoint's check too.
 func (t *target) seemsBrokenBeside(overdue *target, now time.Duration) bool {
-	if t.usefulness.ServesNothing(&overdue.usefulness) {
-		return true
-	}
-	// A pause fails the overdue endpoint's check too, but that does not show the check to be wrong.
-	return t.checkFailsSince.Load() != 0 && !overdue.refutesCheck(now)
+	return t.checkFails() || t.servesNothingInPlaceOf(overdue, now)
 }
 
 // callsLeave reports whether new calls leave t because it is overdue.

@@ -67,10 +67,7 @@ type endpointStats struct {
 	usefulness  evidence.Usefulness
 	denies      atomic.Bool  // its last error was attempts.Mark.Denied
 	errorStatus atomic.Int64 // of its last error; see statusOf
-
-	// checkFailsSince is when the endpoint began to fail its health check, even if all others fail
-	// theirs too. It is 0 while the check passes.
-	checkFailsSince atomic.Int64
+	erredAt     atomic.Int64 // the time of that error
 
 	blamedForShedding atomic.Bool // outlier detection holds its 429s against it, and no later failure
 

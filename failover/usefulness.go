@@ -24,6 +24,7 @@ func (t *target) recordError(o *outcome, r *attempts.Result) {
 	t.usefulness.Erred(o.Proper())
 	t.denies.Store(r.Mark.Denied)
 	t.errorStatus.Store(statusOf(r))
+	t.erredAt.Store(int64(o.ended))
 	if r.Mark.Unprepared {
 		t.Evidence.AddUnprepared(o.ended)
 	}
@@ -51,6 +52,15 @@ func statusOf(r *attempts.Result) int64 {
 // deniesCallsOf reports whether t refuses all calls, although the other endpoint used to serve them.
 func (t *target) deniesCallsOf(other *endpointStats) bool {
 	return t.denies.Load() && t.usefulness.ServesNothing(&other.usefulness)
+}
+
+// servesNothingInPlaceOf reports whether t returns only errors, unlike the other endpoint. Errors from before
+// the other's last success are not enough, because t may have got no call since it was repaired.
+func (t *target) servesNothingInPlaceOf(other *target, now time.Duration) bool {
+	if other.Evidence.SucceededWithin(now-time.Duration(t.erredAt.Load()), now) {
+		return false
+	}
+	return t.usefulness.ServesNothing(&other.usefulness)
 }
 
 // errsLike reports whether the error at t is a single one of a working endpoint, and the other endpoint

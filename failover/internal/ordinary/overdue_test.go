@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -118,18 +117,38 @@ func TestAPauseLosesFewCallsToAHangingStandby(t *testing.T) {
 	})
 }
 
-func TestAPauseLosesFewCallsToAStandbyThatReturnsOnly404(t *testing.T) {
-	inVirtualTime(t, "100 calls a second", func(t *testing.T) {
-		p := pauseFor(3 * time.Second)
-		via := failoverhttp.NewTransport(newGroup(t, failover.Config{}), respond(func(r *http.Request) int {
-			_ = p.serve(r.Context(), failover.Endpoint{Name: r.URL.Host})
-			if r.URL.Host == "b" {
-				return http.StatusNotFound
+// with404s returns GET requests through g. The standby b returns 404 while broken reports true.
+func (p *pausingPrimary) with404s(g *failover.Group, broken func() bool) func(context.Context) error {
+	return request(failoverhttp.NewTransport(g, transport(func(r *http.Request) (*http.Response, error) {
+		status := http.StatusOK
+		if r.URL.Host == "b" && broken() {
+			status = http.StatusNotFound
+		}
+		if r.URL.Host == "c" {
+			time.Sleep(20 * ms)
+		} else if err := p.serve(r.Context(), failover.Endpoint{Name: r.URL.Host}); err != nil {
+			return nil, err
+		}
+		return &http.Response{StatusCode: status, Header: http.Header{}, Body: http.NoBody, Request: r}, nil
+	})), http.MethodGet)
+}
+
+func TestAStandbyThatReturnsOnly404(t *testing.T) {
+	a, b := failover.Endpoint{Name: "a", URL: "http://a"}, failover.Endpoint{Name: "b", URL: "http://b", Priority: 1}
+	c := failover.Endpoint{Name: "c", URL: "http://c", Priority: 1}
+	for name, endpoints := range map[string][]failover.Endpoint{"alone": {a, b}, "beside a healthy sibling": {a, b, c}} {
+		inVirtualTime(t, "it gets few calls of a pause "+name, func(t *testing.T) {
+			call := pauseFor(3*time.Second).with404s(newGroup(t, failover.Config{Endpoints: endpoints}), func() bool { return true })
+			if n := failures(1000, 10*ms, 10*time.Second, call); n > 7 {
+				t.Errorf("%d calls have failed, want at most 7", n)
 			}
-			return http.StatusOK
-		}))
-		if n := failures(1000, 10*ms, 10*time.Second, request(via, http.MethodGet)); n > 7 {
-			t.Errorf("%d calls have failed, want at most 7", n)
+		})
+	}
+	inVirtualTime(t, "it gets the calls of a hang after its repair", func(t *testing.T) {
+		g := newGroup(t, failover.Config{})
+		failures(200, 50*ms, 10*time.Second, pauseFor(3*time.Second).with404s(g, func() bool { return true }))
+		if n := failures(600, 50*ms, 10*time.Second, pauseFor(time.Hour).with404s(g, func() bool { return false })); n > 15 {
+			t.Errorf("%d calls have failed, which is more than those of 750 ms", n)
 		}
 	})
 }
@@ -137,35 +156,26 @@ func TestAPauseLosesFewCallsToAStandbyThatReturnsOnly404(t *testing.T) {
 // The pause holds the primary's health checks too, so that the check soon fails everywhere.
 func TestWhichHealthChecksKeepTheCallsOfAPauseFromTheStandby(t *testing.T) {
 	for name, c := range map[string]struct {
-		wrongAt  []string // the endpoints whose check always fails
+		standby  error // the result of its check
 		route    string
 		min, max int32 // of the calls that go to the standby
 	}{
 		"the standby passes":            {min: 45, max: 60},
-		"the standby fails":             {wrongAt: []string{"b"}},
-		"the standby fails for a route": {wrongAt: []string{"b"}, route: "reports"},
-		"the check is wrong everywhere": {wrongAt: []string{"a", "b"}, min: 45, max: 60},
+		"the standby fails":             {standby: errors.New("unhealthy")},
+		"the standby fails for a route": {standby: errors.New("unhealthy"), route: "reports"},
 	} {
 		inVirtualTime(t, name, func(t *testing.T) {
 			p := pauseFor(3 * time.Second)
 			g := newGroup(t, failover.Config{HealthCheck: failover.HealthCheck{Check: func(ctx context.Context, e failover.Endpoint) error {
-				if slices.Contains(c.wrongAt, e.Name) {
-					return errors.New("unhealthy")
-				}
 				if e.Name == "b" {
-					return nil
+					return c.standby
 				}
 				return p.serve(ctx, e)
 			}}})
 			if c.route != "" {
 				g = g.Route(c.route)
 			}
-			failed := failures(300, 50*ms, 10*time.Second, func(ctx context.Context) error {
-				if time.Now().Before(p.begins.Add(-2 * time.Second)) {
-					return nil // The first checks have not ended yet.
-				}
-				return g.Do(ctx, p.serve)
-			})
+			failed := failures(300, 50*ms, 10*time.Second, p.calls(g))
 			if n := p.atStandby.Load(); failed > 0 || n < c.min || n > c.max {
 				t.Errorf("%d calls have failed, and the standby has got %d; want %d to %d", failed, n, c.min, c.max)
 			}
