@@ -77,8 +77,8 @@ race_test() {
 sequential='balancer|cluster/(aggregator|member|override|switchover|wire)|limiter|testutil/(lint|replay)'
 
 # concurrent_packages prints the library's other packages, without the simulator, the comparison
-# with a simple client, and the real-time fleets, which .ci/soak runs one at a time.
-concurrent_packages() { go list ./... | grep -vE "/examples/|/standbytest\$|/murmuration/internal/((sim|testutil/comparison|$sequential)(/|\$)|quota(/client)?\$)"; }
+# with a simple client, the golden test, and the real-time fleets, which .ci/soak runs one at a time.
+concurrent_packages() { go list ./... | grep -vE "/examples/|/(golden|standbytest)\$|/murmuration/internal/((sim|testutil/comparison|$sequential)(/|\$)|quota(/client)?\$)"; }
 
 # race_test_library [FLAG...] runs the race detector on all tests of the concurrent packages, and on
 # those tests of the sequential packages that start goroutines.
