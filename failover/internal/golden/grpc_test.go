@@ -44,12 +44,15 @@ func (s scenario) grpcClient(t *testing.T, group *failover.Group, servers *serve
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	conn.Resend = func(string) bool { return s.kind != "grpc-write" }
+	conn.Resend = func(string) bool { return true }
 	client := pb.NewHealthClient(conn)
 	return func(ctx context.Context) error {
 		req := &pb.HealthCheckRequest{Service: strconv.FormatUint(callOf(ctx).number, 10)}
 		if s.kind == "grpc-stream" {
 			return readStream(ctx, client, req)
+		}
+		if s.kind == "grpc-write" {
+			ctx = failovergrpc.WithoutResend(ctx)
 		}
 		_, err := client.Check(ctx, req)
 		return err
