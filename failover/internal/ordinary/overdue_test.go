@@ -153,6 +153,57 @@ func TestAStandbyThatReturnsOnly404(t *testing.T) {
 	})
 }
 
+// One call in five is a write, and the standby serves the others.
+func TestAReadOnlyStandby(t *testing.T) {
+	// load returns the numbers of failed reads and writes. The standby responds to writes with a status.
+	load := func(g *failover.Group, p *pausingPrimary, writeStatus int) (reads, writes int32) {
+		via := failoverhttp.NewTransport(g, transport(func(r *http.Request) (*http.Response, error) {
+			status := http.StatusOK
+			if r.URL.Host == "b" && r.Method == http.MethodPost {
+				status = writeStatus
+			}
+			if err := p.serve(r.Context(), failover.Endpoint{Name: r.URL.Host}); err != nil {
+				return nil, err
+			}
+			return &http.Response{StatusCode: status, Header: http.Header{}, Body: http.NoBody, Request: r}, nil
+		}))
+		var calls, failedWrites atomic.Int32
+		failed := failures(2000, 10*ms, 10*time.Second, func(ctx context.Context) error {
+			if calls.Add(1)%5 != 0 {
+				return request(via, http.MethodGet)(ctx)
+			}
+			err := request(via, http.MethodPost)(ctx)
+			if err != nil {
+				failedWrites.Add(1)
+			}
+			return err
+		})
+		return int32(failed) - failedWrites.Load(), failedWrites.Load()
+	}
+	for _, status := range []int{http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusInternalServerError} {
+		inVirtualTime(t, "few writes of a pause fail with "+http.StatusText(status), func(t *testing.T) {
+			g := newGroup(t, failover.Config{})
+			for pause := range 3 {
+				if reads, writes := load(g, pauseFor(3*time.Second), status); reads > 0 || writes > 7 {
+					t.Errorf("pause %d: %d reads and %d writes have failed, want 0 and at most 7", pause, reads, writes)
+				}
+			}
+		})
+	}
+	inVirtualTime(t, "it gets the reads of a hang", func(t *testing.T) {
+		if reads, _ := load(newGroup(t, failover.Config{}), pauseFor(time.Hour), http.StatusForbidden); reads > 60 {
+			t.Errorf("%d reads have failed, which is more than those of 750 ms", reads)
+		}
+	})
+	inVirtualTime(t, "it gets the writes of a hang after its promotion", func(t *testing.T) {
+		g := newGroup(t, failover.Config{})
+		load(g, pauseFor(3*time.Second), http.StatusForbidden)
+		if _, writes := load(g, pauseFor(time.Hour), http.StatusOK); writes > 15 {
+			t.Errorf("%d writes have failed, which is more than those of 750 ms", writes)
+		}
+	})
+}
+
 // The pause holds the primary's health checks too, so that the check soon fails everywhere.
 func TestWhichHealthChecksKeepTheCallsOfAPauseFromTheStandby(t *testing.T) {
 	for name, c := range map[string]struct {
