@@ -1,3 +1,3 @@
-// Package tiers tests three tiers of services that call each other through the HTTP transport and
-// the server middleware, in virtual time.
+// Package tiers tests chains of services that call each other through the transports and the server
+// middleware, in virtual time.
 package tiers

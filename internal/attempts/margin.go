@@ -1,0 +1,23 @@
+package attempts
+
+import "time"
+
+// assumedChainLength is the number of servers behind an endpoint that blames a dependency, including
+// itself. Its cause chain cannot tell, because a server omits a dependency whose fault is uncertain.
+const assumedChainLength = 5
+
+// Margin returns the part of a timeout d that a client reserves for the response to travel back.
+// Otherwise client and server would give up at the same moment, and the server's error would be
+// lost.
+func Margin(d time.Duration) time.Duration { return min(max(d, 0)/20, 50*time.Millisecond) }
+
+// Margins returns how much of a call's time can be left after a server has given up at its own deadline.
+// took is the duration of the attempt. Each server in a chain leaves a Margin, and one more allows for
+// took being shorter than the timeouts from which the servers have computed theirs.
+func (m *Mark) Margins(took time.Duration) time.Duration {
+	servers := 1
+	if m.Downstream {
+		servers = assumedChainLength
+	}
+	return time.Duration(servers+1) * Margin(took)
+}
