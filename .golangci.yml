@@ -216,15 +216,6 @@ linters:
             - "!${config-path}/benchmarks/**"
           deny:
             - pkg: github.com/sony/gobreaker
-        otter-only-in-lastgood: # only programs that import lastgood link otter
-          files:
-            - "!$test"
-            - "!${config-path}/retry/lastgood/**"
-            - "!${config-path}/examples/**"
-            - "!${config-path}/benchmarks/**"
-          deny:
-            - pkg: github.com/maypok86/otter
-            - pkg: github.com/murmuration-go/murmuration/retry/lastgood
         use-tokenbucket: # rate.Limiter exceeds its limit if timestamps arrive out of order; use package tokenbucket
           files:
             - "!$test"

@@ -2,6 +2,7 @@ package lastgood
 
 import (
 	"errors"
+	"math"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/retry/cacheconfig"
@@ -49,4 +50,9 @@ func validate(c *Config) error {
 	check(c.MaxEntries >= 0, "MaxEntries", "cannot be negative (0 means the default)")
 	check(c.StaleFor <= 0 || c.Definitive != nil, "Definitive", "is required with StaleFor, or a deleted or forbidden value would still be served")
 	return errors.Join(faults...)
+}
+
+// lifetime returns how long a value is fresh or stale. Either setting may be the largest duration.
+func lifetime(c *Config) time.Duration {
+	return c.FreshFor + min(c.StaleFor, math.MaxInt64-c.FreshFor)
 }

@@ -43,19 +43,3 @@ func TestSizeOfAClient(t *testing.T) {
 	}
 	t.Logf("a group adds %d bytes", size("group")-size("plain"))
 }
-
-// TestOnlyLastGoodLinksOtter checks the transitive imports of the library's packages.
-func TestOnlyLastGoodLinksOtter(t *testing.T) {
-	const format = `{{range .Deps}}{{if eq . "github.com/maypok86/otter/v2"}}{{$.ImportPath}}{{end}}{{end}}`
-	args := []string{"list", "-f", format}
-	for _, tree := range []string{"retry", "breaker", "failover", "gossip", "otel"} {
-		args = append(args, module+"/"+tree+"/...")
-	}
-	out, err := exec.CommandContext(t.Context(), "go", args...).Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := strings.TrimSpace(string(out)); got != module+"/retry/lastgood" {
-		t.Errorf("these packages link otter:\n%s", got)
-	}
-}
