@@ -23,10 +23,15 @@
 //   - No part of it can have been sent.
 //   - Transport.ResendStatus says of the response's status that the server has not processed it.
 //
-// Request bodies are never buffered, so a request with a body also needs Request.GetBody, unless
-// the body is a file. Otherwise it can be retried only if the body is unread or empty. If a
-// response has a Retry-After header, the next attempt at that endpoint waits for that long. If the
-// wait would exceed retry.Policy.MaxRetryAfter, that attempt is not made.
+// Request bodies are streamed, so a request with a body also needs Request.GetBody, unless the body
+// is a file. Otherwise it can be retried only if the body is unread or empty. If a response has a
+// Retry-After header, the next attempt at that endpoint waits for that long. If the wait would
+// exceed retry.Policy.MaxRetryAfter, that attempt is not made.
+//
+// GetBody may rewind a shared reader, as that of connect-go does. Unless it comes from
+// http.NewRequest, it is called only after the previous body has been closed and its last Read has
+// returned. If two attempts need such a body at the same time, it is copied, up to 4 MiB for each.
+// A larger one is sent by one attempt at a time.
 //
 // # What counts against an endpoint
 //

@@ -1,63 +1,107 @@
 package failoverhttp
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"sync"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
 )
 
 var errBodySpent = errors.New("failoverhttp: cannot send the request again: its body has been read, is not a file, and Request.GetBody is not set")
 
-// nextBody returns the body for the next attempt, and the same body as a *requestBody if it needs
-// to be watched. If the request has a GetBody, the base owns the body. Otherwise the base gets it
-// on loan, so that another attempt can send it as long as none of it has been read.
-func (x *exchange) nextBody() (io.ReadCloser, *requestBody, error) {
-	body := x.req.Body
-	if body == nil || body == http.NoBody {
+// outgoingBody is the body of the request that an attempt sends.
+type outgoingBody struct {
+	body    io.ReadCloser
+	watched *requestBody // the same body, if it needs to be watched
+	getBody bodyOpener   // for the base, which may repeat the request by itself
+}
+
+// nextBody returns the body for the next send of the attempt with the context loop. If the request
+// has a GetBody, the base owns the body. Otherwise the base gets it on loan, so that another attempt
+// can send it as long as none of it has been read.
+func (x *exchange) nextBody(loop context.Context) (outgoingBody, error) {
+	if x.req.Body == nil || x.req.Body == http.NoBody {
 		x.bodyHandedOver.Store(true)
-		return body, nil, nil
+		return outgoingBody{body: x.req.Body, getBody: x.req.GetBody}, nil
 	}
 	if s := x.streamed; s != nil {
 		switch {
 		case s.loan == nil:
 		case s.loan.isEmpty():
-			return http.NoBody, s.loan, nil
+			return outgoingBody{body: http.NoBody, watched: s.loan}, nil
 		case !s.loan.recall():
-			return nil, nil, errBodySpent
+			return outgoingBody{}, errBodySpent
 		}
 		x.bodyHandedOver.Store(true)
 		s.loan = x.newBody(s, &upload{clock: x.clock})
-		return s.loan, s.loan, nil
+		return outgoingBody{body: s.loan, watched: s.loan}, nil
 	}
-	if x.bodyHandedOver.Swap(true) {
-		var err error
-		if body, err = x.req.GetBody(); err != nil {
-			return nil, nil, err
-		}
+	open, reopen := x.openBody, x.req.GetBody
+	if x.shared != nil {
+		reopen = x.shared.forSend(loop, attempts.IsHedge(loop, x.ctx))
+		open = reopen
+	}
+	body, err := open()
+	if err != nil {
+		return outgoingBody{}, err
 	}
 	if x.isSmallBody(body) {
-		return body, nil, nil
+		return outgoingBody{body: body, getBody: reopen}, nil
 	}
 	b := x.newBody(body, &upload{clock: x.clock})
-	return b, b, nil
+	w := watchedOpener{x: x, up: b.up, open: reopen}
+	if x.shared != nil {
+		return outgoingBody{body: b, watched: b, getBody: w.getBody}, nil
+	}
+	return outgoingBody{body: b, watched: b, getBody: w.getCopy}, nil
 }
 
-// getBody returns the GetBody for an attempt. net/http calls it when it repeats the request by
-// itself, for example because an idle connection was closed. The new body is watched like the
-// first one.
-func (x *exchange) getBody(first *requestBody) func() (io.ReadCloser, error) {
-	if x.req.GetBody == nil {
-		return nil
+// openBody returns the caller's Body the first time, and after that a result of its GetBody.
+func (x *exchange) openBody() (io.ReadCloser, error) {
+	if x.bodyHandedOver.Swap(true) {
+		return x.req.GetBody()
 	}
-	return func() (io.ReadCloser, error) {
-		body, err := x.req.GetBody()
-		if err != nil {
-			first.up.afterRead(0, false, true)
-			return nil, err
-		}
-		return x.newBody(body, first.up), nil
+	return x.req.Body, nil
+}
+
+// watchedOpener provides the GetBody for an attempt whose body is watched. net/http calls it when it
+// repeats the request by itself, for example because an idle connection was closed.
+type watchedOpener struct {
+	x    *exchange
+	up   *upload
+	open bodyOpener
+}
+
+// getBody returns a new body, which is watched like the first one.
+func (w watchedOpener) getBody() (io.ReadCloser, error) {
+	body, err := w.open()
+	if err != nil {
+		w.up.afterRead(0, false, true)
+		return nil, err
 	}
+	return w.x.newBody(body, w.up), nil
+}
+
+// getCopy is getBody for bodies that are independent copies. It is a separate method so that a
+// Transport in the base can recognize it; see returnsCopies.
+func (w watchedOpener) getCopy() (io.ReadCloser, error) { return w.getBody() }
+
+// copyingOpeners has the code addresses of the GetBody functions that return independent copies.
+var copyingOpeners = append(standardOpeners(), codeOf(new(fileBody).getBody), codeOf(watchedOpener{}.getCopy))
+
+// returnsCopies reports whether the results of a GetBody are known to be independent of each other.
+func returnsCopies(getBody bodyOpener) bool { return slices.Contains(copyingOpeners, codeOf(getBody)) }
+
+// mayShareBody reports whether the GetBody of a request may rewind a reader that is still in use.
+func mayShareBody(r *http.Request) bool {
+	if r.Body == nil || r.Body == http.NoBody || r.GetBody == nil {
+		return false
+	}
+	return !returnsCopies(r.GetBody)
 }
 
 // maxSmallBodyBytes is the size of the largest body that is assumed to take no time to send.

@@ -58,7 +58,8 @@ func TestLoanOfARequestBody(t *testing.T) {
 }
 
 func TestBodyOfTheNextAttempt(t *testing.T) {
-	checkRules(t, func(*testing.T) []rule {
+	checkRules(t, func(t *testing.T) []rule {
+		nextBody := func(x *exchange) outgoingBody { b, _ := x.nextBody(t.Context()); return b }
 		post := func(body io.ReadCloser, length int64, getBodyErr error) *exchange {
 			getBody := func() (io.ReadCloser, error) { return &source{text: "again"}, getBodyErr }
 			return &exchange{req: &http.Request{Body: body, ContentLength: length, GetBody: getBody}}
@@ -69,23 +70,23 @@ func TestBodyOfTheNextAttempt(t *testing.T) {
 		}
 		inMemory := func() io.ReadCloser { return io.NopCloser(strings.NewReader("first")) }
 		next := func(x *exchange) []any {
-			body, _, err := x.nextBody()
+			b, err := x.nextBody(t.Context())
 			if err != nil {
 				return list(err)
 			}
-			return contentOf(body)
+			return contentOf(b.body)
 		}
 		sent := func(x *exchange) { next(x) }
-		lent := func(x *exchange) { x.nextBody() }
-		watched := func(x *exchange) bool { _, b, _ := x.nextBody(); return b != nil }
+		lent := func(x *exchange) { nextBody(x) }
+		watched := func(x *exchange) bool { return nextBody(x).watched != nil }
 		failing := post(new(source), 0, errBroken)
-		_, first, _ := failing.nextBody()
-		_, getBodyErr := failing.getBody(first)()
+		first := nextBody(failing)
+		_, getBodyErr := first.getBody()
 		closesAtEnd := func(x *exchange, steps ...func(*exchange)) int32 {
 			with(x, steps...).end()
 			return x.req.Body.(*source).closes.Load()
 		}
-		returned := func(x *exchange) { body, _, _ := x.nextBody(); body.Close() }
+		returned := func(x *exchange) { nextBody(x).body.Close() }
 		return []rule{
 			{"the first gets the caller's", next(post(inMemory(), 5, nil)), list("first", nil)},
 			{"the second gets that of GetBody", next(with(post(inMemory(), 5, nil), sent)), list("again", nil)},
@@ -99,8 +100,8 @@ func TestBodyOfTheNextAttempt(t *testing.T) {
 			{"a small body is no upload", list(post(inMemory(), 5, nil).uploads(), post(http.NoBody, 0, nil).uploads()), list(false, false)},
 			{"without GetBody it is one", (&exchange{req: &http.Request{Body: inMemory(), ContentLength: 5}}).uploads(), true},
 			{"NoBody needs no GetBody", (&exchange{req: &http.Request{Body: http.NoBody}}).canRewind(), true},
-			{"net/http cannot repeat a stream", stream("").getBody(nil) == nil, true},
-			{"its failed repetition is the body's fault", list(getBodyErr, first.causedFailure()), list(errBroken, true)},
+			{"net/http cannot repeat a stream", nextBody(stream("")).getBody == nil, true},
+			{"its failed repetition is the body's fault", list(getBodyErr, first.watched.causedFailure()), list(errBroken, true)},
 			{"a body that was never sent is closed", list(closesAtEnd(post(new(source), 0, nil)), closesAtEnd(stream(""))), list(1, 1)},
 			{"so is a returned stream", closesAtEnd(stream(""), returned), 1},
 			{"the base closes the others", list(closesAtEnd(post(new(source), 0, nil), lent), closesAtEnd(stream(""), lent)), list(0, 0)},

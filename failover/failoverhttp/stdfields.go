@@ -2,6 +2,7 @@ package failoverhttp
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"net/http"
 	"reflect"
@@ -64,3 +65,17 @@ func unreadBytes(body io.ReadCloser) int64 {
 	reader := reflect.ValueOf(body).Field(0).Interface().(interface{ Len() int })
 	return int64(reader.Len())
 }
+
+// standardOpeners returns the code addresses of the GetBody functions that http.NewRequest sets.
+func standardOpeners() []uintptr {
+	var all []uintptr
+	for _, body := range []io.Reader{bytes.NewBufferString("x"), bytes.NewReader([]byte("x")), strings.NewReader("x")} {
+		if r, err := http.NewRequestWithContext(context.Background(), http.MethodPost, "/", body); err == nil {
+			all = append(all, codeOf(r.GetBody))
+		}
+	}
+	return all
+}
+
+// codeOf returns the address of a function's code, which all closures of one literal share.
+func codeOf(f bodyOpener) uintptr { return reflect.ValueOf(f).Pointer() }

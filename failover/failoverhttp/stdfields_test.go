@@ -1,6 +1,7 @@
 package failoverhttp
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -36,6 +37,11 @@ func TestStandardLibraryFields(t *testing.T) {
 	}
 	if !isInMemory(io.NopCloser(strings.NewReader("x"))) {
 		t.Error("io.NopCloser has changed")
+	}
+	for _, body := range []io.Reader{bytes.NewBufferString("body"), bytes.NewReader([]byte("body")), strings.NewReader("body")} {
+		if r, _ := http.NewRequestWithContext(t.Context(), "PUT", "http://a.test/", body); mayShareBody(r) {
+			t.Errorf("http.NewRequest has changed its GetBody for a %T", body)
+		}
 	}
 }
 
