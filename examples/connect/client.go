@@ -1,3 +1,9 @@
+// Check before you copy this file: it resends every call that gets 429 or 503, so it is safe only
+// if those statuses never follow the work. A handler can return 429 (resource_exhausted) after
+// doing its work, and a proxy can return 503 (unavailable) after it. The call then runs twice.
+// Remove each status that you cannot rule out. Without ResendStatus, the client is safe in both
+// cases.
+
 package main
 
 import (
@@ -16,8 +22,7 @@ const baseURL = "http://orders"
 // newHTTPClient returns the HTTP client to give to a Connect client.
 func newHTTPClient(orders *failover.Group, base http.RoundTripper) *http.Client {
 	transport := failoverhttp.NewTransport(orders, base).Only("orders")
-	// These are resource_exhausted and unavailable. This service returns them only before it begins the
-	// work. Leave out 503 unless your server, and every proxy in front of it, promises the same.
+	// This service has no proxy, and returns these statuses only before it begins the work.
 	transport.ResendStatus = func(code int) bool {
 		return code == http.StatusTooManyRequests || code == http.StatusServiceUnavailable
 	}

@@ -181,7 +181,8 @@ func ExampleTransport_resume() {
 }
 
 // A POST is normally sent only once. This server promises that it has not processed a request to
-// which it responds with 429, so such a request may be sent again.
+// which it responds with 429, so such a request may be sent again. Check that before you copy this:
+// a handler can return 429 after doing its work, and a proxy can return 503 after it.
 func ExampleTransport_resendStatus() {
 	var requests atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
