@@ -204,6 +204,27 @@ func TestAReadOnlyStandby(t *testing.T) {
 	})
 }
 
+// The primary hangs, and the standby throttles all requests for its first 400 ms.
+func TestWritesMoveToAStandbyThatHasWarmedUp(t *testing.T) {
+	inVirtualTime(t, "20 writes a second", func(t *testing.T) {
+		p := pauseFor(time.Hour)
+		warm := sync.OnceValue(func() time.Time { return time.Now().Add(400 * ms) })
+		via := failoverhttp.NewTransport(newGroup(t, failover.Config{}), transport(func(r *http.Request) (*http.Response, error) {
+			resp := &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: http.NoBody, Request: r}
+			if r.URL.Host == "b" && time.Now().Before(warm()) {
+				resp.StatusCode = http.StatusTooManyRequests
+			}
+			if err := p.serve(r.Context(), failover.Endpoint{Name: r.URL.Host}); err != nil {
+				return nil, err
+			}
+			return resp, nil
+		}))
+		if n := failures(600, 50*ms, 10*time.Second, request(via, http.MethodPost)); n > 25 {
+			t.Errorf("%d writes have failed, which is more than those of 1.25 s", n)
+		}
+	})
+}
+
 // The pause holds the primary's health checks too, so that the check soon fails everywhere.
 func TestWhichHealthChecksKeepTheCallsOfAPauseFromTheStandby(t *testing.T) {
 	for name, c := range map[string]struct {
