@@ -2,8 +2,8 @@ package attempts
 
 import "time"
 
-// assumedChainLength is the number of servers behind an endpoint that blames a dependency, including
-// itself. Its cause chain cannot tell, because a server omits a dependency whose fault is uncertain.
+// assumedChainLength is the number of servers, including the endpoint itself, if a response is OutOfTime.
+// Its cause chain cannot tell, because that may be missing or incomplete.
 const assumedChainLength = 5
 
 // Margin returns the part of a timeout d that a client reserves for the response to travel back.
@@ -16,7 +16,7 @@ func Margin(d time.Duration) time.Duration { return min(max(d, 0)/20, 50*time.Mi
 // took being shorter than the timeouts from which the servers have computed theirs.
 func (m *Mark) Margins(took time.Duration) time.Duration {
 	servers := 1
-	if m.Downstream {
+	if m.OutOfTime {
 		servers = assumedChainLength
 	}
 	return time.Duration(servers+1) * Margin(took)

@@ -13,9 +13,10 @@ func TestMarginsGrowWithTheChain(t *testing.T) {
 		took, want time.Duration
 	}{
 		{"one server", Mark{}, 800 * ms, 80 * ms},
-		{"a chain", Mark{Downstream: true}, 800 * ms, 240 * ms},
+		{"a dependency that has failed in time", Mark{Downstream: true}, 800 * ms, 80 * ms},
+		{"a chain", Mark{OutOfTime: true}, 800 * ms, 240 * ms},
 		{"one server and a long deadline", Mark{}, time.Minute, 100 * ms},
-		{"a chain and a long deadline", Mark{Downstream: true}, time.Minute, 300 * ms},
+		{"a chain and a long deadline", Mark{OutOfTime: true}, time.Minute, 300 * ms},
 	} {
 		if got := tc.mark.Margins(tc.took); got != tc.want {
 			t.Errorf("%s: got %v, want %v", tc.name, got, tc.want)

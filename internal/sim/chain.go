@@ -114,6 +114,7 @@ func (c *activeCall) respondUpstream(w *World, ok bool) {
 	}
 	if w.cfg.Strategy.propagates {
 		up.call.DownstreamFailed, up.call.DoNotRetry, up.call.postponed = true, c.DoNotRetry, c.postponed
+		up.call.outOfTime = c.state.Last.TooSlow
 	}
 	w.responses.add(w, up.call, Failed)
 }

@@ -20,7 +20,7 @@ var errFailed = errors.New("sim: the attempt has failed")
 // failure after the full work as a 500.
 func classify(a *Attempt, o Outcome, l *call.Limits) attempts.Result {
 	r := attempts.Result{Err: errFailed, Repeat: true, Late: a.state.took >= l.Timeout-l.Timeout/4}
-	r.Mark.Downstream = a.DownstreamFailed
+	r.Mark.OutOfTime = a.outOfTime
 	switch {
 	case o != Failed:
 		r.Err, r.Kind, r.TimedOut = context.DeadlineExceeded, attempts.TimedOut, true

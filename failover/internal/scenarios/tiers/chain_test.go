@@ -13,8 +13,10 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	pb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/murmuration-go/murmuration/failover"
@@ -103,6 +105,28 @@ func TestAChainRepeatsNothingJustBeforeItsDeadline(t *testing.T) {
 	}
 }
 
+// A failure that comes late, but not for lack of time, leaves enough for another attempt.
+func TestAChainRepeatsALateFailure(t *testing.T) {
+	for name, hop := range hops {
+		t.Run(name, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
+				t.Cleanup(func() { time.Sleep(time.Minute) })
+				var requests atomic.Int32
+				database := hop(t, "database", retry.Policy{MaxAttempts: 1}, func(ctx context.Context) error {
+					if requests.Add(1)%20 != 0 {
+						return work(ctx, 10*time.Millisecond)
+					}
+					time.Sleep(800 * time.Millisecond)
+					return status.Error(codes.Unavailable, "the database is busy")
+				})
+				if failed := failedCalls(100, time.Second, hop(t, "middle", retry.Policy{}, database)); failed > 0 {
+					t.Errorf("%d calls have failed", failed)
+				}
+			})
+		})
+	}
+}
+
 // losesOneIn returns a handler that counts its requests, and never completes one in n of them.
 func losesOneIn(n int32, requests *atomic.Int32) operation {
 	return func(ctx context.Context) error {
@@ -166,8 +190,8 @@ func httpHop(middleware func(http.Handler) http.Handler) hop {
 		}))}
 		client := &http.Client{Transport: failoverhttp.NewTransport(newPods(t, name, "http://", policy), server)}
 		return func(ctx context.Context) error {
-			if status := get(ctx, client, name, ""); status != http.StatusOK {
-				return fmt.Errorf("status %d", status)
+			if code := get(ctx, client, name, ""); code != http.StatusOK {
+				return fmt.Errorf("status %d", code)
 			}
 			return nil
 		}
