@@ -92,6 +92,28 @@ func TestWhenTimeoutsReplaceConnections(t *testing.T) {
 	})
 }
 
+func TestWhenDeadlinesOfCallersCount(t *testing.T) {
+	checkRules(t, func(*testing.T) []rule {
+		// counted returns which requests count. They begin at the given times, and wait equally long.
+		counted := func(wait time.Duration, starts ...time.Duration) (all []bool) {
+			h := with(new(connHealth), func(h *connHealth) { h.reset(sec) })
+			for _, start := range starts {
+				all = append(all, h.recordCallerTimeout(sec+start, sec+start+wait))
+			}
+			return all
+		}
+		return []rule{
+			{"one does after a second", counted(sec, 0), "[true]"},
+			{"it does not sooner", counted(sec-1, 0), "[false]"},
+			{"three do after a second", counted(100*ms, 0, 500*ms, 900*ms), "[false false true]"},
+			{"they do not sooner", counted(100*ms, 0, 500*ms, 899*ms), "[false false false]"},
+			{"two do not, however far apart", counted(100*ms, 0, time.Hour), "[false false]"},
+			{"then the streak starts again", counted(100*ms, 0, sec, 2*sec, 3*sec, 4*sec, 5*sec), "[false false true false false true]"},
+			{"it omits the requests that were in flight", counted(500*ms, 0, 0, sec, sec, 2*sec, 3*sec), "[false false true false false false]"},
+		}
+	})
+}
+
 func TestCopiesOfTheBase(t *testing.T) {
 	checkRules(t, func(t *testing.T) []rule {
 		protocols := func(http1, cleartext bool) *connPools {
