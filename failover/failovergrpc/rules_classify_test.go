@@ -327,7 +327,7 @@ func TestWhatAnAttemptRecords(t *testing.T) {
 		}
 		return []rule{
 			{"the handler and WaitForReady", list(tagged(true), tagged(false)), list(seenHandler, seenHandler|seenWaits)},
-			{"each event", events(new(stats.OutHeader), new(stats.OutPayload), new(stats.InHeader), new(stats.InPayload), new(stats.InTrailer), new(stats.Begin)), seenSent | seenHeaders | seenMessage | seenStatus},
+			{"each event", events(new(stats.OutHeader), new(stats.OutPayload), new(stats.InHeader), new(stats.InPayload), new(stats.InTrailer), new(stats.Begin)), seenOpened | seenSent | seenHeaders | seenMessage | seenStatus},
 			{"a transparent retry starts again", events(new(stats.OutPayload), &stats.Begin{IsTransparentRetryAttempt: true}), 0},
 			{"it is counted", h.transparent.Load(), 2},
 			{"a reply without a status is cleared", list(resets(wrapperspb.String("a"), 0), partial.GetValue()), list(true, "")},

@@ -15,9 +15,11 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck"
 )
 
@@ -35,7 +37,8 @@ func TestWhichResultsReplaceALink(t *testing.T) {
 	checkRules(t, func(t *testing.T) []rule {
 		result := func(seq uint64, err error, changes ...attemptChange) labStep {
 			return func(l *lab) {
-				l.link().recordResult(attemptIn(l.group, append(changes, func(a *attempt) { a.seq = seq })...), err)
+				a := attemptIn(l.group, func(a *attempt) { a.seq, a.began = seq, clock.Now() })
+				l.link().recordResult(with(a, changes...), err)
 			}
 		}
 		replaces := func(steps ...labStep) bool { return replacedBy(labOf(t), steps...) }
@@ -50,7 +53,11 @@ func TestWhichResultsReplaceALink(t *testing.T) {
 		}
 		late, sent := failure(codes.DeadlineExceeded), seen(seenSent)
 		ok, failed, old := result(1, nil), result(1, failure(codes.Internal), seen(seenStatus)), later(minLinkAge)
-		timeout, deadline := result(2, late, sent, timedOut), result(2, late, sent, callEnds(expiredBy(nil)))
+		waited := func(d time.Duration) attemptChange { return func(a *attempt) { a.began = clock.Now() - d } }
+		longPoll := func(a *attempt) { a.call.ctx = breaker.WithLongPoll(a.call.ctx) }
+		expires, slow := callEnds(expiredBy(nil)), result(1, nil, waited(time.Minute))
+		timeout, deadline := result(2, late, sent, timedOut), result(2, late, sent, expires, waited(100*ms))
+		poll := result(2, late, sent, expires, waited(sec), longPoll)
 		return []rule{
 			{"five failures in a row", list(replaces(old, times(4, failed)), replaces(old, times(5, failed))), list(false, true)},
 			{"not on a young link", replaces(times(5, failed)), false},
@@ -58,14 +65,19 @@ func TestWhichResultsReplaceALink(t *testing.T) {
 			{"other statuses are no failures", replaces(old, times(5, result(1, failure(codes.NotFound), seen(seenStatus)))), false},
 			{"nor are errors of the client", replaces(old, times(5, result(1, failure(codes.Unavailable)))), false},
 			{"a timeout after a response", list(replaces(ok, timeout), replaces(failed, timeout)), list(true, true)},
-			{"not without one", replaces(timeout), false},
+			{"without one only on an old link", list(replaces(timeout), replaces(old, timeout)), list(false, true)},
+			{"long polls only after one", list(replaces(old, times(3, poll)), replaces(ok, times(3, poll))), list(false, true)},
+			{"streams that have sent no message", replaces(ok, times(3, result(2, late, seen(seenOpened), expires, waited(sec)))), true},
+			{"no deadlines below the last latency", replaces(old, slow, times(9, deadline)), false},
+			{"unless they go on for a second", replaces(slow, times(2, deadline), later(900*ms), deadline), true},
 			{"not if a later call has got one", replaces(result(3, nil), ok, timeout), false},
 			{"not after headers", replaces(ok, result(2, late, seen(seenSent|seenHeaders), timedOut)), false},
 			{"not before the request", replaces(ok, result(2, late, seen(0), timedOut)), false},
 			{"not a cancellation", replaces(ok, times(3, result(2, late, sent, callEnds(cancelledBy(nil))))), false},
-			{"three deadlines of callers", list(replaces(ok, times(2, deadline)), replaces(ok, times(3, deadline))), list(false, true)},
-			{"not with a response between them", replaces(ok, times(2, deadline), ok, deadline), false},
-			{"timeouts mark it as unresponsive", list(unresponsive(ok, timeout), unresponsive(ok, times(3, deadline))), list(true, true)},
+			{"three deadlines of callers", list(replaces(old, ok, times(2, deadline)), replaces(old, ok, times(3, deadline))), list(false, true)},
+			{"in the first second only on the first link", list(replaces(ok, times(3, deadline)), replacedBy(labAfter(t, renewed), ok, times(3, deadline))), list(true, false)},
+			{"not with a response between them", replaces(old, ok, times(2, deadline), ok, deadline), false},
+			{"timeouts mark it as unresponsive", list(unresponsive(ok, timeout), unresponsive(old, ok, times(3, deadline))), list(true, true)},
 			{"a response clears that", unresponsive(func(l *lab) { l.link().unresponsive.Store(true) }, ok), false},
 		}
 	})
