@@ -35,7 +35,8 @@ func TestCallsLeaveADeadConnection(t *testing.T) {
 	}
 }
 
-// Most callers allow less time than the server needs, and many of them time out between two responses.
+// Most callers allow less time than the server needs, and many of them time out between two
+// responses.
 func TestImpatientCallersKeepAHealthyConnection(t *testing.T) {
 	for _, latency := range []time.Duration{50 * time.Millisecond, 2 * time.Second} {
 		t.Run(latency.String(), func(t *testing.T) {
@@ -113,7 +114,8 @@ func forEachKindOfCall(t *testing.T, test func(*testing.T, timedCall, *firewall)
 	}
 }
 
-// connThroughFirewall returns a client of a server that needs the time that a method names, as in /s/20ms.
+// connThroughFirewall returns a client of a server that needs the time that a method names, as in
+// /s/20ms.
 func connThroughFirewall(t *testing.T) (*failovergrpc.Conn, *firewall) {
 	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error {
 		method, _ := grpc.MethodFromServerStream(s)
@@ -212,7 +214,8 @@ func (tr traffic) wantNoFailure(t *testing.T, call timedCall, length time.Durati
 	}
 }
 
-// wantRecovery lets the firewall forget a connection in use, and checks that calls soon succeed again.
+// wantRecovery lets the firewall forget a connection in use, and checks that calls soon succeed
+// again.
 func (tr traffic) wantRecovery(t *testing.T, call timedCall, f *firewall) {
 	t.Helper()
 	limit := tr.deadline + 3*tr.interval + 4*time.Second

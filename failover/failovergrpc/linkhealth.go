@@ -14,8 +14,8 @@ import (
 )
 
 // linkHealth is what the results of calls and streams have shown about a link. A replacement starts
-// with none of it. The counts do not expire, because a caller with rare calls would then never leave
-// a dead connection. An old count can cost one new connection, and no call.
+// with none of it. The counts do not expire, because a caller with rare calls would then never
+// leave a dead connection. An old count can cost one new connection, and no call.
 type linkHealth struct {
 	started        atomic.Uint64 // attempts started so far
 	lastResponded  atomic.Uint64 // sequence number of the latest one that got a response; 0 if none
@@ -117,8 +117,8 @@ func (l *link) mayExplainTimeout(a *attempt) bool {
 	return clock.Now()-l.createdAt >= minLinkAge
 }
 
-// recordCallerTimeout records that an attempt has ended by its caller's deadline, and reports whether
-// the connection seems dead.
+// recordCallerTimeout records that an attempt has ended by its caller's deadline, and reports
+// whether the connection seems dead.
 func (l *link) recordCallerTimeout(began, now time.Duration) bool {
 	l.timeoutsMu.Lock()
 	defer l.timeoutsMu.Unlock()

@@ -24,7 +24,8 @@ import (
 // reconnect backoff, so that the link of a failed probe is parked before it redials.
 const parkInterval = 500 * time.Millisecond
 
-// suspects holds the keys of the links that may be failing or are parked.
+// suspects holds the keys of the links that may be failing or are parked. Conn.watchSuspects
+// removes a key, even without calls, once its link is connected, idle or gone.
 type suspects struct {
 	mu       sync.Mutex
 	groups   map[linkKey]*failover.Group // the group or route whose breaker applies

@@ -31,9 +31,9 @@ const (
 // serviceConfig caches the method configs of a service, because ClientConn.GetMethodConfig takes a
 // lock. The zero value is ready for use.
 type serviceConfig struct {
-	source    atomic.Pointer[grpc.ClientConn] // a connection that has its config, or nil
-	adoptedAt atomic.Int64                    // when source was last replaced
-	methods   syncutil.CopyOnWriteMap[string, *methodConfig]
+	source    atomic.Pointer[grpc.ClientConn]                // a connection that has its config, or nil
+	adoptedAt atomic.Int64                                   // when source was last replaced
+	methods   syncutil.CopyOnWriteMap[string, *methodConfig] // each is read again after configMaxAge
 }
 
 // methodConfig is the cached config of one method.

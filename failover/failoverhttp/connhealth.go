@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// A caller may set a deadline that is too short for any response, so these limit when such a timeout
-// counts against a connection.
+// A caller may set a deadline that is too short for any response, so these limit when such a
+// timeout counts against a connection.
 const (
 	minUnresponsiveTime = time.Second // without a response; it also spares a slow server many dials
 	minCallerTimeouts   = 3           // in a row, unless one request has waited for all of that time
@@ -16,18 +16,25 @@ const (
 // connHealth tracks whether the reused connections to an endpoint are responsive. Its times are
 // readings of clock.Now.
 type connHealth struct {
+	// These hold when a request got its connection. The next response on a reused connection ends a
+	// suspicion. At an endpoint without calls it lasts, and only makes retries use new connections.
 	lastResponse atomic.Int64 // of the latest request that got a response
 	lastTimeout  atomic.Int64 // of the latest request that timed out while no other got a response
-	closeNext    atomic.Bool  // the next request must ask for a new connection
-	dialFailed   atomic.Bool  // the next attempt must make do with the open connections
+
+	// closeNext makes the next request or health check ask for a new connection, which clears it.
+	closeNext atomic.Bool
+
+	// dialFailed makes the next attempt that wants a new connection use the open ones. That attempt
+	// clears it, and so does a response on a new connection.
+	dialFailed atomic.Bool
 
 	streak timeoutStreak
 	check  checkHistory
 }
 
 // timeoutStreak counts consecutive requests that have ended by their callers' deadlines. A response
-// restarts it, and so does a timeout that counts against the connection. It does not expire, because
-// a caller with rare requests would then never leave a dead connection.
+// restarts it, and so does a timeout that counts against the connection. It does not expire,
+// because a caller with rare requests would then never leave a dead connection.
 type timeoutStreak struct {
 	restartedAt atomic.Int64 // earlier requests do not count; atomic, so that responses take no lock
 
@@ -38,8 +45,8 @@ type timeoutStreak struct {
 
 func (s *timeoutStreak) restart(now time.Duration) { s.restartedAt.Store(int64(now)) }
 
-// add records the timeout of a request that got its connection at the time since. It reports whether
-// the streak is now long enough to count against the connection.
+// add records the timeout of a request that got its connection at the time since. It reports
+// whether the streak is now long enough to count against the connection.
 func (s *timeoutStreak) add(since, now time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -34,7 +34,8 @@ func TestCallsLeaveADeadConnection(t *testing.T) {
 	}
 }
 
-// Most callers allow less time than the server needs, and many of them time out between two responses.
+// Most callers allow less time than the server needs, and many of them time out between two
+// responses.
 func TestImpatientCallersKeepAHealthyConnection(t *testing.T) {
 	for _, latency := range []time.Duration{50 * time.Millisecond, 2 * time.Second} {
 		t.Run(latency.String(), func(t *testing.T) {
@@ -168,7 +169,8 @@ func (tr traffic) wantNoFailure(t *testing.T, call timedCall, length time.Durati
 	}
 }
 
-// wantRecovery lets the firewall forget a connection in use, and checks that calls soon succeed again.
+// wantRecovery lets the firewall forget a connection in use, and checks that calls soon succeed
+// again.
 func (tr traffic) wantRecovery(t *testing.T, call timedCall, f *firewall) {
 	t.Helper()
 	limit := tr.deadline + 3*tr.interval + 4*time.Second

@@ -88,14 +88,14 @@ type hostCache struct {
 	capacity     int
 	idleTimeout  time.Duration
 	newTransport func(o origin, named bool) (*Transport, error)
-	hosts        sync.Map // *cachedHost by origin
+	hosts        sync.Map // *cachedHost by origin; sweep evicts those without requests
 
 	mu      sync.Mutex
 	ring    []*cachedHost
 	hand    int
 	inUse   map[*cachedHost]bool // the hosts of the ring, and evicted ones that still have requests
-	named   map[origin]bool
-	sweeper *time.Timer // nil while the cache is empty
+	named   map[origin]bool      // never shrinks; see maxNames
+	sweeper *time.Timer          // nil while the cache is empty
 	closed  bool
 }
 

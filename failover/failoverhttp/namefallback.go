@@ -31,7 +31,7 @@ func adaptDefault(global, initial http.RoundTripper) http.RoundTripper {
 // failed handshake do the requests for that Host therefore use the initial transport.
 type nameFallback struct {
 	current, initial http.RoundTripper
-	stages           sync.Map // the fallbackStage of each Host
+	stages           sync.Map // the fallbackStage of each Host; fellBack and currentWorks are final
 	warning          sync.Once
 }
 

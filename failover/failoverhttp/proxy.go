@@ -17,7 +17,7 @@ import (
 // for such a proxy, and a connection whose TLS handshake is already complete.
 type secureProxies struct {
 	base  *http.Transport // has the application's settings
-	known sync.Map        // the addresses of the https proxies
+	known sync.Map        // the addresses of the https proxies; kept as long as the transport
 }
 
 // asPlainHTTP returns the proxy URL that net/http should see.

@@ -14,7 +14,10 @@ import (
 // renewedPool is the copy of the base that an endpoint uses.
 type renewedPool struct {
 	*http.Transport
-	previous atomic.Pointer[http.Transport] // nil once the copy has made a connection
+
+	// previous is nil once the copy has made a connection. At an endpoint without calls it stays,
+	// but further copies inherit it, so that there is never more than one.
+	previous atomic.Pointer[http.Transport]
 }
 
 // forEndpoint returns the RoundTripper for an endpoint: the base or its latest copy.

@@ -94,7 +94,8 @@ func TestWhenTimeoutsReplaceConnections(t *testing.T) {
 
 func TestWhenDeadlinesOfCallersCount(t *testing.T) {
 	checkRules(t, func(*testing.T) []rule {
-		// counted returns which requests count. They begin at the given times, and wait equally long.
+		// counted returns which requests count. They begin at the given times, and wait equally
+		// long.
 		counted := func(wait time.Duration, starts ...time.Duration) (all []bool) {
 			h := with(new(connHealth), func(h *connHealth) { h.reset(sec) })
 			for _, start := range starts {

@@ -14,7 +14,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
-// baseURL is an endpoint's URL, parsed once.
+// baseURL is an endpoint's URL, parsed once. What has been learned about the endpoint lasts until
+// Transport.urls is cleared, which happens when it has maxURLs entries.
 type baseURL struct {
 	scheme, host string
 	endpointHost string // the endpoint's Host
