@@ -17,7 +17,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("seed", 1, "the seed of the first world")
-	worlds    = flag.Uint64("worlds", testenv.Size[uint64](12, 120), "the number of worlds")
+	worlds    = flag.Uint64("worlds", testenv.Size[uint64](12, 110), "the number of worlds")
 	only      = flag.String("only", "", "run only the worlds whose description matches this regular expression")
 )
 
@@ -29,7 +29,9 @@ func TestMain(m *testing.M) {
 	testenv.RunCPUBound(m)
 }
 
-func TestWorlds(t *testing.T) { compareWorlds(t, draw, "worlds", *worlds) }
+func TestWorlds(t *testing.T) {
+	compareWorlds(t, func(seed uint64) world { return draw(seed).withPast() }, "worlds", *worlds)
+}
 
 // compareWorlds compares the clients in count worlds. countFlag is the flag that sets that number.
 func compareWorlds(t *testing.T, draw func(seed uint64) world, countFlag string, count uint64) {
@@ -54,7 +56,7 @@ func compareWorlds(t *testing.T, draw func(seed uint64) world, countFlag string,
 		}
 		if c.verdict > level || count == 1 {
 			fmt.Print(c)
-			fmt.Printf("\tgo test ./internal/testutil/comparison -v -run %s -%s 1 -seed %d\n", t.Name(), countFlag, w.seed)
+			fmt.Printf("\tgo test ./internal/testutil/comparison -v -run %s -%s 1 -seed %d%s\n", t.Name(), countFlag, w.seed, pastFlags())
 		}
 		if count == 1 {
 			fmt.Printf("failed calls by second since the fault began:\n\tours   %v\n\tsimple %v\n", c.ours.failedAt, c.simple.failedAt)

@@ -53,7 +53,7 @@ func TestFleets(t *testing.T) {
 	var all fleetTotals
 	byKind := map[string]fleetTotals{}
 	for i := range *fleets {
-		w := drawFleet(*firstSeed + i)
+		w := drawFleet(*firstSeed + i).withPast()
 		if *withAttemptTimeout {
 			w.timeout = fleetAttemptTimeout
 		}

@@ -110,7 +110,7 @@ func (w world) fleetKinds() []string {
 	if w.hasStandby() {
 		kinds = append(kinds, fmt.Sprint("Capacity: ", w.setsCapacity))
 	}
-	return kinds
+	return append(kinds, w.past.kinds()...)
 }
 
 // fleetString is like String for a world of drawFleet.

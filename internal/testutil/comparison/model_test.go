@@ -3,6 +3,7 @@ package comparison
 import (
 	"context"
 	"math"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,5 +41,53 @@ func TestServerModel(t *testing.T) {
 		if served := float64(r.servedInFault) / w.lasts.Seconds(); math.Abs(served-tc.served) > 5 {
 			t.Errorf("%s at a server that %s: %.0f calls a second succeed, want about %v", tc.fault, tc.discipline, served, tc.served)
 		}
+	}
+}
+
+// TestPastModel checks with a client that never retries that a past reaches the endpoints it names,
+// and leaves nothing behind at the servers.
+func TestPastModel(t *testing.T) {
+	nettest.SkipUnderRace(t)
+	for _, f := range []fault{refused, unavailable, throttled, hang, stall, overload, halfSpeed} {
+		for _, everywhere := range []bool{false, true} {
+			w := world{
+				topology: standby, entry: viaDo, traffic: steady, rate: 20, deadline: time.Second,
+				throughput: []float64{25, 25}, median: 40 * time.Millisecond, discipline: works,
+				fault: none, lasts: time.Second, capacity: 0.3,
+				// The servers cannot work off their queues in this rest, so they must drop them.
+				past: past{
+					fault: f, everywhere: everywhere, before: time.Second, lasts: 20 * time.Second,
+					rest: 2 * time.Second, trickle: 1,
+				},
+			}
+			checkPast(t, w, w.hosts()[0], true)
+			checkPast(t, w, w.hosts()[1], everywhere)
+		}
+	}
+}
+
+// checkPast sends all calls of a world to one host.
+func checkPast(t *testing.T, w world, host string, affected bool) {
+	var all servers
+	var failed atomic.Int64
+	r := run(t, w, func(t *testing.T, w world) []client {
+		all = startServers(t, w)
+		send := protocols[w.entry].plain(t, all)
+		return []client{func(ctx context.Context, op operation) error {
+			err := send(ctx, host, op)
+			if err != nil {
+				failed.Add(1)
+			}
+			return err
+		}}
+	})
+	if n := failed.Load(); (n > 0) != affected {
+		t.Errorf("%v: %d calls fail at %s, want failures: %v", w.past, n, host, affected)
+	}
+	if r.calls != w.calls() || r.failed > 0 {
+		t.Errorf("%v: %d of %d calls count as failed at %s, want 0 of %d", w.past, r.failed, r.calls, host, w.calls())
+	}
+	if n := all[host].inFault.Load(); n > 0 {
+		t.Errorf("%v: %d requests count as load at %s, want 0", w.past, n, host)
 	}
 }

@@ -56,7 +56,7 @@ func startOurs(t *testing.T, w world, reports []*views) (clients []client) {
 		config.Logger, config.Hooks = slog.New(reports[i]), reports[i].hooks()
 		group := newGroup(t, config)
 		call := withFlowTimeouts(w, p.guarded(t, all, group))
-		clients = append(clients, reports[i].watch(t, group, call))
+		clients = append(clients, reports[i].watch(t, w, group, call))
 	}
 	return clients
 }

@@ -60,9 +60,16 @@ func (r result) meanLatency() time.Duration {
 	return (r.took / time.Duration(r.calls)).Round(time.Millisecond)
 }
 
-// run runs a world in virtual time.
+// run runs a world in virtual time. The result omits the calls of its past.
 func run(t *testing.T, w world, start fleet) (r result) {
-	inVirtualTime(t, func(t *testing.T) { r = drive(w, start(t, w)) })
+	inVirtualTime(t, func(t *testing.T) {
+		clients := start(t, w)
+		var earlier sync.WaitGroup
+		earlier.Go(func() { drivePast(w, clients) })
+		time.Sleep(w.past.length())
+		r = drive(w, clients)
+		earlier.Wait()
+	})
 	return r
 }
 

@@ -42,7 +42,7 @@ type views struct {
 	attempts    map[string]int  // so far, by endpoint
 	called      []string        // the endpoint of each first attempt
 	loggedCause map[string]bool // by the endpoint that the line names, or "" for the whole service
-	samples     []sample        // one for each viewInterval
+	samples     []sample        // one for each viewInterval since the past
 }
 
 func newViews(t *testing.T) *views {
@@ -56,16 +56,21 @@ func newViews(t *testing.T) *views {
 
 // watch returns a client that counts the failures of call. It compares the views with that count
 // while the world runs, and again when its calls have ended.
-func (v *views) watch(t *testing.T, group *failover.Group, call client) client {
+func (v *views) watch(t *testing.T, w world, group *failover.Group, call client) client {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		var elapsed time.Duration
 		// The offset leads to instants at which no call ends.
 		for last := false; !last; {
 			last = sleep(t.Context(), viewInterval+7*time.Nanosecond) != nil
 			if err := v.compare(group); err != nil {
 				v.mismatch = err
 				return
+			}
+			elapsed += viewInterval
+			if elapsed == w.past.length() {
+				v.forgetPast()
 			}
 		}
 	}()
@@ -81,6 +86,16 @@ func (v *views) watch(t *testing.T, group *failover.Group, call client) client {
 		}
 		return err
 	}
+}
+
+// forgetPast keeps the log lines of an earlier incident from passing for those that the world's own
+// fault needs. The counts of failed calls go on, because the library's totals include the past.
+func (v *views) forgetPast() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.warned = false
+	clear(v.loggedCause)
+	v.samples = nil
 }
 
 func (v *views) compare(group *failover.Group) error {
