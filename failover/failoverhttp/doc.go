@@ -29,9 +29,9 @@
 // exceed retry.Policy.MaxRetryAfter, that attempt is not made.
 //
 // GetBody may rewind a shared reader, as that of connect-go does. Unless it comes from
-// http.NewRequest, it is called only after the previous body has been closed and its last Read has
-// returned. If two attempts need such a body at the same time, it is copied, up to 4 MiB for each.
-// A larger one is sent by one attempt at a time.
+// http.NewRequest, a retry or a redirect first closes the earlier bodies and waits for their last
+// Read. If the call may be hedged, both attempts stream such a body through one buffer. Beyond
+// 4 MiB, only the first attempt continues.
 //
 // # What counts against an endpoint
 //

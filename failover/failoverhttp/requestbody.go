@@ -20,10 +20,10 @@ type outgoingBody struct {
 	getBody bodyOpener   // for the base, which may repeat the request by itself
 }
 
-// nextBody returns the body for the next send of the attempt with the context loop. If the request
+// nextBody returns the body for the nth send of the attempt with the context loop. If the request
 // has a GetBody, the base owns the body. Otherwise the base gets it on loan, so that another attempt
 // can send it as long as none of it has been read.
-func (x *exchange) nextBody(loop context.Context) (outgoingBody, error) {
+func (x *exchange) nextBody(loop context.Context, nth int) (outgoingBody, error) {
 	if x.req.Body == nil || x.req.Body == http.NoBody {
 		x.bodyHandedOver.Store(true)
 		return outgoingBody{body: x.req.Body, getBody: x.req.GetBody}, nil
@@ -42,7 +42,7 @@ func (x *exchange) nextBody(loop context.Context) (outgoingBody, error) {
 	}
 	open, reopen := x.openBody, x.req.GetBody
 	if x.shared != nil {
-		reopen = x.shared.forSend(loop, attempts.IsHedge(loop, x.ctx))
+		reopen = x.sharedOpener(loop, nth)
 		open = reopen
 	}
 	body, err := open()
@@ -58,6 +58,19 @@ func (x *exchange) nextBody(loop context.Context) (outgoingBody, error) {
 		return outgoingBody{body: b, watched: b, getBody: w.getBody}, nil
 	}
 	return outgoingBody{body: b, watched: b, getBody: w.getCopy}, nil
+}
+
+// sharedOpener returns the opener of a shared body for the nth send of an attempt.
+func (x *exchange) sharedOpener(loop context.Context, nth int) bodyOpener {
+	if x.buffer == nil {
+		return x.shared.forSend(loop)
+	}
+	return x.buffer.forSend(loop, nth, attempts.IsHedge(loop, x.ctx))
+}
+
+// hasOutgrownHedge reports whether the attempt is a hedge whose body has proved too large.
+func (x *exchange) hasOutgrownHedge(loop context.Context) bool {
+	return x.buffer != nil && attempts.IsHedge(loop, x.ctx) && x.buffer.isRetired()
 }
 
 // openBody returns the caller's Body the first time, and after that a result of its GetBody.

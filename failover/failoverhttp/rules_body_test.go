@@ -59,7 +59,7 @@ func TestLoanOfARequestBody(t *testing.T) {
 
 func TestBodyOfTheNextAttempt(t *testing.T) {
 	checkRules(t, func(t *testing.T) []rule {
-		nextBody := func(x *exchange) outgoingBody { b, _ := x.nextBody(t.Context()); return b }
+		nextBody := func(x *exchange) outgoingBody { b, _ := x.nextBody(t.Context(), 1); return b }
 		post := func(body io.ReadCloser, length int64, getBodyErr error) *exchange {
 			getBody := func() (io.ReadCloser, error) { return &source{text: "again"}, getBodyErr }
 			return &exchange{req: &http.Request{Body: body, ContentLength: length, GetBody: getBody}}
@@ -70,7 +70,7 @@ func TestBodyOfTheNextAttempt(t *testing.T) {
 		}
 		inMemory := func() io.ReadCloser { return io.NopCloser(strings.NewReader("first")) }
 		next := func(x *exchange) []any {
-			b, err := x.nextBody(t.Context())
+			b, err := x.nextBody(t.Context(), 1)
 			if err != nil {
 				return list(err)
 			}

@@ -6,44 +6,33 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"sync"
+	"slices"
 )
 
-// Request.GetBody should return a new copy of the body, but many clients, such as connect-go, rewind
-// their only reader instead. Two attempts would then each send parts of the message. Neither the
-// type nor the identity of a body reveals that, so every GetBody of unknown origin is treated as
-// such.
+// Request.GetBody should return a new copy of the body, but many clients, such as connect-go,
+// rewind their only reader instead. Two attempts would then each send parts of the message. Neither
+// the type nor the identity of a body reveals that, so every GetBody of unknown origin is treated
+// as such.
 
-// maxCopyBytes is the size of the largest shared body that is copied so that two attempts can send
-// it at the same time. It is gRPC's default limit for a message.
-const maxCopyBytes = 4 << 20
+var errBodyRewound = errors.New("failoverhttp: the request's body has been rewound to be sent again")
 
-var (
-	errBodyRewound  = errors.New("failoverhttp: the request's body has been rewound to be sent again")
-	errBodyTooLarge = errors.New("failoverhttp: the request is not hedged, because its body is too large to be copied")
-)
-
-// sharedBody gives out readers for a request whose GetBody may rewind a shared reader. A source is
-// the caller's Body or a result of its GetBody.
+// sharedBody keeps the sends of a request apart if its GetBody may rewind a shared reader. A source
+// is the caller's Body or a result of its GetBody.
 //
 // Invariants:
 //
-//  1. At most one source is in use, that of the holder. GetBody is called only after that source has
-//     been closed and its last Read has returned.
-//  2. A reader that loses its source has a copy of the rest, or starts over if it is unread, or
-//     fails. It never reports the end of a message that it has not delivered in full.
-//  3. A hedge sends a copy, so it is never the holder while its request is in flight.
-//  4. Every wait ends with its context. To that end, the sources of other readers are read and
-//     closed on a separate goroutine.
+//  1. A new send or a redirect stops the readers of all earlier sends. A stopped reader fails, so
+//     it never reports the end of a message that it has not delivered in full.
+//  2. GetBody is not called while a stopped reader is still in the caller's code.
+//  3. The readers of one send do not affect each other. A base that calls GetBody to sign, log or
+//     mirror the request needs real copies, as it does with net/http alone.
+//  4. Every wait ends with its context. To that end, a new send closes the earlier sources on
+//     separate goroutines.
 type sharedBody struct {
-	x *exchange
-
-	mu      sync.Mutex
-	changed sync.Cond     // signals every change of the fields below, and of the readers
-	holder  *sharedReader // the reader that got the latest source; may be nil
-	opening bool          // a reader is about to become the holder
-	round   int           // increases when all earlier readers are abandoned
-	left    bool          // the call has ended, and the caller needs the source
+	monitor // guards the readers too
+	x       *exchange
+	send    int             // the number of the current send
+	readers []*sharedReader // all that may still use a source
 }
 
 func newSharedBody(x *exchange) *sharedBody {
@@ -55,31 +44,38 @@ func newSharedBody(x *exchange) *sharedBody {
 // bodyOpener opens the body for one send of a request, as often as the base asks for it.
 type bodyOpener func() (io.ReadCloser, error)
 
-// forSend returns the opener for the next send of the attempt with the context ctx. Unless that is a
-// hedge, the earlier sends have ended, and their readers are abandoned.
-func (s *sharedBody) forSend(ctx context.Context, hedge bool) bodyOpener {
-	if hedge {
-		return func() (io.ReadCloser, error) { return s.openCopy(ctx) }
-	}
+// forSend stops the earlier sends, and returns the opener for the next one, whose context is ctx.
+func (s *sharedBody) forSend(ctx context.Context) bodyOpener {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.round++
-	round := s.round
-	return func() (io.ReadCloser, error) { return s.open(ctx, round) }
+	s.stopReaders()
+	send := s.send
+	return func() (io.ReadCloser, error) { return s.open(ctx, send) }
 }
 
-// open returns a reader that streams the body.
-func (s *sharedBody) open(ctx context.Context, round int) (io.ReadCloser, error) {
+// leave frees the source for an http.Client that is about to call GetBody to follow a redirect.
+func (s *sharedBody) leave(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := &sharedReader{shared: s, round: round}
-	r.reopen = func() error { return s.acquire(ctx, r) }
-	if s.isBusy() {
-		// The first Read waits instead, because the attempt's timeout is paused while the base waits
-		// for the caller's body.
+	s.stopReaders()
+	return s.await(ctx, s.mayRewind)
+}
+
+func (s *sharedBody) open(ctx context.Context, send int) (io.ReadCloser, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if send != s.send {
+		return nil, errBodyRewound
+	}
+	r := &sharedReader{shared: s}
+	r.open = func() error { return r.openSource(ctx) }
+	s.readers = append(s.readers, r)
+	if slices.ContainsFunc(s.readers, (*sharedReader).isInLastRead) {
+		// The first Read waits instead, because the attempt's timeout is paused while the base
+		// waits for the caller's body.
 		return r, nil
 	}
-	if err := s.acquire(ctx, r); err != nil {
+	if err := r.open(); err != nil {
 		return nil, err
 	}
 	if !s.x.isSmallBody(r.source) {
@@ -88,146 +84,122 @@ func (s *sharedBody) open(ctx context.Context, round int) (io.ReadCloser, error)
 	if unreadBytes(r.source) > maxSmallBodyBytes { // Request.ContentLength is wrong.
 		return r, nil
 	}
-	// net/http sends a body together with the headers only if it is not wrapped. Reading this source
-	// cannot block or fail, and it need not be closed.
+	// net/http sends a body together with the headers only if it is not wrapped. Reading this
+	// source cannot block or fail.
 	message := make([]byte, unreadBytes(r.source))
 	_, _ = io.ReadFull(r.source, message)
-	s.holder = nil
+	r.source = nil // It need not be closed.
 	return io.NopCloser(bytes.NewReader(message)), nil
 }
 
-// openCopy returns a copy of the whole body.
-func (s *sharedBody) openCopy(ctx context.Context) (io.ReadCloser, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	r := &sharedReader{shared: s, hedge: true}
-	if err := s.acquire(ctx, r); err != nil {
-		return nil, err
+// stopReaders ends the current send. It needs s.mu.
+func (s *sharedBody) stopReaders() {
+	s.send++
+	for _, r := range s.readers {
+		if r.stop(errBodyRewound) {
+			go r.closeSource() //nolint:errcheck // nobody needs this body any more
+		}
 	}
-	// A resend of the first attempt must not take the source before it has been copied.
-	s.opening = true
-	defer s.endOpening()
-	defer r.stop(http.ErrBodyReadAfterClose)
-	if err := r.copyRest(ctx); err != nil {
-		return nil, err
-	}
-	if r.err == nil {
-		return nil, errBodyTooLarge
-	}
-	if r.err != io.EOF {
-		return nil, r.err
-	}
-	return io.NopCloser(bytes.NewReader(r.copied.Bytes())), nil
+	s.readers = slices.DeleteFunc(s.readers, func(r *sharedReader) bool { return !r.isStopping() })
 }
 
-// leave frees the source for an http.Client that is about to call GetBody to follow a redirect.
-func (s *sharedBody) leave(ctx context.Context) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.left = true
-	if err := s.await(ctx, func() bool { return !s.opening }); err != nil {
-		return err
-	}
-	s.opening = true
-	defer s.endOpening()
-	return s.vacate(ctx, false)
+// mayRewind reports whether GetBody may be called. It needs s.mu.
+func (s *sharedBody) mayRewind() bool {
+	return !slices.ContainsFunc(s.readers, (*sharedReader).isStopping)
 }
 
-// The methods below need s.mu, and release it while they wait.
-
-// isBusy reports whether the source is still in use for another send.
-func (s *sharedBody) isBusy() bool {
-	if s.opening {
-		return true
-	}
-	return s.holder != nil && s.holder.isAbandoned() && s.holder.reading
+// sharedReader streams one source of a sharedBody.
+type sharedReader struct {
+	shared  *sharedBody
+	open    func() error  // sets source
+	source  io.ReadCloser // may be nil before the first Read
+	stopped error         // why every further Read fails
+	reading bool          // a call of GetBody or of the source's Read is in progress
+	closing bool          // the source is being closed
 }
 
-// acquire gives r a source and makes it the holder.
-func (s *sharedBody) acquire(ctx context.Context, r *sharedReader) error {
-	if err := s.await(ctx, func() bool { return !s.opening }); err != nil {
-		return err
+func (r *sharedReader) Read(p []byte) (n int, err error) {
+	r.shared.mu.Lock()
+	defer r.shared.mu.Unlock()
+	if r.stopped != nil {
+		return 0, r.stopped
 	}
-	if r.isAbandoned() {
-		return errBodyRewound
+	if r.source == nil {
+		if err := r.open(); err != nil {
+			return 0, err
+		}
 	}
-	s.opening = true
-	defer s.endOpening()
-	if err := s.vacate(ctx, r.hedge); err != nil {
-		return err
+	r.read(func() { n, err = r.source.Read(p) })
+	if r.stopped != nil { // The source was closed meanwhile, so an io.EOF may be premature.
+		return 0, r.stopped
 	}
-	var source io.ReadCloser
-	var err error
-	s.unlocked(func() { source, err = s.x.openBody() })
+	return n, err
+}
+
+func (r *sharedReader) Close() error {
+	r.shared.mu.Lock()
+	mustClose := r.stop(http.ErrBodyReadAfterClose)
+	r.shared.mu.Unlock()
+	if !mustClose {
+		return nil
+	}
+	return r.closeSource()
+}
+
+// closeSource also interrupts a Read that waits for a pipe.
+func (r *sharedReader) closeSource() error {
+	err := r.source.Close()
+	r.shared.mu.Lock()
+	defer r.shared.mu.Unlock()
+	r.closing = false
+	r.shared.changed.Broadcast()
+	return err
+}
+
+// The methods below need the sharedBody's mutex.
+
+func (r *sharedReader) isInLastRead() bool { return r.stopped != nil && r.reading }
+func (r *sharedReader) isStopping() bool   { return r.isInLastRead() || r.closing }
+
+// stop makes every further Read return err, and reports whether closeSource must be called.
+func (r *sharedReader) stop(err error) (mustClose bool) {
+	if r.stopped != nil {
+		return false
+	}
+	r.stopped = err
+	r.closing = r.source != nil
+	r.shared.changed.Broadcast()
+	return r.closing
+}
+
+func (r *sharedReader) openSource(ctx context.Context) error {
+	s := r.shared
+	err := s.await(ctx, func() bool { return r.stopped != nil || s.mayRewind() })
 	if err != nil {
 		return err
 	}
-	r.source, r.sourceState = source, sourceOpen
-	r.size = 0
-	r.copied.Reset()
-	s.holder = r
-	if r.err != nil { // The base has closed r meanwhile.
-		r.closeSource()
+	if r.stopped != nil {
+		return r.stopped
 	}
-	return nil
-}
-
-func (s *sharedBody) endOpening() {
-	s.opening = false
-	s.changed.Broadcast()
-}
-
-// vacate takes the source from the holder, and waits until it is no longer in use. A hedge is
-// optional, so it fails instead if the holder cannot do without its source.
-func (s *sharedBody) vacate(ctx context.Context, forHedge bool) error {
-	h := s.holder
-	if h == nil {
-		return nil
-	}
-	if h.isAbandoned() {
-		h.stop(errBodyRewound)
-	}
-	if err := h.copyRest(ctx); err != nil {
+	var source io.ReadCloser
+	r.read(func() { source, err = s.x.openBody() })
+	if err != nil {
 		return err
 	}
-	if forHedge && h.size > maxCopyBytes {
-		return errBodyTooLarge
+	if r.stopped != nil { // It was stopped meanwhile, when it had no source to close.
+		r.read(func() { _ = source.Close() })
+		return r.stopped
 	}
-	if h.err == nil && h.delivered {
-		h.stop(errBodyRewound)
-	}
-	// If h is unread, it will start over. A signer reads the body from GetBody before it sends h.
-	h.closeSource()
-	if err := s.await(ctx, func() bool { return h.sourceState == sourceClosed && !h.reading }); err != nil {
-		return err
-	}
-	s.holder = nil
+	r.source = source
 	return nil
 }
 
-// await waits until a condition holds or ctx ends.
-func (s *sharedBody) await(ctx context.Context, holds func() bool) error {
-	if holds() {
-		return nil
-	}
-	stop := context.AfterFunc(ctx, func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.changed.Broadcast()
-	})
-	defer stop()
-	for !holds() {
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		s.changed.Wait()
-	}
-	return nil
-}
-
-// unlocked calls the caller's code, which may block or panic, without s.mu.
-func (s *sharedBody) unlocked(f func()) {
-	s.mu.Unlock()
-	defer s.mu.Lock()
-	f()
+// read calls f, which uses the caller's reader, without the mutex.
+func (r *sharedReader) read(f func()) {
+	r.reading = true
+	defer func() {
+		r.reading = false
+		r.shared.changed.Broadcast()
+	}()
+	r.shared.unlocked(f)
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -92,11 +93,18 @@ func TestHedgeOfASharedBody(t *testing.T) {
 		var hedged atomic.Bool
 		wantOK(t, newSetup(t, hedgeAfterASecond(), stub(func(r *http.Request) (*http.Response, error) {
 			beginning := readSome(r.Body)
-			if r.URL.Host == "b" {
-				hedged.Store(true)
-			}
 			time.Sleep(2 * time.Second) // The upload is slow.
-			wantRest(t, r.Body, beginning, message)
+			if r.URL.Host == "a" {
+				wantRest(t, r.Body, beginning, message)
+				return respond(200), nil
+			}
+			defer r.Body.Close()
+			rest, err := io.ReadAll(r.Body)
+			if err != nil {
+				return nil, err
+			}
+			hedged.Store(true)
+			wantRest(t, io.NopCloser(bytes.NewReader(rest)), beginning, message)
 			return respond(200), nil
 		}), "http://a", "http://b"), req)
 		if want := len(message) <= copyLimit; hedged.Load() != want {
@@ -143,35 +151,25 @@ func TestSharedBodyAfterAnEarlyResponse(t *testing.T) {
 	}
 }
 
-func TestBaseCallsGetBodyOfASharedBody(t *testing.T) {
-	t.Run("to sign the request", func(t *testing.T) {
-		forEachSharedBody(t, func(t *testing.T, req *http.Request, message []byte) {
-			wantOK(t, newSetup(t, failover.Config{}, stub(func(r *http.Request) (*http.Response, error) {
-				signed, err := r.GetBody()
-				if err != nil {
-					return nil, err
-				}
-				wantRest(t, signed, nil, message)
-				wantRest(t, r.Body, nil, message)
-				return respond(200), nil
-			}), "http://a"), req)
+// TestBaseResendsASharedBody closes the body and calls GetBody, as net/http does for a resend.
+func TestBaseResendsASharedBody(t *testing.T) {
+	for name, c := range map[string]failover.Config{"unhedged": {}, "hedged": hedgeAfterASecond()} {
+		t.Run(name, func(t *testing.T) {
+			forEachSharedBody(t, func(t *testing.T, req *http.Request, message []byte) {
+				wantOK(t, newSetup(t, c, stub(func(r *http.Request) (*http.Response, error) {
+					readSome(r.Body)
+					_ = r.Body.Close()
+					again, err := r.GetBody()
+					if err != nil {
+						return nil, err
+					}
+					readSome(r.Body)
+					wantRest(t, again, nil, message)
+					return respond(200), nil
+				}), "http://a"), req)
+			})
 		})
-	})
-	t.Run("to resend it", func(t *testing.T) {
-		forEachSharedBody(t, func(t *testing.T, req *http.Request, message []byte) {
-			wantOK(t, newSetup(t, failover.Config{}, stub(func(r *http.Request) (*http.Response, error) {
-				defer r.Body.Close()
-				readSome(r.Body)
-				again, err := r.GetBody()
-				if err != nil {
-					return nil, err
-				}
-				readSome(r.Body)
-				wantRest(t, again, nil, message)
-				return respond(200), nil
-			}), "http://a"), req)
-		})
-	})
+	}
 }
 
 // stuckReader is a body whose Read blocks until it is released, even if the body is closed.
@@ -248,5 +246,112 @@ func TestSharedBodyIsStreamed(t *testing.T) {
 			wantRest(t, r.Body, nil, message)
 			return respond(200), nil
 		}), "http://a", "http://b"), rewinding(t.Context(), body, len(message)))
+	})
+}
+
+// producing returns a request whose bodies are independent pipes, each of which delivers the
+// message in 20 parts within produceTime.
+func producing(ctx context.Context, message []byte, length int) *http.Request {
+	const parts = 20
+	req, _ := http.NewRequestWithContext(failoverhttp.WithResend(ctx), http.MethodPost, "http://svc/", http.NoBody)
+	req.ContentLength = int64(length)
+	req.GetBody = func() (io.ReadCloser, error) {
+		r, w := io.Pipe()
+		go func() {
+			defer w.Close()
+			for part := range slices.Chunk(message, len(message)/parts+1) {
+				time.Sleep(produceTime / parts)
+				if _, err := w.Write(part); err != nil {
+					return
+				}
+			}
+		}()
+		return r, nil
+	}
+	req.Body, _ = req.GetBody()
+	return req
+}
+
+const produceTime = 2 * time.Second
+
+// TestBaseReadsItsOwnCopy has the base call GetBody for a purpose other than a resend.
+func TestBaseReadsItsOwnCopy(t *testing.T) {
+	type base func(t *testing.T, r *http.Request, message []byte)
+	wantCopy := func(t *testing.T, r *http.Request, message []byte) {
+		body, err := r.GetBody()
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		wantRest(t, body, nil, message)
+	}
+	copyAfter := func(delay time.Duration) base {
+		return func(t *testing.T, r *http.Request, message []byte) {
+			var copying sync.WaitGroup
+			t.Cleanup(copying.Wait)
+			copying.Go(func() {
+				time.Sleep(delay)
+				wantCopy(t, r, message)
+			})
+		}
+	}
+	bases := map[string]base{
+		"signer":       wantCopy,
+		"mirror":       copyAfter(0),
+		"auditor":      copyAfter(produceTime / 2),
+		"late auditor": copyAfter(time.Minute),
+		"logger": func(t *testing.T, r *http.Request, _ []byte) {
+			body, err := r.GetBody()
+			if err != nil {
+				t.Fatal(err)
+			}
+			readSome(body)
+			_ = body.Close()
+		},
+	}
+	for name, before := range bases {
+		for _, message := range [][]byte{randomBytes()[:100_000], randomBytes()} {
+			for _, policy := range []retry.Policy{{AttemptTimeout: produceTime / 2}, {Hedge: &retry.Hedge{Delay: time.Hour}}} {
+				t.Run(fmt.Sprintf("%s,size=%d,hedge=%t", name, len(message), policy.Hedge != nil), func(t *testing.T) {
+					virtualtime.Test(t, func(t *testing.T) {
+						wantOK(t, newSetup(t, failover.Config{Retry: policy}, stub(func(r *http.Request) (*http.Response, error) {
+							before(t, r, message)
+							wantRest(t, r.Body, nil, message)
+							return respond(200), r.Context().Err()
+						}), "http://a"), producing(context.Background(), message, -1))
+					})
+				})
+			}
+		}
+	}
+}
+
+func TestBaseIgnoresTheErrorOfGetBody(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		req := producing(t.Context(), randomBytes(), len(randomBytes()))
+		req.GetBody = func() (io.ReadCloser, error) { return nil, errors.New("not seekable") }
+		wantOK(t, newSetup(t, failover.Config{}, stub(func(r *http.Request) (*http.Response, error) {
+			if _, err := r.GetBody(); err == nil {
+				t.Error("GetBody has succeeded")
+			}
+			wantRest(t, r.Body, nil, randomBytes())
+			return respond(200), nil
+		}), "http://a"), req)
+	})
+}
+
+// TestRetryStopsTheCopiesOfTheBase has a mirror go on reading after its send has failed.
+func TestRetryStopsTheCopiesOfTheBase(t *testing.T) {
+	forEachSharedBody(t, func(t *testing.T, req *http.Request, message []byte) {
+		var mirrored io.ReadCloser
+		wantOK(t, newSetup(t, failover.Config{}, stub(func(r *http.Request) (*http.Response, error) {
+			if r.URL.Host == "a" {
+				mirrored, _ = r.GetBody()
+				return respond(503), r.Body.Close()
+			}
+			readSome(mirrored)
+			wantRest(t, r.Body, nil, message)
+			return respond(200), nil
+		}), "http://a", "http://b"), req)
 	})
 }
