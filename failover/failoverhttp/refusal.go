@@ -2,6 +2,9 @@ package failoverhttp
 
 import (
 	"net"
+	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover/internal/access"
@@ -20,18 +23,24 @@ const (
 
 // maxDoubtfulRefusals ends the call of a request that must not run twice. A refusal is doubtful if
 // the connection is neither full nor shutting down. HAProxy 2.6 sends one after a handler has run
-// and panicked. The limit is what net/http sends within 10 s.
+// and panicked. The limit is what net/http sends within 10 s. A single-use connection is never
+// full, and net/http does not reveal whether it is shutting down, so all its refusals are doubtful.
 //
 // Other refusals have no limit for the call, because a burst or a restart can cause many of them.
 const maxDoubtfulRefusals = 5
 
-// refusalBackoff is net/http's delay after the second refusal. It doubles after each further one.
-const refusalBackoff = time.Second
+// These constants time the sends that follow doubtful refusals.
+const (
+	quickDoubtfulSends    = 3               // are as close together as after other refusals
+	maxLateSendDelay      = 4 * time.Second // before each further send
+	lateSendJitterDivisor = 4               // up to a quarter is deducted, to break up a burst
+)
 
 // doubtfulRefusals are those of one call. Such a call has no hedge, so they need no lock.
 type doubtfulRefusals struct {
-	count int
-	conn  net.Conn // of the last one
+	count     int
+	conn      net.Conn // of the last one
+	endpoints []string // that have refused
 }
 
 // total returns their number. r may be nil.
@@ -42,11 +51,32 @@ func (r *doubtfulRefusals) total() int {
 	return r.count
 }
 
+// watchSingleUse makes the trace report whether out is written, if its refusal would be doubtful
+// only because its connection takes no further request. In a burst, net/http offers such a
+// connection to several requests and then moves all but one unsent, which looks like a refusal.
+func (a *attempt) watchSingleUse(out *http.Request) {
+	if a.idempotent || a.trace == nil || a.trace.cut == nil {
+		return
+	}
+	a.trace.singleUse = closesConn(a.via, out)
+}
+
+// closesConn reports whether a request is the last one on its connection.
+func closesConn(via http.RoundTripper, r *http.Request) bool {
+	if t, ok := via.(*http.Transport); ok && t.DisableKeepAlives {
+		return true
+	}
+	return r.Close || strings.EqualFold(r.Header.Get("Connection"), "close")
+}
+
 // noteRefusal records whether the send has ended in a doubtful refusal of a request that must not
 // run twice, and reports whether the call has reached the limit for those.
 func (a *attempt) noteRefusal() (exhausted bool) {
 	p := a.trace.read()
-	if a.idempotent || !p.connStillUsable {
+	if a.idempotent || !p.refused {
+		return false
+	}
+	if !p.connStillUsable && !p.sentOnSingleUse {
 		return false
 	}
 	if a.refusals == nil {
@@ -55,28 +85,51 @@ func (a *attempt) noteRefusal() (exhausted bool) {
 	r := a.refusals
 	// In a burst, a full connection may have room again by the time net/http looks. It then knows the
 	// limit, so that connection does not refuse twice. A fresh send has avoided it on purpose.
-	if r.count == 1 && !a.fresh && !mayBeSameConn(r.conn, p.conn) {
+	mayBeBurst := !a.fresh && !p.sentOnSingleUse
+	if r.count == 1 && mayBeBurst && !mayBeSameConn(r.conn, p.conn) {
 		r.count = 0
 	}
 	r.count++
 	r.conn = p.conn
+	if !slices.Contains(r.endpoints, a.endpoint) {
+		r.endpoints = append(r.endpoints, a.endpoint)
+	}
 	return r.count >= maxDoubtfulRefusals
 }
 
-// resendDelay returns the wait after the nth send of an attempt, or false if the attempt should end.
-// doubtful says that the call has counted this send's refusal as doubtful.
-func (x *exchange) resendDelay(nth int, doubtful bool) (time.Duration, bool) {
+// resendDelay returns the wait after the nth send of an attempt, and whether the attempt then sends
+// again. doubtful says that the call has counted this send's refusal as doubtful.
+func (x *exchange) resendDelay(nth int, doubtful bool) (_ time.Duration, again bool) {
+	several := access.To(x.group).HasSeveralEndpoints()
+	if doubtful && x.refusals.total() >= quickDoubtfulSends {
+		return x.lateSendDelay(), !several // With several, the group chooses the next endpoint.
+	}
+	limit := maxSendsSingleEndpoint
+	if several {
+		limit = maxSendsWithFailover
+	}
+	if nth >= limit {
+		return 0, false
+	}
 	// Exponential backoff, because many requests compete for the streams.
-	delay := random.N(time.Millisecond << nth)
-	if access.To(x.group).HasSeveralEndpoints() {
-		if doubtful && x.refusals.total() >= maxSendsWithFailover {
-			return 0, false // Each of the call's remaining sends is kept for another endpoint.
-		}
-		return delay, nth < maxSendsWithFailover
+	return random.N(time.Millisecond << nth), true
+}
+
+// lateSendDelay returns the wait before one of the call's last sends. They are spread over its
+// remaining time, so that they outlast a brief overload.
+func (x *exchange) lateSendDelay() time.Duration {
+	if len(x.refusals.endpoints) < len(access.To(x.group).Endpoints()) {
+		return 0 // Another endpoint may take the request at once.
 	}
-	if doubtful && x.refusals.total() > 1 {
-		// The few remaining sends must outlast a brief overload.
-		delay = refusalBackoff << (x.refusals.total() - 2)
+	delay := maxLateSendDelay
+	if deadline, ok := x.ctx.Deadline(); ok {
+		// Each send gets a share of the time, and so does the response to the last one.
+		shares := maxDoubtfulRefusals - x.refusals.total() + 1
+		delay = min(delay, time.Until(deadline)/time.Duration(shares))
 	}
-	return delay, nth < maxSendsSingleEndpoint
+	maxJitter := delay / lateSendJitterDivisor
+	if maxJitter <= 0 {
+		return 0
+	}
+	return delay - random.N(maxJitter)
 }

@@ -76,16 +76,79 @@ func TestPostThatIsAlwaysRefused(t *testing.T) {
 		timeout   time.Duration
 	}{{1, 500 * ms}, {1, 2 * time.Second}, {1, 10 * time.Second}, {1, time.Minute}, {2, 10 * time.Second}, {8, 10 * time.Second}} {
 		t.Run(fmt.Sprint(tc), func(t *testing.T) {
-			virtualtime.Test(t, func(t *testing.T) {
+			forEachKeepAlive(t, func(t *testing.T, disabled bool) {
 				var runs atomic.Int32
 				base := rawBase(t, func(_ string, c net.Conn) { testserver.ServeRefusing(c, func() { runs.Add(1) }) })
-				_ = postWithin(t, base, tc.timeout)
-				plain := runs.Swap(0)
+				base.DisableKeepAlives = disabled
 				if err := postWithin(t, withDefaults(t, base, tc.endpoints), tc.timeout); err == nil {
 					t.Error("the call has succeeded")
 				}
-				if got, want := runs.Load(), min(plain, 5); got != want {
-					t.Errorf("the handler ran %d times, want %d; with net/http it ran %d times", got, want, plain)
+				if got := runs.Load(); got != 5 {
+					t.Errorf("the handler ran %d times, want 5", got)
+				}
+			})
+		})
+	}
+}
+
+// forEachKeepAlive runs a test in virtual time for each value of http.Transport.DisableKeepAlives.
+func forEachKeepAlive(t *testing.T, test func(t *testing.T, disabled bool)) {
+	for _, disabled := range []bool{false, true} {
+		t.Run(fmt.Sprint("DisableKeepAlives=", disabled), func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) { test(t, disabled) })
+		})
+	}
+}
+
+func TestRefusedPostThatClosesItsConnection(t *testing.T) {
+	for name, ask := range map[string]func(*http.Request){
+		"field":  func(r *http.Request) { r.Close = true },
+		"header": func(r *http.Request) { r.Header.Set("Connection", "close") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
+				var runs atomic.Int32
+				via := withDefaults(t, rawBase(t, func(_ string, c net.Conn) { testserver.ServeRefusing(c, func() { runs.Add(1) }) }), 1)
+				_ = postWithin(t, stub(func(r *http.Request) (*http.Response, error) {
+					ask(r)
+					return via.RoundTrip(r)
+				}), 10*time.Second)
+				if got := runs.Load(); got != 5 {
+					t.Errorf("the handler ran %d times, want 5", got)
+				}
+			})
+		})
+	}
+}
+
+// TestBrieflyRefusedPost checks when each send of a call is made.
+func TestBrieflyRefusedPost(t *testing.T) {
+	for _, tc := range []struct {
+		endpoints, refusals int // the refusals of each endpoint
+		timeout, from, to   time.Duration
+	}{
+		{1, 2, 100 * ms, 0, 6 * ms},
+		{1, 3, 900 * ms, 220 * ms, 306 * ms},
+		{1, 4, 900 * ms, 470 * ms, 606 * ms},
+		{1, 4, time.Hour, 6 * time.Second, 8006 * ms},
+		{2, 2, 100 * ms, 0, 6 * ms},
+		{2, 3, 2 * time.Second, 740 * ms, 2 * time.Second},
+		{2, 3, 500 * ms, 180 * ms, 500 * ms},
+	} {
+		t.Run(fmt.Sprint(tc), func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
+				var connected sync.Map
+				base := rawBase(t, func(addr string, c net.Conn) {
+					if _, again := connected.LoadOrStore(addr, true); again {
+						testserver.RefuseFirst(c, 0)
+						return
+					}
+					testserver.RefuseFirst(c, tc.refusals)
+				})
+				began := time.Now()
+				err := postWithin(t, withDefaults(t, base, tc.endpoints), tc.timeout)
+				if took := time.Since(began); err != nil || took < tc.from || took > tc.to {
+					t.Errorf("got %v after %v, want a success after %v to %v", err, took, tc.from, tc.to)
 				}
 			})
 		})
@@ -123,7 +186,7 @@ func TestPostPassesTwoRefusingEndpoints(t *testing.T) {
 
 // TestPostOutlastsAShutdown has a server accept connections for 3 s while it shuts down.
 func TestPostOutlastsAShutdown(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
+	forEachKeepAlive(t, func(t *testing.T, disabled bool) {
 		restarted := time.Now().Add(3 * time.Second)
 		base := rawBase(t, func(_ string, c net.Conn) {
 			if time.Now().Before(restarted) {
@@ -132,6 +195,7 @@ func TestPostOutlastsAShutdown(t *testing.T) {
 			}
 			testserver.RefuseFirst(c, 0)
 		})
+		base.DisableKeepAlives = disabled
 		if err := postWithin(t, withDefaults(t, base, 1), 20*time.Second); err != nil {
 			t.Error(err)
 		}
@@ -144,13 +208,13 @@ func TestBurstOfPosts(t *testing.T) {
 	for _, streams := range []int{1, 10} {
 		for _, work := range []time.Duration{0, 5 * ms} {
 			t.Run(fmt.Sprint(streams, " streams for ", work), func(t *testing.T) {
-				virtualtime.Test(t, func(t *testing.T) { burstOfPosts(t, streams, work) })
+				forEachKeepAlive(t, func(t *testing.T, disabled bool) { burstOfPosts(t, streams, work, disabled) })
 			})
 		}
 	}
 }
 
-func burstOfPosts(t *testing.T, streams int, work time.Duration) {
+func burstOfPosts(t *testing.T, streams int, work time.Duration, disableKeepAlives bool) {
 	const calls = 100
 	var runs atomic.Int32
 	l := bufconn.Listen(1 << 16)
@@ -164,7 +228,7 @@ func burstOfPosts(t *testing.T, streams int, work time.Duration) {
 	}
 	go func() { _ = srv.Serve(l) }()
 	defer srv.Close()
-	via := withDefaults(t, &http.Transport{Protocols: cleartextHTTP2(), DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+	via := withDefaults(t, &http.Transport{Protocols: cleartextHTTP2(), DisableKeepAlives: disableKeepAlives, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		time.Sleep(20 * ms)
 		return l.DialContext(ctx)
 	}}, 1)
