@@ -24,29 +24,29 @@ import (
 // arrival is what a server sees of a request.
 type arrival struct{ pod, headers string }
 
-// internalPods returns a group whose endpoints get all the headers that the library can send.
-func internalPods(t *testing.T, scheme string) *failover.Group {
-	pods := podsNamed(4)
+// internalPods returns endpoints that get all the headers that the library can send.
+func internalPods(n int, scheme string) []failover.Endpoint {
+	pods := podsNamed(n)
 	for i := range pods {
 		pods[i].URL = scheme + pods[i].Name
 		pods[i].Internal = true
 	}
-	return newGroup(t, failover.Config{Endpoints: pods})
+	return pods
 }
 
-func httpToPods(t *testing.T, arrived chan<- arrival) func(context.Context) error {
-	return request(failoverhttp.NewTransport(internalPods(t, "http://"), respond(func(r *http.Request) int {
-		arrived <- arrival{r.URL.Host, fmt.Sprint(r.URL.RequestURI(), r.Header)}
+func httpToPods(g *failover.Group, serve func(arrival)) func(context.Context) error {
+	return request(failoverhttp.NewTransport(g, respond(func(r *http.Request) int {
+		serve(arrival{r.URL.Host, fmt.Sprint(r.URL.RequestURI(), r.Header)})
 		return http.StatusOK
 	})), http.MethodGet)
 }
 
-func grpcToPods(t *testing.T, arrived chan<- arrival) healthpb.HealthClient {
+func grpcToPods(t *testing.T, g *failover.Group, serve func(arrival)) healthpb.HealthClient {
 	record := func(ctx context.Context) {
 		md, _ := metadata.FromIncomingContext(ctx)
 		pod := md.Get(":authority")[0]
 		md.Delete(":authority")
-		arrived <- arrival{pod, fmt.Sprint(md)}
+		serve(arrival{pod, fmt.Sprint(md)})
 	}
 	server := grpc.NewServer(
 		grpc.UnaryInterceptor(func(ctx context.Context, r any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
@@ -61,35 +61,54 @@ func grpcToPods(t *testing.T, arrived chan<- arrival) healthpb.HealthClient {
 	listener := bufconn.Listen(1 << 16)
 	go server.Serve(listener)
 	t.Cleanup(server.Stop)
-	conn := must(failovergrpc.NewClient(internalPods(t, "passthrough:///"), grpc.WithTransportCredentials(insecure.NewCredentials()),
+	conn := must(failovergrpc.NewClient(g, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) })))
 	t.Cleanup(func() { conn.Close() })
 	return healthpb.NewHealthClient(conn)
 }
 
+// keyedTransport is a way to call pods. connect returns a call whose requests are passed to serve.
+type keyedTransport struct {
+	scheme  string
+	connect func(t *testing.T, g *failover.Group, serve func(arrival)) func(context.Context) error
+}
+
+var keyedTransports = map[string]keyedTransport{
+	"Do": {"http://", func(_ *testing.T, g *failover.Group, serve func(arrival)) func(context.Context) error {
+		return func(ctx context.Context) error {
+			return g.Do(ctx, func(_ context.Context, e failover.Endpoint) error {
+				serve(arrival{pod: e.Name})
+				return nil
+			})
+		}
+	}},
+	"HTTP": {"http://", func(_ *testing.T, g *failover.Group, serve func(arrival)) func(context.Context) error {
+		return httpToPods(g, serve)
+	}},
+	"gRPC": {"passthrough:///", func(t *testing.T, g *failover.Group, serve func(arrival)) func(context.Context) error {
+		client := grpcToPods(t, g, serve)
+		return func(ctx context.Context) error {
+			_, err := client.Check(ctx, &healthpb.HealthCheckRequest{})
+			return err
+		}
+	}},
+	"gRPC stream": {"passthrough:///", func(t *testing.T, g *failover.Group, serve func(arrival)) func(context.Context) error {
+		client := grpcToPods(t, g, serve)
+		return func(ctx context.Context) error {
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			_, err := must(client.Watch(ctx, &healthpb.HealthCheckRequest{})).Recv()
+			return err
+		}
+	}},
+}
+
 func TestTransportsFollowAKeyWithoutSendingIt(t *testing.T) {
-	for name, connect := range map[string]func(*testing.T, chan<- arrival) func(context.Context) error{
-		"HTTP": httpToPods,
-		"gRPC": func(t *testing.T, arrived chan<- arrival) func(context.Context) error {
-			client := grpcToPods(t, arrived)
-			return func(ctx context.Context) error {
-				_, err := client.Check(ctx, &healthpb.HealthCheckRequest{})
-				return err
-			}
-		},
-		"gRPC stream": func(t *testing.T, arrived chan<- arrival) func(context.Context) error {
-			client := grpcToPods(t, arrived)
-			return func(ctx context.Context) error {
-				ctx, cancel := context.WithCancel(ctx)
-				defer cancel()
-				_, err := must(client.Watch(ctx, &healthpb.HealthCheckRequest{})).Recv()
-				return err
-			}
-		},
-	} {
+	for name, via := range keyedTransports {
 		inVirtualTime(t, name, func(t *testing.T) {
 			arrived := make(chan arrival, 1)
-			call := connect(t, arrived)
+			g := newGroup(t, failover.Config{Endpoints: internalPods(4, via.scheme)})
+			call := via.connect(t, g, func(a arrival) { arrived <- a })
 			send := func(key string) arrival {
 				if err := call(failover.WithAffinity(t.Context(), key)); err != nil {
 					t.Fatal(err)
