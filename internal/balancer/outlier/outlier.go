@@ -87,15 +87,16 @@ type Detector struct {
 // sibling is the detector's state for one endpoint.
 type sibling struct {
 	name           string
-	seen           bool        // it was listed in the current tick
-	share          float64     // its share of all first attempts if it is not ejected
-	recent         outcomes    // the rolling window
-	last           [2]outcomes // the last two ticks
-	failureStreak  float64     // failures since the last tick with a success
-	inFlight       float64     // attempts in flight
-	usualInFlight  float64     // mean attempts in flight over the last seconds before an ejection
-	pileUpTicks    int         // consecutive ticks with too many attempts in flight
-	toleratedTicks int         // those tolerated, as earlier pile-ups cleared by themselves
+	seen           bool          // it was listed in the current tick
+	share          float64       // its share of all first attempts if it is not ejected
+	recent         outcomes      // the rolling window
+	last           [2]outcomes   // the last two ticks
+	failureStreak  float64       // failures since the last tick with a success
+	inFlight       float64       // attempts in flight
+	usualInFlight  float64       // mean attempts in flight over the last seconds before an ejection
+	pileUpTicks    int           // consecutive ticks with too many attempts in flight
+	toleratedTicks int           // those tolerated, as earlier pile-ups cleared by themselves
+	lastPileUp     time.Duration // when pileUpTicks was last above 0
 	capacity       float64
 	throttled      bool
 	highLatency    bool
