@@ -52,3 +52,22 @@ func TestABurstAfterAnIdleHourUsesAPodThatWasEjected(t *testing.T) {
 		}
 	})
 }
+
+func TestAStandbyPodThatOnceWasSlowGetsItsShare(t *testing.T) {
+	inVirtualTime(t, "an hour later", func(t *testing.T) {
+		g := newGroup(t, failover.Config{Endpoints: podsNamed(2)})
+		callsAtPod(g, 400, 50*ms, func(ctx context.Context) error { return sleep(ctx, time.Second) })
+		pods := podsNamed(4)
+		pods[0].Priority = 1
+		pods[1].Priority = 1
+		if err := g.Update(pods); err != nil {
+			t.Fatal(err)
+		}
+		callsAtPod(g, 60, time.Minute, noFault)
+		grouptest.Trip(g, "pod-2")
+		grouptest.Trip(g, "pod-3")
+		if n := callsAtPod(g, 40, 20*ms, noFault); n < 14 {
+			t.Errorf("the pod got %d of 40 calls, want about half", n)
+		}
+	})
+}
