@@ -6,7 +6,8 @@ import "sync/atomic"
 // balanced as if they had no key. A key may fail everywhere, as one with a corrupt record does. Its
 // failures would otherwise gather at one endpoint, and get one healthy endpoint after another ejected.
 //
-// A key may displace another. The zero value is ready to use, and it is safe for concurrent use.
+// A key is forgotten at its next success, or when another displaces it, so an old failure costs one
+// cache miss. The zero value is ready to use, and it is safe for concurrent use.
 type FailingKeys struct{ slots [64]atomic.Uint64 }
 
 func (f *FailingKeys) slot(key uint64) *atomic.Uint64 { return &f.slots[key%uint64(len(f.slots))] }

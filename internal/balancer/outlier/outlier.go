@@ -80,32 +80,53 @@ type Detector struct {
 	siblings container.SortedTable[*sibling]
 	now      time.Duration
 	ticked   bool
-	rate     float64 // first attempts per second at all siblings
-	headroom float64 // redirected traffic that the others may get, as a share of their own
+	rate     float64 // first attempts per second at all siblings, averaged over ratePeriod
+
+	// headroom is the redirected traffic that the others may get, as a share of their own. It is
+	// reset whenever no endpoint is ejected.
+	headroom float64
 }
 
-// sibling is the detector's state for one endpoint.
+// sibling is the detector's state for one endpoint. It is dropped at the first tick that does not
+// list the endpoint. Fields whose comments name no way back to normal are set anew on each tick.
 type sibling struct {
-	name           string
-	seen           bool          // it was listed in the current tick
-	share          float64       // its share of all first attempts if it is not ejected
-	recent         outcomes      // the rolling window
-	last           [2]outcomes   // the last two ticks
-	failureStreak  float64       // failures since the last tick with a success
-	inFlight       float64       // attempts in flight
-	usualInFlight  float64       // mean attempts in flight over the last seconds before an ejection
-	pileUpTicks    int           // consecutive ticks with too many attempts in flight
-	toleratedTicks int           // those tolerated, as earlier pile-ups cleared by themselves
-	lastPileUp     time.Duration // when pileUpTicks was last above 0
-	capacity       float64
-	throttled      bool
-	highLatency    bool
-	nearTimeout    bool
+	name string
+	seen bool // it was listed in the current tick
 
-	fault      model.Fault
-	admitted   float64       // share of its first attempts that it gets; 1 if it is not ejected
+	// share is its share of all first attempts if it is not ejected. It follows the traffic over
+	// sharePeriod, and stands still during an ejection and while no sibling gets calls.
+	share float64
+
+	// recent is the rolling window, which decays within maxWindow even without calls. During an
+	// ejection it is cleared at each step of the recovery instead.
+	recent outcomes
+	last   [2]outcomes // the last two ticks
+
+	// failureStreak counts the failures since the last tick with a success. Without calls it stays,
+	// which can only hasten the ejection of an endpoint whose next attempts fail too.
+	failureStreak float64
+
+	inFlight      float64 // attempts in flight
+	usualInFlight float64 // their mean over inFlightPeriod; it stands still during an ejection
+	pileUpTicks   int     // consecutive ticks with too many attempts in flight; any other resets it
+
+	// toleratedTicks is how many of those are tolerated, as earlier pile-ups cleared by themselves.
+	// It is reset toleranceExpiry after lastPileUp.
+	toleratedTicks int
+	lastPileUp     time.Duration // when pileUpTicks was last above 0
+
+	capacity    float64
+	throttled   bool
+	highLatency bool
+	nearTimeout bool
+
+	// admitted is the share of its first attempts that it gets, and 1 if it is not ejected. Good
+	// probes restore it, which takes minutes at one call a second. It has no back-off, so an earlier
+	// ejection does not prolong the next. See staleAfter for a process without calls.
+	admitted   float64
 	since      time.Duration // when admitted last changed
-	persistent bool          // the fault is known to be more than a brief pause
+	fault      model.Fault   // each ejection sets it anew
+	persistent bool          // the fault is more than a brief pause; each ejection resets it
 	redirected model.Ratio   // share of its first attempts that goes to the siblings
 }
 

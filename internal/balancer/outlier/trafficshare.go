@@ -16,7 +16,7 @@ const (
 // trafficShare measures which fraction of its weighted share of this process's attempts an endpoint
 // gets. It is only displayed, and decides nothing.
 type trafficShare struct {
-	attempts float64       // decaying count of attempts
+	attempts float64       // count of attempts, which decays over trafficPeriodSeconds
 	share    atomic.Uint64 // a model.Part
 }
 
