@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/murmuration-go/murmuration/failover/internal/access"
+	"github.com/murmuration-go/murmuration/failover/internal/startup"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 )
 
@@ -49,12 +51,32 @@ func (c *connPools) renew(endpoint string, used http.RoundTripper) http.RoundTri
 				old.CloseIdleConnections()
 				previous = proven
 			}
+		} else {
+			c.dropRemoved(all)
 		}
 		next := &renewedPool{Transport: clone(c.httpTransport)}
 		next.previous.Store(previous)
 		putBounded(all, endpoint, next)
 	})
 	return c.forEndpoint(endpoint)
+}
+
+// dropRemoved deletes the copies of the endpoints that have left the group. A pod that fails is
+// often replaced next, so they would pile up, at several kilobytes each.
+func (c *connPools) dropRemoved(all map[string]*renewedPool) {
+	for name, p := range all {
+		if c.hasEndpoint(name) {
+			continue
+		}
+		p.CloseIdleConnections()
+		c.closeCopy(p.previous.Load())
+		delete(all, name)
+	}
+}
+
+func (c *connPools) hasEndpoint(name string) bool {
+	named := func(e startup.Endpoint) bool { return e.Name == name }
+	return slices.ContainsFunc(access.To(c.group).Endpoints(), named)
 }
 
 // commit gives up the connections that via has replaced.
