@@ -22,12 +22,18 @@ import (
 // An Estimator is fed with the sent and rejected units of a standalone member, or of all members
 // that report to an aggregator.
 type Estimator struct {
-	Limit           float64 // per second, from the configuration or from headers; 0 if unknown
-	Learned         float64 // the rate learned from rejections; Unlimited if there is none
-	backgroundRatio float64 // the fraction of calls that are rejected regardless of the rate
-	burstFraction   float64 // the fraction of the burst that may be sent at once
-	peak            float64 // the highest amount accepted in a recent epoch
-	Window          Window
+	Limit float64 // per second, from the configuration or from headers; 0 if unknown
+	// Learned is the rate learned from rejections, or Unlimited. It rises while it is used, and
+	// expires after learnedExpiry, together with a trial and holdTime.
+	Learned float64
+	// backgroundRatio is the fraction of calls that are rejected regardless of the rate. It falls in
+	// epochs with accepted calls, and stays without calls.
+	backgroundRatio float64
+	// burstFraction is the fraction of the burst that may be sent at once. It grows with the length
+	// of each epoch that has few rejections, or no calls.
+	burstFraction float64
+	peak          float64 // the highest amount accepted in a recent epoch; decays with time
+	Window        Window
 
 	rejectedAt    time.Duration // when a call was last rejected
 	at            time.Duration // when the current epoch began, or will begin

@@ -56,6 +56,9 @@ type RetryAllocation struct {
 
 // RetryPool is an aggregator's state for the retry budget of one program for one service. It is not
 // safe for concurrent use.
+//
+// Lent tokens refill it, the averages decay with time, and a member is dropped when its reports
+// end. A pool without reports is dropped too, and the next one starts full.
 type RetryPool struct {
 	members     container.SortedTable[*borrower]
 	begun       bool

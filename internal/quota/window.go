@@ -5,6 +5,9 @@ import "time"
 // Window is a sliding window of recently accepted units. It also estimates how much a provider that
 // counts in windows allows: the configured amount, or the amount that it had accepted when it began
 // to reject all calls, if that was about the same twice.
+//
+// The learned amount describes the provider, so it does not expire. It grows after growAfterWindows
+// without a block; see maybeGrow. The next block replaces last.
 type Window struct {
 	count   float64 // the configured amount per window; 0 if unknown
 	learned float64 // the amount learned from rejections; 0 if none

@@ -10,6 +10,8 @@ import (
 
 // reporter is an aggregator's state for one member. There is one for each member and endpoint, so
 // it keeps only the necessary parts of a wire.ReportRow.
+//
+// Each row replaces the last, and a reporter is dropped after reporterExpiry without one.
 type reporter struct {
 	origin   wire.Origin // process and sequence number of the last row
 	reported totals      // counters in that row
@@ -73,6 +75,9 @@ type distress struct {
 }
 
 // missedResponses tracks the attempts of a reporter that timed out or failed.
+//
+// Any reporter's success resets the counts, and failedCalls also expires with the streak. Without
+// calls, misses stays, but it shows a stall only together with new timeouts and no success.
 type missedResponses struct {
 	misses float64       // attempts without a response since any reporter's last success
 	at     time.Duration // when it last missed a response; 0 if not recently

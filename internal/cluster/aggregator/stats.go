@@ -95,6 +95,9 @@ func (e *ewma) add(x float64) {
 // baseline learns the healthy mean latency. It moves slowly, and a sample is capped at twice the
 // current value, so that it does not learn an incident as normal. It is at least a microsecond,
 // because 0 could never grow.
+//
+// Only healthy ticks with successes move it, by a hundredth each, so it stays as it is without
+// calls.
 type baseline struct {
 	value float64 // 0 while unknown
 	n     int     // healthy ticks so far; stops at baselineWarmupTicks + 1

@@ -22,7 +22,7 @@ type programState struct {
 	endpoints container.SortedTable[*endpointState]
 	callers   container.SortedTable[*caller]
 	callOrder []*caller               // the same callers, in the order of their first report
-	tiers     []*rebalance.Rebalancer // sets of siblings
+	tiers     []*rebalance.Rebalancer // sets of siblings, with their ejections; see detectOutliers
 
 	policy  uint32 // the majority's policy hash; 0 if no replica has reported one
 	drifted uint16 // replicas with another policy

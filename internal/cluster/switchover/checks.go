@@ -35,6 +35,9 @@ const (
 func (h Health) rejected() bool { return h == Rejected || h == NotFound }
 
 // checkState is the result of the health checks of one endpoint.
+//
+// Checks run without calls, and a pass clears what the failures have set, apart from flakyUntil.
+// The state is dropped when the member stops checking.
 type checkState struct {
 	passing     bool
 	result      Health        // the last one; Failing if there is none

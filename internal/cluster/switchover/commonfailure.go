@@ -19,6 +19,8 @@ const (
 )
 
 // comeback describes the end of an outage of all entries.
+//
+// It ends with a later check, or with a switch.
 type comeback struct {
 	pending bool          // a passive entry has responded first, and the active one has not had its chance yet
 	at      time.Duration // of that response

@@ -27,6 +27,10 @@ const (
 )
 
 // evidence describes the active endpoint since the last switch.
+//
+// A success ends the streak, which also expires after streakExpiry. Only successes lower the rates
+// and clear the carried calls. They do not expire, because a member that rarely calls has no other
+// way to tell random errors from an outage.
 type evidence struct {
 	succeeded   bool
 	lastSuccess time.Duration

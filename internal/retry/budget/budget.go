@@ -78,6 +78,9 @@ func (r Rules) Hard() bool {
 // hard limit in any partition. Otherwise it is BaseRate divided by the largest recent cluster size,
 // and at most half of the member's own rate of first attempts. A member that has lost all others
 // then keeps its last share, and one that has never met another has no share.
+//
+// Calls and the base rate refill the bucket. Time alone does not, unless MaxMembers is set, because
+// the limit on retries must hold over any period. deferrals is reset after shortageGap.
 type Budget struct {
 	bucket Bucket
 	shared coord.Service
