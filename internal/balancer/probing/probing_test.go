@@ -100,22 +100,17 @@ func TestMarkOverdue(t *testing.T) {
 	}
 }
 
-// A standby gets no calls that could work off its score.
-func TestOldFailuresDoNotMakeAnEndpointUnhealthy(t *testing.T) {
+func TestWhichFailuresAStandbyForgets(t *testing.T) {
 	const failedAt = time.Hour
-	var s Schedule
-	s.Failed(failedAt, lossy)
-	if s.Healthy(failedAt + maxInterval) {
-		t.Error("the endpoint is healthy within a minute of its failure")
-	}
-	const later = failedAt + 10*time.Minute
-	s.Admits(later, Unrepeatable, 1, false)
-	s.Sent(later)
-	if !s.Healthy(later) {
-		t.Error("a call that moves there renews the old failures")
-	}
-	s.Failed(later, lossy)
-	if s.Healthy(later) {
-		t.Error("the endpoint is healthy although it still fails")
+	for age, wantHealthy := range map[time.Duration]bool{maxInterval: false, maxInterval + time.Second: true} {
+		var s Schedule
+		s.Failed(failedAt, lossy)
+		began := failedAt + age
+		s.Sent(began)
+		s.ForgetOldFailures(began)
+		s.Succeeded(began, Unrepeatable)
+		if got := s.Healthy(began); got != wantHealthy {
+			t.Errorf("after a success %v later, Healthy returns %t", age, got)
+		}
 	}
 }

@@ -26,6 +26,13 @@ func (r *Record) AddForRouting(began, now time.Duration, o model.Outcome, f prob
 	}
 }
 
+// ForgetOldFailures is probing.Schedule.ForgetOldFailures. Call it before AddForRouting.
+func (r *Record) ForgetOldFailures(began, now time.Duration) {
+	t := r.lockTrouble()
+	defer r.unlockTrouble(t, now)
+	t.probes.ForgetOldFailures(began)
+}
+
 // SetCarriesMost records whether the endpoint passes a health check that most others fail.
 func (r *Record) SetCarriesMost(now time.Duration, carries bool) {
 	t := r.lockTrouble()
