@@ -51,6 +51,14 @@ func (q *quantile) add(d time.Duration, early, late stepSize) {
 	q.estimate.CompareAndSwap(have, next)
 }
 
+// LowerTo lowers the estimate to d if it is higher. It is for a caller that knows a bound, to which
+// small steps would take too long.
+func (q *quantile) LowerTo(d time.Duration) {
+	if have := q.estimate.Load(); have > int64(d) {
+		q.estimate.CompareAndSwap(have, int64(max(d, 1)))
+	}
+}
+
 // Value returns the estimate, or 0 before the first sample.
 func (q *quantile) Value() time.Duration { return time.Duration(q.estimate.Load()) }
 

@@ -62,7 +62,10 @@ func (r *Record) succeeded(now time.Duration) {
 }
 
 // SetLastLatency records the latency of the success that Add has just recorded.
-func (r *Record) SetLastLatency(took time.Duration) { r.lastLatency.Store(int64(took)) }
+func (r *Record) SetLastLatency(took time.Duration) {
+	r.lastLatency.Store(int64(took))
+	r.forgetSlowPeriod(took)
+}
 
 // lastLatencyMemory is how long the latency of the last success shows what other callers wait for.
 const lastLatencyMemory = 15 * time.Second
