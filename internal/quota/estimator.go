@@ -17,14 +17,13 @@ import (
 //  3. If the trial helps, the rate was too high: stay at the accepted rate, and try a higher one at
 //     growing intervals. If it does not help, and a still lower rate would not either, the
 //     rejections are independent of the rate: return to the previous rate.
-//  4. Forget the learned rate after five minutes without a rejection.
 //
 // An Estimator is fed with the sent and rejected units of a standalone member, or of all members
 // that report to an aggregator.
 type Estimator struct {
 	Limit float64 // per second, from the configuration or from headers; 0 if unknown
-	// Learned is the rate learned from rejections, or Unlimited. It rises while it is used, and
-	// expires after learnedExpiry, together with a trial and holdTime.
+	// Learned is the rate learned from rejections, or Unlimited. It rises while it is used. It does
+	// not expire, because a periodic job would pay for learning it again in each run.
 	Learned float64
 	// backgroundRatio is the fraction of calls that are rejected regardless of the rate. It falls in
 	// epochs with accepted calls, and stays without calls.
@@ -35,7 +34,6 @@ type Estimator struct {
 	peak          float64 // the highest amount accepted in a recent epoch; decays with time
 	Window        Window
 
-	rejectedAt    time.Duration // when a call was last rejected
 	at            time.Duration // when the current epoch began, or will begin
 	sent, refused float64       // in the current epoch
 
@@ -59,10 +57,6 @@ const (
 	minHoldTime      = 4 * time.Second        // bounds of holdTime
 	maxHoldTime      = 30 * time.Second
 	safePeakFraction = .4 // a rate below this fraction of the peak cannot be too high
-
-	// learnedExpiry is the time without a rejection after which the learned rate is forgotten. The
-	// rate rises only while it is used, so it would otherwise throttle the next peak of traffic.
-	learnedExpiry = 5 * time.Minute
 )
 
 // NewEstimator returns an Estimator without a known limit.
@@ -123,23 +117,10 @@ func (l *Estimator) reset(now time.Duration) {
 	*l = Estimator{Limit: l.Limit, backgroundRatio: l.backgroundRatio, burstFraction: 1, Learned: Unlimited, Window: Window{count: l.Window.count, per: max(l.Window.per, time.Minute)}, at: now, trialEndedAt: now, holdTime: minHoldTime}
 }
 
-// forgetRate discards the learned rate, and any trial of a lower one.
-func (l *Estimator) forgetRate() {
-	l.Learned = Unlimited
-	l.trial = false
-	l.holdTime = minHoldTime
-}
-
 // Count records the units sent and rejected since the last call. It returns true if the epoch is
 // complete, so that EndEpoch must be called. unit is the cost of a typical call.
 func (l *Estimator) Count(now time.Duration, sent, refused, unit float64) (due bool) {
 	l.Window.maybeGrow(now)
-	if refused > 0 {
-		l.rejectedAt = now
-	}
-	if now-l.rejectedAt > learnedExpiry {
-		l.forgetRate()
-	}
 	if now < l.at {
 		return false
 	}
