@@ -102,15 +102,23 @@ func TestMarkOverdue(t *testing.T) {
 
 func TestWhichFailuresAStandbyForgets(t *testing.T) {
 	const failedAt = time.Hour
-	for age, wantHealthy := range map[time.Duration]bool{maxInterval: false, maxInterval + time.Second: true} {
+	for _, tc := range []struct {
+		name                 string
+		age, preferredServed time.Duration
+		forgets              bool
+	}{
+		{"old ones of an earlier failover", maxInterval + time.Second, failedAt + time.Second, true},
+		{"not recent ones", maxInterval, failedAt + time.Second, false},
+		{"nor those of this failover", time.Hour, failedAt - time.Second, false},
+	} {
 		var s Schedule
 		s.Failed(failedAt, lossy)
-		began := failedAt + age
+		began := failedAt + tc.age
 		s.Sent(began)
-		s.ForgetOldFailures(began)
+		s.ForgetOldFailures(began, tc.preferredServed)
 		s.Succeeded(began, Unrepeatable)
-		if got := s.Healthy(began); got != wantHealthy {
-			t.Errorf("after a success %v later, Healthy returns %t", age, got)
+		if got := s.Healthy(began); got != tc.forgets {
+			t.Errorf("%s: Healthy returns %t", tc.name, got)
 		}
 	}
 }

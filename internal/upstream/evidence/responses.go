@@ -77,6 +77,9 @@ func (r *Record) Tail() time.Duration { return r.tail.Value() }
 // median is unknown.
 func (r *Record) Gap() time.Duration { return max(r.gap.Value(), successResolution) }
 
+// LastSuccess returns when an attempt last succeeded, or 0 if none has.
+func (r *Record) LastSuccess() time.Duration { return time.Duration(r.lastSuccess.Load()) }
+
 // SucceededWithin reports whether an attempt succeeded less than d before now.
 func (r *Record) SucceededWithin(d, now time.Duration) bool {
 	return within(d, time.Duration(r.lastSuccess.Load()), now)

@@ -27,10 +27,10 @@ func (r *Record) AddForRouting(began, now time.Duration, o model.Outcome, f prob
 }
 
 // ForgetOldFailures is probing.Schedule.ForgetOldFailures. Call it before AddForRouting.
-func (r *Record) ForgetOldFailures(began, now time.Duration) {
+func (r *Record) ForgetOldFailures(began, now, preferredServed time.Duration) {
 	t := r.lockTrouble()
 	defer r.unlockTrouble(t, now)
-	t.probes.ForgetOldFailures(began)
+	t.probes.ForgetOldFailures(began, preferredServed)
 }
 
 // SetCarriesMost records whether the endpoint passes a health check that most others fail.
