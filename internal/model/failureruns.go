@@ -4,7 +4,8 @@ import "math"
 
 // FailureRuns tracks consecutive failures at one endpoint, and tests whether a run of them can be
 // explained by the error rate. When a fraction of the calls begins to fail, its estimate of that
-// rate adapts quickly, however many calls succeeded before.
+// rate adapts quickly, however many calls succeeded before. The next run of failures fades the
+// counts by the successes since the last one, and a breaker resets them with each change of its state.
 type FailureRuns struct {
 	Last uint32 // length of the current run
 

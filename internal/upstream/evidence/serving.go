@@ -31,7 +31,8 @@ const (
 	responseGaps = 4
 )
 
-// runs counts failures in a row. Concurrent updates may lose a count, which does no harm.
+// runs counts failures in a row. Concurrent updates may lose a count, which does no harm. A success
+// ends the current run, and lowers the longest. Both matter only within maxRunPeriod of a success.
 type runs struct {
 	current atomic.Int32
 	since   atomic.Int64 // when the current run began

@@ -43,6 +43,8 @@ const (
 // strain tracks whether an endpoint can carry the calls of those that fail their health check. It
 // ends by time alone. A standby gets no calls that could end it, and the successes of a pod that
 // has just been relieved do not show that it could do without relief.
+//
+// Proper responses lower the scores. Without calls they stay, and can only hasten the next strain.
 type strain struct {
 	score         int
 	throttled     int // the score of calls that got 429, which may concern only one customer

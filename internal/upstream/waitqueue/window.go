@@ -28,6 +28,8 @@ const (
 // the outage, which the server is known to handle. Beyond that it grows slowly, and only while the
 // latency holds. Latency alone was rejected as the signal, because it shows a queue at the server
 // several doublings late.
+//
+// The rate is reset when its lane becomes empty, and the size at the end of each outage.
 type window struct {
 	size     float64
 	inFlight int
