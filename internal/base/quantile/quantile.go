@@ -51,9 +51,11 @@ func (q *quantile) add(d time.Duration, early, late stepSize) {
 	q.estimate.CompareAndSwap(have, next)
 }
 
-// LowerTo lowers the estimate to d if it is higher. It is for a caller that knows a bound, to which
-// small steps would take too long.
-func (q *quantile) LowerTo(d time.Duration) {
+// LowerTo lowers an estimate to d if it is higher. It is for a caller that knows a bound, to which
+// small steps would take too long. A method would become a part of the public type retry.Tail.
+func LowerTo(estimate interface{ lowerTo(time.Duration) }, d time.Duration) { estimate.lowerTo(d) }
+
+func (q *quantile) lowerTo(d time.Duration) {
 	if have := q.estimate.Load(); have > int64(d) {
 		q.estimate.CompareAndSwap(have, int64(max(d, 1)))
 	}
