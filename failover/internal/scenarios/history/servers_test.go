@@ -95,7 +95,7 @@ func (s *servers) respond(host string) (int, time.Duration) {
 	defer s.mu.Unlock()
 	latency := time.Duration(float64(s.latency) * (0.7 + 0.6*s.random.Float64()))
 	fault := s.faultAt(host)
-	if fault != "" {
+	if s.isFailing(fault) {
 		s.load++
 	}
 	switch fault {
@@ -121,6 +121,15 @@ func (s *servers) respond(host string) (int, time.Duration) {
 		latency += wait + work
 	}
 	return http.StatusOK, latency
+}
+
+// isFailing reports whether requests are a burden or a waste at a host with this fault. A slow one has no
+// queue, and serves all of them within the deadline.
+func (s *servers) isFailing(fault string) bool {
+	if fault == "slow" {
+		return s.timeout > 0
+	}
+	return fault != ""
 }
 
 // connect opens a connection, unless the host refuses it.
