@@ -83,8 +83,8 @@ func (a *attempt) noteRefusal() (exhausted bool) {
 		a.refusals = new(doubtfulRefusals)
 	}
 	r := a.refusals
-	// In a burst, a full connection may have room again by the time net/http looks. It then knows the
-	// limit, so that connection does not refuse twice. A fresh send has avoided it on purpose.
+	// In a burst, a full connection may have capacity again by the time net/http looks. It then knows the
+	// limit, so that connection does not refuse twice. A fresh send has left it on purpose.
 	mayBeBurst := !a.fresh && !p.sentOnSingleUse
 	if r.count == 1 && mayBeBurst && !mayBeSameConn(r.conn, p.conn) {
 		r.count = 0

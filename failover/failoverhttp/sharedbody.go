@@ -97,7 +97,7 @@ func (s *sharedBody) stopReaders() {
 	s.send++
 	for _, r := range s.readers {
 		if r.stop(errBodyRewound) {
-			go r.closeSource() //nolint:errcheck // nobody needs this body any more
+			go r.closeSource() //nolint:errcheck // no send needs this body any more
 		}
 	}
 	s.readers = slices.DeleteFunc(s.readers, func(r *sharedReader) bool { return !r.isStopping() })

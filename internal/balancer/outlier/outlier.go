@@ -94,7 +94,7 @@ type sibling struct {
 	seen bool // it was listed in the current tick
 
 	// share is its share of all first attempts if it is not ejected. It follows the traffic over
-	// sharePeriod, and stands still during an ejection and while no sibling gets calls.
+	// sharePeriod, and does not change during an ejection and while no sibling gets calls.
 	share float64
 
 	// recent is the rolling window, which decays within maxWindow even without calls. During an
@@ -107,7 +107,7 @@ type sibling struct {
 	failureStreak float64
 
 	inFlight      float64 // attempts in flight
-	usualInFlight float64 // their mean over inFlightPeriod; it stands still during an ejection
+	usualInFlight float64 // their mean over inFlightPeriod; it is frozen during an ejection
 	pileUpTicks   int     // consecutive ticks with too many attempts in flight; any other resets it
 
 	// toleratedTicks is how many of those are tolerated, as earlier pile-ups cleared by themselves.
