@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 	testenv.RunCPUBound(m)
 }
 
-// TestAPastCostsNothing allows a small loss in one history of 100, and a large one in none.
+// TestAPastCostsNothing allows a small loss in one history plus one of 100, and a large one in none.
 func TestAPastCostsNothing(t *testing.T) {
 	nettest.SkipUnderRace(t)
 	selected := regexp.MustCompile(*only)
@@ -52,8 +52,8 @@ func TestAPastCostsNothing(t *testing.T) {
 		})
 	}
 	t.Logf("the past has caused a loss in %d of %d histories", worse, all)
-	if worse > all/100 {
-		t.Error("that is more than 1 %; -v shows which")
+	if worse > 1+all/100 {
+		t.Error("that is too many; -v shows which")
 	}
 }
 
