@@ -31,9 +31,9 @@ func (c *libraryClient) waitQueue() *waitQueue {
 }
 
 // Recovered implements upstream.WaitQueue.
-func (q *waitQueue) Recovered() {
+func (q *waitQueue) Recovered(downFor time.Duration) {
 	now := q.m.local(q.m.w.now)
-	q.Core.Recovered(now)
+	q.Core.Recovered(now, downFor)
 	q.schedule(now, now)
 }
 

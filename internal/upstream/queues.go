@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"slices"
+	"time"
 
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
@@ -10,7 +11,7 @@ import (
 type WaitQueue interface {
 	Len() int
 	Status() waitqueue.Status
-	Recovered()
+	Recovered(downFor time.Duration)
 	Flush()
 	Closed() bool
 }

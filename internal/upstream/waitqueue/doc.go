@@ -21,13 +21,13 @@
 //     released calls that precede it.
 //  4. Long outages. When nothing has succeeded for Config.MaxOutage, waiting calls are evicted, and
 //     later ones are declined until an attempt succeeds, except while a probe is in flight. Outages
-//     that follow each other closely add up.
+//     that follow each other closely add up, unless the backlog of the first can explain the second.
 //  5. Lasting overload. When calls have arrived faster than they are served for Config.MaxOutage
 //     although the service responds, waiting calls are evicted, and later ones are declined until
 //     the overload ends. If calls with a deadline may wait longer for a slot, that time applies.
 //     Eviction also requires that a tenth of the calls expire, are given up or are set aside,
 //     or that the oldest has waited for a quarter of it and may not wait until its deadline. At a
-//     server that sheds load, growth is enough.
+//     server that sheds load, growth is enough. The end of an outage restarts these measurements.
 //  6. Bound. At most Config.MaxCalls calls wait.
 //
 // Requests that are Exempt are not subject to rules 4 and 5.

@@ -30,7 +30,7 @@ func TestTimeUntilAnOutageIsLong(t *testing.T) {
 	crashLoop := func(down, up time.Duration) func(*rig, *Call) {
 		return func(r *rig, c *Call) {
 			r.outage(down)
-			r.Recovered(r.now)
+			r.Recovered(r.now, 0)
 			r.now += up
 			r.fail(c)
 		}
@@ -50,7 +50,7 @@ func TestTimeUntilAnOutageIsLong(t *testing.T) {
 		{"an old 429 is forgotten", func(r *rig, c *Call) { r.Failed(r.now, c, throttled); r.now += 11 * sec; r.Failed(r.now, c, throttled) }, 10 * sec},
 		{"timeouts under load", func(r *rig, c *Call) { r.Failed(r.now, c, Failure{Reason: Limited, TimedOut: true}) }, never},
 		{"a success", func(r *rig, c *Call) { r.fail(c); r.succeed(nil, usual) }, never},
-		{"another process sees a recovery", func(r *rig, c *Call) { r.fail(c); r.Recovered(r.now) }, never},
+		{"another process sees a recovery", func(r *rig, c *Call) { r.fail(c); r.Recovered(r.now, 0) }, never},
 		{"a second of uptime makes up for three", crashLoop(8*sec, sec), 5 * sec},
 		{"enough uptime makes up for all", crashLoop(8*sec, 5*sec), 10 * sec},
 		{"three outages add up", func(r *rig, c *Call) { crashLoop(2*sec, 0)(r, c); crashLoop(2*sec, 0)(r, c) }, 6 * sec},

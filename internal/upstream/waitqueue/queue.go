@@ -242,13 +242,14 @@ func (q *Queue) Flush() {
 
 // Recovered tells the queue that another process has reached the service after an outage, or that its
 // cause may be gone. A waiting call then probes it at once, and new calls no longer have to wait.
-func (q *Queue) Recovered() {
+// See Core.Recovered for downFor.
+func (q *Queue) Recovered(downFor time.Duration) {
 	if q == nil {
 		return
 	}
 	now := q.lock()
 	defer q.unlock(now)
-	q.core.Recovered(now)
+	q.core.Recovered(now, downFor)
 	if q.core.Len() > 0 {
 		q.schedule(now, now)
 	}

@@ -49,7 +49,7 @@ func TestWindowAfterAnOutage(t *testing.T) {
 		{"a short gap is no outage", func(r *rig, c *Call) { r.now += 100 * ms }, window{size: 8}},
 		{"the rate ends with the backlog", func(r *rig, c *Call) { r.main.rate = 7; r.close() }, window{size: 8}},
 	}.check(t, func(r *rig, c *Call) { r.fill(10, Request{Reason: Unavailable}); r.main.size = 8 }, func(r *rig, c *Call) window {
-		r.Recovered(r.now)
+		r.Recovered(r.now, 0)
 		return r.main.window
 	})
 }

@@ -1,0 +1,69 @@
+package waitqueue
+
+import (
+	"testing"
+	"time"
+)
+
+// The backlog of an hang of 24 s has begun to drain. Each case adds what happens next, and the
+// result is whether the queue evicts that backlog within a second.
+func TestWhatResumesAnOutage(t *testing.T) {
+	timeout := Failure{Reason: Unavailable, TimedOut: true}
+	conclusiveTimeouts := func(r *rig, _ *Call) {
+		for range maxOutageCalls {
+			r.Failed(r.now, new(Call), Failure{Reason: Unavailable, TimedOut: true, Everywhere: true})
+		}
+	}
+	gated := Request{Reason: Unavailable, Gated: true}
+	rules[bool]{
+		{"nothing", unchanged, false},
+		{"a timeout", func(r *rig, _ *Call) { r.Failed(r.now, new(Call), timeout) }, false},
+		{"a rejection by the fleet's pacing", func(r *rig, _ *Call) { r.add(Request{Reason: Unavailable, Paced: true}) }, false},
+		{"a timeout of a call that the shared breaker had rejected", func(r *rig, _ *Call) {
+			c := new(Call)
+			r.Failed(r.now, c, timeout)
+			r.join(c, gated)
+		}, false},
+		{"a fast failure", func(r *rig, _ *Call) { r.fail(new(Call)) }, true},
+		{"timeouts that confirm an outage", conclusiveTimeouts, true},
+		{"a rejection by the shared breaker", func(r *rig, _ *Call) { r.add(gated) }, true},
+	}.check(t, func(r *rig, c *Call) {
+		r.add(Request{Reason: Unavailable, Gated: true, HangLead: 10 * sec})
+		r.advance(24 * sec)
+		r.join(c, Request{})
+		r.Recovered(r.now, 0)
+		r.now += MinProbeInterval
+	}, func(r *rig, c *Call) bool {
+		r.nextProbe = r.now + time.Hour
+		r.advance(sec)
+		return c.outcome == Evicted
+	})
+}
+
+// The lane has been standing and growing, and the queue has declared a lasting overload. The result is
+// whether that evidence is left.
+func TestARecoveryExplainsTheBacklog(t *testing.T) {
+	ownOutage := func(length time.Duration) func(*rig, *Call) {
+		return func(r *rig, _ *Call) {
+			r.markDown(r.now-length, time.Hour)
+			r.endOutage(r.now)
+		}
+	}
+	type evidence struct{ overloaded, standing, growing bool }
+	all := evidence{true, true, true}
+	rules[evidence]{
+		{"no recovery", unchanged, all},
+		{"the end of its own outage", ownOutage(2 * sec), evidence{}},
+		{"a shorter gap between responses", ownOutage(2*sec - ms), all},
+		{"a primary is back beside a small standby", func(r *rig, _ *Call) { r.Recovered(r.now, 2*sec) }, evidence{}},
+		{"a shared breaker was open only briefly", func(r *rig, _ *Call) { r.Recovered(r.now, sec) }, all},
+		{"a new endpoint may not end the overload", func(r *rig, _ *Call) { r.Recovered(r.now, 0) }, all},
+	}.check(t, func(r *rig, c *Call) {
+		r.join(c, Request{Reason: Limited})
+		r.now += 20 * sec
+		r.main.overloaded = true
+		r.main.growing = 9
+	}, func(r *rig, _ *Call) evidence {
+		return evidence{r.main.overloaded, r.main.standingSince < r.now, r.main.growing > 0}
+	})
+}
