@@ -1,0 +1,5 @@
+// Package recovery checks that a cluster serves the calls that it has held back in an outage, and so
+// loses no more calls than separate replicas. It has only tests.
+//
+// Members, HTTP and gRPC are real, the servers' capacity is a model, and time is virtual.
+package recovery
