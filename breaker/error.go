@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 	"github.com/murmuration-go/murmuration/internal/model/publicname"
@@ -188,6 +189,10 @@ type OpenError struct {
 	Waited    waitqueue.Wait
 	QueueFull bool
 
+	// ClientDeadline reports that the call has stopped waiting after two fifths of the timeout of an
+	// incoming request, and that failover.QueueConfig.UntilClientDeadline would have let it wait longer.
+	ClientDeadline bool
+
 	configured bool          // the program has set when the local breaker opens, or for how long
 	paced      bool          // the cluster decides when waiting calls are sent
 	causeHint  string        // suffix of the message; see upstream.Endpoint.CauseHint
@@ -212,6 +217,9 @@ func (e *OpenError) Error() string {
 	}
 	if e.QueueFull {
 		text += "; the wait queue is full"
+	}
+	if e.ClientDeadline {
+		text += "; " + call.ClientTimeHint
 	}
 	if e.last.Text != "" {
 		text += "; last error (" + clock.Format(e.last.Age) + " ago): " + e.last.Text

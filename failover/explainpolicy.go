@@ -38,6 +38,9 @@ func (c *snapshot) explainPolicy() string {
 	if l.SlotWait > l.Wait {
 		waiting += "; for a slot: " + explainSlotWait(&l)
 	}
+	if l.UntilClientDeadline && l.Queue {
+		waiting += "; not limited to two fifths of a client's timeout (Queue.UntilClientDeadline)"
+	}
 	least := ""
 	if l.Backoff.Min > 0 {
 		least = "at least " + clock.Format(l.Backoff.Min) + "; "

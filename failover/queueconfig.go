@@ -44,6 +44,15 @@ type QueueConfig struct {
 	// 10,000. A server with a fixed number of handlers should set it well below that number, so
 	// that handlers remain for requests that do not need this service.
 	MaxCalls int
+
+	// UntilClientDeadline concerns calls that a handler makes behind the middleware of retryhttp or
+	// retrygrpc, with the deadline of its client. By default they wait for two fifths of that time, which
+	// leaves the rest for a fallback or for the client's retry. With UntilClientDeadline, they wait through
+	// an outage as long as an attempt still fits before the deadline. The other limits of the wait still
+	// apply, and so do the two fifths if the service is only busy.
+	//
+	// Set it unless the clients can repeat their requests, or the handler needs the time.
+	UntilClientDeadline bool
 }
 
 // maxDuration keeps the sum of a clock reading and a configured duration from overflowing.
@@ -75,6 +84,7 @@ func (g *Group) callPolicy(c *Config) call.Policy {
 	p.HasQueue = true
 	p.MaxWait = c.Queue.MaxWait
 	p.MaxCalls = c.Queue.MaxCalls
+	p.UntilClientDeadline = c.Queue.UntilClientDeadline
 	p.Await = c.Await
 	tuned := b.Ratio != 0 || b.MaxRatio != 0 || b.Burst != 0 || b.Stipend != 0 || b.MaxMembers != 0
 	p.OwnBudget = tuned || !cmp.Or(g.parent, g).madeBudget

@@ -158,6 +158,8 @@ func (d *decoder) value(key string, tree any, to reflect.Value, limits string) {
 		d.section(key, tree, to)
 	case tree == nil:
 		d.doubt(key, nil, "the value is missing; write one, or leave the key out")
+	case kind == reflect.Pointer:
+		d.optionalBoolean(key, tree, to)
 	case kind == reflect.String:
 		d.text(key, tree, to)
 	case kind == reflect.Bool:
@@ -288,6 +290,17 @@ func (d *decoder) boolean(key string, tree any, to reflect.Value) {
 	default:
 		d.fail(key, tree, problem)
 	}
+}
+
+// optionalBoolean stores a *bool. It does not write through the old pointer, which may belong to the
+// program's defaults.
+func (d *decoder) optionalBoolean(key string, tree any, to reflect.Value) {
+	if given, ok := tree.(*bool); ok { // a default that the program gave to its configuration library
+		to.Set(reflect.ValueOf(given))
+		return
+	}
+	to.Set(reflect.ValueOf(new(bool)))
+	d.boolean(key, tree, to.Elem())
 }
 
 // quantity stores a number or a duration. It rejects zero unless the range includes it: in a

@@ -93,6 +93,9 @@ type Breaker struct {
 type Queue struct {
 	MaxWait  Duration `json:"max_wait,omitempty" yaml:"max_wait,omitempty" range:"1ms,24h,off"`
 	MaxCalls int      `json:"max_calls,omitempty" yaml:"max_calls,omitempty" range:"1,10000000"`
+
+	// UntilClientDeadline is a pointer, so that false can override a base configuration.
+	UntilClientDeadline *bool `json:"until_client_deadline,omitempty" yaml:"until_client_deadline,omitempty"`
 }
 
 // Route has the fields of a failover.Route.
@@ -146,6 +149,9 @@ func (s Settings) Config(base failover.Config) failover.Config {
 
 	set(&c.Queue.MaxWait, time.Duration(s.Queue.MaxWait))
 	set(&c.Queue.MaxCalls, s.Queue.MaxCalls)
+	if s.Queue.UntilClientDeadline != nil {
+		c.Queue.UntilClientDeadline = *s.Queue.UntilClientDeadline
+	}
 
 	s.HealthCheck.applyTo(&c.HealthCheck)
 

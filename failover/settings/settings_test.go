@@ -32,7 +32,7 @@ const everyKey = `{
 	"retry": {"max_attempts": 4, "attempt_timeout": "1s", "base_delay": "20ms", "max_delay": "5s", "max_retry_after": "6s"},
 	"budget": {"ratio": 0.2, "max_ratio": 2, "burst": 7, "stipend": "off", "max_members": 8, "per_second": 9},
 	"breaker": {"window": "11s", "min_requests": 12, "failure_ratio": 0.5, "consecutive_failures": 13, "open_timeout": "14s"},
-	"queue": {"max_wait": "15s", "max_calls": 16},
+	"queue": {"max_wait": "15s", "max_calls": 16, "until_client_deadline": true},
 	"routes": {"Reports": {"max_attempts": 2, "attempt_timeout": "1m"}}
 }`
 
@@ -65,7 +65,7 @@ func TestEveryKeyReachesTheConfig(t *testing.T) {
 		Retry:   retry.Policy{MaxAttempts: 4, AttemptTimeout: s, BaseDelay: s / 50, MaxDelay: 5 * s, MaxRetryAfter: 6 * s},
 		Budget:  retry.BudgetConfig{Ratio: 0.2, MaxRatio: 2, Burst: 7, Stipend: -1, MaxMembers: 8, PerSecond: 9},
 		Breaker: breaker.Config{Window: 11 * s, MinRequests: 12, FailureRatio: 0.5, ConsecutiveFailures: 13, OpenTimeout: 14 * s},
-		Queue:   failover.QueueConfig{MaxWait: 15 * s, MaxCalls: 16},
+		Queue:   failover.QueueConfig{MaxWait: 15 * s, MaxCalls: 16, UntilClientDeadline: true},
 		Routes:  map[string]failover.Route{"Reports": {MaxAttempts: 2, AttemptTimeout: 60 * s}},
 	}
 	if got := parse(t, everyKey).Config(failover.Config{}); !reflect.DeepEqual(got, want) || got.Validate() != nil {
@@ -77,6 +77,27 @@ func TestEveryKeyReachesTheConfig(t *testing.T) {
 	got := parse(t, `{"retry": {"attempt_timeout": "off"}, "routes": {"Reports": {"max_attempts": 1}}}`).Config(want)
 	if r := got.Routes["Reports"]; got.Retry.AttemptTimeout != 0 || r != (failover.Route{MaxAttempts: 1, AttemptTimeout: 60 * s}) || want.Routes["Reports"].MaxAttempts != 2 {
 		t.Errorf("got %+v over the base %+v", got, want)
+	}
+}
+
+func TestFalseOverridesTheBase(t *testing.T) {
+	base := failover.Config{Queue: failover.QueueConfig{UntilClientDeadline: true}}
+	env, err := fromEnv("APP", []string{"APP_QUEUE_UNTIL_CLIENT_DEADLINE=false"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for source, s := range map[string]Settings{"a variable": env, "a file": parse(t, `{"queue": {"until_client_deadline": false}}`)} {
+		if s.Config(base).Queue.UntilClientDeadline {
+			t.Errorf("%s has not turned the setting off", source)
+		}
+	}
+}
+
+// A library that turns a struct of defaults into a map passes the field on as a pointer.
+func TestAnUnsetPointerInAMapIsNoError(t *testing.T) {
+	s, err := FromMap(map[string]any{"queue": map[string]any{"UntilClientDeadline": (*bool)(nil)}}, "")
+	if err != nil || s.Queue.UntilClientDeadline != nil {
+		t.Errorf("got %+v, %v", s.Queue, err)
 	}
 }
 
@@ -121,6 +142,7 @@ func TestErrorsNameTheKeyAndTheValue(t *testing.T) {
 		{`{"budget": {"ratio": "0,1"}}`, `is "0,1"`, "point"},
 		{`{"budget": {"ratio": "NaN"}}`, `is "NaN"`},
 		{`{"breaker": {"failure_ratio": 80}, "queue": {"max_wait": "0s"}}`, "breaker.failure_ratio is 80", `queue.max_wait is "0s"`},
+		{`{"queue": {"until_client_deadline": "5s"}}`, `queue.until_client_deadline is "5s"`, "true or false"},
 		{`{"endpoints": []}`, "endpoints is an empty list"},
 		{`{"endpoints": ["a", {}]}`, "endpoints[1]", "needs a url"},
 		{`{"endpoints": [{"name": 1, "weight": 0, "internal": 2}]}`, "endpoints[0].name is 1", "endpoints[0].weight is 0", "endpoints[0].internal is 2"},

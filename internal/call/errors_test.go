@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
 func TestCauses(t *testing.T) {
@@ -91,5 +92,27 @@ func TestLacksMaxWait(t *testing.T) {
 	}.check(t, newScene(Limits{Queue: true}, unavailable), func(x *scene) bool {
 		l := Loop{State: x.s, Limits: x.l}
 		return l.LacksMaxWait()
+	})
+}
+
+// The call has waited for 2 s of the 5 s that its client has allowed.
+func TestLacksClientTime(t *testing.T) {
+	base := newScene(Limits{Queue: true, Full: true, Wait: 30 * sec}, unavailable)
+	base.s.Since = now - 2*sec
+	base.s.Queued = waitqueue.Expired
+	base.v.Left = 3 * sec
+	base.v.ClientDeadline = true
+	rules[bool]{
+		{"two fifths have ended the wait", unchanged, true},
+		{"the setting is on", func(x *scene) { x.l.UntilClientDeadline = true }, false},
+		{"the deadline is the program's own", func(x *scene) { x.v.ClientDeadline = false }, false},
+		{"the service is only busy", func(x *scene) { x.s.metOutage = false }, false},
+		{"the queue has evicted the call", func(x *scene) { x.s.Queued = waitqueue.Evicted }, false},
+		{"MaxWait is over too", func(x *scene) { x.l.Wait = 2 * sec }, false},
+		{"no whole attempt would fit", func(x *scene) { x.l.Timeout = 3 * sec }, false},
+		{"the wait has ended earlier", func(x *scene) { x.s.Since = now - sec }, false},
+	}.check(t, base, func(x *scene) bool {
+		l := Loop{State: x.s, Limits: x.l, View: x.v}
+		return l.LacksClientTime()
 	})
 }

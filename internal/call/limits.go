@@ -52,6 +52,8 @@ type Settings struct {
 	OwnBreaker     bool // the breaker's OpenTimeout, or its rule for opening
 	WatchOnly      bool
 	ActivePassive  bool
+
+	UntilClientDeadline bool // see Limits
 }
 
 // Basis is the setting that decides how long calls wait in an outage.
@@ -122,6 +124,10 @@ type Limits struct {
 
 	TryingSince time.Duration // see waitqueue.Request
 
+	// UntilClientDeadline lets a call that has met an outage use all the time that the client of an
+	// incoming request has allowed; see clientWaitEnd.
+	UntilClientDeadline bool
+
 	KeepTrying   bool
 	WaitForReady bool // it waits for an open local breaker until its context ends
 	Pauses       bool // it obeys a Retry-After even if no retry follows
@@ -142,6 +148,7 @@ func (l *Limits) Resolve(s *Settings, t *attempts.Terms, b *budget.Budget) {
 	l.Backoff = s.Backoff
 	l.Timeout = min(t.AttemptTimeout(s.Timeout), Forever/2)
 	l.WaitForReady = t.WaitForReady
+	l.UntilClientDeadline = s.UntilClientDeadline
 	l.Unbounded = s.MaxCalls == 0
 	l.Unrepeatable = !t.MayRepeat() || t.MaxAttempts(2) == 1
 	l.LongPoll = t.LongPoll

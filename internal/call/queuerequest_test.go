@@ -286,3 +286,18 @@ func TestWaitAfterASelectedResponse(t *testing.T) {
 		return orNever(r.Until-now, ok)
 	})
 }
+
+func TestLengthOfTheWaitUntilAClientsDeadline(t *testing.T) {
+	base := newScene(Limits{Queue: true, Full: true, Wait: 30 * sec, UntilClientDeadline: true}, refused)
+	base.v.Left = 5 * sec
+	base.v.ClientDeadline = true
+	rules[time.Duration]{
+		{"until the deadline", unchanged, 5*sec - deadlineMargin},
+		{"twice the latency is left", func(x *scene) { x.s.At.Latency = sec }, 3*sec - deadlineMargin},
+		{"an attempt timeout is left", func(x *scene) { x.l.Timeout = sec }, 4*sec - deadlineMargin},
+		{"at least two fifths", func(x *scene) { x.l.Timeout = 4 * sec }, 2 * sec},
+		{"two fifths at a busy service", func(x *scene) { x.after(Condition{}, atLimit) }, 2 * sec},
+		{"a busy service after an outage", func(x *scene) { x.after(Condition{}, refused, atLimit) }, 5*sec - deadlineMargin},
+		{"MaxWait still applies", func(x *scene) { x.l.Wait = 3 * sec }, 3 * sec},
+	}.check(t, base, (*scene).queueWait)
+}

@@ -22,6 +22,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
@@ -32,7 +33,7 @@ import (
 type operation func(context.Context) error
 
 // A hop starts a service of two pods, and returns a client of it.
-type hop func(t *testing.T, name string, policy retry.Policy, handle operation) operation
+type hop func(t *testing.T, name string, config failover.Config, handle operation) operation
 
 var hops = map[string]hop{
 	"HTTP":        httpHop(retryhttp.Internal),
@@ -52,9 +53,9 @@ func inChains(t *testing.T, test func(t *testing.T, newChain func(retry.Policy, 
 					t.Cleanup(func() { time.Sleep(time.Minute) })
 					test(t, func(first retry.Policy, call operation) operation {
 						for n := services; n > 2; n-- {
-							call = hop(t, fmt.Sprint("service", n), retry.Policy{}, call)
+							call = hop(t, fmt.Sprint("service", n), failover.Config{}, call)
 						}
-						return hop(t, "service2", first, call)
+						return hop(t, "service2", failover.Config{Retry: first}, call)
 					})
 				})
 			})
@@ -112,14 +113,14 @@ func TestAChainRepeatsALateFailure(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
 				t.Cleanup(func() { time.Sleep(time.Minute) })
 				var requests atomic.Int32
-				database := hop(t, "database", retry.Policy{MaxAttempts: 1}, func(ctx context.Context) error {
+				database := hop(t, "database", failover.Config{Retry: retry.Policy{MaxAttempts: 1}}, func(ctx context.Context) error {
 					if requests.Add(1)%20 != 0 {
 						return work(ctx, 10*time.Millisecond)
 					}
 					time.Sleep(800 * time.Millisecond)
 					return status.Error(codes.Unavailable, "the database is busy")
 				})
-				if failed := failedCalls(100, time.Second, hop(t, "middle", retry.Policy{}, database)); failed > 0 {
+				if failed := failedCalls(100, time.Second, hop(t, "middle", failover.Config{}, database)); failed > 0 {
 					t.Errorf("%d calls have failed", failed)
 				}
 			})
@@ -166,13 +167,11 @@ func failedCalls(n int, deadline time.Duration, call operation) int32 {
 	return failed.Load()
 }
 
-func newPods(t *testing.T, name, scheme string, policy retry.Policy) *failover.Group {
+func newPods(t *testing.T, name, scheme string, config failover.Config) *failover.Group {
 	t.Helper()
-	g, err := failover.New(name, failover.Config{
-		Endpoints: []failover.Endpoint{{URL: scheme + "a", Internal: true}, {URL: scheme + "b", Internal: true}},
-		Retry:     policy,
-		Logger:    slog.New(slog.DiscardHandler),
-	})
+	config.Endpoints = []failover.Endpoint{{URL: scheme + "a", Internal: true}, {URL: scheme + "b", Internal: true}}
+	config.Logger = slog.New(slog.DiscardHandler)
+	g, err := failover.New(name, config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -181,19 +180,16 @@ func newPods(t *testing.T, name, scheme string, policy retry.Policy) *failover.G
 }
 
 func httpHop(middleware func(http.Handler) http.Handler) hop {
-	return func(t *testing.T, name string, policy retry.Policy, handle operation) operation {
+	return func(t *testing.T, name string, config failover.Config, handle operation) operation {
 		t.Helper()
 		server := inMemory{middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if handle(r.Context()) != nil {
 				w.WriteHeader(http.StatusBadGateway)
 			}
 		}))}
-		client := &http.Client{Transport: failoverhttp.NewTransport(newPods(t, name, "http://", policy), server)}
+		client := &http.Client{Transport: failoverhttp.NewTransport(newPods(t, name, "http://", config), server)}
 		return func(ctx context.Context) error {
-			if code := get(ctx, client, name, ""); code != http.StatusOK {
-				return fmt.Errorf("status %d", code)
-			}
-			return nil
+			return testbed.Get(ctx, client, "http://"+name+"/")
 		}
 	}
 }
@@ -221,14 +217,14 @@ func (m inMemory) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 func grpcHop(interceptor grpc.UnaryServerInterceptor) hop {
-	return func(t *testing.T, name string, policy retry.Policy, handle operation) operation {
+	return func(t *testing.T, name string, config failover.Config, handle operation) operation {
 		t.Helper()
 		listener := bufconn.Listen(1 << 16)
 		server := grpc.NewServer(grpc.UnaryInterceptor(interceptor))
 		pb.RegisterHealthServer(server, healthServer{handle: handle})
 		go server.Serve(listener)
 		t.Cleanup(server.Stop)
-		conn, err := failovergrpc.NewClient(newPods(t, name, "passthrough:///", policy),
+		conn, err := failovergrpc.NewClient(newPods(t, name, "passthrough:///", config),
 			grpc.WithTransportCredentials(insecure.NewCredentials()),
 			grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) }))
 		if err != nil {
