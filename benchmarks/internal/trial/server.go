@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -22,6 +23,13 @@ type Fault struct {
 	ErrorLatency time.Duration
 	Refuses      bool // the listener and all connections are closed
 	Hangs        bool // requests are held until the fault ends
+	Drops        bool // requests never get a response, even after the fault has ended
+}
+
+// Capacity determines how fast a healthy Server responds.
+type Capacity struct {
+	Workers     int           // behind a FIFO queue, which ignores cancellation; 0 for unlimited capacity
+	ServiceTime time.Duration // of each request; with Workers, it varies by 50 % around this mean
 }
 
 // A Request is an attempt that reached the server, or a refused dial.
@@ -31,21 +39,38 @@ type Request struct {
 	Refused bool
 }
 
-// A Server is an HTTP or gRPC server on loopback with unlimited capacity, which logs its requests.
+// errClientLeft ends a request whose context has ended. A gRPC server knows the deadline, so this
+// status can overtake the client's own timeout, and must look like one.
+var errClientLeft = testbed.StatusError{Code: http.StatusGatewayTimeout}
+
+// A Server is an HTTP or gRPC server on loopback that logs its requests.
 // Only one goroutine may inject faults, restore the server or close it.
 type Server struct {
 	testbed.Server
-	backend     testbed.Backend
-	serviceTime time.Duration
-	created     time.Time
+	backend  testbed.Backend
+	latency  time.Duration // of the backend; 0 if the workers take the service time
+	workers  *workerPool   // nil for unlimited capacity
+	dropping atomic.Bool
+	created  time.Time
 
 	mu  sync.Mutex
 	log []Request // with times that count from created
 }
 
-// NewServer starts a healthy server. The seed selects the requests that fail by chance.
+// NewServer starts a healthy server with unlimited capacity. The seed selects the requests that
+// fail by chance.
 func NewServer(ctx context.Context, overGRPC bool, serviceTime time.Duration, seed uint64) (*Server, error) {
-	s := &Server{serviceTime: serviceTime, created: time.Now()}
+	return NewServerWithCapacity(ctx, overGRPC, Capacity{ServiceTime: serviceTime}, seed)
+}
+
+// NewServerWithCapacity is like NewServer. The seed also determines the workers' service times.
+func NewServerWithCapacity(ctx context.Context, overGRPC bool, c Capacity, seed uint64) (*Server, error) {
+	s := &Server{created: time.Now()}
+	if c.Workers > 0 {
+		s.workers = newWorkerPool(c, rand.New(rand.NewPCG(seed, 3)))
+	} else {
+		s.latency = c.ServiceTime
+	}
 	s.Server = testbed.Server{Handler: s.handle, GRPC: overGRPC, NoBody: true}
 	s.backend.Rand = rand.New(rand.NewPCG(seed, 2))
 	s.Inject(Fault{})
@@ -58,14 +83,27 @@ func (s *Server) Inject(f Fault) {
 		f.Status = http.StatusServiceUnavailable
 	}
 	s.backend.Set(testbed.Behavior{
-		Latency: s.serviceTime, ErrorRatio: f.ErrorRatio, ErrorStatus: f.Status, ErrorLatency: f.ErrorLatency,
+		Latency: s.latency, ErrorRatio: f.ErrorRatio, ErrorStatus: f.Status, ErrorLatency: f.ErrorLatency,
 	})
+	s.dropping.Store(f.Drops)
 	if f.Hangs {
-		s.backend.Stall(time.Hour)
+		s.hold()
+	} else if s.workers != nil {
+		s.workers.resume()
 	}
 	if f.Refuses {
 		s.Stop()
 	}
+}
+
+// hold starts a hang. The backend releases its requests in any order, so a server with workers
+// holds them in its queue instead.
+func (s *Server) hold() {
+	if s.workers != nil {
+		s.workers.pause()
+		return
+	}
+	s.backend.Stall(time.Hour)
 }
 
 // Restore ends the fault.
@@ -101,6 +139,16 @@ func (s *Server) dial(ctx context.Context, id CallID) (net.Conn, error) {
 func (s *Server) handle(ctx context.Context, path string) error {
 	id, _ := strconv.Atoi(path) // Any other path gives NoCall.
 	s.record(Request{Call: CallID(id)})
+	if s.dropping.Load() {
+		<-ctx.Done()
+		return errClientLeft
+	}
+	if s.workers == nil {
+		return s.backend.Handle(ctx, path)
+	}
+	if err := s.workers.serve(ctx); err != nil {
+		return errClientLeft
+	}
 	return s.backend.Handle(ctx, path)
 }
 
