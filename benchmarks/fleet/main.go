@@ -7,7 +7,8 @@
 // Markdown table for each protocol and fault. A trial has its own server on loopback and takes
 // about 35 s: 8 s of warm-up, a fault of 20 s, and 6 s of healthy traffic. Calls arrive as a
 // Poisson process, and each goes to a random replica, with a deadline of 10 s. All replicas run in
-// this process, and each has its own connections.
+// this process, and each has its own connections. A trial takes up to 10 s longer if its last calls
+// wait until their deadline.
 //
 // With -summary it prints a table for each measure instead, with a row for each client and a column
 // for each fault and fleet size. This command shows what gossip is worth:
@@ -31,6 +32,13 @@
 //   - refused closes the listener and all connections.
 //   - hang holds every request until the client cancels it or the fault ends.
 //   - flaky fails a random half of the requests with status 503 or UNAVAILABLE.
+//   - hang-tight is a hang at a server with a fixed number of workers behind a FIFO queue, which
+//     -rate keeps 75 % busy. A request takes about 50 ms, even if its client has left. After the
+//     hang, the workers serve the held requests in order. Below a rate of 15, a single worker takes
+//     longer for each request.
+//   - hang-drop never responds to a request that arrives during the fault, and serves later ones.
+//
+// Except in hang-tight, the server has unlimited capacity and responds in 5 ms.
 //
 // # Columns
 //

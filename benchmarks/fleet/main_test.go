@@ -49,6 +49,19 @@ func TestArrivals(t *testing.T) {
 	}
 }
 
+func TestTightCapacity(t *testing.T) {
+	for rate, want := range map[float64]trial.Capacity{
+		1:   {Workers: 1, ServiceTime: 750 * time.Millisecond},
+		50:  {Workers: 3, ServiceTime: 45 * time.Millisecond},
+		60:  {Workers: 4, ServiceTime: 50 * time.Millisecond},
+		600: {Workers: 40, ServiceTime: 50 * time.Millisecond},
+	} {
+		if got := tight(rate); got != want {
+			t.Errorf("rate %v: got %+v, want %+v", rate, got, want)
+		}
+	}
+}
+
 func TestTally(t *testing.T) {
 	requests := []trial.Request{
 		{Call: 1, At: faultStart - 2}, {Call: 1, At: faultStart - 1}, // These precede the fault.

@@ -42,7 +42,7 @@ func arrivals(seed uint64, rate float64, size int, length time.Duration) (times 
 
 // run starts each call on schedule, whether or not earlier calls have returned.
 func (t setup) run(ctx context.Context) (result, error) {
-	s, err := trial.NewServer(ctx, t.protocol.grpc, serviceTime, t.seed)
+	s, err := trial.NewServerWithCapacity(ctx, t.protocol.grpc, t.fault.capacity(t.rate), t.seed)
 	if err != nil {
 		return result{}, err
 	}
