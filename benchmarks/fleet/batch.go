@@ -13,20 +13,23 @@ import (
 // 0.5 % of a core, and the other trials of the batch need idle cores to keep their schedule.
 const membersPerCore = 50
 
-// A row is a trial with its result.
+// A row is one run of a trial with its result.
 type row struct {
 	setup
 	result
 }
 
-// trials returns every combination of the options, in ascending order of fleet size.
+// trials returns every combination of the options once for each run. The runs are far apart in the
+// list, so that a disturbance of one batch rarely affects several runs of a trial.
 func (o options) trials() []setup {
 	var all []setup
-	for _, n := range o.sizes {
-		for _, p := range o.protocols {
-			for _, f := range o.faults {
-				for _, c := range o.clients {
-					all = append(all, setup{protocol: p, fault: f, client: c, replicas: n, rate: o.rate, seed: o.seed})
+	for run := range uint64(o.runs) {
+		for _, n := range o.sizes {
+			for _, p := range o.protocols {
+				for _, f := range o.faults {
+					for _, c := range o.clients {
+						all = append(all, setup{protocol: p, fault: f, client: c, replicas: n, rate: o.rate, seed: o.seed + run})
+					}
 				}
 			}
 		}
@@ -75,7 +78,7 @@ func runBatch(ctx context.Context, batch []setup) ([]row, error) {
 		running.Go(func() {
 			r, err := t.run(batchCtx)
 			if err != nil {
-				cancel(fmt.Errorf("%s, %s, %s, -n %d: %w", t.protocol, t.fault, t.client, t.replicas, err))
+				cancel(fmt.Errorf("%s: %w", t.name(), err))
 			}
 			rows[i] = row{t, r}
 		})

@@ -15,11 +15,12 @@ import (
 func writeChart(file string, s section) error {
 	return chart.WriteSVG(file,
 		panel(s, fmt.Sprintf("First %.0f s of the fault", onset.Seconds()), "requests",
-			func(r result) float64 { return float64(r.onsetRequests) }),
-		panel(s, "Rest of the fault", "requests per second", result.laterRate))
+			func(f figures) float64 { return f.onsetRequests }),
+		panel(s, "Rest of the fault", "requests per second",
+			func(f figures) float64 { return f.laterRate }))
 }
 
-func panel(s section, title, unit string, value func(result) float64) *plot.Plot {
+func panel(s section, title, unit string, value func(figures) float64) *plot.Plot {
 	p := plot.New()
 	p.Title.Text = fmt.Sprintf("%s\n%s; %g calls/s", title, s.title, s.series[0][0].rate)
 	p.X.Label.Text, p.Y.Label.Text = "replicas (logarithmic scale)", unit
@@ -28,7 +29,7 @@ func panel(s section, title, unit string, value func(result) float64) *plot.Plot
 		line := &plotter.Line{LineStyle: chart.Style(i)}
 		line.Dashes = plotutil.Dashes(i) // They keep overlapping lines visible.
 		for _, r := range series {
-			line.XYs = append(line.XYs, plotter.XY{X: float64(r.replicas), Y: value(r.result)})
+			line.XYs = append(line.XYs, plotter.XY{X: float64(r.replicas), Y: value(r.figures)})
 		}
 		points := &plotter.Scatter{XYs: line.XYs, GlyphStyle: plotter.DefaultGlyphStyle}
 		points.Color = line.Color

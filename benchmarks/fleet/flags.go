@@ -18,6 +18,9 @@ const (
 	maxReplicas = 1000
 )
 
+// maxRuns bounds -runs, because all trials are planned in advance.
+const maxRuns = 100
+
 // options holds the validated flags. No list is empty or has duplicates.
 type options struct {
 	sizes     []int // in ascending order
@@ -26,6 +29,7 @@ type options struct {
 	clients   []client
 	rate      float64
 	seed      uint64
+	runs      int
 	parallel  int
 	summary   bool
 	svg       string
@@ -40,7 +44,8 @@ func parseFlags(args []string, stderr io.Writer) (options, error) {
 	protocolList := flags.String("protocol", "http", "comma-separated `list` of "+choices(protocols))
 	clientList := flags.String("client", "all", "comma-separated `list` of "+choices(clients))
 	flags.Float64Var(&o.rate, "rate", 60, "mean number of calls per second of a whole fleet")
-	flags.Uint64Var(&o.seed, "seed", 1, "seed of the arrivals and of the flaky fault")
+	flags.Uint64Var(&o.seed, "seed", 1, "seed of the arrivals, the flaky fault and the tight server's service times")
+	flags.IntVar(&o.runs, "runs", 1, "number of runs of each trial, with consecutive seeds; each figure is their median")
 	flags.IntVar(&o.parallel, "parallel", 8, fmt.Sprintf(
 		"maximum number of concurrent trials; a batch also ends at %d gossip members per core",
 		membersPerCore))
@@ -54,6 +59,9 @@ func parseFlags(args []string, stderr io.Writer) (options, error) {
 	}
 	if !(o.rate >= 1 && o.rate <= maxRate) { // This form also rejects NaN.
 		return o, fmt.Errorf("-rate must be between 1 and %d, not %v", maxRate, o.rate)
+	}
+	if o.runs < 1 || o.runs > maxRuns {
+		return o, fmt.Errorf("-runs must be between 1 and %d, not %d", maxRuns, o.runs)
 	}
 	if o.parallel < 1 {
 		return o, fmt.Errorf("-parallel must be at least 1, not %d", o.parallel)

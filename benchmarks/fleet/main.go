@@ -1,7 +1,7 @@
 // Command fleet measures what a fleet of replicas sends to one server during an outage.
 //
 //	go run ./fleet [-n 3,10,30,100] [-fault 503] [-protocol http] [-client all]
-//	               [-rate 60] [-seed 1] [-parallel 8] [-summary] [-svg FILE]
+//	               [-rate 60] [-seed 1] [-runs 1] [-parallel 8] [-summary] [-svg FILE]
 //
 // It runs one trial for each combination of fleet size, protocol, fault and client, and prints one
 // Markdown table for each protocol and fault. A trial has its own server on loopback and takes
@@ -51,6 +51,13 @@
 // to the start of the last call that fails or takes over 0.5 s. It is "not yet" if that call is the
 // last of the trial or starts in its last second. The shares of successful and failed calls cover
 // all calls from the start of the fault on.
+//
+// # Runs
+//
+// With -runs N, each trial runs N times, with consecutive seeds from -seed that are the same for
+// all clients. Each figure in the tables and the chart is the median of its own N values. If N is
+// even, that is the mean of the two middle values. "Not yet" ranks above every recovery time, so it
+// is the median if at least half of the runs have not recovered.
 package main
 
 import (

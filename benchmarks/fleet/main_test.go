@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -95,7 +96,7 @@ func TestRecovery(t *testing.T) {
 		{"last second", []trial.Outcome{{At: trialEnd - second, Failed: true}, good}, "not yet"},
 		{"last call", []trial.Outcome{{At: faultEnd + second, Failed: true}}, "not yet"},
 	} {
-		if got := recoveryCell(tally(test.outcomes, nil)); got != test.want {
+		if got := recoveryCell(medians(tally(test.outcomes, nil))); got != test.want {
 			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
 		}
 	}
@@ -152,6 +153,45 @@ func TestTables(t *testing.T) {
 `
 	if got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+}
+
+func TestRunsHaveTheSameSeedsForAllClients(t *testing.T) {
+	seeds := make(map[string][]uint64)
+	for _, s := range mustParse(t, "-n 3,10 -seed 7 -runs 3").trials() {
+		seeds[s.name()] = append(seeds[s.name()], s.seed)
+	}
+	if got, want := len(seeds), 2*len(clients); got != want {
+		t.Errorf("got %d trials, want %d", got, want)
+	}
+	for name, got := range seeds {
+		if !slices.Equal(got, []uint64{7, 8, 9}) {
+			t.Errorf("%s: got the seeds %v, want 7, 8 and 9", name, got)
+		}
+	}
+}
+
+func TestEachFigureIsAMedian(t *testing.T) {
+	a := result{onsetRequests: 10, laterRequests: 900, retries: 2, recovery: time.Second, calls: 10, succeeded: 9}
+	b := result{onsetRequests: 15, laterRequests: 15, retries: 90, recovery: 2 * time.Second, calls: 100, succeeded: 10}
+	c := result{onsetRequests: 99, laterRequests: 30, retries: 1, calls: 4, succeeded: 2}
+	unrecovered := result{unrecovered: true} // It also has no calls.
+	for _, test := range []struct {
+		name string
+		runs []result
+		want string
+	}{
+		{"odd", []result{a, b, c}, "15 | 2.0 | 2 | 1.0 | 50.0 %"},
+		{"even", []result{a, b}, "12.5 | 30.5 | 46 | 1.5 | 50.0 %"},
+		{"a minority has not recovered", []result{a, unrecovered, b}, "10 | 1.0 | 2 | 2.0 | 50.0 %"},
+		{"half have not recovered", []result{unrecovered, a}, "5 | 30.0 | 1 | not yet | 90.0 %"},
+		{"none has recovered", []result{unrecovered, unrecovered}, "0 | 0.0 | 0 | not yet | –"},
+	} {
+		args := "-n 3 -client plain -runs " + strconv.Itoa(len(test.runs))
+		got := tables(sampleSections(t, args, test.runs...))
+		if want := "--:|\n| plain | 3 | " + test.want + " |\n"; !strings.HasSuffix(got, want) {
+			t.Errorf("%s: got:\n%s\nwant one row with %s", test.name, got, test.want)
+		}
 	}
 }
 
@@ -216,6 +256,7 @@ func TestInvalidArguments(t *testing.T) {
 		"-client":   {"all,alone"},
 		"-rate":     {"0", "NaN", "1e6"},
 		"-seed":     {"-1"},
+		"-runs":     {"0", "-1", "1.5", "101"},
 		"-parallel": {"0"},
 		"-svg":      {dir, filepath.Join(dir, "missing", "chart.svg")},
 		"extra":     {""},

@@ -2,18 +2,18 @@ package main
 
 import (
 	"fmt"
-	"strconv"
+	"math"
 	"strings"
 )
 
 // measures are the tables of a summary.
 var measures = []struct {
 	title string
-	cell  func(result) string
+	cell  func(figures) string
 }{
 	{"failed calls, %", failureCell},
-	{fmt.Sprintf("requests, first %.0f s", onset.Seconds()), func(r result) string { return strconv.Itoa(r.onsetRequests) }},
-	{"requests/s afterwards", func(r result) string { return fmt.Sprintf("%.1f", r.laterRate()) }},
+	{fmt.Sprintf("requests, first %.0f s", onset.Seconds()), func(f figures) string { return countCell(f.onsetRequests) }},
+	{"requests/s afterwards", func(f figures) string { return fmt.Sprintf("%.1f", f.laterRate) }},
 	{"recovery, s", recoveryCell},
 }
 
@@ -36,7 +36,7 @@ func summary(sections []section) string {
 			fmt.Fprintf(&b, "| %s |", series[0].client)
 			for _, s := range sections {
 				for _, r := range s.series[c] {
-					fmt.Fprintf(&b, " %s |", m.cell(r.result))
+					fmt.Fprintf(&b, " %s |", m.cell(r.figures))
 				}
 			}
 			b.WriteString("\n")
@@ -45,9 +45,9 @@ func summary(sections []section) string {
 	return b.String()
 }
 
-func failureCell(r result) string {
-	if r.calls == 0 {
+func failureCell(f figures) string {
+	if math.IsNaN(f.failed) {
 		return "–"
 	}
-	return fmt.Sprintf("%.1f", 100*float64(r.calls-r.succeeded)/float64(r.calls))
+	return fmt.Sprintf("%.1f", f.failed)
 }

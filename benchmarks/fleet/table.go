@@ -1,35 +1,49 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
+	"math"
+	"strconv"
 	"strings"
 )
 
 // A section holds the results of one protocol and fault.
 type section struct {
 	title  string
-	label  string  // short form of the title, for the columns of a summary
-	series [][]row // one for each client, in ascending order of fleet size
+	label  string    // short form of the title, for the columns of a summary
+	series [][]point // one for each client, in ascending order of fleet size
+}
+
+// A point is a trial with the medians of its runs.
+type point struct {
+	setup // without a seed
+	figures
+}
+
+// newPoint combines the rows that are runs of a trial.
+func newPoint(t setup, rows []row) point {
+	var runs []result
+	for _, r := range rows {
+		if r.name() == t.name() {
+			runs = append(runs, r.result)
+		}
+	}
+	return point{t, medians(runs...)}
 }
 
 // sections groups rows in the order of the flags.
 func sections(o options, rows []row) []section {
-	rows = slices.Clone(rows)
-	slices.SortFunc(rows, func(a, b row) int { return cmp.Compare(a.replicas, b.replicas) })
 	var all []section
 	for _, p := range o.protocols {
 		for _, f := range o.faults {
-			s := section{title: p.title + ", " + f.title, label: f.name, series: make([][]row, len(o.clients))}
+			s := section{title: p.title + ", " + f.title, label: f.name, series: make([][]point, len(o.clients))}
 			if len(o.protocols) > 1 {
 				s.label = p.title + " " + f.name
 			}
 			for i, c := range o.clients {
-				for _, r := range rows {
-					if r.protocol.name == p.name && r.fault.name == f.name && r.client.name == c.name {
-						s.series[i] = append(s.series[i], r)
-					}
+				for _, n := range o.sizes {
+					t := setup{protocol: p, fault: f, client: c, replicas: n, rate: o.rate}
+					s.series[i] = append(s.series[i], newPoint(t, rows))
 				}
 			}
 			all = append(all, s)
@@ -49,28 +63,31 @@ func tables(sections []section) string {
 		b.WriteString("| retries | recovery, s | calls that succeed |\n|---|--:|--:|--:|--:|--:|--:|\n")
 		for _, series := range s.series {
 			for _, r := range series {
-				fmt.Fprintf(&b, "| %s | %d | %d | %.1f | %d | %s | %s |\n", r.client, r.replicas,
-					r.onsetRequests, r.laterRate(), r.retries, recoveryCell(r.result), successCell(r.result))
+				fmt.Fprintf(&b, "| %s | %d | %s | %.1f | %s | %s | %s |\n", r.client, r.replicas,
+					countCell(r.onsetRequests), r.laterRate, countCell(r.retries), recoveryCell(r.figures), successCell(r.figures))
 			}
 		}
 	}
 	return b.String()
 }
 
-func recoveryCell(r result) string {
+// countCell formats the median of counts, which ends in .5 if it lies between two integers.
+func countCell(count float64) string { return strconv.FormatFloat(count, 'f', -1, 64) }
+
+func recoveryCell(f figures) string {
 	switch {
-	case r.unrecovered:
+	case math.IsInf(f.recovery, 1):
 		return "not yet"
-	case r.recovery == 0:
+	case f.recovery == 0:
 		return "0"
 	default:
-		return fmt.Sprintf("%.1f", r.recovery.Seconds())
+		return fmt.Sprintf("%.1f", f.recovery)
 	}
 }
 
-func successCell(r result) string {
-	if r.calls == 0 {
+func successCell(f figures) string {
+	if math.IsNaN(f.succeeded) {
 		return "–"
 	}
-	return fmt.Sprintf("%.1f %%", 100*float64(r.succeeded)/float64(r.calls))
+	return fmt.Sprintf("%.1f %%", f.succeeded)
 }

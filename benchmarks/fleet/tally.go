@@ -1,6 +1,7 @@
 package main
 
 import (
+	"math"
 	"time"
 
 	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
@@ -15,7 +16,7 @@ const (
 	minRecovered = time.Second
 )
 
-// A result summarizes one trial.
+// A result summarizes one run of a trial.
 type result struct {
 	onsetRequests    int           // requests in the onset of the fault
 	laterRequests    int           // requests in the rest of the fault
@@ -29,6 +30,22 @@ type result struct {
 // laterRate returns the requests per second in the rest of the fault, after its onset.
 func (r result) laterRate() float64 {
 	return float64(r.laterRequests) / (faultEnd - faultStart - onset).Seconds()
+}
+
+// recoverySeconds returns the recovery time, or +Inf if the trial ended before the recovery.
+func (r result) recoverySeconds() float64 {
+	if r.unrecovered {
+		return math.Inf(1)
+	}
+	return r.recovery.Seconds()
+}
+
+// percentOfCalls returns the share that n has of the calls, or NaN if there are none.
+func (r result) percentOfCalls(n int) float64 {
+	if r.calls == 0 {
+		return math.NaN()
+	}
+	return 100 * float64(n) / float64(r.calls)
 }
 
 // tally summarizes a trial. The outcomes and the requests must both be in order of time.

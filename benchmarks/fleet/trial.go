@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -26,6 +27,11 @@ type setup struct {
 	replicas int
 	rate     float64 // calls per second of the whole fleet
 	seed     uint64
+}
+
+// name identifies the trial. All its runs have the same name.
+func (t setup) name() string {
+	return fmt.Sprintf("%s, %s, %s, -n %d", t.protocol, t.fault, t.client, t.replicas)
 }
 
 // arrivals returns the times of a Poisson process with the given rate per second, up to length, and
