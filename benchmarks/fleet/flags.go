@@ -32,6 +32,7 @@ type options struct {
 	runs      int
 	parallel  int
 	summary   bool
+	compact   bool
 	svg       string
 }
 
@@ -50,6 +51,7 @@ func parseFlags(args []string, stderr io.Writer) (options, error) {
 		"maximum number of concurrent trials; a batch also ends at %d gossip members per core",
 		membersPerCore))
 	flags.BoolVar(&o.summary, "summary", false, "print a table for each measure, with the faults and fleet sizes side by side")
+	flags.BoolVar(&o.compact, "compact", false, "print a table for each fault, with all fleet sizes in each cell")
 	flags.StringVar(&o.svg, "svg", "", "write a chart of the first protocol and fault to `file`")
 	if err := flags.Parse(args); err != nil {
 		return o, err
@@ -65,6 +67,9 @@ func parseFlags(args []string, stderr io.Writer) (options, error) {
 	}
 	if o.parallel < 1 {
 		return o, fmt.Errorf("-parallel must be at least 1, not %d", o.parallel)
+	}
+	if o.summary && o.compact {
+		return o, errors.New("-summary and -compact select different tables; use only one")
 	}
 
 	var sizeErr, faultErr, protocolErr, clientErr error

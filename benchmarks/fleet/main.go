@@ -1,7 +1,7 @@
 // Command fleet measures what a fleet of replicas sends to one server during an outage.
 //
 //	go run ./fleet [-n 3,10,30,100] [-fault 503] [-protocol http] [-client all]
-//	               [-rate 60] [-seed 1] [-runs 1] [-parallel 8] [-summary] [-svg FILE]
+//	               [-rate 60] [-seed 1] [-runs 1] [-parallel 8] [-summary | -compact] [-svg FILE]
 //
 // It runs one trial for each combination of fleet size, protocol, fault and client, and prints one
 // Markdown table for each protocol and fault. A trial has its own server on loopback and takes
@@ -14,6 +14,9 @@
 // for each fault and fleet size. This command shows what gossip is worth:
 //
 //	go run ./fleet -summary -fault 503,hang -parallel 10
+//
+// With -compact it prints a table for each fault, with a row for each client and a column for each
+// measure. A cell lists all fleet sizes, so the tables stay narrow with any number of faults.
 //
 // # Clients
 //
@@ -98,6 +101,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	render := tables
 	if o.summary {
 		render = summary
+	}
+	if o.compact {
+		render = compact
 	}
 	if _, err := io.WriteString(stdout, render(all)); err != nil {
 		return err

@@ -215,6 +215,25 @@ func TestSummary(t *testing.T) {
 	}
 }
 
+func TestCompact(t *testing.T) {
+	got := compact(sampleSections(t, "-n 3,10 -fault hang,hang-drop -client plain",
+		result{onsetRequests: 40, laterRequests: 900, calls: 8, succeeded: 2},
+		result{unrecovered: true, calls: 1},
+		result{onsetRequests: 7, laterRequests: 45, recovery: time.Second, calls: 8, succeeded: 3},
+	))
+	const want = `| hang, 3 / 10 replicas | failed calls, % | requests, first 5 s | requests/s afterwards | recovery, s |
+|---|--:|--:|--:|--:|
+| plain | 75.0 / 62.5 | 40 / 7 | 60.0 / 3.0 | 0 / 1.0 |
+
+| hang-drop, 3 / 10 replicas | failed calls, % | requests, first 5 s | requests/s afterwards | recovery, s |
+|---|--:|--:|--:|--:|
+| plain | 100.0 / 75.0 | 0 / 40 | 0.0 / 60.0 | not yet / 0 |
+`
+	if got != want {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+}
+
 func TestChartIsWellFormed(t *testing.T) {
 	for args, r := range map[string]result{"-n 3,10,100": {onsetRequests: 730, laterRequests: 9}, "-n 1": {}} {
 		s := sampleSections(t, args, r)[0]
@@ -259,6 +278,7 @@ func TestInvalidArguments(t *testing.T) {
 		"-runs":     {"0", "-1", "1.5", "101"},
 		"-parallel": {"0"},
 		"-svg":      {dir, filepath.Join(dir, "missing", "chart.svg")},
+		"-compact":  {"-summary"},
 		"extra":     {""},
 	} {
 		for _, value := range values {

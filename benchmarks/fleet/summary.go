@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// measures are the tables of a summary.
+// measures are the tables of a summary, and the columns of a compact table.
 var measures = []struct {
 	title string
 	cell  func(figures) string

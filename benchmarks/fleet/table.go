@@ -10,7 +10,7 @@ import (
 // A section holds the results of one protocol and fault.
 type section struct {
 	title  string
-	label  string    // short form of the title, for the columns of a summary
+	label  string    // short form of the title, for summaries and compact tables
 	series [][]point // one for each client, in ascending order of fleet size
 }
 
