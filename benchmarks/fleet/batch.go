@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 )
@@ -37,55 +36,53 @@ func (o options) trials() []setup {
 	return all
 }
 
-// members returns the number of gossip members in the trials.
-func members(trials ...setup) int {
+// A batch is the cohorts that run concurrently.
+type batch []cohort
+
+// trials returns the number of trials in the batch.
+func (b batch) trials() int { return len(slices.Concat(b...)) }
+
+// members returns the number of gossip members in the batch.
+func (b batch) members() int {
 	n := 0
-	for _, t := range trials {
-		if t.client.gossips {
-			n += t.replicas
-		}
+	for _, c := range b {
+		n += c.members()
 	}
 	return n
 }
 
-// batches groups trials to run concurrently. It takes the largest clusters first, and puts each
-// trial into the first batch in which it fits. A cluster with more than maxMembers members has a
+// batches groups cohorts to run concurrently. It takes the largest clusters first, and puts each
+// cohort into the first batch in which it fits. A cluster with more than maxMembers members has a
 // batch to itself.
-func batches(trials []setup, maxTrials, maxMembers int) [][]setup {
-	trials = slices.Clone(trials)
-	slices.SortStableFunc(trials, func(a, b setup) int { return cmp.Compare(members(b), members(a)) })
-	var all [][]setup
-	for _, t := range trials {
-		i := slices.IndexFunc(all, func(batch []setup) bool {
-			return len(batch) < maxTrials && members(batch...)+members(t) <= maxMembers
+func batches(cohorts []cohort, maxTrials, maxMembers int) []batch {
+	cohorts = slices.Clone(cohorts)
+	slices.SortStableFunc(cohorts, func(a, b cohort) int { return cmp.Compare(b.members(), a.members()) })
+	var all []batch
+	for _, c := range cohorts {
+		i := slices.IndexFunc(all, func(b batch) bool {
+			return b.trials()+len(c) <= maxTrials && b.members()+c.members() <= maxMembers
 		})
 		if i < 0 {
-			all = append(all, []setup{t})
+			all = append(all, batch{c})
 		} else {
-			all[i] = append(all[i], t)
+			all[i] = append(all[i], c)
 		}
 	}
 	return all
 }
 
-// runBatch runs the trials concurrently. The first one that cannot be carried out cancels the rest.
-func runBatch(ctx context.Context, batch []setup) ([]row, error) {
+// run runs the trials concurrently. The first one that cannot be carried out cancels the rest.
+func (b batch) run(ctx context.Context) ([]row, error) {
 	batchCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var running sync.WaitGroup
-	rows := make([]row, len(batch))
-	for i, t := range batch {
-		running.Go(func() {
-			r, err := t.run(batchCtx)
-			if err != nil {
-				cancel(fmt.Errorf("%s: %w", t.name(), err))
-			}
-			rows[i] = row{t, r}
-		})
+	rows := make([][]row, len(b))
+	for i, c := range b {
+		running.Go(func() { rows[i] = c.run(batchCtx, cancel) })
 	}
 	running.Wait()
 	if ctx.Err() != nil {
 		return nil, errors.New("interrupted")
 	}
-	return rows, context.Cause(batchCtx)
+	return slices.Concat(rows...), context.Cause(batchCtx)
 }

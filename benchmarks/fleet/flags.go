@@ -31,6 +31,7 @@ type options struct {
 	seed      uint64
 	runs      int
 	parallel  int
+	share     bool
 	summary   bool
 	compact   bool
 	svg       string
@@ -50,6 +51,7 @@ func parseFlags(args []string, stderr io.Writer) (options, error) {
 	flags.IntVar(&o.parallel, "parallel", 8, fmt.Sprintf(
 		"maximum number of concurrent trials; a batch also ends at %d gossip members per core",
 		membersPerCore))
+	flags.BoolVar(&o.share, "share", false, "run the faults of a client as separate services of one cluster, which saves batches")
 	flags.BoolVar(&o.summary, "summary", false, "print a table for each measure, with the faults and fleet sizes side by side")
 	flags.BoolVar(&o.compact, "compact", false, "print a table for each fault, with all fleet sizes in each cell")
 	flags.StringVar(&o.svg, "svg", "", "write a chart of the first protocol and fault to `file`")

@@ -1,10 +1,9 @@
 package main
 
 import (
-	"context"
-
 	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
@@ -14,7 +13,7 @@ type client struct {
 	gossips bool // whether each replica is a gossip member
 
 	// open adds n replicas that call s to the fleet.
-	open func(ctx context.Context, f *fleet, s *trial.Server, n int) error
+	open func(f *fleet, s *trial.Server, n int) error
 }
 
 func (c client) String() string { return c.name }
@@ -30,7 +29,7 @@ var clients = []client{
 }
 
 // openPlain adds replicas whose calls make one attempt, which only the deadline ends.
-func openPlain(_ context.Context, f *fleet, s *trial.Server, n int) error {
+func openPlain(f *fleet, s *trial.Server, n int) error {
 	for range n {
 		call, err := f.connect(s, nil)
 		if err != nil {
@@ -44,14 +43,15 @@ func openPlain(_ context.Context, f *fleet, s *trial.Server, n int) error {
 // A fleet is the replicas of one trial and the resources that they hold.
 type fleet struct {
 	protocol protocol
+	service  string            // differs between the trials that share a cluster
+	members  []*gossip.Cluster // one for each replica if the client gossips; the cohort closes them
 	replicas []trial.Caller
 	closers  []func()
-	cluster  testbed.Fleet // empty unless the client gossips
 }
 
-func openFleet(ctx context.Context, c client, p protocol, s *trial.Server, n int) (*fleet, error) {
-	f := &fleet{protocol: p}
-	if err := c.open(ctx, f, s, n); err != nil {
+func openFleet(t setup, s *trial.Server, members []*gossip.Cluster) (*fleet, error) {
+	f := &fleet{protocol: t.protocol, service: "payments-" + t.fault.name, members: members}
+	if err := t.client.open(f, s, t.replicas); err != nil {
 		f.close()
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func openFleet(ctx context.Context, c client, p protocol, s *trial.Server, n int
 // group, each call is a single attempt. gRPC's reconnection backoff is left at the default of
 // grpc-go or of failovergrpc.
 func (f *fleet) connect(s *trial.Server, group *failover.Config) (trial.Caller, error) {
-	call, closeClient, err := s.Connect(testbed.ClientConfig{Service: "payments", Group: group})
+	call, closeClient, err := s.Connect(testbed.ClientConfig{Service: f.service, Group: group})
 	if err != nil {
 		return nil, err
 	}
@@ -74,5 +74,4 @@ func (f *fleet) close() {
 	for _, closeClient := range f.closers {
 		closeClient()
 	}
-	_ = f.cluster.Close()
 }

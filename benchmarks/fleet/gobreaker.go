@@ -32,7 +32,7 @@ type breaker interface {
 	Execute(func() (any, error)) (any, error)
 }
 
-func openGobreaker(_ context.Context, f *fleet, s *trial.Server, n int) error {
+func openGobreaker(f *fleet, s *trial.Server, n int) error {
 	for range n {
 		if err := addBreaker(f, s, gobreaker.NewCircuitBreaker[any](breakerSettings)); err != nil {
 			return err
@@ -44,7 +44,7 @@ func openGobreaker(_ context.Context, f *fleet, s *trial.Server, n int) error {
 // openDistributed adds replicas that share one breaker. In gobreaker v2.4.0, Execute holds the
 // store's lock across the request, so the whole fleet has at most one request in flight. It also
 // reads the state before it takes the lock, so concurrent calls overwrite each other's updates.
-func openDistributed(_ context.Context, f *fleet, s *trial.Server, n int) error {
+func openDistributed(f *fleet, s *trial.Server, n int) error {
 	store := new(memoryStore)
 	for range n {
 		b, err := gobreaker.NewDistributedCircuitBreaker[any](store, breakerSettings)

@@ -1,7 +1,8 @@
 // Command fleet measures what a fleet of replicas sends to one server during an outage.
 //
 //	go run ./fleet [-n 3,10,30,100] [-fault 503] [-protocol http] [-client all]
-//	               [-rate 60] [-seed 1] [-runs 1] [-parallel 8] [-summary | -compact] [-svg FILE]
+//	               [-rate 60] [-seed 1] [-runs 1] [-parallel 8] [-share]
+//	               [-summary | -compact] [-svg FILE]
 //
 // It runs one trial for each combination of fleet size, protocol, fault and client, and prints one
 // Markdown table for each protocol and fault. A trial has its own server on loopback and takes
@@ -61,6 +62,19 @@
 // all clients. Each figure in the tables and the chart is the median of its own N values. If N is
 // even, that is the mean of the two middle values. "Not yet" ranks above every recovery time, so it
 // is the median if at least half of the runs have not recovered.
+//
+// # Batches
+//
+// Trials run in batches, which -parallel and the number of gossip members per core limit. With
+// -share, trials that differ only in their fault use one cluster, in which each is a separate
+// service with its own server, groups and connections. They share only the members and their
+// gossip. This command compares the three kinds of hang, in 14 batches on two cores:
+//
+//	go run ./fleet -compact -fault 503,hang,hang-tight,hang-drop -runs 3 -share -parallel 24
+//
+// The command reports how far calls started behind schedule. Lower -parallel if that is a
+// noticeable part of the 0.5 s that decide a recovery. Each held HTTP request takes two file
+// descriptors, so a hang can need 20 times -rate of them for each trial.
 package main
 
 import (
@@ -83,10 +97,10 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 
 	var rows []row
 	var lag time.Duration
-	plan := batches(o.trials(), o.parallel, membersPerCore*runtime.GOMAXPROCS(0))
-	for i, batch := range plan {
-		fmt.Fprintf(stderr, "Running batch %d of %d, with %d trials and %d gossip members.\n", i+1, len(plan), len(batch), members(batch...))
-		finished, err := runBatch(ctx, batch)
+	plan := batches(o.cohorts(), o.parallel, membersPerCore*runtime.GOMAXPROCS(0))
+	for i, b := range plan {
+		fmt.Fprintf(stderr, "Running batch %d of %d, with %d trials and %d gossip members.\n", i+1, len(plan), b.trials(), b.members())
+		finished, err := b.run(ctx)
 		if err != nil {
 			return err
 		}

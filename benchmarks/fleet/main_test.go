@@ -16,6 +16,8 @@ import (
 	"github.com/sony/gobreaker/v2"
 
 	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
+	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 func mustParse(t *testing.T, args string) options {
@@ -102,6 +104,13 @@ func TestRecovery(t *testing.T) {
 	}
 }
 
+func TestDocumentedCommandTakes14Batches(t *testing.T) {
+	o := mustParse(t, "-fault 503,hang,hang-tight,hang-drop -runs 3 -share -parallel 24")
+	if got := len(batches(o.cohorts(), o.parallel, 2*membersPerCore)); got != 14 {
+		t.Errorf("got %d batches, want 14", got)
+	}
+}
+
 func TestBatches(t *testing.T) {
 	for _, test := range []struct {
 		args       string
@@ -111,11 +120,15 @@ func TestBatches(t *testing.T) {
 		{"-n 3,10,100 -fault 500,503 -client cluster,alone -parallel 5", 25, [][2]int{{1, 100}, {1, 100}, {5, 23}, {5, 3}}},
 		// The published command takes six batches on two cores.
 		{"-fault 503,hang -parallel 10", 2 * membersPerCore, [][2]int{{10, 100}, {10, 100}, {10, 100}, {10, 100}, {8, 100}, {8, 72}}},
+		// A shared cluster counts once. Sizes, clients, protocols and runs never share one.
+		{"-n 3,10 -fault 503,hang -client cluster,cluster-timeout,plain -share -parallel 12", 100, [][2]int{{12, 26}}},
+		{"-n 10 -fault 503,hang -client cluster -protocol all -runs 2 -share", 100, [][2]int{{8, 40}}},
+		{"-n 10 -fault 500,503,hang -client cluster -share -parallel 2", 100, [][2]int{{2, 10}, {1, 10}}},
 	} {
 		o := mustParse(t, test.args)
 		var got [][2]int
-		for _, batch := range batches(o.trials(), o.parallel, test.maxMembers) {
-			got = append(got, [2]int{len(batch), members(batch...)})
+		for _, b := range batches(o.cohorts(), o.parallel, test.maxMembers) {
+			got = append(got, [2]int{b.trials(), b.members()})
 		}
 		if !slices.Equal(got, test.want) {
 			t.Errorf("%s: got the batches %v, want %v", test.args, got, test.want)
@@ -307,12 +320,49 @@ func start(t *testing.T, p protocol, c client) (*trial.Server, *fleet) {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Close)
-	f, err := openFleet(t.Context(), c, p, s, 2)
+	config := setup{protocol: p, fault: faults[0], client: c, replicas: 2}
+	f, err := openFleet(config, s, startCluster(t, cohort{config}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(f.close)
 	return s, f
+}
+
+// startCluster returns the members of a cohort, and closes them when the test ends.
+func startCluster(t *testing.T, c cohort) []*gossip.Cluster {
+	t.Helper()
+	var cluster testbed.Fleet
+	t.Cleanup(func() { _ = cluster.Close() })
+	if err := formCluster(t.Context(), &cluster, c.members()); err != nil {
+		t.Fatal(err)
+	}
+	return cluster.Members()
+}
+
+func TestTrialsOfACohortAreSeparateServices(t *testing.T) {
+	c := mustParse(t, "-n 2 -fault all -client cluster -share").cohorts()[0]
+	members := startCluster(t, c)
+	services := make(map[string]bool)
+	for _, config := range c {
+		s, err := trial.NewServerWithCapacity(t.Context(), false, config.fault.capacity(config.rate), 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(s.Close)
+		f, err := openFleet(config, s, members)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(f.close)
+		services[f.service] = true
+		if err := f.replicas[1](t.Context()); err != nil || len(loggedCalls(s)) == 0 {
+			t.Errorf("%s: got %v and the calls %v, want a success at the trial's own server", config.fault, err, loggedCalls(s))
+		}
+	}
+	if len(services) != len(faults) {
+		t.Errorf("got the services %v, want one for each fault", services)
+	}
 }
 
 func loggedCalls(s *trial.Server) []trial.CallID {

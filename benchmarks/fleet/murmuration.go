@@ -9,6 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -24,7 +25,7 @@ var (
 	withTimeout = configuration{attemptTimeout: attemptTimeout}
 )
 
-func (c configuration) openAlone(_ context.Context, f *fleet, s *trial.Server, n int) error {
+func (c configuration) openAlone(f *fleet, s *trial.Server, n int) error {
 	for range n {
 		if err := c.addGroup(f, s, nil); err != nil {
 			return err
@@ -33,22 +34,29 @@ func (c configuration) openAlone(_ context.Context, f *fleet, s *trial.Server, n
 	return nil
 }
 
-func (c configuration) openCluster(ctx context.Context, f *fleet, s *trial.Server, n int) error {
+// openCluster adds a replica for each of the fleet's members.
+func (c configuration) openCluster(f *fleet, s *trial.Server, _ int) error {
+	for _, m := range f.members {
+		if err := c.addGroup(f, s, m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// formCluster adds n members, and waits until they know each other. The caller closes the cluster.
+func formCluster(ctx context.Context, cluster *testbed.Fleet, n int) error {
 	// The random name and key keep concurrent fleets apart, even if one reuses another's port.
 	key := make([]byte, 32)
 	_, _ = rand.Read(key) // It never returns an error.
 	config := gossip.Config{Cluster: "fleet-" + rand.Text(), Keys: [][]byte{key}}
 	for range n {
-		m, err := f.cluster.Join(ctx, config)
-		if err != nil {
+		if _, err := cluster.Join(ctx, config); err != nil {
 			return err
 		}
-		config.Seeds = []string{f.cluster.Members()[0].Addr()}
-		if err := c.addGroup(f, s, m); err != nil {
-			return err
-		}
+		config.Seeds = []string{cluster.Members()[0].Addr()}
 	}
-	if err := f.cluster.AwaitFormation(ctx, formationTimeout); err != nil {
+	if err := cluster.AwaitFormation(ctx, formationTimeout); err != nil {
 		return fmt.Errorf("waiting for the cluster to form: %w", err)
 	}
 	return nil

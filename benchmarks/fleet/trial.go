@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/benchmarks/internal/trial"
+	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
@@ -46,14 +47,15 @@ func arrivals(seed uint64, rate float64, size int, length time.Duration) (times 
 	return times, replicas
 }
 
-// run starts each call on schedule, whether or not earlier calls have returned.
-func (t setup) run(ctx context.Context) (result, error) {
+// run starts each call on schedule, whether or not earlier calls have returned. The members
+// are empty unless the client gossips.
+func (t setup) run(ctx context.Context, members []*gossip.Cluster) (result, error) {
 	s, err := trial.NewServerWithCapacity(ctx, t.protocol.grpc, t.fault.capacity(t.rate), t.seed)
 	if err != nil {
 		return result{}, err
 	}
 	defer s.Close()
-	f, err := openFleet(ctx, t.client, t.protocol, s, t.replicas)
+	f, err := openFleet(t, s, members)
 	if err != nil {
 		return result{}, err
 	}
