@@ -50,7 +50,7 @@ func (s *Aggregator) clampReport(now time.Duration, r *memberState, used, refuse
 	}
 	d := Since(now, r.reportedAt)
 	unit := min(max(s.typicalCost, 1), max(s.burst/10, 1))
-	level := min(r.level, s.limit)
+	level := min(r.level, MaxLevelFactor*s.limit)
 	if now-r.levelSentAt > Lease {
 		level = 0
 	}
