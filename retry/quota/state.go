@@ -44,7 +44,7 @@ type By = limits.By
 const (
 	ByItself   = limits.ByItself   // the process is standalone, and has the whole limit
 	ByStewards = limits.ByStewards // the aggregators have allocated its share
-	ByPart     = limits.ByPart     // it reaches no aggregators, and uses an equal share of the limit
+	ByPart     = limits.ByPart     // it has no allocation, and uses an equal share of the limit
 )
 
 // Status is the rate limit information in a provider's response. Its fields are:

@@ -25,6 +25,7 @@ func (m *Member) Explain(now time.Duration) limits.State {
 		s.By = limits.ByStewards
 	} else if m.live+m.missing > 1 {
 		s.By = limits.ByPart
+		limits.SetOutage(&s, m.outage(now))
 	}
 	s.Paused = max(m.pause.until-now, 0)
 	s.FleetWanted = s.Wanted
@@ -48,4 +49,24 @@ func (m *Member) Explain(now time.Duration) limits.State {
 		s.Rate = m.estimator.Rate(1)
 	}
 	return s
+}
+
+// outage returns whether aggregators have failed to respond to this member's reports.
+func (m *Member) outage(now time.Duration) limits.Outage {
+	if !m.responseDue(now) {
+		return limits.NoOutage
+	}
+	responding := 0
+	for i := range m.allocations {
+		if now-m.allocations[i].at < quota.Lease {
+			responding++
+		}
+	}
+	switch responding {
+	case 0:
+		return limits.NoneResponds
+	case 1:
+		return limits.OneResponds
+	}
+	return limits.NoOutage // Under a concurrency limit, the latest request is still in flight.
 }

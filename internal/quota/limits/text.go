@@ -59,7 +59,18 @@ func (s State) decided() string {
 	case s.By == ByStewards:
 		return fmt.Sprintf(" (allocated by the aggregators of %d members)", s.Live)
 	}
-	return fmt.Sprintf(" (an equal share among %d members, because no aggregators respond)", s.Live+s.Missing)
+	return fmt.Sprintf(" (an equal share among %d members, %s)", s.Live+s.Missing, s.whyEqualShare())
+}
+
+// whyEqualShare explains why the member has no allocation.
+func (s State) whyEqualShare() string {
+	switch {
+	case s.Live < 2, s.outage == NoneResponds:
+		return "because no aggregators respond"
+	case s.outage == OneResponds:
+		return "because only one aggregator responds"
+	}
+	return "until its next allocation"
 }
 
 // limit formats the limit with the provider's own period.
