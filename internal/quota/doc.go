@@ -22,6 +22,10 @@
 //
 // A member has a token bucket that fills at the second largest of the three levels. A call consults
 // only that bucket, and never waits for the network. Calls that must wait form a FIFO queue.
+// While an allocation is expected, a call may join it if the highest level would admit it in time.
+//
+// The members' buckets together hold one second of the limit, or a fiftieth of the burst if that is
+// more; see savings.go. An idle member's bucket fills at its equal share.
 //
 // Aggregators keep a balance of overuse and underuse, and correct the level by it. For some seconds
 // after an aggregator was chosen or the cluster has grown, members may still report to other

@@ -20,6 +20,9 @@ type Cluster = upstream.Cluster
 //	Per   time.Duration // the period of Count; 0 for a concurrency limit
 //	Burst float64       // 0 means most of Count if Per is at least 10 s, else one second's worth
 //
+// In a cluster, a member can spend its share of a fiftieth of the burst at once, or of one second's
+// worth if that is more. The rest of the burst proceeds at up to three times the rate.
+//
 // A concurrency limit needs Release after each call. A cluster enforces such a limit well if it is
 // 5 or more.
 type Limit = limits.Limit
@@ -41,6 +44,7 @@ type Config struct {
 
 	// Safe restricts each member of a cluster to the usage that the aggregators have acknowledged.
 	// More calls have to wait, but the limit holds even if demand rises just as the network fails.
+	// A member saves only its share of one second for a burst.
 	//
 	// In a partition it holds for about five minutes. After that each side has the whole limit,
 	// because a lasting partition cannot be told from a crash of the other members.
