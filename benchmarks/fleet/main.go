@@ -70,11 +70,13 @@
 // service with its own server, groups and connections. They share only the members and their
 // gossip. This command compares the three kinds of hang, in 14 batches on two cores:
 //
-//	go run ./fleet -compact -fault 503,hang,hang-tight,hang-drop -runs 3 -share -parallel 24
+//	GOGC=off GOMEMLIMIT=4GiB go run ./fleet -compact -fault 503,hang,hang-tight,hang-drop \
+//		-runs 3 -share -parallel 24
 //
-// The command reports how far calls started behind schedule. Lower -parallel if that is a
-// noticeable part of the 0.5 s that decide a recovery. Each held HTTP request takes two file
-// descriptors, so a hang can need 20 times -rate of them for each trial.
+// The two variables defer garbage collection to the end of each batch. With thousands of held
+// requests, a collection can delay calls by 0.5 s, which would count as a late recovery. The command
+// reports how far calls started behind schedule; lower -parallel if that comes near 0.5 s. Each held
+// HTTP request takes two file descriptors, so these batches can need over 10,000.
 package main
 
 import (
@@ -100,6 +102,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	plan := batches(o.cohorts(), o.parallel, membersPerCore*runtime.GOMAXPROCS(0))
 	for i, b := range plan {
 		fmt.Fprintf(stderr, "Running batch %d of %d, with %d trials and %d gossip members.\n", i+1, len(plan), b.trials(), b.members())
+		runtime.GC() // With GOGC=off, this gives each batch the whole memory limit.
 		finished, err := b.run(ctx)
 		if err != nil {
 			return err
