@@ -6,11 +6,16 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 )
 
 // membersPerCore limits the gossip members of a batch. A member that calls one service takes about
 // 0.5 % of a core, and the other trials of the batch need idle cores to keep their schedule.
 const membersPerCore = 50
+
+// stagger separates the starts of the trials in a batch. Otherwise all hangs would end at once, and
+// the responses to their held requests would delay the calls of every trial.
+const stagger = 250 * time.Millisecond
 
 // A row is one run of a trial with its result.
 type row struct {
@@ -78,7 +83,8 @@ func (b batch) run(ctx context.Context) ([]row, error) {
 	var running sync.WaitGroup
 	rows := make([][]row, len(b))
 	for i, c := range b {
-		running.Go(func() { rows[i] = c.run(batchCtx, cancel) })
+		delay := time.Duration(b[:i].trials()) * stagger
+		running.Go(func() { rows[i] = c.run(batchCtx, delay, cancel) })
 	}
 	running.Wait()
 	if ctx.Err() != nil {

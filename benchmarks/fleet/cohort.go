@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
@@ -51,8 +52,9 @@ func (c cohort) members() int {
 	return c[0].replicas
 }
 
-// run forms the cluster and runs the trials. It passes each error to fail as soon as it occurs.
-func (c cohort) run(ctx context.Context, fail func(error)) []row {
+// run forms the cluster and runs the trials, of which the first starts after delay. It passes each
+// error to fail as soon as it occurs.
+func (c cohort) run(ctx context.Context, delay time.Duration, fail func(error)) []row {
 	var cluster testbed.Fleet
 	defer func() { _ = cluster.Close() }()
 	if err := formCluster(ctx, &cluster, c.members()); err != nil {
@@ -63,6 +65,10 @@ func (c cohort) run(ctx context.Context, fail func(error)) []row {
 	rows := make([]row, len(c))
 	for i, t := range c {
 		running.Go(func() {
+			if err := testbed.Sleep(ctx, delay+time.Duration(i)*stagger); err != nil {
+				fail(err)
+				return
+			}
 			r, err := t.run(ctx, cluster.Members())
 			if err != nil {
 				fail(fmt.Errorf("%s: %w", t.name(), err))

@@ -65,10 +65,10 @@
 //
 // # Batches
 //
-// Trials run in batches, which -parallel and the number of gossip members per core limit. With
-// -share, trials that differ only in their fault use one cluster, in which each is a separate
-// service with its own server, groups and connections. They share only the members and their
-// gossip. This command compares the three kinds of hang, in 14 batches on two cores:
+// Trials run in batches, which -parallel and the number of gossip members per core limit. Their
+// starts are 250 ms apart. With -share, trials that differ only in their fault use one cluster, in
+// which each is a separate service with its own server, groups and connections. This command
+// compares the three kinds of hang, in 14 batches on two cores:
 //
 //	GOGC=off GOMEMLIMIT=4GiB go run ./fleet -compact -fault 503,hang,hang-tight,hang-drop \
 //		-runs 3 -share -parallel 24
@@ -77,6 +77,7 @@
 // requests, a collection can delay calls by 0.5 s, which would count as a late recovery. The command
 // reports how far calls started behind schedule; lower -parallel if that comes near 0.5 s. Each held
 // HTTP request takes two file descriptors, so these batches can need over 10,000.
+// On an undisturbed machine, the recovery time of plain is 0 in 503, hang and hang-drop.
 package main
 
 import (
