@@ -2,7 +2,6 @@ package upstream
 
 import (
 	"cmp"
-	"time"
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
@@ -32,14 +31,6 @@ func (e *Endpoint) republish() {
 	e.update(func(was *model.Advice) model.Advice { return *was.Advised() })
 }
 
-// restrictedFor returns for how long a has restricted the endpoint, or 0 if it does not.
-func restrictedFor(a *model.Advice, now time.Duration) time.Duration {
-	if a.Onset == nil {
-		return 0
-	}
-	return now - a.Onset.At
-}
-
 // update changes the advice, and then notifies routing watchers, wait queues and observers.
 func (e *Endpoint) update(next func(was *model.Advice) model.Advice) {
 	was, is := e.change(next)
@@ -48,7 +39,7 @@ func (e *Endpoint) update(next func(was *model.Advice) model.Advice) {
 	}
 	if is.Outage.EndsOutage(was.Outage) {
 		for _, q := range e.service.queues() {
-			q.Recovered(restrictedFor(was, is.AsOf))
+			q.Recovered(e.tally().gate.openFor(is.AsOf))
 		}
 	}
 	if is.RetriesOff != was.RetriesOff && is.Outage.Down() { // the shared breaker sends the others back

@@ -27,7 +27,7 @@
 //     the overload ends. If calls with a deadline may wait longer for a slot, that time applies.
 //     Eviction also requires that a tenth of the calls expire, are given up or are set aside,
 //     or that the oldest has waited for a quarter of it and may not wait until its deadline. At a
-//     server that sheds load, growth is enough. The end of an outage restarts these measurements.
+//     server that sheds load, growth is enough. The outage that has caused a backlog does not count.
 //  6. Bound. At most Config.MaxCalls calls wait.
 //
 // Requests that are Exempt are not subject to rules 4 and 5.

@@ -8,9 +8,9 @@ import (
 // This file ends an outage, and keeps the queue from taking its backlog for a new fault.
 //
 // A backlog looks like one: the queue is long, its oldest calls expire or time out, and the fleet's
-// pacing rejects others. Giving up then would evict calls that are about to be served. The evidence
-// on which the queue gives up therefore counts only from the last recovery. The one exception is a
-// relapse, which adds the length of the last outage to the new one; see health.relapsed.
+// pacing rejects others. Giving up then would evict calls that are about to be served. An outage that
+// has ended therefore counts towards none of the limits at which the queue gives up. The one exception is
+// a relapse, which adds the length of the last outage to the new one; see health.relapsed.
 
 // minBacklogOutage is the shortest outage that explains a backlog. An overloaded server has shorter
 // gaps between its responses.
@@ -60,15 +60,20 @@ func (q *Core) endOutage(now time.Duration) {
 	}
 }
 
-// explainBacklog discards the evidence of an overload, if an outage of the given length that has just
-// ended accounts for it.
+// explainBacklog discards the evidence of an overload that has accumulated in an outage of the given
+// length, which has just ended. Older evidence stays, or recurring outages would hide a lasting overload.
 func (q *Core) explainBacklog(now, outage time.Duration) {
 	if outage < minBacklogOutage {
 		return
 	}
 	for _, l := range []*lane{&q.main, &q.backoff} {
-		l.overloaded = false
-		l.restartMeasurements(now)
+		if l.overloadedSince > now-outage {
+			l.overloaded = false
+		}
+		if l.rate == 0 { // Otherwise the lane has not even drained the backlog of the last outage.
+			l.standingSince = min(l.standingSince+outage, now)
+		}
+		l.restartGrowth(now)
 	}
 }
 

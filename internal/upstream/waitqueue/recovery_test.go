@@ -40,8 +40,8 @@ func TestWhatResumesAnOutage(t *testing.T) {
 	})
 }
 
-// The lane has been standing and growing, and the queue has declared a lasting overload. The result is
-// whether that evidence is left.
+// The lane has been standing for 20 s, and the queue has declared a lasting overload 5 s ago. The result is
+// what is left of that evidence.
 func TestARecoveryExplainsTheBacklog(t *testing.T) {
 	ownOutage := func(length time.Duration) func(*rig, *Call) {
 		return func(r *rig, _ *Call) {
@@ -49,21 +49,27 @@ func TestARecoveryExplainsTheBacklog(t *testing.T) {
 			r.endOutage(r.now)
 		}
 	}
-	type evidence struct{ overloaded, standing, growing bool }
-	all := evidence{true, true, true}
+	type evidence struct {
+		standing            time.Duration
+		overloaded, growing bool
+	}
+	all := evidence{20 * sec, true, true}
 	rules[evidence]{
 		{"no recovery", unchanged, all},
-		{"the end of its own outage", ownOutage(2 * sec), evidence{}},
+		{"an outage explains all of it", ownOutage(30 * sec), evidence{}},
+		{"the overload is older than the outage", ownOutage(2 * sec), evidence{18 * sec, true, false}},
 		{"a shorter gap between responses", ownOutage(2*sec - ms), all},
-		{"a primary is back beside a small standby", func(r *rig, _ *Call) { r.Recovered(r.now, 2*sec) }, evidence{}},
-		{"a shared breaker was open only briefly", func(r *rig, _ *Call) { r.Recovered(r.now, sec) }, all},
+		{"a primary is back beside a small standby", func(r *rig, _ *Call) { r.Recovered(r.now, 12*sec) }, evidence{standing: 8 * sec}},
+		{"an outage counts once", func(r *rig, c *Call) { ownOutage(3*sec)(r, c); r.Recovered(r.now, 3*sec) }, evidence{17 * sec, true, false}},
+		{"the last backlog has not drained", func(r *rig, c *Call) { r.main.rate = 1; ownOutage(3*sec)(r, c) }, evidence{20 * sec, true, false}},
 		{"a new endpoint may not end the overload", func(r *rig, _ *Call) { r.Recovered(r.now, 0) }, all},
 	}.check(t, func(r *rig, c *Call) {
 		r.join(c, Request{Reason: Limited})
 		r.now += 20 * sec
 		r.main.overloaded = true
+		r.main.overloadedSince = r.now - 5*sec
 		r.main.growing = 9
 	}, func(r *rig, _ *Call) evidence {
-		return evidence{r.main.overloaded, r.main.standingSince < r.now, r.main.growing > 0}
+		return evidence{r.now - r.main.standingSince, r.main.overloaded, r.main.growing > 0}
 	})
 }
