@@ -115,6 +115,9 @@ type Limits struct {
 	// Full says that the wait is not derived from the call's retry schedule. The queue then comes
 	// before the usual retries in an outage, and its probes do not count as Attempts.
 	Full bool
+	// OutwaitsHang says that a call which the cluster keeps from a hanging endpoint waits beyond its
+	// schedule, because no timeout would have ended its attempt there.
+	OutwaitsHang bool
 
 	MaxOutage time.Duration // the age of an outage from which the queue fails calls
 	SlotWait  time.Duration // for a slot at a busy endpoint: as long as its attempts could have taken
@@ -179,6 +182,9 @@ func (l *Limits) Resolve(s *Settings, t *attempts.Terms, b *budget.Budget) {
 	}
 	if l.Queue && basis != ByMaxWait {
 		l.SlotWait = l.longestAttempts()
+	}
+	if l.Queue && basis == BySchedule && l.Timeout <= 0 {
+		l.OutwaitsHang = !s.OwnBreaker // The attempts would have opened that breaker.
 	}
 	if basis <= ByMaxWait {
 		l.Wait, l.Full = maxWait, true

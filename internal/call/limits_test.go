@@ -105,3 +105,22 @@ func TestSettingsAndOptionsReachTheLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichCallsOutwaitAHang(t *testing.T) {
+	for name, tc := range map[string]struct {
+		settings Settings
+		want     bool
+	}{
+		"MaxAttempts":            {Settings{HasQueue: true, MaxAttempts: 3}, true},
+		"with an AttemptTimeout": {Settings{HasQueue: true, MaxAttempts: 3, Timeout: sec}, false},
+		"with its own breaker":   {Settings{HasQueue: true, MaxAttempts: 3, OwnBreaker: true}, false},
+		"without a queue":        {Settings{MaxAttempts: 3}, false},
+		"with the full wait":     {Settings{HasQueue: true}, false},
+	} {
+		var l Limits
+		l.Resolve(&tc.settings, attempts.Of(t.Context()), nil)
+		if l.OutwaitsHang != tc.want {
+			t.Errorf("%s: got %v", name, l.OutwaitsHang)
+		}
+	}
+}

@@ -12,11 +12,7 @@ func TestQueueRequest(t *testing.T) {
 	const s = time.Second
 	type results = []attempts.Result
 	full, patient := Limits{Queue: true, Full: true, Wait: 30 * s}, View{Left: Forever}
-	schedule := Limits{Queue: true, Wait: s, SlotWait: Forever / 2}
-	withTimeout := func(l Limits) Limits {
-		l.Timeout = s
-		return l
-	}
+	schedule := Limits{Queue: true, Wait: s, SlotWait: Forever / 2, OutwaitsHang: true}
 	for _, tc := range []struct {
 		name    string
 		limits  Limits
@@ -47,7 +43,7 @@ func TestQueueRequest(t *testing.T) {
 		{"hang", Limits{Queue: true, Timeout: s, Wait: s, HangWait: 3 * s}, results{open}, Condition{MissingResponses: true}, patient, 4 * s},
 		{"shared hang, with a schedule", schedule, results{sharedOpen}, Condition{SharedHang: true}, View{Left: 10 * s}, 9500*ms - deadlineMargin},
 		{"shared hang, after its own attempt", schedule, results{unavailable, sharedOpen}, Condition{SharedHang: true}, View{Left: 10 * s}, s},
-		{"shared hang, with an attempt timeout", withTimeout(schedule), results{sharedOpen}, Condition{SharedHang: true}, View{Left: 10 * s}, s},
+		{"shared hang, within a schedule", Limits{Queue: true, Wait: s}, results{sharedOpen}, Condition{SharedHang: true}, View{Left: 10 * s}, s},
 		{"shared outage, with a schedule", schedule, results{sharedOpen}, Condition{}, View{Left: 10 * s}, s},
 		{"deadline", full, results{refused}, Condition{Latency: s}, View{Left: 5 * s}, 3*s - deadlineMargin},
 		{"MinDelay within the outage limit", withMinDelay(full, 9*s), results{unavailable}, Condition{}, patient, 30 * s},
