@@ -37,7 +37,7 @@ var mutants = []struct {
 	{"G4", "retries go on while advice fades", "cluster/member/advice.go", "a.Mode = coord.RetryNone", "a.Mode = coord.RetryAll", 0},
 	{"G6", "a hundred times as many probes", "cluster/aggregator/admission.go", "c.admitRatio = m.floor", "c.admitRatio = 100 * m.floor", 0},
 	{"G6", "phi rises by leaps", "cluster/aggregator/admission.go", "fastGrowth = 3.", "fastGrowth = 30.", 0},
-	{"G6", "phi rises though nobody is answered", "cluster/aggregator/admission.go", "if c.admitRatio < 1 {\n", "if c.admitRatio < 1 {\n\t\t\tc.admitRatio *= 3\n", 0},
+	{"G6", "phi rises though nobody is answered", "cluster/aggregator/admission.go", "if c.admitRatio < 1 {\n\t\t\treturn Unresponsive", "if c.admitRatio < 1 {\n\t\t\tc.admitRatio *= 3\n\t\t\treturn Unresponsive", 0},
 	{"end", "no window grows", "limiter/release.go", "fits := 2 * limit", "fits := limit", 0},
 	{"end", "phi stays below what an endpoint has borne", "cluster/aggregator/admission.go", "slowGrowth = 1.2", "slowGrowth = 1.0", 1570},
 	{"queue", "a success releases twenty calls", "upstream/waitqueue/release.go", "for ; n > 0; n-- {", "for n *= 10; n > 0; n-- {", 0},
