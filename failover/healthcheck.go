@@ -220,7 +220,49 @@ func (g *Group) applyChecksTo(route *Group) {
 	}
 }
 
-// checkFails reports whether t fails its health check, even if that excludes nothing because all endpoints do.
-func (t *target) checkFails() bool {
+// CheckFails reports whether t fails its health check, even if that excludes nothing because all endpoints do.
+func (t *target) CheckFails() bool {
 	return checker.Fails(cmp.Or(t.group.parent, t.group).checker.Load().Failing(), t.Name)
+}
+
+// setCheckFailing records whether the endpoint fails its health check. When it passes again, a call
+// may probe it, but only that call's success closes the breaker.
+func (s *endpointStats) setCheckFailing(failing bool) {
+	failed := s.Evidence.SetFailsCheck(failing)
+	if failed && !failing && s.MinOpen() == 0 { // An OpenTimeout that the program has set still holds.
+		s.Evidence.ExpediteProbe(clock.Now())
+		s.Hasten(true)
+	}
+}
+
+// replacesUnthrottledSiblings reports whether the load of t has at least doubled, because siblings fail
+// their health check that have served their own share without a 429.
+func (t *target) replacesUnthrottledSiblings() bool {
+	replaced, passing := 0, 0
+	for _, e := range t.group.table.Load().targets {
+		switch {
+		case e.disabled, e.Priority != t.Priority:
+		case !e.Evidence.FailsCheck():
+			passing++
+		case !e.Evidence.Throttles():
+			replaced++
+		}
+	}
+	return replaced >= passing
+}
+
+// mostFailCheck reports whether over half of the endpoints in use fail their health check, so that the
+// others get more than twice their share of the calls.
+func (g *Group) mostFailCheck() bool {
+	failing, passing := 0, 0
+	for _, t := range g.table.Load().targets {
+		switch {
+		case t.disabled:
+		case t.Evidence.FailsCheck():
+			failing++
+		default:
+			passing++
+		}
+	}
+	return failing > passing
 }

@@ -27,7 +27,7 @@ func (g *Group) pickHinted(h *attempts.Hint, affinity uint64) (*endpointTable, b
 func (r *endpointTable) followHint(h *attempts.Hint, usual balancer.Step) balancer.Step {
 	suits := func(t *target) bool {
 		if h.Avoid {
-			return t.Name != h.Endpoint && !t.disabled && t.isAlternative(clock.Now())
+			return t.Name != h.Endpoint && !t.disabled && t.routing().CanServe(t, clock.Now())
 		}
 		return t.Name == h.Endpoint && !t.disabled
 	}

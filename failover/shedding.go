@@ -5,6 +5,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/upstream/routing"
 )
 
 // This file lets outlier detection eject a pod that sheds load with 429, as far as its siblings can take
@@ -33,10 +34,10 @@ func (t *target) addOutlierEvidence(o *outcome, r *attempts.Result) {
 // shedsAlone reports whether a 429 of t is load shedding. If another endpoint throttles too, the 429s may
 // be meant for one customer, who would get them anywhere.
 func (t *target) shedsAlone() bool {
-	if t.usefulness.ErrorShare() < sheddingShare {
+	if t.history.Calls.ErrorShare() < sheddingShare {
 		return false
 	}
-	return !t.anyOther(func(other *target) bool { return other.Evidence.KeepsThrottling() })
+	return !t.routing().AnyOther(&t.history, func(other routing.Endpoint) bool { return other.History().Outcomes.KeepsThrottling() })
 }
 
 // throttlesDisplacedCalls reports whether t keeps throttling while a sibling is ejected for load shedding.

@@ -59,7 +59,7 @@ func (s *switcher) observeResponse(o *outcome, r *attempts.Result) {
 	if !r.Mark.Denied {
 		s.usual.Served(o.ended)
 	} else {
-		s.usual.Erred(true)
+		s.usual.Erred(o.ended, true)
 	}
 }
 
@@ -68,7 +68,7 @@ func (s *switcher) countsDenials() bool { return s.machine.OnTrial() && s.usual.
 
 // observeDenialOnTrial records a denial at an entry that has served no call since the failover.
 func (s *switcher) observeDenialOnTrial(o *outcome) {
-	s.trial.Erred(true)
+	s.trial.Erred(o.ended, true)
 	switch {
 	case s.trial.ServesNothing(&s.usual):
 		s.machine.Failed(o.ended, false, o.retry)

@@ -206,6 +206,9 @@ func (t *Table) IsPreferred(endpoint int) bool { return t.preferredSet&(1<<endpo
 // InUse reports whether an endpoint may get attempts.
 func (t *Table) InUse(endpoint int) bool { return t.off&(1<<endpoint) == 0 }
 
+// HasStandby reports whether an endpoint is a preferred one, and others are in use that are not.
+func (t *Table) HasStandby(endpoint int) bool { return t.IsPreferred(endpoint) && len(t.tiers) > 1 }
+
 // HasSibling reports whether another endpoint is as near as this one, so that View.InFlight may be
 // called for it.
 func (t *Table) HasSibling(endpoint int) bool { return t.SiblingsOf(endpoint) != 0 }

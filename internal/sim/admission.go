@@ -21,7 +21,7 @@ type admission struct {
 	permit  limiter.Permit
 	limit   evidence.TimeLimit
 
-	probeTimeout time.Duration // 0 unless an Untimed client probes an unresponsive endpoint
+	timeout time.Duration // see routing.Decision
 }
 
 // try checks the proposed attempt against the endpoint's advice, concurrency limit and local
@@ -34,19 +34,19 @@ func (c *libraryClient) try(a *Attempt) (_ rejection, ok bool) {
 	if r.Diverted && c.timeLeft(a) <= c.Latency(at) {
 		return rejection{kind: attempts.Invalid}, false
 	}
-	bypassed, probeTimeout := c.bypass(a, at)
-	t.leftOverdue = bypassed && c.records[at].OnlyOverdue()
+	route := c.checkRouting(a, at)
+	t.leftOverdue = route.Skip && c.records[at].OnlyOverdue()
 	if t.leftOverdue {
 		ep.RecordOverdueBypass()
 	}
-	if bypassed {
+	if route.Skip {
 		c.records[at].Bypassed(now)
 		if demand {
 			ep.Bypassed(a.Class, r.Spread)
 		}
 		return rejection{kind: attempts.Open}, false
 	}
-	if c.records[at].OnlyOverdue() && c.yields(at) {
+	if c.routing.CallsLeave(c.routing.Endpoints[at], false, now) {
 		r.Rerouting = true
 	}
 	if r.Probe, ok = health.ApplyAdvice(now, ep, adv, r); !ok {
@@ -75,7 +75,7 @@ func (c *libraryClient) try(a *Attempt) (_ rejection, ok bool) {
 		ep.Cancel(permit)
 		return c.byBreaker(), false
 	}
-	t.admission = admission{ticket: ticket, permit: permit, limit: c.timeLimit(a), probeTimeout: probeTimeout}
+	t.admission = admission{ticket: ticket, permit: permit, limit: c.timeLimit(a), timeout: route.Timeout}
 	c.send(a, &r)
 	return rejection{}, true
 }
@@ -86,7 +86,7 @@ func (c *libraryClient) request(a *Attempt) upstream.Request {
 	r := upstream.Request{
 		Class: a.Class, UserHash: a.UserHash, Diverted: t.proposal.For == balancer.Diverted, Queued: t.Released != 0,
 		OnlyEndpoint: len(c.eps) == 1, Timeout: limit.CallerTimeout, TimeoutFromClient: limit.Cancelled, TimeoutUnset: limit.Unset,
-		HasStandby: c.options.Untimed && c.hasStandby(t.proposal.At), Rerouting: t.leftOverdue, Spread: c.rand.Uint32(),
+		HasStandby: c.options.Untimed && c.table.HasStandby(t.proposal.At), Rerouting: t.leftOverdue, Spread: c.rand.Uint32(),
 	}
 	r.Urgent = r.Queued && t.place.Urgent(c.now())
 	again := t.Try() > 1 && !r.Diverted

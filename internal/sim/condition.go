@@ -44,8 +44,6 @@ func (c *libraryClient) facts(at int) evidence.Facts {
 	return f
 }
 
-func (c *libraryClient) assess(at int) evidence.State { return evidence.Assess(new(c.facts(at))) }
-
 func (c *libraryClient) condition(at int) call.Condition {
 	var is call.Condition
 	is.Set(new(c.facts(at)), c.env.Timeout)

@@ -1,11 +1,9 @@
 package sim
 
 import (
-	"math/bits"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/balancer/outlier"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
@@ -21,9 +19,6 @@ const (
 
 	// successesPerSample is the mean number of successes for each latency that package health records.
 	successesPerSample = 16
-
-	// maxProbeTimeout is untimedProbeTimeout of package failover.
-	maxProbeTimeout = 10 * time.Second
 )
 
 // limitFromDeadline is that function of package health. fromClient says that the client of an inbound
@@ -69,42 +64,6 @@ func (c *libraryClient) judgeUntimed(a *Attempt, e *model.AttemptResult, took ti
 	}
 }
 
-// yields is that method in failover/overdue.go. It reports whether the calls of an overdue endpoint
-// should go elsewhere.
-func (c *libraryClient) yields(at int) bool { return !c.leftToBalancer(at) && c.anotherKeepsUp(at) }
-
-// leftToBalancer is that method in failover/overdue.go.
-func (c *libraryClient) leftToBalancer(at int) bool {
-	var siblings outlier.SiblingTally
-	for set := c.table.SiblingsOf(at); set != 0; set &= set - 1 {
-		switch i := bits.TrailingZeros64(set); {
-		case c.records[i].OnlyOverdue():
-			siblings.AddOverdue()
-		case c.isAlternative(i):
-			siblings.AddHealthy(c.inFlight[i].AwaitingResponse())
-		}
-	}
-	return siblings.Balances(c.inFlight[at].AwaitingResponse())
-}
-
-// anotherKeepsUp is that method in failover/overdue.go. It reports whether an alternative to an overdue
-// endpoint has no queue.
-func (c *libraryClient) anotherKeepsUp(at int) bool {
-	return c.anyOther(at, func(other int) bool {
-		load := c.eps[other].LimiterState(c.now())
-		return c.records[at].YieldsTo(&c.records[other], load.InFlight, load.LongestWait, load.Baseline) && c.isAlternative(other)
-	})
-}
-
-// probeTimeout is that method in failover/bypass.go. It leaves the call time for another endpoint.
-func (c *libraryClient) probeTimeout(a *Attempt) time.Duration {
-	timeout := min(maxProbeTimeout, c.timeLeft(a)/2)
-	for at := range c.records {
-		timeout = max(timeout, 2*c.records[at].Tail())
-	}
-	return timeout
-}
-
 // bypassedForTimeouts is that method of breaker.Breaker. It reports whether an endpoint is overdue or
 // unresponsive, and calls have recently gone elsewhere.
 func (c *libraryClient) bypassedForTimeouts(now time.Duration, at int) bool {
@@ -112,9 +71,4 @@ func (c *libraryClient) bypassedForTimeouts(now time.Duration, at int) bool {
 		return false
 	}
 	return c.records[at].MayBeOverdue() || c.eps[at].LimiterState(now).Unresponsive
-}
-
-// hasStandby returns health.Record.HasStandby for an endpoint.
-func (c *libraryClient) hasStandby(at int) bool {
-	return c.table.IsPreferred(at) && c.anyOther(at, func(other int) bool { return !c.table.IsPreferred(other) })
 }

@@ -13,7 +13,7 @@ func TestUsefulness(t *testing.T) {
 			if r == '.' {
 				u.Served(time.Hour)
 			} else {
-				u.Erred(r == 'x')
+				u.Erred(time.Hour, r == 'x')
 			}
 		}
 		return u
@@ -42,12 +42,12 @@ func TestUsefulness(t *testing.T) {
 
 func TestAnErrorIsNoUsefulResponse(t *testing.T) {
 	var u Usefulness
-	u.Erred(true)
+	u.Erred(time.Hour, true)
 	if u.ServedWithin(time.Minute, time.Second) {
 		t.Error("an endpoint that has only erred counts as serving")
 	}
 	u.Served(time.Hour)
-	u.Erred(true)
+	u.Erred(time.Hour, true)
 	if !u.ServedWithin(time.Minute, time.Hour+59*time.Second) {
 		t.Error("an error has erased the response before it")
 	}

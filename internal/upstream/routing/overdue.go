@@ -1,0 +1,65 @@
+package routing
+
+import (
+	"math/bits"
+	"slices"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/balancer/outlier"
+)
+
+// CallsLeave reports whether new calls leave e because it is overdue: reason 3. write is Call.Write.
+func (s *Set) CallsLeave(e Endpoint, write bool, now time.Duration) bool {
+	return e.History().Outcomes.OnlyOverdue() && !s.leftToBalancer(e, now) && s.anotherKeepsUp(e.History(), write, now)
+}
+
+// leftToBalancer reports whether load balancing already keeps most calls from the overdue endpoint e.
+func (s *Set) leftToBalancer(e Endpoint, now time.Duration) bool {
+	at := slices.IndexFunc(s.Endpoints, func(other Endpoint) bool { return other.History() == e.History() })
+	if at < 0 {
+		return false // The endpoint has just been removed.
+	}
+	var siblings outlier.SiblingTally
+	for set := s.Table.SiblingsOf(at); set != 0; set &= set - 1 {
+		switch sibling := s.Endpoints[bits.TrailingZeros64(set)]; {
+		case sibling.History().Outcomes.OnlyOverdue():
+			siblings.AddOverdue()
+		case s.CanServe(sibling, now):
+			siblings.AddHealthy(sibling.AwaitingResponse())
+		}
+	}
+	return siblings.Balances(e.AwaitingResponse())
+}
+
+// anotherKeepsUp reports whether a call would go from the overdue endpoint to one that has no queue,
+// and to none that seems broken. An endpoint that is out of use is in no tier, and so never the nearest.
+func (s *Set) anotherKeepsUp(overdue *History, write bool, now time.Duration) bool {
+	var candidates, broken, keepUp uint64
+	for i, other := range s.Endpoints {
+		if other.History() == overdue || !s.CanServe(other, now) {
+			continue
+		}
+		candidates |= 1 << i
+		if seemsBroken(other, overdue, write, now) {
+			broken |= 1 << i
+		}
+		if load := other.LimiterState(); overdue.Outcomes.YieldsTo(other.History().Outcomes, load.InFlight, load.LongestWait, load.Baseline) {
+			keepUp |= 1 << i
+		}
+	}
+	nearest := s.Table.NearestOf(candidates)
+	return nearest&keepUp != 0 && nearest&broken == 0
+}
+
+// seemsBroken reports whether e would probably serve a call worse than the overdue endpoint, which may
+// only be pausing.
+func seemsBroken(e Endpoint, overdue *History, write bool, now time.Duration) bool {
+	if e.CheckFails() {
+		return true // A check that fails everywhere counts here, because a pause fails that endpoint's check too.
+	}
+	own := e.History()
+	if own.Calls.ServesNothingSince(&overdue.Calls, overdue.Outcomes, now) {
+		return true
+	}
+	return write && own.Writes.ServesNothingSince(&overdue.Writes, overdue.Outcomes, now)
+}
