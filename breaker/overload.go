@@ -5,6 +5,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/upstream/health"
 )
 
 // This file keeps the local breaker closed on failures that do not condemn the whole endpoint.
@@ -51,14 +52,8 @@ func (b *Breaker) servesOthers(result *attempts.Result, now time.Duration) bool 
 	return closed && result.Mark.Unavailable && record.MayBeFull(now, b.shared.LimiterState(now).InFlight)
 }
 
-// bypassedForTimeouts reports whether the endpoint is unresponsive, and its group has recently sent
-// calls to a healthier one instead.
 func (b *Breaker) bypassedForTimeouts(now time.Duration) bool {
-	if now-b.record.Evidence.BypassedAt() >= model.IdleExpiryInGroup {
-		return false
-	}
-	// An overdue endpoint gets too few requests for the limiter to find it unresponsive.
-	return b.record.Evidence.MayBeOverdue() || b.shared.LimiterState(now).Unresponsive
+	return health.BypassedForTimeouts(now, &b.record.Evidence, b.shared)
 }
 
 // limitHelps reports whether timeouts can be left to the concurrency limit. They cannot if this

@@ -97,16 +97,12 @@ func (c *libraryClient) request(a *Attempt) upstream.Request {
 	return r
 }
 
-// minCallerTimeout is the least time that package health assumes to be left until a deadline.
-const minCallerTimeout = 100 * time.Millisecond
-
 // timeLimit returns how long an attempt may take that is sent now.
 func (c *libraryClient) timeLimit(a *Attempt) evidence.TimeLimit {
-	left := max(c.timeLeft(a), minCallerTimeout)
 	if c.options.Untimed {
-		return limitFromDeadline(left, a.inbound)
+		return evidence.UntilDeadline(c.timeLeft(a), a.inbound)
 	}
-	timeout := min(c.env.Timeout, left)
+	timeout := min(c.env.Timeout, max(c.timeLeft(a), evidence.MinCallerTimeout))
 	return evidence.TimeLimit{Timeout: timeout, CallerTimeout: timeout, Configured: true}
 }
 
@@ -125,7 +121,7 @@ func (c *libraryClient) send(a *Attempt, r *upstream.Request) {
 	if c.options.Untimed && len(c.eps) > 1 && t.proposal.For != balancer.EjectionProbe {
 		c.records[at].AwaitResponse(now)
 	}
-	t.admission.counted = c.eps[at].SendClassed(adv, a.Class, reportedTimeout(t.admission.limit), n, c.rand.Uint32())
+	t.admission.counted = c.eps[at].SendClassed(adv, a.Class, t.admission.limit.Reported(), n, c.rand.Uint32())
 	t.admission.calls = c.inFlight[at].Begin()
 	t.Sending()
 	switch {

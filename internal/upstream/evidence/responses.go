@@ -3,6 +3,8 @@ package evidence
 import (
 	"math"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // This file tracks the latency and the spacing of responses, to decide whether an attempt that its
@@ -92,6 +94,28 @@ type TimeLimit struct {
 	Configured    bool          // the attempt has a timeout of its own
 	Cancelled     bool          // it was cancelled early, or a client chose its deadline
 	Unset         bool          // there is no deadline, or a client chose it
+}
+
+// A deadline counts as at least MinCallerTimeout away, and as a timeout of at most maxDeadlineTimeout.
+const (
+	MinCallerTimeout   = 100 * time.Millisecond
+	maxDeadlineTimeout = 10 * time.Second
+)
+
+// UntilDeadline returns the limit of an attempt that only a deadline ends, after the time left. fromClient
+// says that the client of an incoming request has chosen it.
+func UntilDeadline(left time.Duration, fromClient bool) TimeLimit {
+	left = max(left, MinCallerTimeout)
+	return TimeLimit{Timeout: min(left, maxDeadlineTimeout), CallerTimeout: left, Cancelled: fromClient, Unset: fromClient}
+}
+
+// Reported returns the timeout against which the aggregators count an outcome as slow. A deadline that a
+// client chose for its own request is not trusted for that.
+func (w *TimeLimit) Reported() time.Duration {
+	if w.Cancelled {
+		return coord.DefaultAttemptTimeout
+	}
+	return w.Timeout
 }
 
 // Known returns CallerTimeout, or 0 if the program has not set it.

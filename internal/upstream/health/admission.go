@@ -79,9 +79,9 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 		countAs = Diverted // neither new demand nor a retry
 	}
 	if at.wouldReject {
-		at.counts = shared.SendWouldReject(at.advice, at.class(), at.reportedTimeout(), countAs, Spread(at.Start))
+		at.counts = shared.SendWouldReject(at.advice, at.class(), at.limit.Reported(), countAs, Spread(at.Start))
 	} else {
-		at.counts = shared.SendClassed(at.advice, at.class(), at.reportedTimeout(), countAs, Spread(at.Start))
+		at.counts = shared.SendClassed(at.advice, at.class(), at.limit.Reported(), countAs, Spread(at.Start))
 	}
 	if longLived { // a long poll, stream or upload is exempt from the limit, but may have a fast-path slot
 		at.counts = at.counts.LongLived()
@@ -104,7 +104,7 @@ func (at *Attempt) beginNested(ctx context.Context) bool {
 		return false
 	}
 	at.setLimit(ctx)
-	at.counts = at.record.Shared.SendClassed(at.advice, at.class(), at.reportedTimeout(), 0, Spread(at.Start))
+	at.counts = at.record.Shared.SendClassed(at.advice, at.class(), at.limit.Reported(), 0, Spread(at.Start))
 	if at.terms.LongLived() {
 		at.counts = at.counts.LongLived()
 	}
@@ -139,23 +139,12 @@ func (at *Attempt) setLimit(ctx context.Context) {
 func limitFromDeadline(deadline time.Time, t *attempts.Terms) evidence.TimeLimit {
 	left := time.Until(deadline)
 	own, _ := t.EnclosingAttempt()
-	client := t.IsClientDeadline(deadline)
 	// If the enclosing attempt has only just begun, this call is all of it and inherits its
 	// timeout.
 	if own > 0 && left > own-min(own/10, 100*time.Millisecond) {
 		return evidence.TimeLimit{Timeout: own, Configured: true, CallerTimeout: own}
 	}
-	left = max(left, 100*time.Millisecond)
-	return evidence.TimeLimit{Timeout: min(left, 10*time.Second), Cancelled: client, Unset: client, CallerTimeout: left}
-}
-
-// reportedTimeout returns the timeout against which an outcome counts as slow. A deadline that a
-// client chose for its own request is not trusted for that.
-func (at *Attempt) reportedTimeout() time.Duration {
-	if at.limit.Cancelled {
-		return coord.DefaultAttemptTimeout
-	}
-	return at.limit.Timeout
+	return evidence.UntilDeadline(left, t.IsClientDeadline(deadline))
 }
 
 // admit applies the cluster's advice to a retry, a spillover attempt or a restricted first attempt.

@@ -12,6 +12,9 @@ import (
 
 // This file classifies and counts the outcome of an attempt, and releases what it holds.
 
+// SuccessesPerSample is the mean number of successes for each latency that is recorded.
+const SuccessesPerSample = 16
+
 // release frees what the attempt holds while it is in flight.
 func (at *Attempt) release() {
 	at.Own.End()
@@ -67,7 +70,7 @@ func (at *Attempt) End(ctx context.Context, result *attempts.Result) {
 	if at.pass != nil {
 		at.pass.Succeeded(Spread(at.Start), now)
 	}
-	if r.Evidence.InWarmup(at.Start) || Spread(at.Start)&15 == 0 { // one success in 16 is a sample
+	if r.Evidence.InWarmup(at.Start) || Spread(at.Start)%SuccessesPerSample == 0 {
 		at.recordLatency(ctx, took)
 	}
 }
