@@ -206,7 +206,7 @@ type withholding uint8
 
 const (
 	forFailures withholding = iota + 1 // the endpoint keeps failing, and another one is healthy
-	forStall                           // responses are overdue, and a timeout would end the call
+	forStall                           // attempts are stalled or overdue
 	forBacklog                         // waiting calls are about to expire
 )
 

@@ -36,7 +36,7 @@ func (m *machine) LimitError(now time.Duration, surge, retry bool) error {
 }
 
 // limitEvidence returns the evidence behind the concurrency limit. If no attempt has ended
-// recently, it counts the attempts that timed out earlier or are overdue.
+// recently, it counts the attempts that timed out earlier or have been missed.
 func (b *Breaker) limitEvidence(w *limiter.State) Evidence {
 	v, n := b.shared.LocalEvidence(), uint64(w.Missed)
 	if v.Outcomes == 0 {

@@ -100,9 +100,9 @@ func (m *machine) BypassError(now time.Duration, use evidence.Use, shared bool) 
 	})
 }
 
-func (m *machine) StallError(now time.Duration, overdue uint64, age time.Duration) error {
+func (m *machine) StallError(now time.Duration, stalled uint64, age time.Duration) error {
 	return (*Breaker)(m).reject(&syncutil.LoadOrInit(&m.refusals).stall, nil, now, func() OpenError {
-		v := Evidence{Reporters: 1, Outcomes: overdue, Failures: overdue, Silent: overdue}
+		v := Evidence{Reporters: 1, Outcomes: stalled, Failures: stalled, Silent: stalled}
 		return OpenError{Source: SourceLocal, Age: age, Evidence: v, withheld: forStall}
 	})
 }

@@ -35,10 +35,10 @@ const (
 	maxBacklogRequests = 500 // upper limit of that backlog, in requests
 )
 
-// checkOverdue counts the in-flight requests that have exceeded the target as missed responses.
-func (l *Limiter) checkOverdue(now time.Duration, req *Request) {
+// countMissed counts the in-flight requests that have exceeded the target as missed responses.
+func (l *Limiter) countMissed(now time.Duration, req *Request) {
 	target := l.target() + req.OwnLatency
-	// Resume where the last scan ended, because a busy process may have thousands of overdue
+	// Resume where the last scan ended, because a busy process may have thousands of missed
 	// requests.
 	for l.scanSequence = max(l.scanSequence, l.headSequence); ; l.scanSequence++ {
 		i := l.head + int(l.scanSequence-l.headSequence)

@@ -27,19 +27,19 @@ func (o Outcome) Proper() bool { return o == Success || o == Responded }
 
 // AttemptResult describes how an attempt ended, from the sender's point of view.
 type AttemptResult struct {
-	OK         bool
-	Excused    bool // the attempt failed through no fault of the endpoint
-	Responded  bool // with Excused: its error is the response of a server that works
-	Paused     bool // with Excused: the server asked for a pause
-	TimedOut   bool
-	CallerLeft bool // the caller stopped waiting, whatever the result
-	Overdue    bool // the attempt had already taken longer than expected by then
+	OK            bool
+	Excused       bool // the attempt failed through no fault of the endpoint
+	Responded     bool // with Excused: its error is the response of a server that works
+	Paused        bool // with Excused: the server asked for a pause
+	TimedOut      bool
+	CallerLeft    bool // the caller stopped waiting, whatever the result
+	AbandonedLate bool // the attempt had already taken longer than expected by then
 }
 
 // Outcome classifies the result as evidence about the endpoint.
 func (e AttemptResult) Outcome() Outcome {
 	switch {
-	case e.CallerLeft && !e.Overdue:
+	case e.CallerLeft && !e.AbandonedLate:
 		return Neutral
 	case e.OK:
 		return Success

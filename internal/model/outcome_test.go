@@ -14,8 +14,8 @@ func TestAttemptResult(t *testing.T) {
 		{"no answer in time", AttemptResult{TimedOut: true}, Slow},
 		{"the caller has left", AttemptResult{CallerLeft: true}, Neutral},
 		{"the caller has left, and the attempt timed out", AttemptResult{CallerLeft: true, TimedOut: true}, Neutral},
-		{"the caller has waited for long enough", AttemptResult{CallerLeft: true, Overdue: true}, Slow},
-		{"but that was another's fault", AttemptResult{CallerLeft: true, Overdue: true, Excused: true}, Neutral},
+		{"the caller has waited for long enough", AttemptResult{CallerLeft: true, AbandonedLate: true}, Slow},
+		{"but that was another's fault", AttemptResult{CallerLeft: true, AbandonedLate: true, Excused: true}, Neutral},
 	} {
 		if got := tc.is.Outcome(); got != tc.want {
 			t.Errorf("%s: %d, want %d", tc.name, got, tc.want)

@@ -25,7 +25,7 @@ func (c *libraryClient) recordLatency(record *evidence.Record, took time.Duratio
 }
 
 // judgeUntimed completes the result of a failure, as health.Ending and the breaker's Judge do. If the
-// caller has left, or is about to, the attempt counts only if it is overdue.
+// caller has left, or is about to, the attempt counts only if it was abandoned late.
 func (c *libraryClient) judgeUntimed(a *Attempt, e *model.AttemptResult, took time.Duration) {
 	now, left, record := c.now(), c.timeLeft(a), &c.records[a.Endpoint]
 	cancelled := e.CallerLeft && left > 0
@@ -35,8 +35,8 @@ func (c *libraryClient) judgeUntimed(a *Attempt, e *model.AttemptResult, took ti
 	}
 	limit := a.state.admission.limit
 	limit.Cancelled = cancelled || a.inbound
-	e.Overdue = record.Overdue(now, took, c.eps[a.Endpoint].Advice().SlowFrom, limit)
-	if e.Overdue && limit.Cancelled && record.DuplicateCancel(now) {
-		e.Overdue = false
+	e.AbandonedLate = record.AbandonedLate(now, took, c.eps[a.Endpoint].Advice().SlowFrom, limit)
+	if e.AbandonedLate && limit.Cancelled && record.DuplicateCancel(now) {
+		e.AbandonedLate = false
 	}
 }

@@ -33,7 +33,7 @@ type Endpoint struct {
 	mu      sync.Mutex // guards the fields below, publishing and changes of users
 	sums    sums
 	tagged  model.TagCounts // the part of the sums that belongs to the present tag
-	overdue overdueCounter
+	overrun overrunCounter
 	history localHistory
 	logged  *model.Advice // the advice as of the last logged decision; see skipLog
 	recent  recentOutcomes

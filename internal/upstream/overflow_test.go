@@ -27,7 +27,7 @@ func TestWindowMovesWhenSecondsExceed32Bits(t *testing.T) {
 
 func TestAllowedTimeSurvivesTheWrapOfSummedLatencies(t *testing.T) {
 	const latency = 10 * time.Second
-	var counter overdueCounter
+	var counter overrunCounter
 	var s model.Sample
 	for day := range 400 { // with a thousand calls in flight
 		s.Totals.OK += uint64(1000 * 24 * time.Hour / latency)

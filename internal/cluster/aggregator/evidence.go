@@ -20,7 +20,7 @@ type evidence struct {
 // evidence returns the outcomes of the last two ticks. If the endpoint is unhealthy and no attempt
 // has completed, it returns the previous evidence, on which the decision is still based, so the
 // rolling window grows. Without previous evidence it uses what other aggregators have seen, or else
-// the overdue in-flight attempts.
+// the overrun in-flight attempts.
 func (agg *Aggregator) evidence(t *Pool, w *completed, d *Decision, missing uint64) evidence {
 	switch n := count(w.outcomes()); {
 	case n == 0 && d.State != wire.Closed && agg.last.outcomes > 0:

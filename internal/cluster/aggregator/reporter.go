@@ -68,7 +68,7 @@ type totals struct {
 
 // distress holds the parts of a row that are zero while the endpoint is healthy.
 type distress struct {
-	overdue  uint64
+	overrun  uint64
 	backlog  uint64
 	pushback model.Pushback
 	grounds  model.Grounds

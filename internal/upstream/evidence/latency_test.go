@@ -7,9 +7,9 @@ import (
 
 func TestLastLatencyExcusesShorterWaits(t *testing.T) {
 	for _, tc := range []struct {
-		name                string
-		latency, age        time.Duration // of the last success
-		configured, overdue bool
+		name             string
+		latency, age     time.Duration // of the last success
+		configured, late bool
 	}{
 		{"a slower success", 2 * time.Second, 5 * time.Second, true, false},
 		{"a faster success", time.Second / 2, 5 * time.Second, true, true},
@@ -20,8 +20,8 @@ func TestLastLatencyExcusesShorterWaits(t *testing.T) {
 		r.succeeded(time.Hour)
 		r.SetLastLatency(tc.latency)
 		limit := TimeLimit{Timeout: 5 * time.Second, Configured: tc.configured}
-		if got := r.Overdue(time.Hour+tc.age, time.Second, time.Millisecond, limit); got != tc.overdue {
-			t.Errorf("%s: Overdue = %v, want %v", tc.name, got, tc.overdue)
+		if got := r.AbandonedLate(time.Hour+tc.age, time.Second, time.Millisecond, limit); got != tc.late {
+			t.Errorf("%s: AbandonedLate = %v, want %v", tc.name, got, tc.late)
 		}
 	}
 }

@@ -131,7 +131,7 @@ func (w *TimeLimit) Known() time.Duration {
 // such a streak occurs by chance once in thousands of calls.
 const maxMissed = 20
 
-// Overdue reports whether an attempt that was abandoned at now counts as timed out, because it ran
+// AbandonedLate reports whether an attempt that was abandoned at now counts as timed out, because it ran
 // clearly longer than nearly all responses take. thr is the latency above which the cluster
 // considers a success slow, or 0.
 //
@@ -140,7 +140,7 @@ const maxMissed = 20
 //
 // Until the latency is known, the threshold is half of the allowed time. The whole of it would not
 // work: it is usually the time left until the deadline.
-func (r *Record) Overdue(now, took, thr time.Duration, w TimeLimit) bool {
+func (r *Record) AbandonedLate(now, took, thr time.Duration, w TimeLimit) bool {
 	if w.Configured && took < time.Duration(r.lastLatency.Load()) && r.SucceededWithin(lastLatencyMemory, now) {
 		return false // The endpoint still responds within the timeout that the program has set.
 	}
@@ -196,7 +196,7 @@ func (r *Record) DuplicateCancel(now time.Duration) bool {
 	return false
 }
 
-// maxCancellations is how often callers must have cancelled overdue attempts, at separate times and
+// maxCancellations is how often callers must have cancelled attempts late, at separate times and
 // without any response in between, before the endpoint counts as unresponsive.
 const maxCancellations = 3
 

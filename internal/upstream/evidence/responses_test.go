@@ -12,7 +12,7 @@ func TestCancelledWhileOthersSucceed(t *testing.T) {
 	for _, tc := range []struct {
 		answered  time.Duration // time of the last response; 0 if there has been none
 		cancelled bool
-		overdue   bool
+		late      bool
 	}{
 		{0, true, true},
 		{now - 2*took, true, true},
@@ -27,8 +27,8 @@ func TestCancelledWhileOthersSucceed(t *testing.T) {
 		if tc.answered > 0 {
 			g.succeeded(tc.answered)
 		}
-		if overdue := g.Overdue(now, took, 0, TimeLimit{Timeout: time.Second, Cancelled: tc.cancelled}); overdue != tc.overdue {
-			t.Errorf("%+v: overdue %v", tc, overdue)
+		if late := g.AbandonedLate(now, took, 0, TimeLimit{Timeout: time.Second, Cancelled: tc.cancelled}); late != tc.late {
+			t.Errorf("%+v: late %v", tc, late)
 		}
 	}
 }
@@ -43,14 +43,14 @@ func TestStreakOfAbandonedAttempts(t *testing.T) {
 			g.AddLatency(usual)
 		}
 		for i := range 2 * maxMissed {
-			if overdue := g.Overdue(time.Duration(i)*time.Second, patience, 0, w); overdue != (i >= maxMissed) {
-				t.Errorf("%+v: the %d. in a row is overdue: %v", w, i+1, overdue)
+			if late := g.AbandonedLate(time.Duration(i)*time.Second, patience, 0, w); late != (i >= maxMissed) {
+				t.Errorf("%+v: the %d. in a row is late: %v", w, i+1, late)
 			}
 		}
-		if g.succeeded(0); g.Overdue(0, patience, 0, w) {
-			t.Errorf("%+v: there was an answer, and the next one is overdue", w)
+		if g.succeeded(0); g.AbandonedLate(0, patience, 0, w) {
+			t.Errorf("%+v: there was an answer, and the next one is late", w)
 		}
-		if g.Overdue(0, usual/2, 0, w) {
+		if g.AbandonedLate(0, usual/2, 0, w) {
 			t.Errorf("%+v: who goes away early is evidence", w)
 		}
 	}
@@ -103,7 +103,7 @@ func TestOverdueThresholds(t *testing.T) {
 			}
 			r.missed.Store(earlier)
 			// The tail is an estimate, so the test leaves a margin of a tenth.
-			below, above := r.Overdue(at(0), want*9/10, tc.cluster, tc.limit), r.Overdue(at(0), want*11/10, tc.cluster, tc.limit)
+			below, above := r.AbandonedLate(at(0), want*9/10, tc.cluster, tc.limit), r.AbandonedLate(at(0), want*11/10, tc.cluster, tc.limit)
 			if below || above != (want != never) {
 				t.Errorf("%s, after %d others: Overdue is %v below %v, and %v above", tc.name, earlier, below, want, above)
 			}

@@ -8,18 +8,18 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// overdueSteps is the number of steps into which an attempt's allowed time is divided. An attempt
-// is overdue one step after that time, so that attempts which end at their own timeout never are.
-const overdueSteps = 4
+// overrunSteps is the number of steps into which an attempt's allowed time is divided. An attempt
+// has overrun one step after that time, so that attempts which end at their own timeout never do.
+const overrunSteps = 4
 
-// overdueCounter counts the in-flight attempts that have waited for a response clearly longer than
+// overrunCounter counts the in-flight attempts that have waited for a response clearly longer than
 // expected. An attempt without a timeout gives no evidence until it ends, and by then many more may
 // have been sent to an unresponsive endpoint. To avoid a timer for each attempt, the counter keeps
 // snapshots of the number of attempts sent. In-flight attempts in excess of those sent since an old
-// enough snapshot must be overdue.
-type overdueCounter struct {
+// enough snapshot must have overrun.
+type overrunCounter struct {
 	allowed time.Duration // how long an attempt may take
-	sent    [overdueSteps + 2]struct {
+	sent    [overrunSteps + 2]struct {
 		n  uint64 // attempts sent so far
 		at time.Duration
 	} // newest first
@@ -32,7 +32,7 @@ type overdueCounter struct {
 // is the attempt's timeout, or 0.5 s if it has none, and at least ten times the mean latency of
 // successes. Until the first success the latency is unknown, so an attempt without a timeout is
 // allowed half of the caller timeout.
-func (l *overdueCounter) record(now time.Duration, s *model.Sample, untimed bool) {
+func (l *overrunCounter) record(now time.Duration, s *model.Sample, untimed bool) {
 	l.allowed = max(s.Timeout, coord.DefaultAttemptTimeout/4)
 	if untimed {
 		l.allowed = coord.DefaultAttemptTimeout / 2
@@ -48,7 +48,7 @@ func (l *overdueCounter) record(now time.Duration, s *model.Sample, untimed bool
 	}
 	l.allowed += procpause.OwnLatency(now)
 	// since can be negative at first, when the snapshot has no real time yet.
-	if since := now - l.sent[0].at; since >= l.allowed/overdueSteps || since < 0 {
+	if since := now - l.sent[0].at; since >= l.allowed/overrunSteps || since < 0 {
 		copy(l.sent[1:], l.sent[:])
 		l.sent[0].n = s.Flow.Sent
 		l.sent[0].at = now
@@ -56,16 +56,16 @@ func (l *overdueCounter) record(now time.Duration, s *model.Sample, untimed bool
 }
 
 // meanLatency returns the mean latency of all successes, of which there must be at least one.
-func (l *overdueCounter) meanLatency(t *model.Totals) time.Duration {
+func (l *overrunCounter) meanLatency(t *model.Totals) time.Duration {
 	successes := time.Duration(t.OK)
 	perWrap := model.LatencyWrap * time.Microsecond / successes
 	return t.OKLatency/successes + time.Duration(l.wraps)*perWrap
 }
 
-// count returns the number of overdue attempts. waiting is the number now in flight.
-func (l *overdueCounter) count(now time.Duration, sent, waiting uint64) uint64 {
+// count returns the number of overrun attempts. waiting is the number now in flight.
+func (l *overrunCounter) count(now time.Duration, sent, waiting uint64) uint64 {
 	for _, then := range l.sent {
-		if now-then.at >= l.allowed+l.allowed/overdueSteps && then.n > 0 {
+		if now-then.at >= l.allowed+l.allowed/overrunSteps && then.n > 0 {
 			since := sent - min(then.n, sent)
 			return waiting - min(since, waiting)
 		}

@@ -9,9 +9,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
-// TestOverdue checks that overdue attempts are counted, with ten attempts per second for three
+// TestOverrun checks that overrun attempts are counted, with ten attempts per second for three
 // seconds and a reading every 250 ms.
-func TestOverdue(t *testing.T) {
+func TestOverrun(t *testing.T) {
 	const never = time.Hour
 	for name, tc := range map[string]struct {
 		timeout   time.Duration
@@ -19,7 +19,7 @@ func TestOverdue(t *testing.T) {
 		takes     time.Duration
 		longLived bool
 		untimed   bool
-		least     uint64 // minimum final count of overdue attempts
+		least     uint64 // minimum final count of overrun attempts
 		most      uint64
 	}{
 		"answers come":                       {takes: 20 * time.Millisecond},
