@@ -78,7 +78,7 @@ sequential='balancer|cluster/(aggregator|member|override|switchover|wire)|limite
 
 # concurrent_packages prints the library's other packages, without the simulator, the comparison
 # with a simple client, the golden test, and the real-time fleets, which .ci/soak runs one at a time.
-concurrent_packages() { go list ./... | grep -vE "/examples/|/(golden|standbytest)\$|/murmuration/internal/((sim|testutil/comparison|$sequential)(/|\$)|quota(/client)?\$)"; }
+concurrent_packages() { go list ./... | grep -vE "/examples/|/(golden|readmeexample)\$|/murmuration/internal/((sim|testutil/comparison|$sequential)(/|\$)|quota(/client)?\$)"; }
 
 # race_test_library [FLAG...] runs the race detector on all tests of the concurrent packages, and on
 # those tests of the sequential packages that start goroutines.

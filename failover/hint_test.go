@@ -112,7 +112,7 @@ func TestFailedResponseCountsAsAFailedCall(t *testing.T) {
 	})
 }
 
-// Package internal/ordinary checks the distribution of keys under load and through faults.
+// Package internal/scenarios/affinity checks the distribution of keys under load and through faults.
 func TestWhichCallsFollowTheirKey(t *testing.T) {
 	// usedBy returns the endpoints of 50 calls. Calls with other keys keep the key's share of the load small.
 	usedBy := func(ctx context.Context, g *failover.Group, failures int) (used []string) {

@@ -1,0 +1,5 @@
+package overload
+
+import "time"
+
+const ms = time.Millisecond

@@ -1,3 +1,0 @@
-// Package unlike tests failover between endpoints with different credentials, speeds and ways to fail, and
-// what else must work alike for HTTP, gRPC and functions.
-package unlike
