@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"flag"
-	"fmt"
 	"log/slog"
 	"math"
 	"math/rand/v2"
-	"regexp"
 	"slices"
 	"sync"
 	"testing"
@@ -24,44 +22,35 @@ import (
 var backgrounds = flag.Uint64("backgrounds", testenv.Size[uint64](8, 32), "the number of worlds in TestBackgroundTraffic")
 
 // TestBackgroundTraffic checks that traffic which is normal at a working server is not taken for
-// evidence about the whole endpoint.
+// evidence about the whole endpoint. TestRelease also covers the worlds in which it resembles a fault.
 func TestBackgroundTraffic(t *testing.T) {
 	nettest.SkipUnderRace(t)
-	filter := regexp.MustCompile(*only)
-	var gaps, switchGaps uint64
-	for i := range *backgrounds {
-		w := drawBackground(*firstSeed + i)
-		if !filter.MatchString(w.String()) {
+	for _, w := range drawMatching(t, drawBackground, *backgrounds) {
+		r := runAudited(t, w)
+		if w.thresholdApplies() || w.resemblesOverload() {
 			continue
-		}
-		var a audit
-		r := run(t, w, a.fleet)
-		if a.switches > 0 && w.resemblesHang() {
-			fmt.Printf("known gap: seed %d: %d switches\n\t%v\n", w.seed, a.switches, w)
-			switchGaps++
-			a.switches = 0
-		}
-		if a.switches > 0 || a.tooOften > 0 {
-			t.Errorf("seed %d: %d switches, and %d requests beyond the attempts of their calls\n\t%v", w.seed, a.switches, a.tooOften, w)
 		}
 		// No plain call of the flows that count can fail, because the servers have unlimited handlers.
-		if a.excluded+r.failed == 0 || w.thresholdApplies() {
-			continue
+		if r.failed > 0 {
+			t.Errorf("seed %d: %d of %d other calls fail or go to excluded endpoints (%v)\n\t%v", w.seed, r.failed, r.calls, r.lastError, w)
 		}
-		loss := fmt.Sprintf("seed %d: %d requests at excluded endpoints; %d of %d other calls fail (%v)\n\t%v", w.seed, a.excluded, r.failed, r.calls, r.lastError, w)
-		if !w.resemblesOverload() {
-			t.Error(loss)
-			continue
-		}
-		fmt.Println("known gap:", loss)
-		gaps++
 	}
-	if limit := 2 + *backgrounds/50; gaps > limit {
-		t.Errorf("overload control does harm in %d worlds, want at most %d", gaps, limit)
+}
+
+// runAudited runs a world with background traffic, and checks the safety rules. A request at an excluded
+// endpoint counts as a failed call.
+func runAudited(t *testing.T, w world) result {
+	var a audit
+	r := run(t, w, a.fleet)
+	if a.tooOften > 0 {
+		t.Errorf("seed %d: %d requests beyond the attempts of their calls\n\t%v", w.seed, a.tooOften, w)
 	}
-	if limit := 1 + *backgrounds/500; switchGaps > limit {
-		t.Errorf("slow calls with short deadlines cause a switch in %d worlds, want at most %d", switchGaps, limit)
+	if a.switches > 0 && !w.resemblesHang() {
+		t.Errorf("seed %d: %d switches\n\t%v", w.seed, a.switches, w)
 	}
+	r.failed = min(r.failed+a.excluded, max(r.calls, 1))
+	r.misjudged = a.switches > 0
+	return r
 }
 
 // A stacking says whether the base of the HTTP transport is another transport of the library.

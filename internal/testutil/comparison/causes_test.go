@@ -29,7 +29,7 @@ const (
 	podLogIntervals = 4
 )
 
-// errUnexplainedPod is a known gap. Load balancing passes over a flaky pod, so the failures that a verdict
+// errUnexplainedPod is left to TestRelease, which compares how often it occurs. Load balancing passes over a flaky pod, so the failures that a verdict
 // needs can take long. The pod can also be restored before it has been ejected for the 15 s after which
 // the log names it. Those 15 s also begin again if a probe fails between two batches, because the log
 // then sees only failures, and takes the next successes for the end of an outage.
@@ -133,7 +133,7 @@ func (v *views) checkCauses(w world) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	avoidedFor := map[string]int{} // samples in a row
-	var gap error
+	var unexplained error
 	// After the last phase only the slowest workers of a pool remain. They have so few requests in
 	// flight that one slow response can keep their attempts from a pod.
 	samples := min(len(v.samples), int((w.before+w.lasts+w.after)/viewInterval))
@@ -157,11 +157,11 @@ func (v *views) checkCauses(w world) error {
 				missing = append(missing, "the log")
 			}
 			if w.isFlakyPod(n) && causeIsLate(missing) {
-				gap = errUnexplainedPod
+				unexplained = errUnexplainedPod
 				continue
 			}
 			if w.isHangingPod(n) && w.traffic == batches && lacksOnlyTheLog(missing) {
-				gap = errUnexplainedPod
+				unexplained = errUnexplainedPod
 				continue
 			}
 			if len(missing) > 0 {
@@ -170,7 +170,7 @@ func (v *views) checkCauses(w world) error {
 			}
 		}
 	}
-	return gap
+	return unexplained
 }
 
 func (w world) isFlakyPod(n int) bool   { return w.topology == pods && w.fault == flaky && n == 0 }

@@ -31,7 +31,7 @@ func runOurs(t *testing.T, w world) result {
 	for _, v := range reports {
 		causes := v.checkCauses(w)
 		if errors.Is(causes, errUnexplainedPod) {
-			r.unexplainedPod = true
+			r.misjudged = true
 			causes = nil
 		}
 		if err := errors.Join(v.mismatch, v.checkFinalLog(), causes); err != nil {

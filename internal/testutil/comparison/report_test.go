@@ -10,10 +10,7 @@ import (
 
 func (c comparison) String() string {
 	var b strings.Builder
-	fmt.Fprint(&b, c.verdict)
-	if c.gap != "" {
-		fmt.Fprintf(&b, " (%s)", c.gap)
-	}
+	fmt.Fprint(&b, c.verdict())
 	fmt.Fprintf(&b, ", seed %d: %d against %d of %d calls fail, and a call takes %v against %v\n\t%v\n",
 		c.world.seed, c.ours.failed, c.simple.failed, c.ours.calls, c.ours.meanLatency(), c.simple.meanLatency(), c.world)
 	if c.ours.lastError != nil {
@@ -35,16 +32,12 @@ type row struct {
 }
 
 func (s summary) add(c comparison) {
-	kinds := append(c.world.kinds(), allWorlds)
-	if c.gap != "" {
-		kinds = append(kinds, "gap: "+c.gap)
-	}
-	for _, kind := range kinds {
+	for _, kind := range append(c.world.kinds(), allWorlds) {
 		r := s[kind]
 		r.worlds++
-		r.verdicts[c.verdict]++
-		r.oursFailed += float64(c.ours.failed) / float64(c.ours.calls)
-		r.simpleFailed += float64(c.simple.failed) / float64(c.simple.calls)
+		r.verdicts[c.verdict()]++
+		r.oursFailed += c.ours.failedShare()
+		r.simpleFailed += c.simple.failedShare()
 		s[kind] = r
 	}
 }

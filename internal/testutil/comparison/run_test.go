@@ -16,13 +16,13 @@ type fleet func(*testing.T, world) []client
 
 // A result describes the calls of one fleet in one run.
 type result struct {
-	calls, failed  int
-	early          int           // calls that began before the fault
-	servedInFault  int           // calls that succeeded while the fault lasted
-	took           time.Duration // by all calls together
-	lastError      error
-	failedAt       map[int]int // failed calls by the second in which they began; the fault begins at 0
-	unexplainedPod bool        // see errUnexplainedPod
+	calls, failed int
+	early         int           // calls that began before the fault
+	servedInFault int           // calls that succeeded while the fault lasted
+	took          time.Duration // by all calls together
+	lastError     error
+	failedAt      map[int]int // failed calls by the second in which they began; the fault begins at 0
+	misjudged     bool        // the library has left a pod without a cause, or switched without a fault
 }
 
 // record counts a call. Its times are relative to the start of the fault.
@@ -40,6 +40,8 @@ func (r *result) record(w world, began, ended time.Duration, err error) {
 		r.servedInFault++
 	}
 }
+
+func (r result) failedShare() float64 { return float64(r.failed) / float64(max(r.calls, 1)) }
 
 // losesMoreThan allows for two calls, two standard deviations, and one call in a hundred.
 func (r result) losesMoreThan(other result) bool {
