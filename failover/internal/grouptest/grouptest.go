@@ -104,11 +104,3 @@ func Override(kind model.OverrideKind) *model.Override {
 
 // Overridden returns Healthy with an operator's override.
 func Overridden(o model.Overrides) model.Advice { return o.Apply(Healthy, Healthy, clock.Now()) }
-
-// Pods returns n equally near endpoints.
-func Pods(n int) (all []failover.Endpoint) {
-	for i := range n {
-		all = append(all, failover.Endpoint{Name: fmt.Sprint("pod-", i)})
-	}
-	return all
-}

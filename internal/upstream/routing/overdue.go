@@ -14,21 +14,29 @@ func (s *Set) CallsLeave(e Endpoint, write bool, now time.Duration) bool {
 }
 
 // leftToBalancer reports whether load balancing already keeps most calls from the overdue endpoint e.
+// The few calls that it still gets must not be withheld then: they show its recovery, and without them a
+// partial ejection grows into a full one.
 func (s *Set) leftToBalancer(e Endpoint, now time.Duration) bool {
 	at := slices.IndexFunc(s.Endpoints, func(other Endpoint) bool { return other.History() == e.History() })
 	if at < 0 {
 		return false // The endpoint has just been removed.
 	}
-	var siblings outlier.SiblingTally
+	var overdue, healthy, busiest int
 	for set := s.Table.SiblingsOf(at); set != 0; set &= set - 1 {
 		switch sibling := s.Endpoints[bits.TrailingZeros64(set)]; {
 		case sibling.History().Outcomes.OnlyOverdue():
-			siblings.AddOverdue()
+			overdue++
 		case s.CanServe(sibling, now):
-			siblings.AddHealthy(sibling.AwaitingResponse())
+			healthy++
+			busiest = max(busiest, sibling.AwaitingResponse())
 		}
 	}
-	return siblings.Balances(e.AwaitingResponse())
+	if overdue >= healthy {
+		// Counting e, most are overdue. The balancer then often draws two overdue endpoints, and outlier
+		// ejection may remove only half of all endpoints.
+		return false
+	}
+	return !outlier.ExceedsSibling(float64(e.AwaitingResponse()), float64(busiest))
 }
 
 // anotherKeepsUp reports whether a call would go from the overdue endpoint to one that has no queue,

@@ -49,6 +49,7 @@ func TestAnOverdueEndpoint(t *testing.T) {
 		{"it has far more in flight than its sibling", func(x *scene) { sibling(x); x.primary.awaiting++ }, true},
 		{"the busiest sibling counts", func(x *scene) { sibling(x); x.primary.awaiting++; x.add(0).awaiting = 3 }, false},
 		{"most siblings are overdue", func(x *scene) { sibling(x); x.add(0).overdue() }, true},
+		{"only half of all are overdue", func(x *scene) { sibling(x); x.add(0); x.add(0).overdue() }, false},
 		{"its sibling cannot serve", func(x *scene) { x.add(0).unhealthy() }, true},
 		{"it has just been removed", func(x *scene) { x.all = x.all[1:] }, true},
 

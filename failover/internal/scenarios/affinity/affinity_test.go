@@ -15,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/gossiptest"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -25,7 +26,7 @@ func podsOfKeys(t *testing.T, g *failover.Group) []string {
 	for key := range pods {
 		err := g.Do(failover.WithAffinity(t.Context(), fmt.Sprint(key)), func(ctx context.Context, e failover.Endpoint) error {
 			pods[key] = e.Name
-			return grouptest.Sleep(ctx, 10*ms)
+			return calltest.Sleep(ctx, 10*ms)
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -35,7 +36,7 @@ func podsOfKeys(t *testing.T, g *failover.Group) []string {
 }
 
 func TestReplicasAgreeAboutKeys(t *testing.T) {
-	reversed := grouptest.Pods(4)
+	reversed := calltest.Pods(4)
 	slices.Reverse(reversed)
 	discover := failover.ResolverFunc(func(context.Context) ([]failover.Endpoint, error) { return reversed, nil })
 	for name, config := range map[string]func(*testing.T) failover.Config{
@@ -47,15 +48,15 @@ func TestReplicasAgreeAboutKeys(t *testing.T) {
 			return failover.Config{Endpoints: reversed, Cluster: gossiptest.For(t)}
 		},
 		"a standby and another zone": func(*testing.T) failover.Config {
-			return failover.Config{Zone: "eu", Endpoints: append(grouptest.Pods(4), failover.Endpoint{Name: "standby", Priority: 1}, failover.Endpoint{Name: "far", Zone: "us"})}
+			return failover.Config{Zone: "eu", Endpoints: append(calltest.Pods(4), failover.Endpoint{Name: "standby", Priority: 1}, failover.Endpoint{Name: "far", Zone: "us"})}
 		},
 		"hedging": func(*testing.T) failover.Config {
 			return failover.Config{Endpoints: reversed, Retry: retry.Policy{Hedge: &retry.Hedge{Delay: time.Second}}}
 		},
 	} {
-		grouptest.InVirtualTime(t, name, func(t *testing.T) {
-			want := podsOfKeys(t, grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(4)}))
-			g := grouptest.NewQuiet(t, config(t))
+		calltest.InVirtualTime(t, name, func(t *testing.T) {
+			want := podsOfKeys(t, calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(4)}))
+			g := calltest.NewGroup(t, config(t))
 			synctest.Wait() // for the first lookup
 			if got := podsOfKeys(t, g); !slices.Equal(got, want) {
 				t.Errorf("got %v, want %v", got, want)
@@ -65,10 +66,10 @@ func TestReplicasAgreeAboutKeys(t *testing.T) {
 }
 
 func TestANinthPodMovesFewKeys(t *testing.T) {
-	grouptest.InVirtualTime(t, "in a cluster", func(t *testing.T) {
-		g := grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(8), Cluster: gossiptest.For(t)})
+	calltest.InVirtualTime(t, "in a cluster", func(t *testing.T) {
+		g := calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(8), Cluster: gossiptest.For(t)})
 		before := podsOfKeys(t, g)
-		if err := g.Update(grouptest.Pods(9)); err != nil {
+		if err := g.Update(calltest.Pods(9)); err != nil {
 			t.Fatal(err)
 		}
 		moved := 0
@@ -86,11 +87,11 @@ func TestANinthPodMovesFewKeys(t *testing.T) {
 func TestKeysLeaveAnEndpointThatIsOutOfUse(t *testing.T) {
 	cluster := func(t *testing.T) (failover.Config, *gossiptest.Cluster) {
 		c := gossiptest.For(t)
-		return failover.Config{Endpoints: grouptest.Pods(4), Cluster: c}, c
+		return failover.Config{Endpoints: calltest.Pods(4), Cluster: c}, c
 	}
 	for name, without := range map[string]func(*testing.T) *failover.Group{
 		"drained": func(t *testing.T) *failover.Group {
-			g := grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(4), DrainOver: -1})
+			g := calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(4), DrainOver: -1})
 			if err := g.Drain("pod-3"); err != nil {
 				t.Fatal(err)
 			}
@@ -98,12 +99,12 @@ func TestKeysLeaveAnEndpointThatIsOutOfUse(t *testing.T) {
 		},
 		"ejected": func(t *testing.T) *failover.Group {
 			config, c := cluster(t)
-			g := grouptest.NewQuiet(t, config)
+			g := calltest.NewGroup(t, config)
 			c.Avoid("api", "pod-3", model.FaultHangs)
 			return g
 		},
 		"open breaker": func(t *testing.T) *failover.Group {
-			g := grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(4)})
+			g := calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(4)})
 			grouptest.Trip(g, "pod-3")
 			return g
 		},
@@ -114,13 +115,13 @@ func TestKeysLeaveAnEndpointThatIsOutOfUse(t *testing.T) {
 				}
 				return nil
 			}
-			g := grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(4), HealthCheck: failover.HealthCheck{Check: check}})
+			g := calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(4), HealthCheck: failover.HealthCheck{Check: check}})
 			time.Sleep(3 * time.Second)
 			return g
 		},
 	} {
-		grouptest.InVirtualTime(t, name, func(t *testing.T) {
-			if usual := podsOfKeys(t, grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(4)})); !slices.Contains(usual, "pod-3") {
+		calltest.InVirtualTime(t, name, func(t *testing.T) {
+			if usual := podsOfKeys(t, calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(4)})); !slices.Contains(usual, "pod-3") {
 				t.Fatal("the endpoint has no keys")
 			}
 			early := podsOfKeys(t, without(t))[:200] // Later, a breaker may have closed.
@@ -133,22 +134,22 @@ func TestKeysLeaveAnEndpointThatIsOutOfUse(t *testing.T) {
 
 func TestKeysLeaveABadPodAndReturn(t *testing.T) {
 	for name, latency := range map[string]time.Duration{"slow": 200 * ms, "hanging": time.Hour} {
-		grouptest.InVirtualTime(t, name, func(t *testing.T) {
-			g := grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(4)})
+		calltest.InVirtualTime(t, name, func(t *testing.T) {
+			g := calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(4)})
 			var bad atomic.Bool
 			var keys, atPod atomic.Int64
 			// run makes 1,000 calls in 20 s, and returns how many attempts pod-0 has got.
 			run := func() int64 {
-				grouptest.Failures(1000, 20*ms, 5*time.Second, func(ctx context.Context) error {
+				calltest.Failures(1000, 20*ms, 5*time.Second, func(ctx context.Context) error {
 					return g.Do(failover.WithAffinity(ctx, fmt.Sprint(keys.Add(1)%1000)), func(ctx context.Context, e failover.Endpoint) error {
 						if e.Name != "pod-0" {
-							return grouptest.Sleep(ctx, 10*ms)
+							return calltest.Sleep(ctx, 10*ms)
 						}
 						atPod.Add(1)
 						if bad.Load() {
-							return grouptest.Sleep(ctx, latency)
+							return calltest.Sleep(ctx, latency)
 						}
-						return grouptest.Sleep(ctx, 10*ms)
+						return calltest.Sleep(ctx, 10*ms)
 					})
 				})
 				return atPod.Swap(0)
@@ -170,9 +171,9 @@ func TestKeysLeaveABadPodAndReturn(t *testing.T) {
 }
 
 func TestRetryLeavesTheEndpointOfItsKey(t *testing.T) {
-	grouptest.InVirtualTime(t, "one failure", func(t *testing.T) {
+	calltest.InVirtualTime(t, "one failure", func(t *testing.T) {
 		var went []string
-		g := grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(4)})
+		g := calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(4)})
 		err := g.Do(failover.WithAffinity(t.Context(), "key"), func(_ context.Context, e failover.Endpoint) error {
 			went = append(went, e.Name)
 			if e.Name == went[0] {
@@ -203,9 +204,9 @@ func TestWhatRemovesAKey(t *testing.T) {
 }
 
 func TestAKeyThatFailsEverywhereMovesNoOthers(t *testing.T) {
-	grouptest.InVirtualTime(t, "one call in twenty", func(t *testing.T) {
-		usual := podsOfKeys(t, grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(8)}))
-		g := grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(8)})
+	calltest.InVirtualTime(t, "one call in twenty", func(t *testing.T) {
+		usual := podsOfKeys(t, calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(8)}))
+		g := calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(8)})
 		moved := 0
 		for call := range 3000 {
 			if call%20 == 0 {
@@ -218,7 +219,7 @@ func TestAKeyThatFailsEverywhereMovesNoOthers(t *testing.T) {
 				if e.Name != usual[key] {
 					moved++
 				}
-				return grouptest.Sleep(ctx, 20*ms)
+				return calltest.Sleep(ctx, 20*ms)
 			})
 		}
 		if moved > 150 {
@@ -228,17 +229,17 @@ func TestAKeyThatFailsEverywhereMovesNoOthers(t *testing.T) {
 }
 
 func TestKeysLeaveOneOfTwoPodsThatHangs(t *testing.T) {
-	grouptest.InVirtualTime(t, "with an AttemptTimeout", func(t *testing.T) {
-		g := grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(2), Retry: retry.Policy{AttemptTimeout: 2 * time.Second}})
+	calltest.InVirtualTime(t, "with an AttemptTimeout", func(t *testing.T) {
+		g := calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(2), Retry: retry.Policy{AttemptTimeout: 2 * time.Second}})
 		onset := time.Now().Add(3 * time.Second)
 		var keys, hung atomic.Int64
-		grouptest.Failures(1000, 5*ms, 5*time.Second, func(ctx context.Context) error {
+		calltest.Failures(1000, 5*ms, 5*time.Second, func(ctx context.Context) error {
 			return g.Do(failover.WithAffinity(ctx, fmt.Sprint(keys.Add(1))), func(ctx context.Context, e failover.Endpoint) error {
 				if e.Name == "pod-0" && time.Now().After(onset) {
 					hung.Add(1)
-					return grouptest.Sleep(ctx, time.Hour)
+					return calltest.Sleep(ctx, time.Hour)
 				}
-				return grouptest.Sleep(ctx, 20*ms)
+				return calltest.Sleep(ctx, 20*ms)
 			})
 		})
 		if n := hung.Load(); n > 25 {
@@ -249,13 +250,13 @@ func TestKeysLeaveOneOfTwoPodsThatHangs(t *testing.T) {
 
 // All pods refuse connections for two seconds, so the calls wait in the queue.
 func TestACallKeepsItsKeyAfterAWait(t *testing.T) {
-	grouptest.InVirtualTime(t, "after a restart", func(t *testing.T) {
-		g := grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(4)})
+	calltest.InVirtualTime(t, "after a restart", func(t *testing.T) {
+		g := calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(4)})
 		usual := podsOfKeys(t, g)
 		back := time.Now().Add(2 * time.Second)
 		var next, atItsPod atomic.Int32
 		const calls = 200
-		failed := grouptest.Failures(calls, 10*ms, 10*time.Second, func(ctx context.Context) error {
+		failed := calltest.Failures(calls, 10*ms, 10*time.Second, func(ctx context.Context) error {
 			key := next.Add(1)
 			return g.Do(failover.WithAffinity(ctx, fmt.Sprint(key)), func(_ context.Context, e failover.Endpoint) error {
 				if time.Now().Before(back) {

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/gossip/gossiptest"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 )
 
 // This file tests key affinity when a pod joins the others, or returns to them.
@@ -30,9 +30,9 @@ func TestAPodWithAColdCacheGetsItsKeys(t *testing.T) {
 	const misses = 100 // the first requests of the new pod
 	for name, via := range keyedTransports {
 		for _, interval := range []time.Duration{0, time.Second} {
-			grouptest.InVirtualTime(t, fmt.Sprint(name, ", pauses of ", interval), func(t *testing.T) {
-				want := podsOfKeys(t, grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(4)}))
-				g := grouptest.NewQuiet(t, failover.Config{Endpoints: internalPods(3, via.scheme)})
+			calltest.InVirtualTime(t, fmt.Sprint(name, ", pauses of ", interval), func(t *testing.T) {
+				want := podsOfKeys(t, calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(4)}))
+				g := calltest.NewGroup(t, failover.Config{Endpoints: internalPods(3, via.scheme)})
 				var atNewPod atomic.Int64
 				arrived := make(chan string, 1)
 				call := via.connect(t, g, func(a arrival) {
@@ -73,7 +73,7 @@ func TestAPodWithAColdCacheGetsItsKeys(t *testing.T) {
 func TestAPodThatJoinsTakesOnlyItsOwnKeys(t *testing.T) {
 	update := func(t *testing.T, g *failover.Group) func() {
 		return func() {
-			if err := g.Update(grouptest.Pods(3)); err != nil {
+			if err := g.Update(calltest.Pods(3)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -81,22 +81,22 @@ func TestAPodThatJoinsTakesOnlyItsOwnKeys(t *testing.T) {
 	// Each function returns a group that does not use pod-2, and a function that ends that.
 	for name, without := range map[string]func(*testing.T) (*failover.Group, func()){
 		"added": func(t *testing.T) (*failover.Group, func()) {
-			g := grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(2)})
+			g := calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(2)})
 			return g, update(t, g)
 		},
 		"replacing another": func(t *testing.T) (*failover.Group, func()) {
-			g := grouptest.NewQuiet(t, failover.Config{Endpoints: append(grouptest.Pods(2), failover.Endpoint{Name: "old"})})
+			g := calltest.NewGroup(t, failover.Config{Endpoints: append(calltest.Pods(2), failover.Endpoint{Name: "old"})})
 			return g, update(t, g)
 		},
 		"given a higher weight": func(t *testing.T) (*failover.Group, func()) {
-			pods := grouptest.Pods(3)
+			pods := calltest.Pods(3)
 			pods[0].Weight = 100
 			pods[1].Weight = 100
-			g := grouptest.NewQuiet(t, failover.Config{Endpoints: pods})
+			g := calltest.NewGroup(t, failover.Config{Endpoints: pods})
 			return g, update(t, g)
 		},
 		"after a drain": func(t *testing.T) (*failover.Group, func()) {
-			g := grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(3), DrainOver: -1})
+			g := calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(3), DrainOver: -1})
 			if err := g.Drain("pod-2"); err != nil {
 				t.Fatal(err)
 			}
@@ -104,7 +104,7 @@ func TestAPodThatJoinsTakesOnlyItsOwnKeys(t *testing.T) {
 		},
 		"after an ejection": func(t *testing.T) (*failover.Group, func()) {
 			c := gossiptest.For(t)
-			g := grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(3), Cluster: c})
+			g := calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(3), Cluster: c})
 			c.Avoid("api", "pod-2", model.FaultHangs)
 			return g, func() { c.Well("api", "pod-2") }
 		},
@@ -116,15 +116,15 @@ func TestAPodThatJoinsTakesOnlyItsOwnKeys(t *testing.T) {
 				}
 				return nil
 			}
-			g := grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(3), HealthCheck: failover.HealthCheck{Check: check}})
+			g := calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(3), HealthCheck: failover.HealthCheck{Check: check}})
 			return g, func() {
 				ready.Store(true)
 				time.Sleep(time.Minute)
 			}
 		},
 	} {
-		grouptest.InVirtualTime(t, name, func(t *testing.T) {
-			want := podsOfKeys(t, grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(3)}))
+		calltest.InVirtualTime(t, name, func(t *testing.T) {
+			want := podsOfKeys(t, calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(3)}))
 			g, join := without(t)
 			podsOfKeys(t, g)
 			join()
@@ -136,16 +136,16 @@ func TestAPodThatJoinsTakesOnlyItsOwnKeys(t *testing.T) {
 }
 
 func TestASlowNewPodLosesItsKeysAtALowRate(t *testing.T) {
-	grouptest.InVirtualTime(t, "two calls a second", func(t *testing.T) {
-		g := grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(8)})
+	calltest.InVirtualTime(t, "two calls a second", func(t *testing.T) {
+		g := calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(8)})
 		var keys, atPod atomic.Int64
-		grouptest.Failures(1600, 500*ms, 5*time.Second, func(ctx context.Context) error {
+		calltest.Failures(1600, 500*ms, 5*time.Second, func(ctx context.Context) error {
 			return g.Do(failover.WithAffinity(ctx, fmt.Sprint(keys.Add(1))), func(ctx context.Context, e failover.Endpoint) error {
 				if e.Name != "pod-0" {
-					return grouptest.Sleep(ctx, 20*ms)
+					return calltest.Sleep(ctx, 20*ms)
 				}
 				atPod.Add(1)
-				return grouptest.Sleep(ctx, 160*ms)
+				return calltest.Sleep(ctx, 160*ms)
 			})
 		})
 		if n := atPod.Load(); n > 110 {

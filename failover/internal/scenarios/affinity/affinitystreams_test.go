@@ -11,17 +11,17 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 )
 
 // A pod of a language model streams many responses, but begins none while it reads a long prompt.
 func TestKeysDoNotQueueAtAPodUntilItIsEjected(t *testing.T) {
-	grouptest.InVirtualTime(t, "beside open streams", func(t *testing.T) {
-		g := grouptest.NewQuiet(t, failover.Config{Endpoints: internalPods(4, "http://")})
+	calltest.InVirtualTime(t, "beside open streams", func(t *testing.T) {
+		g := calltest.NewGroup(t, failover.Config{Endpoints: internalPods(4, "http://")})
 		var reading atomic.Bool
 		var queued atomic.Int64
 		promptRead, streamsEnd := make(chan struct{}), make(chan struct{})
-		via := failoverhttp.NewTransport(g, grouptest.Transport(func(r *http.Request) (*http.Response, error) {
+		via := failoverhttp.NewTransport(g, calltest.Transport(func(r *http.Request) (*http.Response, error) {
 			if r.URL.Host == "pod-0" && reading.Load() {
 				queued.Add(1)
 				<-promptRead
@@ -38,12 +38,12 @@ func TestKeysDoNotQueueAtAPodUntilItIsEjected(t *testing.T) {
 		var calls sync.WaitGroup
 		start := func(key int) {
 			calls.Go(func() {
-				if err := grouptest.Request(via, http.MethodPost)(failover.WithAffinity(t.Context(), fmt.Sprint(key))); err != nil {
+				if err := calltest.Request(via, http.MethodPost)(failover.WithAffinity(t.Context(), fmt.Sprint(key))); err != nil {
 					t.Error(err)
 				}
 			})
 		}
-		owners := podsOfKeys(t, grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(4)}))
+		owners := podsOfKeys(t, calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(4)}))
 		for key := range 60 {
 			start(key)
 			time.Sleep(500 * ms)

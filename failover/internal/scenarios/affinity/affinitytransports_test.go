@@ -19,7 +19,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 )
 
 // arrival is what a server sees of a request.
@@ -27,7 +27,7 @@ type arrival struct{ pod, headers string }
 
 // internalPods returns endpoints that get all the headers that the library can send.
 func internalPods(n int, scheme string) []failover.Endpoint {
-	pods := grouptest.Pods(n)
+	pods := calltest.Pods(n)
 	for i := range pods {
 		pods[i].URL = scheme + pods[i].Name
 		pods[i].Internal = true
@@ -36,7 +36,7 @@ func internalPods(n int, scheme string) []failover.Endpoint {
 }
 
 func httpToPods(g *failover.Group, serve func(arrival)) func(context.Context) error {
-	return grouptest.Request(failoverhttp.NewTransport(g, grouptest.Respond(func(r *http.Request) int {
+	return calltest.Request(failoverhttp.NewTransport(g, calltest.Respond(func(r *http.Request) int {
 		serve(arrival{r.URL.Host, fmt.Sprint(r.URL.RequestURI(), r.Header)})
 		return http.StatusOK
 	})), http.MethodGet)
@@ -106,9 +106,9 @@ var keyedTransports = map[string]keyedTransport{
 
 func TestTransportsFollowAKeyWithoutSendingIt(t *testing.T) {
 	for name, via := range keyedTransports {
-		grouptest.InVirtualTime(t, name, func(t *testing.T) {
+		calltest.InVirtualTime(t, name, func(t *testing.T) {
 			arrived := make(chan arrival, 1)
-			g := grouptest.NewQuiet(t, failover.Config{Endpoints: internalPods(4, via.scheme)})
+			g := calltest.NewGroup(t, failover.Config{Endpoints: internalPods(4, via.scheme)})
 			call := via.connect(t, g, func(a arrival) { arrived <- a })
 			send := func(key string) arrival {
 				if err := call(failover.WithAffinity(t.Context(), key)); err != nil {
@@ -118,7 +118,7 @@ func TestTransportsFollowAKeyWithoutSendingIt(t *testing.T) {
 				return <-arrived
 			}
 			plain := send("")
-			want := podsOfKeys(t, grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(4)}))
+			want := podsOfKeys(t, calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(4)}))
 			var got []string
 			for key := range want {
 				a := send(fmt.Sprint(key))

@@ -12,9 +12,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/base/random"
 	pace "github.com/murmuration-go/murmuration/internal/testutil/arrival"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 )
 
 // A queueingServer is a healthy server with a queue. It skips the requests whose callers have left.
@@ -30,20 +30,20 @@ func (p queueingServer) serve(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	return grouptest.Sleep(ctx, time.Duration(float64(p.median)*math.Exp(random.Float64()-0.5)))
+	return calltest.Sleep(ctx, time.Duration(float64(p.median)*math.Exp(random.Float64()-0.5)))
 }
 
 // viaDo and viaHTTP return the call of a new replica.
 func (p queueingServer) viaDo(t *testing.T) func(context.Context) error {
-	g := grouptest.NewQuiet(t, failover.Config{Endpoints: []failover.Endpoint{{URL: "http://a"}}})
+	g := calltest.NewGroup(t, failover.Config{Endpoints: []failover.Endpoint{{URL: "http://a"}}})
 	return func(ctx context.Context) error {
 		return g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error { return p.serve(ctx) })
 	}
 }
 
 func (p queueingServer) viaHTTP(t *testing.T) func(context.Context) error {
-	g := grouptest.NewQuiet(t, failover.Config{Endpoints: []failover.Endpoint{{URL: "http://a"}}})
-	return grouptest.Request(failoverhttp.NewTransport(g, grouptest.Transport(func(r *http.Request) (*http.Response, error) {
+	g := calltest.NewGroup(t, failover.Config{Endpoints: []failover.Endpoint{{URL: "http://a"}}})
+	return calltest.Request(failoverhttp.NewTransport(g, calltest.Transport(func(r *http.Request) (*http.Response, error) {
 		if err := p.serve(r.Context()); err != nil {
 			return nil, err
 		}
@@ -81,7 +81,7 @@ func failuresIn(phases []phase, deadline time.Duration, call func(context.Contex
 func TestABurstThatTheServerCanAbsorb(t *testing.T) {
 	burst := []phase{{time.Minute, 3}, {10 * time.Second, 575}, {5 * time.Second, 1300}, {5 * time.Second, 575}, {10 * time.Second, 250}}
 	for name, client := range map[string]func(queueingServer, *testing.T) func(context.Context) error{"Do": queueingServer.viaDo, "HTTP": queueingServer.viaHTTP} {
-		grouptest.InVirtualTime(t, name, func(t *testing.T) {
+		calltest.InVirtualTime(t, name, func(t *testing.T) {
 			server := queueingServer{make(chan struct{}, 12), 20 * ms}
 			if n := failuresIn(burst, 10*time.Second, client(server, t)); n > 30 {
 				t.Errorf("%d of about 17,800 calls have failed", n)
@@ -92,7 +92,7 @@ func TestABurstThatTheServerCanAbsorb(t *testing.T) {
 
 // The server completes about 150 requests a second. Without the throttle, the others lose over half.
 func TestARunawayReplicaSparesTheOthers(t *testing.T) {
-	grouptest.InVirtualTime(t, "three others", func(t *testing.T) {
+	calltest.InVirtualTime(t, "three others", func(t *testing.T) {
 		server := queueingServer{make(chan struct{}, 8), 50 * ms}
 		var failed atomic.Int32
 		var replicas sync.WaitGroup

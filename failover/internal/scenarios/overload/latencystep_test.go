@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/base/random"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 )
 
 // These tests concern three causes of a sudden rise in latency, whose first responses look alike: a
@@ -24,15 +24,15 @@ func TestCallsSucceedAfterAStepInLatency(t *testing.T) {
 	const calls = 7000
 	fewest := calls
 	for range 3 {
-		grouptest.InVirtualTime(t, "from 20 ms to 1.6 s of 2 s", func(t *testing.T) {
-			g := grouptest.NewQuiet(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
+		calltest.InVirtualTime(t, "from 20 ms to 1.6 s of 2 s", func(t *testing.T) {
+			g := calltest.NewGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
 			step := time.Now().Add(10 * time.Second)
-			failed := grouptest.Failures(calls, 10*ms, 2*time.Second, func(ctx context.Context) error {
+			failed := calltest.Failures(calls, 10*ms, 2*time.Second, func(ctx context.Context) error {
 				return g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error {
 					if time.Now().Before(step) {
-						return grouptest.Sleep(ctx, vary(20*ms))
+						return calltest.Sleep(ctx, vary(20*ms))
 					}
-					return grouptest.Sleep(ctx, vary(1600*ms))
+					return calltest.Sleep(ctx, vary(1600*ms))
 				})
 			})
 			fewest = min(fewest, failed)
@@ -59,14 +59,14 @@ func (s *fifoServer) occupy(work time.Duration) time.Duration {
 }
 
 func TestWaitingCallsSucceedAfterAStall(t *testing.T) {
-	grouptest.InVirtualTime(t, "8 s of 10 s", func(t *testing.T) {
-		g := grouptest.NewQuiet(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
+	calltest.InVirtualTime(t, "8 s of 10 s", func(t *testing.T) {
+		g := calltest.NewGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
 		var server fifoServer
 		time.AfterFunc(10*time.Second, func() { server.occupy(8 * time.Second) })
 		const calls = 1600
-		failed := grouptest.Failures(calls, 25*ms, 10*time.Second, func(ctx context.Context) error {
+		failed := calltest.Failures(calls, 25*ms, 10*time.Second, func(ctx context.Context) error {
 			return g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error {
-				return grouptest.Sleep(ctx, 150*ms+server.occupy(15*ms))
+				return calltest.Sleep(ctx, 150*ms+server.occupy(15*ms))
 			})
 		})
 		if failed > 0 {
@@ -77,12 +77,12 @@ func TestWaitingCallsSucceedAfterAStall(t *testing.T) {
 
 // If the queue's delay became the baseline, the limit would stay too high for calls to spill over.
 func TestWorkerPoolCostsNoCallsAfterItHasEnded(t *testing.T) {
-	grouptest.InVirtualTime(t, "100 workers for 5 s", func(t *testing.T) {
-		g := grouptest.NewQuiet(t, failover.Config{})
+	calltest.InVirtualTime(t, "100 workers for 5 s", func(t *testing.T) {
+		g := calltest.NewGroup(t, failover.Config{})
 		servers := map[string]*fifoServer{"a": {}, "b": {}}
 		call := func(ctx context.Context) error {
 			return g.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
-				return grouptest.Sleep(ctx, servers[e.Name].occupy(vary(20*ms)))
+				return calltest.Sleep(ctx, servers[e.Name].occupy(vary(20*ms)))
 			})
 		}
 		begin := time.Now().Add(10 * time.Second)
@@ -92,14 +92,14 @@ func TestWorkerPoolCostsNoCallsAfterItHasEnded(t *testing.T) {
 			pool.Go(func() {
 				time.Sleep(time.Until(begin) + time.Duration(i)*time.Microsecond)
 				for time.Now().Before(end) {
-					if grouptest.Failures(1, 0, 2*time.Second, call) > 0 {
+					if calltest.Failures(1, 0, 2*time.Second, call) > 0 {
 						time.Sleep(500 * ms)
 					}
 				}
 			})
 		}
 		var failedLater atomic.Int64
-		grouptest.Failures(500, 50*ms, 2*time.Second, func(ctx context.Context) error {
+		calltest.Failures(500, 50*ms, 2*time.Second, func(ctx context.Context) error {
 			later := time.Now().After(end)
 			err := call(ctx)
 			if later && err != nil {
@@ -116,17 +116,17 @@ func TestWorkerPoolCostsNoCallsAfterItHasEnded(t *testing.T) {
 
 // Both endpoints depend on one database. The primary is overdue first, so the standby gets a few calls early.
 func TestCallsSucceedWhenThePrimaryAndTheStandbySlowDown(t *testing.T) {
-	grouptest.InVirtualTime(t, "from 100 ms to 4 s of 5 s", func(t *testing.T) {
-		g := grouptest.NewQuiet(t, failover.Config{})
+	calltest.InVirtualTime(t, "from 100 ms to 4 s of 5 s", func(t *testing.T) {
+		g := calltest.NewGroup(t, failover.Config{})
 		begin := time.Now().Add(10 * time.Second)
 		end := begin.Add(5 * time.Second)
 		const calls = 2500
-		failed := grouptest.Failures(calls, 10*ms, 5*time.Second, func(ctx context.Context) error {
+		failed := calltest.Failures(calls, 10*ms, 5*time.Second, func(ctx context.Context) error {
 			return g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error {
 				if now := time.Now(); now.After(begin) && now.Before(end) {
-					return grouptest.Sleep(ctx, vary(4*time.Second))
+					return calltest.Sleep(ctx, vary(4*time.Second))
 				}
-				return grouptest.Sleep(ctx, vary(100*ms))
+				return calltest.Sleep(ctx, vary(100*ms))
 			})
 		})
 		if failed > 0 {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -38,25 +38,25 @@ func (s *sheddingServer) enqueue() (latency time.Duration, status int) {
 
 // Plain calls would lose about 580. If replicas take the rejections for broken requests, they lose over 300.
 func TestShedCallsAreServedLater(t *testing.T) {
-	grouptest.InVirtualTime(t, "eight replicas", func(t *testing.T) {
+	calltest.InVirtualTime(t, "eight replicas", func(t *testing.T) {
 		server := sheddingServer{start: time.Now()}
-		base := grouptest.Respond(func(*http.Request) int {
+		base := calltest.Respond(func(*http.Request) int {
 			latency, status := server.enqueue()
 			time.Sleep(latency)
 			return status
 		})
 		var replicas []http.RoundTripper
 		for range 8 {
-			g := grouptest.NewQuiet(t, failover.Config{Endpoints: []failover.Endpoint{{URL: "http://a"}}, Retry: retry.Policy{AttemptTimeout: time.Second}})
+			g := calltest.NewGroup(t, failover.Config{Endpoints: []failover.Endpoint{{URL: "http://a"}}, Retry: retry.Policy{AttemptTimeout: time.Second}})
 			replicas = append(replicas, failoverhttp.NewTransport(g, base))
 		}
 		var mu sync.Mutex
 		random := rand.New(rand.NewPCG(1, 1))
-		failed := grouptest.Failures(4800, time.Second/160, 5*time.Second, func(ctx context.Context) error {
+		failed := calltest.Failures(4800, time.Second/160, 5*time.Second, func(ctx context.Context) error {
 			mu.Lock()
 			via := replicas[random.IntN(len(replicas))]
 			mu.Unlock()
-			return grouptest.Request(via, http.MethodGet)(ctx)
+			return calltest.Request(via, http.MethodGet)(ctx)
 		})
 		t.Logf("%d calls have failed", failed)
 		if failed > 260 {

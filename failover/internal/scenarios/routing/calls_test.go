@@ -16,8 +16,8 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -46,10 +46,10 @@ func TestWhichCutsMoveCalls(t *testing.T) {
 		"one-way, at once":           {"POST", ms, oneWay, -1, true},
 		"one-way, with a length":     {"GET", 5 * time.Second, oneWay, 2, true},
 	} {
-		grouptest.InVirtualTime(t, name, func(t *testing.T) {
+		calltest.InVirtualTime(t, name, func(t *testing.T) {
 			var moved atomic.Bool
-			via := failoverhttp.NewTransport(grouptest.NewQuiet(t, failover.Config{ActivePassive: c.mode}), grouptest.Transport(func(r *http.Request) (*http.Response, error) {
-				resp, err := grouptest.Respond(func(*http.Request) int { return 200 })(r)
+			via := failoverhttp.NewTransport(calltest.NewGroup(t, failover.Config{ActivePassive: c.mode}), calltest.Transport(func(r *http.Request) (*http.Response, error) {
+				resp, err := calltest.Respond(func(*http.Request) int { return 200 })(r)
 				if r.URL.Host == "a" {
 					resp.Body, resp.ContentLength = io.NopCloser(cutAfter(c.after)), c.length
 				} else {
@@ -57,7 +57,7 @@ func TestWhichCutsMoveCalls(t *testing.T) {
 				}
 				return resp, err
 			}))
-			grouptest.Failures(200, 300*ms, time.Minute, grouptest.Request(via, c.method))
+			calltest.Failures(200, 300*ms, time.Minute, calltest.Request(via, c.method))
 			if moved.Load() != c.moves {
 				t.Errorf("calls move: %v", moved.Load())
 			}
@@ -74,15 +74,15 @@ func TestSuccessfulProbeOutweighsEarlierReports(t *testing.T) {
 					b := breaker.New("a", breaker.Config{Service: "api", Cluster: member, ConsecutiveFailures: 3, OpenTimeout: time.Second})
 					defer b.Close()
 					call := func(ctx context.Context) error {
-						return b.Do(ctx, func(ctx context.Context) error { return grouptest.Sleep(ctx, 50*ms) })
+						return b.Do(ctx, func(ctx context.Context) error { return calltest.Sleep(ctx, 50*ms) })
 					}
-					grouptest.Failures(400, 20*ms, time.Second, call)
+					calltest.Failures(400, 20*ms, time.Second, call)
 					time.Sleep(time.Second)
 					for range 200 {
 						b.Report(io.ErrUnexpectedEOF)
 					}
-					grouptest.Failures(250, 20*ms, time.Second, call)
-					if n := grouptest.Failures(200, 20*ms, time.Second, call); n > 0 {
+					calltest.Failures(250, 20*ms, time.Second, call)
+					if n := calltest.Failures(200, 20*ms, time.Second, call); n > 0 {
 						t.Errorf("with %d replicas, %d calls are rejected after 5 s", replicas, n)
 					}
 				})
@@ -93,18 +93,18 @@ func TestSuccessfulProbeOutweighsEarlierReports(t *testing.T) {
 }
 
 func TestCallersThatGiveUpEarlyNeedLongerToSwitch(t *testing.T) {
-	grouptest.InVirtualTime(t, "one-way", func(t *testing.T) {
-		g := grouptest.NewQuiet(t, failover.Config{ActivePassive: &failover.ActivePassive{OneWay: true}})
+	calltest.InVirtualTime(t, "one-way", func(t *testing.T) {
+		g := calltest.NewGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{OneWay: true}})
 		taking := func(d time.Duration) func(context.Context) error {
 			return func(ctx context.Context) error {
-				return g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error { return grouptest.Sleep(ctx, d) })
+				return g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error { return calltest.Sleep(ctx, d) })
 			}
 		}
-		grouptest.Failures(50, 100*ms, 10*time.Second, taking(10*ms))
-		grouptest.Failures(7, 400*ms, 300*ms, taking(time.Second))
-		grouptest.WantActive(t, g, "a")
-		grouptest.Failures(25, 400*ms, 300*ms, taking(time.Second))
-		grouptest.WantActive(t, g, "b")
+		calltest.Failures(50, 100*ms, 10*time.Second, taking(10*ms))
+		calltest.Failures(7, 400*ms, 300*ms, taking(time.Second))
+		calltest.WantActive(t, g, "a")
+		calltest.Failures(25, 400*ms, 300*ms, taking(time.Second))
+		calltest.WantActive(t, g, "b")
 	})
 }
 
@@ -114,45 +114,45 @@ func TestTimeoutsInAWrapper(t *testing.T) {
 		hang   time.Duration
 		want   string
 	}{"a slow token": {false, 3 * time.Second, "a"}, "a hang": {false, time.Minute, "b"}, "one-way": {true, time.Minute, "a"}} {
-		grouptest.InVirtualTime(t, name, func(t *testing.T) {
+		calltest.InVirtualTime(t, name, func(t *testing.T) {
 			listener, server := bufconn.Listen(1<<16), &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}
 			go server.Serve(listener)
 			defer server.Close()
 			base := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return listener.DialContext(ctx) }}
 			begins := time.Now().Add(5 * time.Second)
 			signer := failoverhttp.Wrap(base, func(next http.RoundTripper) http.RoundTripper {
-				return grouptest.Transport(func(r *http.Request) (*http.Response, error) {
+				return calltest.Transport(func(r *http.Request) (*http.Response, error) {
 					if r.URL.Host == "a" && time.Now().After(begins) {
-						grouptest.Sleep(r.Context(), time.Until(begins.Add(c.hang)))
+						calltest.Sleep(r.Context(), time.Until(begins.Add(c.hang)))
 					}
 					return next.RoundTrip(r)
 				})
 			})
-			g := grouptest.NewQuiet(t, failover.Config{ActivePassive: &failover.ActivePassive{OneWay: c.oneWay}, Retry: retry.Policy{AttemptTimeout: time.Second}})
-			grouptest.Failures(100, 200*ms, 5*time.Second, grouptest.Request(failoverhttp.NewTransport(g, signer), "GET"))
-			grouptest.WantActive(t, g, c.want)
+			g := calltest.NewGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{OneWay: c.oneWay}, Retry: retry.Policy{AttemptTimeout: time.Second}})
+			calltest.Failures(100, 200*ms, 5*time.Second, calltest.Request(failoverhttp.NewTransport(g, signer), "GET"))
+			calltest.WantActive(t, g, c.want)
 		})
 	}
 }
 
 func TestWaitForASlotLeavesTimeForAFallback(t *testing.T) {
 	for _, attempts := range []int{1, 3} {
-		grouptest.InVirtualTime(t, fmt.Sprint(attempts), func(t *testing.T) {
-			g := grouptest.NewQuiet(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Retry: retry.Policy{MaxAttempts: attempts}})
+		calltest.InVirtualTime(t, fmt.Sprint(attempts), func(t *testing.T) {
+			g := calltest.NewGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Retry: retry.Policy{MaxAttempts: attempts}})
 			handler := make(chan struct{}, 1)
 			call := func(ctx context.Context) error {
 				err := g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error {
 					handler <- struct{}{}
 					defer func() { <-handler }()
-					return grouptest.Sleep(ctx, 10*ms)
+					return calltest.Sleep(ctx, 10*ms)
 				})
 				if err != nil {
-					return grouptest.Sleep(ctx, 150*ms)
+					return calltest.Sleep(ctx, 150*ms)
 				}
 				return nil
 			}
-			grouptest.Failures(1000, 15*ms, time.Second, call)
-			if n := grouptest.Failures(3000, 5*ms, time.Second, call); n > 150 {
+			calltest.Failures(1000, 15*ms, time.Second, call)
+			if n := calltest.Failures(3000, 5*ms, time.Second, call); n > 150 {
 				t.Errorf("%d of 3000 calls miss their deadline", n)
 			}
 		})
@@ -160,17 +160,17 @@ func TestWaitForASlotLeavesTimeForAFallback(t *testing.T) {
 }
 
 func TestCutsAtAllEndpointsLeaveCallsAtThePrimary(t *testing.T) {
-	grouptest.InVirtualTime(t, "watches", func(t *testing.T) {
+	calltest.InVirtualTime(t, "watches", func(t *testing.T) {
 		var atStandby atomic.Int64
-		watch := grouptest.Request(failoverhttp.NewTransport(grouptest.NewQuiet(t, failover.Config{}), grouptest.Transport(func(r *http.Request) (*http.Response, error) {
-			resp, err := grouptest.Respond(func(*http.Request) int { return 200 })(r)
+		watch := calltest.Request(failoverhttp.NewTransport(calltest.NewGroup(t, failover.Config{}), calltest.Transport(func(r *http.Request) (*http.Response, error) {
+			resp, err := calltest.Respond(func(*http.Request) int { return 200 })(r)
 			resp.Body, resp.ContentLength = io.NopCloser(cutAfter(5*time.Second)), -1
 			if r.URL.Host == "b" {
 				atStandby.Add(1)
 			}
 			return resp, err
 		})), "GET")
-		grouptest.Failures(2000, 300*ms, time.Minute, watch)
+		calltest.Failures(2000, 300*ms, time.Minute, watch)
 		if n := atStandby.Load(); n > 300 {
 			t.Errorf("the standby gets %d of 2000 watches", n)
 		}

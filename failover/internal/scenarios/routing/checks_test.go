@@ -13,16 +13,16 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
-	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/cluster/healthcheck"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 )
 
 func TestExcludedEndpointRelievesOnlyOneThatServesNothing(t *testing.T) {
 	for _, status := range []int{429, 500} {
 		for _, every := range []int64{1, 3} {
-			grouptest.InVirtualTime(t, fmt.Sprint(status, " for one in ", every), func(t *testing.T) {
+			calltest.InVirtualTime(t, fmt.Sprint(status, " for one in ", every), func(t *testing.T) {
 				var relieved, atStandby atomic.Int64
-				via := failoverhttp.NewTransport(grouptest.NewQuiet(t, failover.Config{HealthCheck: failoverhttp.HealthCheck("/ready")}), grouptest.Respond(func(r *http.Request) int {
+				via := failoverhttp.NewTransport(calltest.NewGroup(t, failover.Config{HealthCheck: failoverhttp.HealthCheck("/ready")}), calltest.Respond(func(r *http.Request) int {
 					switch {
 					case r.URL.Path == "/ready":
 						return map[string]int{"a": 503, "b": 200}[r.URL.Host]
@@ -34,7 +34,7 @@ func TestExcludedEndpointRelievesOnlyOneThatServesNothing(t *testing.T) {
 					return 200
 				}))
 				time.Sleep(3 * time.Second)
-				grouptest.Failures(600, 100*ms, 2*time.Second, grouptest.Request(via, "POST"))
+				calltest.Failures(600, 100*ms, 2*time.Second, calltest.Request(via, "POST"))
 				if n := relieved.Load(); every == 1 && n < 500 || every > 1 && n > 0 {
 					t.Errorf("the excluded endpoint gets %d of 600 calls", n)
 				}
@@ -49,10 +49,10 @@ func TestWhichRejectedChecksAllowAFailover(t *testing.T) {
 		upFor  time.Duration // the primary rejects the check for this long, and then crashes
 		want   string
 	}{"only the standby lacks the page": {404, 0, "a"}, "both lack it": {404, 3 * time.Second, "b"}, "no credentials": {403, 0, "b"}} {
-		grouptest.InVirtualTime(t, name, func(t *testing.T) {
+		calltest.InVirtualTime(t, name, func(t *testing.T) {
 			crash := time.Now().Add(c.upFor)
-			g := grouptest.NewQuiet(t, failover.Config{ActivePassive: &failover.ActivePassive{}, HealthCheck: failoverhttp.HealthCheck("/leader")})
-			via := failoverhttp.NewTransport(g, grouptest.Respond(func(r *http.Request) int {
+			g := calltest.NewGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{}, HealthCheck: failoverhttp.HealthCheck("/leader")})
+			via := failoverhttp.NewTransport(g, calltest.Respond(func(r *http.Request) int {
 				switch {
 				case r.URL.Host == "a" && time.Now().After(crash):
 					return 0
@@ -62,16 +62,16 @@ func TestWhichRejectedChecksAllowAFailover(t *testing.T) {
 				return 200
 			}))
 			time.Sleep(c.upFor)
-			grouptest.Failures(100, 200*ms, 5*time.Second, grouptest.Request(via, "POST"))
-			grouptest.WantActive(t, g, c.want)
+			calltest.Failures(100, 200*ms, 5*time.Second, calltest.Request(via, "POST"))
+			calltest.WantActive(t, g, c.want)
 		})
 	}
 }
 
 func TestUnsupportedCheckFailsOnlyAfterItHasPassed(t *testing.T) {
-	grouptest.InVirtualTime(t, "priorities", func(t *testing.T) {
+	calltest.InVirtualTime(t, "priorities", func(t *testing.T) {
 		lost := time.Now().Add(5 * time.Second)
-		g := grouptest.NewQuiet(t, failover.Config{HealthCheck: failover.HealthCheck{Check: func(_ context.Context, e failover.Endpoint) error {
+		g := calltest.NewGroup(t, failover.Config{HealthCheck: failover.HealthCheck{Check: func(_ context.Context, e failover.Endpoint) error {
 			if e.Name == "a" && time.Now().Before(lost) {
 				return nil
 			}
@@ -86,10 +86,10 @@ func TestUnsupportedCheckFailsOnlyAfterItHasPassed(t *testing.T) {
 
 func TestCheckOfAProxyFindsTheHostThatServersAccept(t *testing.T) {
 	for _, known := range []string{"api", "a b"} {
-		grouptest.InVirtualTime(t, known, func(t *testing.T) {
-			g := grouptest.NewQuiet(t, failover.Config{HealthCheck: failoverhttp.HealthCheck("/ready")})
+		calltest.InVirtualTime(t, known, func(t *testing.T) {
+			g := calltest.NewGroup(t, failover.Config{HealthCheck: failoverhttp.HealthCheck("/ready")})
 			drained := time.Now().Add(6 * time.Second)
-			via := failoverhttp.NewTransport(g, grouptest.Respond(func(r *http.Request) int {
+			via := failoverhttp.NewTransport(g, calltest.Respond(func(r *http.Request) int {
 				if time.Now().After(drained) && r.URL.Host == "a" {
 					if slices.Contains(strings.Fields(known), r.Host) {
 						return 404
@@ -119,12 +119,12 @@ func TestCheckOfAProxyFindsTheHostThatServersAccept(t *testing.T) {
 
 func TestExcludedSiblingRelievesARateLimitButNoCustomer(t *testing.T) {
 	for name, everywhere := range map[string]bool{"a pod's rate limit": false, "a throttled customer": true} {
-		grouptest.InVirtualTime(t, name, func(t *testing.T) {
+		calltest.InVirtualTime(t, name, func(t *testing.T) {
 			var excluded atomic.Bool
 			var relieved, requests atomic.Int64
 			siblings := []failover.Endpoint{{Name: "a", URL: "http://a"}, {Name: "b", URL: "http://b"}}
-			g := grouptest.NewQuiet(t, failover.Config{Endpoints: siblings, HealthCheck: failoverhttp.HealthCheck("/ready")})
-			call := grouptest.Request(failoverhttp.NewTransport(g, grouptest.Respond(func(r *http.Request) int {
+			g := calltest.NewGroup(t, failover.Config{Endpoints: siblings, HealthCheck: failoverhttp.HealthCheck("/ready")})
+			call := calltest.Request(failoverhttp.NewTransport(g, calltest.Respond(func(r *http.Request) int {
 				atExcluded := excluded.Load() && r.URL.Host == "a"
 				switch {
 				case r.URL.Path == "/ready" && atExcluded:
@@ -138,10 +138,10 @@ func TestExcludedSiblingRelievesARateLimitButNoCustomer(t *testing.T) {
 				}
 				return 200
 			})), "POST")
-			grouptest.Failures(100, 100*ms, time.Second, call)
+			calltest.Failures(100, 100*ms, time.Second, call)
 			excluded.Store(true)
 			time.Sleep(3 * time.Second)
-			grouptest.Failures(600, 100*ms, time.Second, call)
+			calltest.Failures(600, 100*ms, time.Second, call)
 			if n := relieved.Load(); everywhere && n > 0 || !everywhere && n < 200 {
 				t.Errorf("the excluded sibling gets %d of 600 calls", n)
 			}

@@ -11,36 +11,36 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/base/random"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 )
 
 // timeUntilPodReturns sends five writes a second to three pods, of which one hangs for two minutes. It
 // returns how long after its recovery that pod gets a request.
 func timeUntilPodReturns(t *testing.T) time.Duration {
 	const giveUp = 10 * time.Minute
-	pods := grouptest.Pods(3)
+	pods := calltest.Pods(3)
 	for i := range pods {
 		pods[i].URL = "http://" + pods[i].Name
 	}
 	onset := time.Now().Add(20 * time.Second)
 	recovery := onset.Add(2 * time.Minute)
 	var returned atomic.Bool
-	healthy := grouptest.Respond(func(*http.Request) int { return http.StatusOK })
-	base := grouptest.Transport(func(r *http.Request) (*http.Response, error) {
+	healthy := calltest.Respond(func(*http.Request) int { return http.StatusOK })
+	base := calltest.Transport(func(r *http.Request) (*http.Response, error) {
 		if r.URL.Host != pods[0].Name || time.Now().Before(onset) {
 			return healthy(r)
 		}
 		if time.Now().Before(recovery) {
-			return nil, grouptest.Sleep(r.Context(), time.Hour)
+			return nil, calltest.Sleep(r.Context(), time.Hour)
 		}
 		returned.Store(true)
 		return healthy(r)
 	})
-	write := grouptest.Request(failoverhttp.NewTransport(grouptest.NewQuiet(t, failover.Config{Endpoints: pods}), base), http.MethodPost)
-	grouptest.Failures(700, 200*ms, 5*time.Second, write)
+	write := calltest.Request(failoverhttp.NewTransport(calltest.NewGroup(t, failover.Config{Endpoints: pods}), base), http.MethodPost)
+	calltest.Failures(700, 200*ms, 5*time.Second, write)
 	for !returned.Load() && time.Since(recovery) < giveUp {
-		grouptest.Failures(1, 200*ms, 5*time.Second, write)
+		calltest.Failures(1, 200*ms, 5*time.Second, write)
 	}
 	return time.Since(recovery)
 }
@@ -51,7 +51,7 @@ func TestAnEjectedPodThatGetsOnlyWritesReturnsWithTheNextProbe(t *testing.T) {
 	const runs = 20
 	var total time.Duration
 	for run := range runs {
-		grouptest.InVirtualTime(t, fmt.Sprint(run), func(t *testing.T) { total += timeUntilPodReturns(t) })
+		calltest.InVirtualTime(t, fmt.Sprint(run), func(t *testing.T) { total += timeUntilPodReturns(t) })
 	}
 	if mean := total / runs; mean > 70*time.Second {
 		t.Errorf("the pod has returned after %v on average, want about 30 s", mean)
@@ -68,11 +68,11 @@ func dropsRequests(t *testing.T, pods []failover.Endpoint, bad int, rate float64
 	onset := time.Now().Add(20 * time.Second)
 	recovery := onset.Add(outage)
 	var atFirst, atAll, lost atomic.Int32
-	healthy := grouptest.Respond(func(*http.Request) int { return http.StatusOK })
-	base := grouptest.Transport(func(r *http.Request) (*http.Response, error) {
+	healthy := calltest.Respond(func(*http.Request) int { return http.StatusOK })
+	base := calltest.Transport(func(r *http.Request) (*http.Response, error) {
 		pod := slices.IndexFunc(pods, func(e failover.Endpoint) bool { return e.Name == r.URL.Host })
 		if pod < bad && time.Now().After(onset) && time.Now().Before(recovery) {
-			return nil, grouptest.Sleep(r.Context(), time.Hour)
+			return nil, calltest.Sleep(r.Context(), time.Hour)
 		}
 		if time.Since(recovery) > 10*time.Second {
 			atAll.Add(1)
@@ -83,10 +83,10 @@ func dropsRequests(t *testing.T, pods []failover.Endpoint, bad int, rate float64
 		time.Sleep(20 * ms)
 		return healthy(r)
 	})
-	write := grouptest.Request(failoverhttp.NewTransport(grouptest.NewQuiet(t, failover.Config{Endpoints: pods}), base), http.MethodPost)
+	write := calltest.Request(failoverhttp.NewTransport(calltest.NewGroup(t, failover.Config{Endpoints: pods}), base), http.MethodPost)
 	var calls sync.WaitGroup
 	for time.Since(recovery) < 20*time.Second {
-		calls.Go(func() { lost.Add(int32(grouptest.Failures(1, 0, 5*time.Second, write))) })
+		calls.Go(func() { lost.Add(int32(calltest.Failures(1, 0, 5*time.Second, write))) })
 		time.Sleep(time.Duration(random.ExpFloat64() / rate * float64(time.Second)))
 	}
 	calls.Wait()
@@ -98,8 +98,8 @@ func TestAPodThatHasDroppedRequestsGetsItsShareBackSoon(t *testing.T) {
 	const runs = 20
 	var total float64
 	for run := range runs {
-		grouptest.InVirtualTime(t, fmt.Sprint(run), func(t *testing.T) {
-			_, share := dropsRequests(t, grouptest.Pods(2), 1, 30, 4*time.Second)
+		calltest.InVirtualTime(t, fmt.Sprint(run), func(t *testing.T) {
+			_, share := dropsRequests(t, calltest.Pods(2), 1, 30, 4*time.Second)
 			total += share
 		})
 	}
@@ -121,8 +121,8 @@ func TestCallsLeaveHangingPodsThatTheBalancerDoesNotAvoid(t *testing.T) {
 		const runs = 3
 		total := 0
 		for range runs {
-			grouptest.InVirtualTime(t, name, func(t *testing.T) {
-				failed, _ := dropsRequests(t, grouptest.Pods(c.pods), c.bad, c.rate, 5*time.Second)
+			calltest.InVirtualTime(t, name, func(t *testing.T) {
+				failed, _ := dropsRequests(t, calltest.Pods(c.pods), c.bad, c.rate, 5*time.Second)
 				total += failed
 			})
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 )
 
 // This file tests that outlier detection forgets what it has learned about a pod.
@@ -16,16 +17,16 @@ import (
 // attempts pod-0 has got.
 func callsAtPod(g *failover.Group, calls int, interval time.Duration, fault func(context.Context) error) int64 {
 	var attempts atomic.Int64
-	grouptest.Failures(calls, interval, 5*time.Second, func(ctx context.Context) error {
+	calltest.Failures(calls, interval, 5*time.Second, func(ctx context.Context) error {
 		return g.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
 			if e.Name != "pod-0" {
-				return grouptest.Sleep(ctx, 100*ms)
+				return calltest.Sleep(ctx, 100*ms)
 			}
 			attempts.Add(1)
 			if err := fault(ctx); err != nil {
 				return err
 			}
-			return grouptest.Sleep(ctx, 100*ms)
+			return calltest.Sleep(ctx, 100*ms)
 		})
 	})
 	return attempts.Load()
@@ -34,8 +35,8 @@ func callsAtPod(g *failover.Group, calls int, interval time.Duration, fault func
 func noFault(context.Context) error { return nil }
 
 func TestABurstAfterAnIdleHourUsesAPodThatWasEjected(t *testing.T) {
-	grouptest.InVirtualTime(t, "one of two", func(t *testing.T) {
-		g := grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(2)})
+	calltest.InVirtualTime(t, "one of two", func(t *testing.T) {
+		g := calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(2)})
 		var attempts atomic.Int64
 		callsAtPod(g, 1200, 50*ms, func(context.Context) error {
 			if attempts.Add(1)%3 == 0 { // This keeps its breaker closed.
@@ -54,10 +55,10 @@ func TestABurstAfterAnIdleHourUsesAPodThatWasEjected(t *testing.T) {
 }
 
 func TestAStandbyPodThatOnceWasSlowGetsItsShare(t *testing.T) {
-	grouptest.InVirtualTime(t, "an hour later", func(t *testing.T) {
-		g := grouptest.NewQuiet(t, failover.Config{Endpoints: grouptest.Pods(2)})
-		callsAtPod(g, 400, 50*ms, func(ctx context.Context) error { return grouptest.Sleep(ctx, time.Second) })
-		pods := grouptest.Pods(4)
+	calltest.InVirtualTime(t, "an hour later", func(t *testing.T) {
+		g := calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(2)})
+		callsAtPod(g, 400, 50*ms, func(ctx context.Context) error { return calltest.Sleep(ctx, time.Second) })
+		pods := calltest.Pods(4)
 		pods[0].Priority = 1
 		pods[1].Priority = 1
 		if err := g.Update(pods); err != nil {

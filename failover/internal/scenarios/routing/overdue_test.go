@@ -12,7 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
@@ -33,12 +33,12 @@ func pauseFor(d time.Duration) *pausingPrimary {
 func (p *pausingPrimary) serve(ctx context.Context, e failover.Endpoint) error {
 	if e.Name == "b" {
 		p.atStandby.Add(1)
-		return grouptest.Sleep(ctx, p.standby())
+		return calltest.Sleep(ctx, p.standby())
 	}
 	if time.Now().After(p.begins) {
-		return grouptest.Sleep(ctx, max(time.Until(p.ends), 0)+20*ms)
+		return calltest.Sleep(ctx, max(time.Until(p.ends), 0)+20*ms)
 	}
-	return grouptest.Sleep(ctx, 20*ms)
+	return calltest.Sleep(ctx, 20*ms)
 }
 
 func (p *pausingPrimary) calls(g *failover.Group) func(context.Context) error {
@@ -47,9 +47,9 @@ func (p *pausingPrimary) calls(g *failover.Group) func(context.Context) error {
 
 func TestNewCallsLeaveAnOverdueEndpointWhateverTheirDeadline(t *testing.T) {
 	for _, deadline := range []time.Duration{2 * time.Second, time.Minute} {
-		grouptest.InVirtualTime(t, deadline.String(), func(t *testing.T) {
-			g := grouptest.NewQuiet(t, failover.Config{})
-			if n := grouptest.Failures(600, 50*ms, deadline, pauseFor(time.Hour).calls(g)); n > 15 {
+		calltest.InVirtualTime(t, deadline.String(), func(t *testing.T) {
+			g := calltest.NewGroup(t, failover.Config{})
+			if n := calltest.Failures(600, 50*ms, deadline, pauseFor(time.Hour).calls(g)); n > 15 {
 				t.Errorf("%d calls have failed, which is more than those of 750 ms", n)
 			}
 		})
@@ -57,7 +57,7 @@ func TestNewCallsLeaveAnOverdueEndpointWhateverTheirDeadline(t *testing.T) {
 }
 
 func TestTheStatusAndTheLogNameAnOverdueEndpoint(t *testing.T) {
-	grouptest.InVirtualTime(t, "a pause of 4 s", func(t *testing.T) {
+	calltest.InVirtualTime(t, "a pause of 4 s", func(t *testing.T) {
 		var log warnings
 		g := log.group(t, failover.Config{})
 		time.AfterFunc(8*time.Second, func() {
@@ -65,7 +65,7 @@ func TestTheStatusAndTheLogNameAnOverdueEndpoint(t *testing.T) {
 				t.Errorf("the status is %+v", s)
 			}
 		})
-		if n := grouptest.Failures(300, 50*ms, 10*time.Second, pauseFor(4*time.Second).calls(g)); n > 0 {
+		if n := calltest.Failures(300, 50*ms, 10*time.Second, pauseFor(4*time.Second).calls(g)); n > 0 {
 			t.Errorf("%d calls have failed", n)
 		}
 		log.want(t, 1, "a is unresponsive")
@@ -88,13 +88,13 @@ func TestWhichCallsLeaveAnOverdueEndpoint(t *testing.T) {
 		"breaker thresholds":     {pause: 3 * time.Second, config: failover.Config{Breaker: breaker.Config{ConsecutiveFailures: 5}}},
 		"active/passive":         {pause: 3 * time.Second, config: failover.Config{ActivePassive: &failover.ActivePassive{}}},
 	} {
-		grouptest.InVirtualTime(t, name, func(t *testing.T) {
+		calltest.InVirtualTime(t, name, func(t *testing.T) {
 			p := pauseFor(c.pause)
 			if c.queues {
 				p.standby = func() time.Duration { return 5 * time.Second }
 			}
-			call := p.calls(grouptest.NewQuiet(t, c.config))
-			failed := grouptest.Failures(300, 50*ms, 10*time.Second, func(ctx context.Context) error {
+			call := p.calls(calltest.NewGroup(t, c.config))
+			failed := calltest.Failures(300, 50*ms, 10*time.Second, func(ctx context.Context) error {
 				if c.mark != nil && time.Now().After(p.begins) {
 					ctx = c.mark(ctx)
 				}
@@ -109,10 +109,10 @@ func TestWhichCallsLeaveAnOverdueEndpoint(t *testing.T) {
 
 // Only a call can show that an unused standby hangs. It should cost no more than one that returns errors.
 func TestAPauseLosesFewCallsToAHangingStandby(t *testing.T) {
-	grouptest.InVirtualTime(t, "500 calls a second", func(t *testing.T) {
+	calltest.InVirtualTime(t, "500 calls a second", func(t *testing.T) {
 		p := pauseFor(3 * time.Second)
 		p.standby = func() time.Duration { return time.Hour }
-		if n := grouptest.Failures(4500, 2*ms, 10*time.Second, p.calls(grouptest.NewQuiet(t, failover.Config{}))); n > 7 {
+		if n := calltest.Failures(4500, 2*ms, 10*time.Second, p.calls(calltest.NewGroup(t, failover.Config{}))); n > 7 {
 			t.Errorf("%d calls have failed, want at most 7", n)
 		}
 	})
@@ -120,7 +120,7 @@ func TestAPauseLosesFewCallsToAHangingStandby(t *testing.T) {
 
 // with404s returns GET requests through g. The standby b returns 404 while broken reports true.
 func (p *pausingPrimary) with404s(g *failover.Group, broken func() bool) func(context.Context) error {
-	return grouptest.Request(failoverhttp.NewTransport(g, grouptest.Transport(func(r *http.Request) (*http.Response, error) {
+	return calltest.Request(failoverhttp.NewTransport(g, calltest.Transport(func(r *http.Request) (*http.Response, error) {
 		status := http.StatusOK
 		if r.URL.Host == "b" && broken() {
 			status = http.StatusNotFound
@@ -138,17 +138,17 @@ func TestAStandbyThatReturnsOnly404(t *testing.T) {
 	a, b := failover.Endpoint{Name: "a", URL: "http://a"}, failover.Endpoint{Name: "b", URL: "http://b", Priority: 1}
 	c := failover.Endpoint{Name: "c", URL: "http://c", Priority: 1}
 	for name, endpoints := range map[string][]failover.Endpoint{"alone": {a, b}, "beside a healthy sibling": {a, b, c}} {
-		grouptest.InVirtualTime(t, "it gets few calls of a pause "+name, func(t *testing.T) {
-			call := pauseFor(3*time.Second).with404s(grouptest.NewQuiet(t, failover.Config{Endpoints: endpoints}), func() bool { return true })
-			if n := grouptest.Failures(1000, 10*ms, 10*time.Second, call); n > 7 {
+		calltest.InVirtualTime(t, "it gets few calls of a pause "+name, func(t *testing.T) {
+			call := pauseFor(3*time.Second).with404s(calltest.NewGroup(t, failover.Config{Endpoints: endpoints}), func() bool { return true })
+			if n := calltest.Failures(1000, 10*ms, 10*time.Second, call); n > 7 {
 				t.Errorf("%d calls have failed, want at most 7", n)
 			}
 		})
 	}
-	grouptest.InVirtualTime(t, "it gets the calls of a hang after its repair", func(t *testing.T) {
-		g := grouptest.NewQuiet(t, failover.Config{})
-		grouptest.Failures(200, 50*ms, 10*time.Second, pauseFor(3*time.Second).with404s(g, func() bool { return true }))
-		if n := grouptest.Failures(600, 50*ms, 10*time.Second, pauseFor(time.Hour).with404s(g, func() bool { return false })); n > 15 {
+	calltest.InVirtualTime(t, "it gets the calls of a hang after its repair", func(t *testing.T) {
+		g := calltest.NewGroup(t, failover.Config{})
+		calltest.Failures(200, 50*ms, 10*time.Second, pauseFor(3*time.Second).with404s(g, func() bool { return true }))
+		if n := calltest.Failures(600, 50*ms, 10*time.Second, pauseFor(time.Hour).with404s(g, func() bool { return false })); n > 15 {
 			t.Errorf("%d calls have failed, which is more than those of 750 ms", n)
 		}
 	})
@@ -158,7 +158,7 @@ func TestAStandbyThatReturnsOnly404(t *testing.T) {
 func TestAReadOnlyStandby(t *testing.T) {
 	// load returns the numbers of failed reads and writes. The standby responds to writes with a status.
 	load := func(g *failover.Group, p *pausingPrimary, writeStatus int) (reads, writes int32) {
-		via := failoverhttp.NewTransport(g, grouptest.Transport(func(r *http.Request) (*http.Response, error) {
+		via := failoverhttp.NewTransport(g, calltest.Transport(func(r *http.Request) (*http.Response, error) {
 			status := http.StatusOK
 			if r.URL.Host == "b" && r.Method == http.MethodPost {
 				status = writeStatus
@@ -169,11 +169,11 @@ func TestAReadOnlyStandby(t *testing.T) {
 			return &http.Response{StatusCode: status, Header: http.Header{}, Body: http.NoBody, Request: r}, nil
 		}))
 		var calls, failedWrites atomic.Int32
-		failed := grouptest.Failures(2000, 10*ms, 10*time.Second, func(ctx context.Context) error {
+		failed := calltest.Failures(2000, 10*ms, 10*time.Second, func(ctx context.Context) error {
 			if calls.Add(1)%5 != 0 {
-				return grouptest.Request(via, http.MethodGet)(ctx)
+				return calltest.Request(via, http.MethodGet)(ctx)
 			}
-			err := grouptest.Request(via, http.MethodPost)(ctx)
+			err := calltest.Request(via, http.MethodPost)(ctx)
 			if err != nil {
 				failedWrites.Add(1)
 			}
@@ -182,8 +182,8 @@ func TestAReadOnlyStandby(t *testing.T) {
 		return int32(failed) - failedWrites.Load(), failedWrites.Load()
 	}
 	for _, status := range []int{http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusInternalServerError} {
-		grouptest.InVirtualTime(t, "few writes of a pause fail with "+http.StatusText(status), func(t *testing.T) {
-			g := grouptest.NewQuiet(t, failover.Config{})
+		calltest.InVirtualTime(t, "few writes of a pause fail with "+http.StatusText(status), func(t *testing.T) {
+			g := calltest.NewGroup(t, failover.Config{})
 			for pause := range 3 {
 				if reads, writes := load(g, pauseFor(3*time.Second), status); reads > 0 || writes > 7 {
 					t.Errorf("pause %d: %d reads and %d writes have failed, want 0 and at most 7", pause, reads, writes)
@@ -191,13 +191,13 @@ func TestAReadOnlyStandby(t *testing.T) {
 			}
 		})
 	}
-	grouptest.InVirtualTime(t, "it gets the reads of a hang", func(t *testing.T) {
-		if reads, _ := load(grouptest.NewQuiet(t, failover.Config{}), pauseFor(time.Hour), http.StatusForbidden); reads > 60 {
+	calltest.InVirtualTime(t, "it gets the reads of a hang", func(t *testing.T) {
+		if reads, _ := load(calltest.NewGroup(t, failover.Config{}), pauseFor(time.Hour), http.StatusForbidden); reads > 60 {
 			t.Errorf("%d reads have failed, which is more than those of 750 ms", reads)
 		}
 	})
-	grouptest.InVirtualTime(t, "it gets the writes of a hang after its promotion", func(t *testing.T) {
-		g := grouptest.NewQuiet(t, failover.Config{})
+	calltest.InVirtualTime(t, "it gets the writes of a hang after its promotion", func(t *testing.T) {
+		g := calltest.NewGroup(t, failover.Config{})
 		load(g, pauseFor(3*time.Second), http.StatusForbidden)
 		if _, writes := load(g, pauseFor(time.Hour), http.StatusOK); writes > 15 {
 			t.Errorf("%d writes have failed, which is more than those of 750 ms", writes)
@@ -207,10 +207,10 @@ func TestAReadOnlyStandby(t *testing.T) {
 
 // The primary hangs, and the standby throttles all requests for its first 400 ms.
 func TestWritesMoveToAStandbyThatHasWarmedUp(t *testing.T) {
-	grouptest.InVirtualTime(t, "20 writes a second", func(t *testing.T) {
+	calltest.InVirtualTime(t, "20 writes a second", func(t *testing.T) {
 		p := pauseFor(time.Hour)
 		warm := sync.OnceValue(func() time.Time { return time.Now().Add(400 * ms) })
-		via := failoverhttp.NewTransport(grouptest.NewQuiet(t, failover.Config{}), grouptest.Transport(func(r *http.Request) (*http.Response, error) {
+		via := failoverhttp.NewTransport(calltest.NewGroup(t, failover.Config{}), calltest.Transport(func(r *http.Request) (*http.Response, error) {
 			resp := &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: http.NoBody, Request: r}
 			if r.URL.Host == "b" && time.Now().Before(warm()) {
 				resp.StatusCode = http.StatusTooManyRequests
@@ -220,7 +220,7 @@ func TestWritesMoveToAStandbyThatHasWarmedUp(t *testing.T) {
 			}
 			return resp, nil
 		}))
-		if n := grouptest.Failures(600, 50*ms, 10*time.Second, grouptest.Request(via, http.MethodPost)); n > 25 {
+		if n := calltest.Failures(600, 50*ms, 10*time.Second, calltest.Request(via, http.MethodPost)); n > 25 {
 			t.Errorf("%d writes have failed, which is more than those of 1.25 s", n)
 		}
 	})
@@ -237,9 +237,9 @@ func TestWhichHealthChecksKeepTheCallsOfAPauseFromTheStandby(t *testing.T) {
 		"the standby fails":             {standby: errors.New("unhealthy")},
 		"the standby fails for a route": {standby: errors.New("unhealthy"), route: "reports"},
 	} {
-		grouptest.InVirtualTime(t, name, func(t *testing.T) {
+		calltest.InVirtualTime(t, name, func(t *testing.T) {
 			p := pauseFor(3 * time.Second)
-			g := grouptest.NewQuiet(t, failover.Config{HealthCheck: failover.HealthCheck{Check: func(ctx context.Context, e failover.Endpoint) error {
+			g := calltest.NewGroup(t, failover.Config{HealthCheck: failover.HealthCheck{Check: func(ctx context.Context, e failover.Endpoint) error {
 				if e.Name == "b" {
 					return c.standby
 				}
@@ -248,7 +248,7 @@ func TestWhichHealthChecksKeepTheCallsOfAPauseFromTheStandby(t *testing.T) {
 			if c.route != "" {
 				g = g.Route(c.route)
 			}
-			failed := grouptest.Failures(300, 50*ms, 10*time.Second, p.calls(g))
+			failed := calltest.Failures(300, 50*ms, 10*time.Second, p.calls(g))
 			if n := p.atStandby.Load(); failed > 0 || n < c.min || n > c.max {
 				t.Errorf("%d calls have failed, and the standby has got %d; want %d to %d", failed, n, c.min, c.max)
 			}
@@ -258,7 +258,7 @@ func TestWhichHealthChecksKeepTheCallsOfAPauseFromTheStandby(t *testing.T) {
 
 // The standby serves one request at a time, and five a second. Its queue would outlast the deadline.
 func TestACapacityKeepsTheCallsOfAPauseFromASmallStandby(t *testing.T) {
-	grouptest.InVirtualTime(t, "100 calls a second", func(t *testing.T) {
+	calltest.InVirtualTime(t, "100 calls a second", func(t *testing.T) {
 		var mu sync.Mutex
 		var idleAt time.Time
 		p := pauseFor(3 * time.Second)
@@ -269,8 +269,8 @@ func TestACapacityKeepsTheCallsOfAPauseFromASmallStandby(t *testing.T) {
 			idleAt = time.Now().Add(latency)
 			return latency
 		}
-		g := grouptest.NewQuiet(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b", Priority: 1, Capacity: 5}}})
-		if n := grouptest.Failures(1000, 10*ms, 5*time.Second, p.calls(g)); n > 0 {
+		g := calltest.NewGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b", Priority: 1, Capacity: 5}}})
+		if n := calltest.Failures(1000, 10*ms, 5*time.Second, p.calls(g)); n > 0 {
 			t.Errorf("%d calls have failed, and the standby has got %d", n, p.atStandby.Load())
 		}
 	})
@@ -278,7 +278,7 @@ func TestACapacityKeepsTheCallsOfAPauseFromASmallStandby(t *testing.T) {
 
 // A NAT may have dropped the standby's idle connection.
 func TestCallsMoveToAStandbyThatHasLostItsFirstRequest(t *testing.T) {
-	grouptest.InVirtualTime(t, "10 calls a second", func(t *testing.T) {
+	calltest.InVirtualTime(t, "10 calls a second", func(t *testing.T) {
 		p := pauseFor(time.Hour)
 		p.standby = func() time.Duration {
 			if p.atStandby.Load() == 1 {
@@ -286,7 +286,7 @@ func TestCallsMoveToAStandbyThatHasLostItsFirstRequest(t *testing.T) {
 			}
 			return 20 * ms
 		}
-		if n := grouptest.Failures(200, 100*ms, 10*time.Second, p.calls(grouptest.NewQuiet(t, failover.Config{}))); n > 10 {
+		if n := calltest.Failures(200, 100*ms, 10*time.Second, p.calls(calltest.NewGroup(t, failover.Config{}))); n > 10 {
 			t.Errorf("%d calls have failed, which is more than those of a second", n)
 		}
 	})
@@ -294,7 +294,7 @@ func TestCallsMoveToAStandbyThatHasLostItsFirstRequest(t *testing.T) {
 
 // Each second brings two calls, and the standby responds to the later one first. It is idle in between.
 func TestCallsStayAtAStandbyThatRespondsOutOfOrder(t *testing.T) {
-	grouptest.InVirtualTime(t, "a hanging primary", func(t *testing.T) {
+	calltest.InVirtualTime(t, "a hanging primary", func(t *testing.T) {
 		p := pauseFor(time.Hour)
 		p.standby = func() time.Duration {
 			if p.atStandby.Load()%2 == 1 {
@@ -302,11 +302,11 @@ func TestCallsStayAtAStandbyThatRespondsOutOfOrder(t *testing.T) {
 			}
 			return 15 * ms
 		}
-		call := p.calls(grouptest.NewQuiet(t, failover.Config{}))
+		call := p.calls(calltest.NewGroup(t, failover.Config{}))
 		var failed atomic.Int32
 		var pairs sync.WaitGroup
 		for range 30 {
-			pairs.Go(func() { failed.Add(int32(grouptest.Failures(2, 2*ms, time.Minute, call))) })
+			pairs.Go(func() { failed.Add(int32(calltest.Failures(2, 2*ms, time.Minute, call))) })
 			time.Sleep(time.Second)
 		}
 		pairs.Wait()
@@ -318,11 +318,11 @@ func TestCallsStayAtAStandbyThatRespondsOutOfOrder(t *testing.T) {
 
 // The endpoint c has no queue, but it is b that would get the calls.
 func TestTheNearestStandbyDecidesWhetherCallsLeave(t *testing.T) {
-	grouptest.InVirtualTime(t, "b has a queue", func(t *testing.T) {
+	calltest.InVirtualTime(t, "b has a queue", func(t *testing.T) {
 		p := pauseFor(3 * time.Second)
 		p.standby = func() time.Duration { return 5 * time.Second }
-		g := grouptest.NewQuiet(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b", Priority: 1}, {Name: "c", Priority: 2}}})
-		failed := grouptest.Failures(300, 50*ms, 10*time.Second, p.calls(g))
+		g := calltest.NewGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b", Priority: 1}, {Name: "c", Priority: 2}}})
+		failed := calltest.Failures(300, 50*ms, 10*time.Second, p.calls(g))
 		if n := p.atStandby.Load(); failed > 0 || n > 15 {
 			t.Errorf("%d calls have failed, and b has got %d; want at most 15", failed, n)
 		}
@@ -333,7 +333,7 @@ func TestTheNearestStandbyDecidesWhetherCallsLeave(t *testing.T) {
 func withSmallStandbyQuota(t *testing.T) *failover.Group {
 	small := must(quota.New("b", quota.Config{Limit: quota.Limit{Count: 1, Per: time.Minute}}))
 	t.Cleanup(small.Close)
-	return grouptest.NewQuiet(t, failover.Config{QuotasOf: func(e failover.Endpoint) []*quota.Limiter {
+	return calltest.NewGroup(t, failover.Config{QuotasOf: func(e failover.Endpoint) []*quota.Limiter {
 		if e.Name == "b" {
 			return []*quota.Limiter{small}
 		}
@@ -342,14 +342,14 @@ func withSmallStandbyQuota(t *testing.T) *failover.Group {
 }
 
 func TestAStandbyWithoutQuota(t *testing.T) {
-	grouptest.InVirtualTime(t, "calls stay at an overdue primary", func(t *testing.T) {
-		if n := grouptest.Failures(300, 50*ms, 10*time.Second, pauseFor(3*time.Second).calls(withSmallStandbyQuota(t))); n > 0 {
+	calltest.InVirtualTime(t, "calls stay at an overdue primary", func(t *testing.T) {
+		if n := calltest.Failures(300, 50*ms, 10*time.Second, pauseFor(3*time.Second).calls(withSmallStandbyQuota(t))); n > 0 {
 			t.Errorf("%d calls have failed", n)
 		}
 	})
-	grouptest.InVirtualTime(t, "calls end if the primary is down", func(t *testing.T) {
+	calltest.InVirtualTime(t, "calls end if the primary is down", func(t *testing.T) {
 		g := withSmallStandbyQuota(t)
-		n := grouptest.Failures(100, 50*ms, 10*time.Second, func(ctx context.Context) error {
+		n := calltest.Failures(100, 50*ms, 10*time.Second, func(ctx context.Context) error {
 			return g.Do(ctx, func(_ context.Context, e failover.Endpoint) error {
 				if e.Name == "a" {
 					return errors.New("down")
@@ -364,14 +364,14 @@ func TestAStandbyWithoutQuota(t *testing.T) {
 }
 
 func TestACallMovesOnAfterAnAttemptTimeoutThatIsCloseToItsDeadline(t *testing.T) {
-	grouptest.InVirtualTime(t, "920 ms of 1 s", func(t *testing.T) {
-		g := grouptest.NewQuiet(t, failover.Config{Retry: retry.Policy{AttemptTimeout: 920 * ms}})
-		n := grouptest.Failures(1, 0, time.Second, func(ctx context.Context) error {
+	calltest.InVirtualTime(t, "920 ms of 1 s", func(t *testing.T) {
+		g := calltest.NewGroup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: 920 * ms}})
+		n := calltest.Failures(1, 0, time.Second, func(ctx context.Context) error {
 			return g.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
 				if e.Name == "a" {
-					return grouptest.Sleep(ctx, time.Hour)
+					return calltest.Sleep(ctx, time.Hour)
 				}
-				return grouptest.Sleep(ctx, 5*ms)
+				return calltest.Sleep(ctx, 5*ms)
 			})
 		})
 		if n > 0 {

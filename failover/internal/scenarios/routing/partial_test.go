@@ -18,7 +18,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -26,9 +26,9 @@ import (
 
 func TestASelectedResponseIsWaitedOutOnlyIfNothingSucceeds(t *testing.T) {
 	for name, othersSucceed := range map[string]bool{"others succeed": true, "there are no others": false} {
-		grouptest.InVirtualTime(t, name, func(t *testing.T) {
-			g := grouptest.NewQuiet(t, failover.Config{Endpoints: []failover.Endpoint{{URL: "http://a"}}})
-			via := failoverhttp.NewTransport(g, grouptest.Respond(func(r *http.Request) int {
+		calltest.InVirtualTime(t, name, func(t *testing.T) {
+			g := calltest.NewGroup(t, failover.Config{Endpoints: []failover.Endpoint{{URL: "http://a"}}})
+			via := failoverhttp.NewTransport(g, calltest.Respond(func(r *http.Request) int {
 				if r.Method == http.MethodGet {
 					return http.StatusForbidden
 				}
@@ -36,10 +36,10 @@ func TestASelectedResponseIsWaitedOutOnlyIfNothingSucceeds(t *testing.T) {
 			}))
 			via.RetryStatus = func(code int) bool { return code == http.StatusForbidden }
 			if othersSucceed {
-				go grouptest.Failures(50, 100*ms, time.Second, grouptest.Request(via, http.MethodHead))
+				go calltest.Failures(50, 100*ms, time.Second, calltest.Request(via, http.MethodHead))
 			}
 			began := time.Now()
-			grouptest.Failures(1, 0, 4*time.Second, grouptest.Request(via, http.MethodGet))
+			calltest.Failures(1, 0, 4*time.Second, calltest.Request(via, http.MethodGet))
 			if took := time.Since(began); (took < 2*time.Second) != othersSucceed {
 				t.Errorf("the forbidden request took %v", took)
 			}
@@ -59,11 +59,11 @@ func TestOnlyRetriesOfThrottledCallsGoToAnExcludedEndpoint(t *testing.T) {
 		"writes":                    {http.MethodPost, 12, false, 0},
 		"reads with two attempts":   {http.MethodGet, 20, false, 2},
 	} {
-		grouptest.InVirtualTime(t, name, func(t *testing.T) {
+		calltest.InVirtualTime(t, name, func(t *testing.T) {
 			var atPrimary atomic.Int32
 			capacity := rate.NewLimiter(c.capacity, 2)
-			g := grouptest.NewQuiet(t, failover.Config{HealthCheck: failoverhttp.HealthCheck("/healthz"), Retry: retry.Policy{MaxAttempts: c.maxAttempts}})
-			via := failoverhttp.NewTransport(g, grouptest.Respond(func(r *http.Request) int {
+			g := calltest.NewGroup(t, failover.Config{HealthCheck: failoverhttp.HealthCheck("/healthz"), Retry: retry.Policy{MaxAttempts: c.maxAttempts}})
+			via := failoverhttp.NewTransport(g, calltest.Respond(func(r *http.Request) int {
 				isCheck := r.URL.Path == "/healthz"
 				switch {
 				case r.URL.Host == "a" && isCheck:
@@ -76,7 +76,7 @@ func TestOnlyRetriesOfThrottledCallsGoToAnExcludedEndpoint(t *testing.T) {
 				return http.StatusOK
 			}))
 			time.Sleep(5 * time.Second)
-			if n := grouptest.Failures(300, 50*ms, 5*time.Second, grouptest.Request(via, c.method)); c.reachesExcluded && n > 10 {
+			if n := calltest.Failures(300, 50*ms, 5*time.Second, calltest.Request(via, c.method)); c.reachesExcluded && n > 10 {
 				t.Errorf("%d of 300 calls fail", n)
 			}
 			if n := atPrimary.Load(); (n > 0) != c.reachesExcluded || n > 150 {
@@ -89,10 +89,10 @@ func TestOnlyRetriesOfThrottledCallsGoToAnExcludedEndpoint(t *testing.T) {
 // Both endpoints throttle a customer who makes most of the calls. The excluded primary gets only that
 // customer's last attempts, so it seems to ask all requests for a pause.
 func TestAPauseLiftsNoExclusion(t *testing.T) {
-	grouptest.InVirtualTime(t, "the standby pauses too", func(t *testing.T) {
+	calltest.InVirtualTime(t, "the standby pauses too", func(t *testing.T) {
 		var throttledAtPrimary, othersAtPrimary atomic.Int32
-		g := grouptest.NewQuiet(t, failover.Config{HealthCheck: failoverhttp.HealthCheck("/healthz"), Breaker: breaker.Config{ConsecutiveFailures: 5}})
-		via := failoverhttp.NewTransport(g, grouptest.Respond(func(r *http.Request) int {
+		g := calltest.NewGroup(t, failover.Config{HealthCheck: failoverhttp.HealthCheck("/healthz"), Breaker: breaker.Config{ConsecutiveFailures: 5}})
+		via := failoverhttp.NewTransport(g, calltest.Respond(func(r *http.Request) int {
 			isCheck := r.URL.Path == "/healthz"
 			throttled := !isCheck && r.Method == http.MethodGet
 			switch {
@@ -110,8 +110,8 @@ func TestAPauseLiftsNoExclusion(t *testing.T) {
 		}))
 		time.Sleep(5 * time.Second)
 		var customer sync.WaitGroup
-		customer.Go(func() { grouptest.Failures(60, time.Second, 5*time.Second, grouptest.Request(via, http.MethodGet)) })
-		failed := grouptest.Failures(11, 5300*ms, 5*time.Second, grouptest.Request(via, http.MethodHead))
+		customer.Go(func() { calltest.Failures(60, time.Second, 5*time.Second, calltest.Request(via, http.MethodGet)) })
+		failed := calltest.Failures(11, 5300*ms, 5*time.Second, calltest.Request(via, http.MethodHead))
 		customer.Wait()
 		if throttledAtPrimary.Load() < 5 {
 			t.Fatalf("the primary throttled only %d requests, which is no pause", throttledAtPrimary.Load())
@@ -134,7 +134,7 @@ func (b lasting) Read([]byte) (int, error) {
 }
 
 // streams serves responses of unknown length that take 8 s, unless they are cut after 5 s.
-func streams(cuts func(host string) bool) grouptest.Transport {
+func streams(cuts func(host string) bool) calltest.Transport {
 	return func(r *http.Request) (*http.Response, error) {
 		body := lasting{8 * time.Second, io.EOF}
 		if cuts(r.URL.Host) {
@@ -145,12 +145,12 @@ func streams(cuts func(host string) bool) grouptest.Transport {
 }
 
 func TestARareCutAtTheStandbyExcusesNoCutsAtThePrimary(t *testing.T) {
-	grouptest.InVirtualTime(t, "HTTP", func(t *testing.T) {
+	calltest.InVirtualTime(t, "HTTP", func(t *testing.T) {
 		var atStandby atomic.Int32
-		via := failoverhttp.NewTransport(grouptest.NewQuiet(t, failover.Config{}), streams(func(host string) bool {
+		via := failoverhttp.NewTransport(calltest.NewGroup(t, failover.Config{}), streams(func(host string) bool {
 			return host == "a" || atStandby.Add(1)%50 == 5
 		}))
-		if n := grouptest.Failures(300, time.Second, time.Minute, grouptest.Request(via, http.MethodGet)); n > 75 {
+		if n := calltest.Failures(300, time.Second, time.Minute, calltest.Request(via, http.MethodGet)); n > 75 {
 			t.Errorf("%d of 300 downloads fail", n)
 		}
 	})
@@ -169,17 +169,17 @@ func TestWhenAHedgeReturnsAFinalErrorAtOnce(t *testing.T) {
 		"the standby has served nothing":  {primaryError: http.StatusNotFound},
 		"the primary has every item":      {standbyServes: true},
 	} {
-		grouptest.InVirtualTime(t, name, func(t *testing.T) {
-			g := grouptest.NewQuiet(t, failover.Config{Retry: retry.Policy{Hedge: &retry.Hedge{Delay: 30 * ms}}})
+		calltest.InVirtualTime(t, name, func(t *testing.T) {
+			g := calltest.NewGroup(t, failover.Config{Retry: retry.Policy{Hedge: &retry.Hedge{Delay: 30 * ms}}})
 			read := func(status int, atPrimary time.Duration) (took time.Duration) {
-				via := failoverhttp.NewTransport(g, grouptest.Respond(func(r *http.Request) int {
+				via := failoverhttp.NewTransport(g, calltest.Respond(func(r *http.Request) int {
 					if r.URL.Host == "a" {
-						grouptest.Sleep(r.Context(), atPrimary)
+						calltest.Sleep(r.Context(), atPrimary)
 					}
 					return status
 				}))
 				began := time.Now()
-				grouptest.Failures(1, 0, 5*time.Second, grouptest.Request(via, http.MethodGet))
+				calltest.Failures(1, 0, 5*time.Second, calltest.Request(via, http.MethodGet))
 				return time.Since(began)
 			}
 			if c.primaryError != 0 {
@@ -232,11 +232,11 @@ func (w *warnings) want(t *testing.T, times int, text string) {
 
 func TestLateCutsAreExplainedOnce(t *testing.T) {
 	for name, times := range map[string]int{"a": 1, "none": 0} {
-		grouptest.InVirtualTime(t, "cuts at "+name, func(t *testing.T) {
+		calltest.InVirtualTime(t, "cuts at "+name, func(t *testing.T) {
 			var log warnings
 			g := log.group(t, failover.Config{ActivePassive: &failover.ActivePassive{}})
 			via := failoverhttp.NewTransport(g, streams(func(host string) bool { return host == name }))
-			grouptest.Failures(20, time.Second, time.Minute, grouptest.Request(via, http.MethodGet))
+			calltest.Failures(20, time.Second, time.Minute, calltest.Request(via, http.MethodGet))
 			log.want(t, times, "causes no switch")
 		})
 	}
@@ -244,16 +244,16 @@ func TestLateCutsAreExplainedOnce(t *testing.T) {
 
 func TestAnAssumedTimeoutIsReportedOnce(t *testing.T) {
 	for name, times := range map[string]int{"no timeout": 1, "a deadline": 0} {
-		grouptest.InVirtualTime(t, name, func(t *testing.T) {
+		calltest.InVirtualTime(t, name, func(t *testing.T) {
 			var log warnings
 			g := log.group(t, failover.Config{ActivePassive: &failover.ActivePassive{}})
-			grouptest.Failures(600, 200*ms, 10*time.Second, func(ctx context.Context) error {
+			calltest.Failures(600, 200*ms, 10*time.Second, func(ctx context.Context) error {
 				if name == "no timeout" {
 					ctx = context.WithoutCancel(ctx)
 				}
 				return g.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
 					if e.Name == "a" {
-						return grouptest.Sleep(ctx, time.Hour)
+						return calltest.Sleep(ctx, time.Hour)
 					}
 					return nil
 				})
@@ -265,14 +265,14 @@ func TestAnAssumedTimeoutIsReportedOnce(t *testing.T) {
 
 // The errors of Group.Do have no status, so one at the primary does not confirm another at the standby.
 func TestHedgeWaitsForThePrimaryAfterAnErrorWithoutStatus(t *testing.T) {
-	grouptest.InVirtualTime(t, "Group.Do", func(t *testing.T) {
-		g := grouptest.NewQuiet(t, failover.Config{Retry: retry.Policy{Hedge: &retry.Hedge{Delay: 30 * ms}}})
+	calltest.InVirtualTime(t, "Group.Do", func(t *testing.T) {
+		g := calltest.NewGroup(t, failover.Config{Retry: retry.Policy{Hedge: &retry.Hedge{Delay: 30 * ms}}})
 		read := func(latency time.Duration, atPrimary, atStandby error) error {
 			return g.Do(t.Context(), func(ctx context.Context, e failover.Endpoint) error {
 				if e.Name == "b" {
 					return atStandby
 				}
-				return cmp.Or(grouptest.Sleep(ctx, latency), atPrimary)
+				return cmp.Or(calltest.Sleep(ctx, latency), atPrimary)
 			})
 		}
 		final := func(text string) error { return retry.Permanent(breaker.Neutral(errors.New(text))) }

@@ -10,17 +10,17 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 func TestSlowAPIWithoutTimeouts(t *testing.T) {
-	grouptest.InVirtualTime(t, "30 to 90 s", func(t *testing.T) {
-		g := grouptest.NewQuiet(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
+	calltest.InVirtualTime(t, "30 to 90 s", func(t *testing.T) {
+		g := calltest.NewGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
 		var sent atomic.Int64
-		failed := grouptest.Failures(300, time.Second, time.Hour, func(ctx context.Context) error {
+		failed := calltest.Failures(300, time.Second, time.Hour, func(ctx context.Context) error {
 			return g.Do(context.WithoutCancel(ctx), func(ctx context.Context, _ failover.Endpoint) error {
-				return grouptest.Sleep(ctx, time.Duration(30+sent.Add(1)*37%61)*time.Second)
+				return calltest.Sleep(ctx, time.Duration(30+sent.Add(1)*37%61)*time.Second)
 			})
 		})
 		if failed > 0 {
@@ -32,20 +32,20 @@ func TestSlowAPIWithoutTimeouts(t *testing.T) {
 // Until it ends, a slow response looks like a hang. A program without timeouts must still fail over.
 func TestHangWithoutTimeoutsCausesASwitch(t *testing.T) {
 	for latency, within := range map[time.Duration]time.Duration{20 * ms: 15 * time.Second, 2 * time.Second: 105 * time.Second} {
-		grouptest.InVirtualTime(t, latency.String(), func(t *testing.T) {
-			g := grouptest.NewQuiet(t, failover.Config{ActivePassive: &failover.ActivePassive{}})
+		calltest.InVirtualTime(t, latency.String(), func(t *testing.T) {
+			g := calltest.NewGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{}})
 			hangsFrom := time.Now().Add(20 * time.Second)
 			untimed, cancel := context.WithCancel(t.Context())
 			defer time.AfterFunc(20*time.Second+within+5*time.Second, cancel).Stop()
-			failed := grouptest.Failures(20+int(within.Seconds()), time.Second, time.Hour, func(context.Context) error {
+			failed := calltest.Failures(20+int(within.Seconds()), time.Second, time.Hour, func(context.Context) error {
 				return g.Do(untimed, func(ctx context.Context, e failover.Endpoint) error {
 					if e.Name == "a" && time.Now().After(hangsFrom) {
-						return grouptest.Sleep(ctx, time.Hour)
+						return calltest.Sleep(ctx, time.Hour)
 					}
-					return grouptest.Sleep(ctx, latency)
+					return calltest.Sleep(ctx, latency)
 				})
 			})
-			grouptest.WantActive(t, g, "b")
+			calltest.WantActive(t, g, "b")
 			if failed > 0 {
 				t.Errorf("%d calls have failed", failed)
 			}
@@ -54,17 +54,17 @@ func TestHangWithoutTimeoutsCausesASwitch(t *testing.T) {
 }
 
 func TestImpatientCallersCostOthersNothing(t *testing.T) {
-	grouptest.InVirtualTime(t, "latency rises above their deadline", func(t *testing.T) {
-		g := grouptest.NewQuiet(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Retry: retry.Policy{AttemptTimeout: time.Second}})
+	calltest.InVirtualTime(t, "latency rises above their deadline", func(t *testing.T) {
+		g := calltest.NewGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Retry: retry.Policy{AttemptTimeout: time.Second}})
 		taking := func(latency time.Duration) func(context.Context) error {
 			return func(ctx context.Context) error {
-				return g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error { return grouptest.Sleep(ctx, latency) })
+				return g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error { return calltest.Sleep(ctx, latency) })
 			}
 		}
-		grouptest.Failures(300, 50*ms, 250*ms, taking(20*ms))
+		calltest.Failures(300, 50*ms, 250*ms, taking(20*ms))
 		var impatient sync.WaitGroup
-		impatient.Go(func() { grouptest.Failures(600, 50*ms, 250*ms, taking(350*ms)) })
-		if failed := grouptest.Failures(60, 503*ms, 5*time.Second, taking(350*ms)); failed > 0 {
+		impatient.Go(func() { calltest.Failures(600, 50*ms, 250*ms, taking(350*ms)) })
+		if failed := calltest.Failures(60, 503*ms, 5*time.Second, taking(350*ms)); failed > 0 {
 			t.Errorf("%d of 60 patient calls have failed", failed)
 		}
 		impatient.Wait()
@@ -73,13 +73,13 @@ func TestImpatientCallersCostOthersNothing(t *testing.T) {
 
 func TestSlowerSiblingTakesOver(t *testing.T) {
 	for _, status := range []int{http.StatusTooManyRequests, http.StatusServiceUnavailable} {
-		grouptest.InVirtualTime(t, http.StatusText(status), func(t *testing.T) {
-			g := grouptest.NewQuiet(t, failover.Config{
+		calltest.InVirtualTime(t, http.StatusText(status), func(t *testing.T) {
+			g := calltest.NewGroup(t, failover.Config{
 				Endpoints: []failover.Endpoint{{URL: "http://fast"}, {URL: "http://slow"}},
 				Retry:     retry.Policy{AttemptTimeout: time.Second},
 			})
 			faultBegins := time.Now().Add(10 * time.Second)
-			via := failoverhttp.NewTransport(g, grouptest.Respond(func(r *http.Request) int {
+			via := failoverhttp.NewTransport(g, calltest.Respond(func(r *http.Request) int {
 				if r.URL.Host == "slow" {
 					time.Sleep(200 * ms)
 				} else if time.Now().After(faultBegins) {
@@ -87,7 +87,7 @@ func TestSlowerSiblingTakesOver(t *testing.T) {
 				}
 				return http.StatusOK
 			}))
-			if failed := grouptest.Failures(2000, 20*ms, 5*time.Second, grouptest.Request(via, http.MethodGet)); failed > 0 {
+			if failed := calltest.Failures(2000, 20*ms, 5*time.Second, calltest.Request(via, http.MethodGet)); failed > 0 {
 				t.Errorf("%d of 2000 calls have failed", failed)
 			}
 		})

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -42,8 +42,8 @@ func TestCallsThatCannotWaitQueueAtABusyStandbyZone(t *testing.T) {
 		"a short MaxWait":  {queue: failover.QueueConfig{MaxWait: 100 * ms}},
 		"a small MaxCalls": {queue: failover.QueueConfig{MaxCalls: 5}},
 	} {
-		grouptest.InVirtualTime(t, name, func(t *testing.T) {
-			g := grouptest.NewQuiet(t, failover.Config{
+		calltest.InVirtualTime(t, name, func(t *testing.T) {
+			g := calltest.NewGroup(t, failover.Config{
 				Zone:      "a",
 				Endpoints: []failover.Endpoint{{Name: "a", Zone: "a"}, {Name: "b", Zone: "b"}},
 				Retry:     c.policy,
@@ -55,15 +55,15 @@ func TestCallsThatCannotWaitQueueAtABusyStandbyZone(t *testing.T) {
 				elapsed := time.Since(began)
 				switch {
 				case e.Name == "a" && elapsed < 5*time.Second:
-					return grouptest.Sleep(ctx, 20*ms)
+					return calltest.Sleep(ctx, 20*ms)
 				case e.Name == "a":
 					return errors.New("down")
 				case elapsed%(4*time.Second) > 3400*ms:
-					return grouptest.Sleep(ctx, standby.enqueue(27*ms))
+					return calltest.Sleep(ctx, standby.enqueue(27*ms))
 				}
-				return grouptest.Sleep(ctx, standby.enqueue(16*ms))
+				return calltest.Sleep(ctx, standby.enqueue(16*ms))
 			}
-			failed := grouptest.Failures(3000, 10*ms, 10*time.Second, func(ctx context.Context) error {
+			failed := calltest.Failures(3000, 10*ms, 10*time.Second, func(ctx context.Context) error {
 				if c.failFast {
 					ctx = retry.WithFailFast(ctx)
 				}

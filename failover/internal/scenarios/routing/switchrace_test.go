@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 )
 
 // preempted stands in for the scheduler. It delays a call once between the choice of its endpoint and
@@ -26,21 +26,21 @@ func (c *preempted) Deadline() (time.Time, bool) {
 }
 
 func TestCallThatRacesWithASwitchMoves(t *testing.T) {
-	grouptest.InVirtualTime(t, "without a timeout", func(t *testing.T) {
-		g := grouptest.NewQuiet(t, failover.Config{ActivePassive: &failover.ActivePassive{}})
+	calltest.InVirtualTime(t, "without a timeout", func(t *testing.T) {
+		g := calltest.NewGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{}})
 		hangsFrom := time.Now().Add(20 * time.Second)
 		untimed, cancel := context.WithCancel(t.Context())
 		defer time.AfterFunc(2*time.Minute, cancel).Stop()
 		serve := func(ctx context.Context, e failover.Endpoint) error {
 			if e.Name == "a" && time.Now().After(hangsFrom) {
-				return grouptest.Sleep(ctx, time.Hour)
+				return calltest.Sleep(ctx, time.Hour)
 			}
-			return grouptest.Sleep(ctx, 20*ms)
+			return calltest.Sleep(ctx, 20*ms)
 		}
 		result := make(chan error, 1)
 		time.AfterFunc(19500*ms, func() { result <- g.Do(&preempted{Context: untimed, delay: 15 * time.Second}, serve) })
-		grouptest.Failures(35, time.Second, time.Hour, func(context.Context) error { return g.Do(untimed, serve) })
-		grouptest.WantActive(t, g, "b")
+		calltest.Failures(35, time.Second, time.Hour, func(context.Context) error { return g.Do(untimed, serve) })
+		calltest.WantActive(t, g, "b")
 		if err := <-result; err != nil {
 			t.Error(err)
 		}

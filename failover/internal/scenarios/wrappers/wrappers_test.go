@@ -14,7 +14,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
@@ -39,11 +39,11 @@ func (c *counting) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestWrapperOfTheSameTypeIsNoLoop(t *testing.T) {
-	setDefaultTransport(t, grouptest.Respond(func(*http.Request) int { return 200 }))
-	outer := &counting{next: failoverhttp.NewTransport(grouptest.NewQuiet(t, failover.Config{}), nil)}
+	setDefaultTransport(t, calltest.Respond(func(*http.Request) int { return 200 }))
+	outer := &counting{next: failoverhttp.NewTransport(calltest.NewGroup(t, failover.Config{}), nil)}
 	global := &counting{next: http.DefaultTransport}
 	setDefaultTransport(t, global)
-	if err := grouptest.Request(outer, "GET")(t.Context()); err != nil || global.responses != 1 {
+	if err := calltest.Request(outer, "GET")(t.Context()); err != nil || global.responses != 1 {
 		t.Errorf("%d responses pass the global wrapper; error %v", global.responses, err)
 	}
 }
@@ -64,11 +64,11 @@ func (x *router) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestLoopThroughAMapIsDetected(t *testing.T) {
-	setDefaultTransport(t, grouptest.Respond(func(*http.Request) int { return 200 }))
-	ours := failoverhttp.NewTransport(grouptest.NewQuiet(t, failover.Config{}), nil)
+	setDefaultTransport(t, calltest.Respond(func(*http.Request) int { return 200 }))
+	ours := failoverhttp.NewTransport(calltest.NewGroup(t, failover.Config{}), nil)
 	global := &router{hosts: map[string]http.RoundTripper{"api": ours}, other: http.DefaultTransport}
 	setDefaultTransport(t, global)
-	if err := grouptest.Request(global, "GET")(t.Context()); err != nil || global.requests != 1 {
+	if err := calltest.Request(global, "GET")(t.Context()); err != nil || global.requests != 1 {
 		t.Errorf("the router sees %d requests; error %v", global.requests, err)
 	}
 }
@@ -92,11 +92,11 @@ func TestWhichTLSAlertsBypassAWrapper(t *testing.T) {
 			s.StartTLS()
 			defer s.Close()
 			setDefaultTransport(t, s.Client().Transport)
-			via := failoverhttp.NewTransport(grouptest.NewQuiet(t, failover.Config{Endpoints: []failover.Endpoint{{URL: s.URL, Host: "example.com"}}}), nil)
+			via := failoverhttp.NewTransport(calltest.NewGroup(t, failover.Config{Endpoints: []failover.Endpoint{{URL: s.URL, Host: "example.com"}}}), nil)
 			global := &counting{next: http.DefaultTransport}
 			setDefaultTransport(t, global)
 			for range 5 {
-				if err := grouptest.Request(via, "GET")(t.Context()); err != nil {
+				if err := calltest.Request(via, "GET")(t.Context()); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -108,13 +108,13 @@ func TestWhichTLSAlertsBypassAWrapper(t *testing.T) {
 }
 
 func TestQuotaOfAnInnerEndpointIsNotChargedAbove(t *testing.T) {
-	grouptest.InVirtualTime(t, "one slot", func(t *testing.T) {
+	calltest.InVirtualTime(t, "one slot", func(t *testing.T) {
 		slot := []*quota.Limiter{must(quota.New("egress", quota.Config{Limit: quota.Limit{Count: 1}}))}
 		c := failover.Config{QuotasOf: func(failover.Endpoint) []*quota.Limiter { return slot }}
-		inner := failoverhttp.NewTransport(grouptest.NewQuiet(t, c), grouptest.Respond(func(*http.Request) int { return 200 }))
+		inner := failoverhttp.NewTransport(calltest.NewGroup(t, c), calltest.Respond(func(*http.Request) int { return 200 }))
 		outer := must(failoverhttp.NewPerHost(failoverhttp.PerHostConfig{Base: inner.Only("api"), Default: c}))
 		defer outer.Close()
-		if n := grouptest.Failures(5, 0, time.Second, grouptest.Request(outer, "GET")); n > 0 {
+		if n := calltest.Failures(5, 0, time.Second, calltest.Request(outer, "GET")); n > 0 {
 			t.Errorf("%d calls fail", n)
 		}
 	})
@@ -122,19 +122,19 @@ func TestQuotaOfAnInnerEndpointIsNotChargedAbove(t *testing.T) {
 
 func TestIntermittentTokenServiceCausesNoSwitch(t *testing.T) {
 	for _, period := range []int64{7, 8, 9} {
-		grouptest.InVirtualTime(t, fmt.Sprint("one success in ", period), func(t *testing.T) {
-			g := grouptest.NewQuiet(t, failover.Config{ActivePassive: &failover.ActivePassive{}})
-			server := grouptest.Respond(func(*http.Request) int { return http.StatusOK })
+		calltest.InVirtualTime(t, fmt.Sprint("one success in ", period), func(t *testing.T) {
+			g := calltest.NewGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{}})
+			server := calltest.Respond(func(*http.Request) int { return http.StatusOK })
 			faultBegins := time.Now().Add(20 * time.Second)
 			var tokens atomic.Int64
-			via := failoverhttp.NewTransport(g, grouptest.Transport(func(r *http.Request) (*http.Response, error) {
+			via := failoverhttp.NewTransport(g, calltest.Transport(func(r *http.Request) (*http.Response, error) {
 				time.Sleep(5 * ms)
 				if time.Now().After(faultBegins) && tokens.Add(1)%period != 0 {
 					return nil, errors.New("no token")
 				}
 				return server(r)
 			}))
-			grouptest.Failures(140, time.Second, 10*time.Second, grouptest.Request(via, http.MethodGet))
+			calltest.Failures(140, time.Second, 10*time.Second, calltest.Request(via, http.MethodGet))
 			if a, _ := g.Active(); a.Epoch != 0 {
 				t.Errorf("the group has switched: %v", a)
 			}

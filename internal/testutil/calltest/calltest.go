@@ -1,4 +1,5 @@
-package grouptest
+// Package calltest has the helpers of the scenarios that call through a group in virtual time.
+package calltest
 
 import (
 	"context"
@@ -16,8 +17,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
-// This file has the helpers of the scenarios that call through a group in virtual time.
-
 // InVirtualTime runs a test, and lets the checks end that are in flight when its groups close.
 func InVirtualTime(t *testing.T, name string, test func(*testing.T)) {
 	t.Run(name, func(t *testing.T) {
@@ -28,8 +27,8 @@ func InVirtualTime(t *testing.T, name string, test func(*testing.T)) {
 	})
 }
 
-// NewQuiet returns a group, by default with the primary a and the standby b.
-func NewQuiet(t testing.TB, c failover.Config) *failover.Group {
+// NewGroup returns a group, by default with the primary a and the standby b.
+func NewGroup(t testing.TB, c failover.Config) *failover.Group {
 	if c.Endpoints == nil {
 		c.Endpoints = []failover.Endpoint{{Name: "a", URL: "http://a"}, {Name: "b", URL: "http://b", Priority: 1}}
 	}
@@ -118,4 +117,12 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	case <-ctx.Done():
 	}
 	return ctx.Err()
+}
+
+// Pods returns n equally near endpoints.
+func Pods(n int) (all []failover.Endpoint) {
+	for i := range n {
+		all = append(all, failover.Endpoint{Name: fmt.Sprint("pod-", i)})
+	}
+	return all
 }
