@@ -40,11 +40,11 @@ func (s *Set) leftToBalancer(e Endpoint, now time.Duration) bool {
 }
 
 // anotherKeepsUp reports whether a call would go from the overdue endpoint to one that has no queue,
-// and to none that seems broken. An endpoint that is out of use is in no tier, and so never the nearest.
+// and to none that seems broken.
 func (s *Set) anotherKeepsUp(overdue *History, write bool, now time.Duration) bool {
 	var candidates, broken, keepUp uint64
 	for i, other := range s.Endpoints {
-		if other.History() == overdue || !s.CanServe(other, now) {
+		if other.History() == overdue || !s.Table.InUse(i) || !s.CanServe(other, now) {
 			continue
 		}
 		candidates |= 1 << i

@@ -2,17 +2,17 @@
 // that endpoint with the others, whose states package evidence decides one by one. Groups and the
 // simulator both call it, so it does no I/O and reads no clock.
 //
-// A call skips an endpoint for the first of these reasons that applies:
+// A call skips an endpoint for these reasons, which are checked in this order:
 //
 //  1. Health check. The endpoint fails its check, and one that passes can take one more call.
 //  2. Pause. It has asked for a pause, and there is an alternative.
-//  3. Overdue requests. They are its only fault, load balancing does not avoid it yet, the nearest
-//     alternatives keep up and do not seem broken, and the call is no probe.
-//  4. Failures. It keeps failing, there is an alternative, and the call is no probe.
+//  3. Overdue requests. They are its only fault, and load balancing does not avoid it yet. Of the nearest
+//     endpoints that can serve, one keeps up and none seems broken.
+//  4. Failures. It keeps failing.
 //
-// An operator's override ends all four reasons, and Call.Exempt the last two. Package probing decides
-// which calls are probes. An alternative is an endpoint in use that is healthy, has capacity, is not
-// skipped for reason 1, and does not deny all calls.
+// The last two also need an alternative, and do not apply to a probe (see package probing) or to a call that
+// is Exempt. An operator's override ends all four. An endpoint can serve if it is healthy, has capacity and
+// is not skipped for reason 1. It is an alternative if it is also in use, and does not deny all calls.
 package routing
 
 import (
@@ -41,7 +41,7 @@ type Call struct {
 // Decision is the result of Route.
 type Decision struct {
 	Skip       bool
-	Use        evidence.Use  // names the reason for a skip; BySchedule stands for reasons 3 and 4
+	Use        evidence.Use  // of the endpoint for reasons 1 and 2, and otherwise BySchedule
 	SharedOpen bool          // the shared breaker is open
 	Timeout    time.Duration // for an attempt that is sent; 0 if it has none
 }

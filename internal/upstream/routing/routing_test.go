@@ -50,6 +50,7 @@ func TestAnOverdueEndpoint(t *testing.T) {
 		{"the busiest sibling counts", func(x *scene) { sibling(x); x.primary.awaiting++; x.add(0).awaiting = 3 }, false},
 		{"most siblings are overdue", func(x *scene) { sibling(x); x.add(0).overdue() }, true},
 		{"only half of all are overdue", func(x *scene) { sibling(x); x.add(0); x.add(0).overdue() }, false},
+		{"all siblings count", func(x *scene) { x.primary.awaiting = 9; x.add(0); x.add(0).awaiting = 2 }, false},
 		{"its sibling cannot serve", func(x *scene) { x.add(0).unhealthy() }, true},
 		{"it has just been removed", func(x *scene) { x.all = x.all[1:] }, true},
 
@@ -146,6 +147,7 @@ func TestTheTimeoutOfAProbe(t *testing.T) {
 func TestCallsLeaveOnlyAnOverdueEndpoint(t *testing.T) {
 	rules[bool]{
 		{"overdue", func(x *scene) { x.primary.overdue() }, true},
+		{"only a drained endpoint is left", func(x *scene) { x.primary.overdue(); x.standby.place.Off = true; x.all = x.all[1:] }, false},
 		{"healthy", unchanged, false},
 		{"failing", func(x *scene) { x.primary.fails(model.Slow) }, false},
 	}.check(t, unchanged, func(x *scene) bool { return x.set().CallsLeave(x.primary, false, now) })
