@@ -67,7 +67,7 @@ func TestBaseline(t *testing.T) {
 func runBoth(t *testing.T, baseline, name string, jobs []job) (checkout, release []loss) {
 	file := filepath.Join(t.TempDir(), name)
 	writeJSON(t, file, jobs)
-	args := append([]string{"-test.run=^TestBaseline$", "-test.timeout=0"}, strings.Fields(pastFlags())...)
+	args := append([]string{"-test.run=^TestBaseline$", "-test.timeout=0", fmt.Sprint("-require-causes=", *requireCauses)}, strings.Fields(pastFlags())...)
 	other := exec.CommandContext(t.Context(), baseline, args...)
 	other.Env = append(os.Environ(), jobsVariable+"="+file)
 	var output bytes.Buffer

@@ -3,6 +3,7 @@ package comparison
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"log/slog"
 	"testing"
@@ -18,6 +19,8 @@ import (
 
 const serviceName = "service"
 
+var requireCauses = flag.Bool("require-causes", true, "fail for an avoided endpoint without a cause; otherwise its world counts as misjudged")
+
 // runOurs runs a world with the library. It also checks what each replica reports; see views.
 func runOurs(t *testing.T, w world) result {
 	var reports []*views
@@ -30,7 +33,7 @@ func runOurs(t *testing.T, w world) result {
 	// A failure within the bubble would end the test, and hide the remaining worlds.
 	for _, v := range reports {
 		causes := v.checkCauses(w)
-		if errors.Is(causes, errUnexplainedPod) {
+		if causes != nil && (!*requireCauses || errors.Is(causes, errUnexplainedPod)) {
 			r.misjudged = true
 			causes = nil
 		}

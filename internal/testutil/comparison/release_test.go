@@ -29,7 +29,7 @@ var suites = []struct {
 	{"backgrounds", backgrounds, drawBackground, runAudited},
 }
 
-// An exemption leaves worlds out of the comparison, because they lose calls on purpose.
+// An exemption leaves worlds out of the comparison, because they lose calls on purpose. The safety rules still apply.
 type exemption struct {
 	release string // the commit in .ci/released; the exemption ends when that changes
 	step    string // a quotation from its step in docs/upgrading.md
@@ -65,9 +65,11 @@ func TestRelease(t *testing.T) {
 	nettest.SkipUnderRace(t)
 	baseline, jobs := buildBaseline(t), drawJobs(t)
 	checkout, release := runBoth(t, baseline, "first", jobs)
-	pairs := make([]pair, len(jobs))
+	var pairs []pair
 	for i, j := range jobs {
-		pairs[i] = pair{j, checkout[i], release[i]}
+		if !slices.ContainsFunc(exemptions, func(e exemption) bool { return e.applies(j.world()) }) {
+			pairs = append(pairs, pair{j, checkout[i], release[i]})
+		}
 	}
 
 	all := hypotheses(pairs)
@@ -83,9 +85,7 @@ func TestRelease(t *testing.T) {
 func drawJobs(t *testing.T) (jobs []job) {
 	for i, suite := range suites {
 		for _, w := range drawMatching(t, suite.draw, *suite.count) {
-			if !slices.ContainsFunc(exemptions, func(e exemption) bool { return e.applies(w) }) {
-				jobs = append(jobs, job{i, w.seed})
-			}
+			jobs = append(jobs, job{i, w.seed})
 		}
 	}
 	if len(jobs) == 0 {

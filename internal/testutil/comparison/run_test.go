@@ -22,7 +22,7 @@ type result struct {
 	took          time.Duration // by all calls together
 	lastError     error
 	failedAt      map[int]int // failed calls by the second in which they began; the fault begins at 0
-	misjudged     bool        // the library has left a pod without a cause, or switched without a fault
+	misjudged     bool        // the library has avoided an endpoint without a cause, or switched without a fault
 }
 
 // record counts a call. Its times are relative to the start of the fault.
