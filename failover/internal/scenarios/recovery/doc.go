@@ -1,4 +1,4 @@
-// Package recovery checks that a cluster serves the calls that it has held back in an outage, and so
+// Package recovery checks that a cluster serves the calls that have waited through an outage, and so
 // loses no more calls than separate replicas. It has only tests.
 //
 // Members, HTTP and gRPC are real, the servers' capacity is a model, and time is virtual.
