@@ -1,5 +1,8 @@
 // Package virtualtime runs tests in a bubble of testing/synctest, with package random seeded.
-// docs/contributing.md explains how to repeat a failure, and what a seed does not determine.
+//
+// A seed does not determine the order of goroutines or maps, the random choices of dependencies,
+// crypto/rand, or anything in real time. A test with simultaneous calls or a cluster may therefore need
+// several runs to fail again. The simulator repeats exactly.
 package virtualtime
 
 import (
