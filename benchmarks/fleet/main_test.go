@@ -267,7 +267,7 @@ func TestChartIsWellFormed(t *testing.T) {
 			t.Fatalf("%s: %v", args, err)
 		}
 		for _, c := range clients {
-			if !slices.Contains(svg.Labels, c.name) {
+			if legend := legends[c.name]; legend == "" || !slices.Contains(svg.Labels, legend) {
 				t.Errorf("%s: the legend lacks %s", args, c)
 			}
 		}
