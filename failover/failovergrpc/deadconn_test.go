@@ -173,10 +173,15 @@ type flow struct {
 	number   int64
 }
 
+// networkDelay lets a deadline expire at the client before it does at the server. Otherwise both
+// timers would fire at once, and the server's reset would end some of the calls.
+const networkDelay = time.Millisecond
+
 func (c *flow) Write(p []byte) (int, error) {
 	if c.number <= c.firewall.forgotten.Load() {
 		return len(p), nil
 	}
+	time.Sleep(networkDelay)
 	return c.Conn.Write(p)
 }
 
