@@ -16,8 +16,9 @@ const (
 	// warmUpPeriods lets the bounded lists and tables fill up. The decision log is the last, and takes
 	// its final entries in the period after them.
 	warmUpPeriods = 4
-	// measuredPeriods follow the warm-up. The first is compared with the last.
-	measuredPeriods = 3
+	// measuredPeriods follow the warm-up. The first is compared with the last. On the plateau, the heap
+	// of three members varies by 300 kB, so the accepted growth over these periods must be well above that.
+	measuredPeriods = 7
 	// maxBytesPerPod is the accepted growth for each replaced pod, in each process that keeps running.
 	maxBytesPerPod = 100
 )
