@@ -90,6 +90,24 @@ func TestABurstThatTheServerCanAbsorb(t *testing.T) {
 	}
 }
 
+// Each server completes about 77 requests a second. Throttled calls must wait in the same lane as those at
+// the concurrency limit, or over a third fail while the standby is idle.
+func TestASpikeSpillsOverToTheStandby(t *testing.T) {
+	calltest.InVirtualTime(t, "a deadline of 1 s", func(t *testing.T) {
+		servers := map[string]queueingServer{
+			"primary": {make(chan struct{}, 8), 100 * ms},
+			"standby": {make(chan struct{}, 8), 100 * ms},
+		}
+		g := calltest.NewGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "primary"}, {Name: "standby", Priority: 1}}})
+		n := failuresIn([]phase{{30 * time.Second, 5}, {30 * time.Second, 140}}, time.Second, func(ctx context.Context) error {
+			return g.Do(ctx, func(ctx context.Context, e failover.Endpoint) error { return servers[e.Name].serve(ctx) })
+		})
+		if n > 400 {
+			t.Errorf("%d of about 4,350 calls have failed", n)
+		}
+	})
+}
+
 // The server completes about 150 requests a second. Without the throttle, the others lose over half.
 func TestARunawayReplicaSparesTheOthers(t *testing.T) {
 	calltest.InVirtualTime(t, "three others", func(t *testing.T) {
