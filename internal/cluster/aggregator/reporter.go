@@ -107,7 +107,8 @@ func (r *reporter) record(now time.Duration, from wire.Origin, row *wire.ReportR
 	if first {
 		r.pooled, r.pooledAt = reported, now
 	}
-	if first || reported != r.reported {
+	changed := first || reported != r.reported
+	if changed && hasTraffic(row) {
 		r.changedAt = now
 	}
 	if now-r.changedAt <= trafficLinger {
@@ -129,6 +130,12 @@ func (r *reporter) record(now time.Duration, from wire.Origin, row *wire.ReportR
 	r.spillover = p.Spillover
 	r.sent = uint16(row.Flow.Sent)
 	r.distress.Set(distress{row.Flow.Late, row.Flow.Backlog, row.Pushback, row.Grounds})
+}
+
+// hasTraffic reports whether a member has ever had a call for the endpoint. Members also report a standby
+// that they have never called. If they counted as present, a verdict from one member's evidence would bind all.
+func hasTraffic(row *wire.ReportRow) bool {
+	return row.Totals != model.Totals{} || row.Flow.Sent > 0
 }
 
 // contribution is what one reporter adds to one tick.
