@@ -71,8 +71,8 @@ func TestImpatientCallersCostOthersNothing(t *testing.T) {
 	})
 }
 
-// If the slow pod counted as saturated, half of the calls would fail. With 3 % of the seeds up to 90 do,
-// because that pod has had few calls, and its first pile-up looks like a hang for some seconds.
+// The slow pod gets about five calls before the fault, and must then take all. In up to 3 % of the runs it is
+// ejected as unresponsive just before it responds to them, and up to 90 calls fail.
 func TestSlowerSiblingTakesOver(t *testing.T) {
 	for _, status := range []int{http.StatusTooManyRequests, http.StatusServiceUnavailable} {
 		calltest.InVirtualTime(t, http.StatusText(status), func(t *testing.T) {
