@@ -23,7 +23,7 @@ type Decision struct {
 	SlowFrom      time.Duration
 	Demand        float64 // first attempts per second that the reporting members wanted to send
 	ReleaseRate   float64 // share of the waiting calls that may be sent per second; 0: no limit
-	Reporters     int     // members with traffic in the last 5 s; if unhealthy, the last nonzero count
+	Reporters     int     // members with traffic in the last 5 s; if unhealthy, the last nonzero count; see Pool.reporters
 	Failures      uint64  // failed attempts in the last Window
 	Outcomes      uint64
 	Silent        uint64        // the slow ones among Failures, mostly timeouts

@@ -70,6 +70,16 @@ func (t *Pool) count(is func(*contribution) bool) (n int) {
 	return n
 }
 
+// reporters returns the number of reporters that a verdict states. A verdict with a single reporter binds only
+// that one. New members count towards the size of the fleet, but cannot confirm an only caller without a call of
+// their own. They report a standby before they have called it.
+func (t *Pool) reporters() int {
+	if t.count(func(r *contribution) bool { return r.present(t.now) && r.called }) == 1 {
+		return 1
+	}
+	return t.present
+}
+
 // list returns a value for each reporter that has one. The next call overwrites the list.
 func (t *Pool) list(of func(*contribution) (x float64, has bool)) []float64 {
 	t.numbers = t.numbers[:0]

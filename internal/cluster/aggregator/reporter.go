@@ -29,6 +29,7 @@ type reporter struct {
 	spillover   bool
 	overridden  bool
 	usesClasses bool
+	called      bool // it has had a call for the endpoint since it started
 	throttles   bool // it has sent attempts under an admit ratio below 1
 
 	ignoresClasses bool // it throttles all criticality classes equally; see classes
@@ -88,7 +89,7 @@ type missedResponses struct {
 // Name returns the member's name.
 func (r *reporter) Name() string { return r.origin.Member }
 
-// present reports whether the member has had traffic recently.
+// present reports whether the member has had traffic recently. Its first row counts as traffic.
 func (r *reporter) present(now time.Duration) bool { return now-r.activeAt < presenceExpiry }
 
 // record stores a newer row. If first is set, the row's counters become the starting point.
@@ -107,8 +108,7 @@ func (r *reporter) record(now time.Duration, from wire.Origin, row *wire.ReportR
 	if first {
 		r.pooled, r.pooledAt = reported, now
 	}
-	changed := first || reported != r.reported
-	if changed && hasTraffic(row) {
+	if first || reported != r.reported {
 		r.changedAt = now
 	}
 	if now-r.changedAt <= trafficLinger {
@@ -128,14 +128,9 @@ func (r *reporter) record(now time.Duration, from wire.Origin, row *wire.ReportR
 	r.capacity = p.Capacity
 	r.target = p.Target
 	r.spillover = p.Spillover
+	r.called = row.Totals != model.Totals{} || row.Flow.Sent > 0
 	r.sent = uint16(row.Flow.Sent)
 	r.distress.Set(distress{row.Flow.Late, row.Flow.Backlog, row.Pushback, row.Grounds})
-}
-
-// hasTraffic reports whether a member has ever had a call for the endpoint. Members also report a standby
-// that they have never called. If they counted as present, a verdict from one member's evidence would bind all.
-func hasTraffic(row *wire.ReportRow) bool {
-	return row.Totals != model.Totals{} || row.Flow.Sent > 0
 }
 
 // contribution is what one reporter adds to one tick.

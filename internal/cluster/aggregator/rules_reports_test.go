@@ -22,13 +22,6 @@ func TestIntakeOfReports(t *testing.T) {
 		offer(f, from, ok)
 		return f.wait(Tick).pool.ok
 	}
-	presentWith := func(from wire.Origin, sent uint64) int {
-		f := fleetOf(2).run(8*sec, saw{}, saw{ok: 10})
-		var row wire.ReportRow
-		row.Flow.Sent = sent
-		f.agg.Report(f.now, from, &row)
-		return f.wait(Tick).Reporters
-	}
 	crowded := fleetOf(1)
 	for i := 1; i < MaxReporters; i++ {
 		offer(crowded, wire.Origin{Member: fmt.Sprintf("m%05d", i)}, 0)
@@ -44,15 +37,27 @@ func TestIntakeOfReports(t *testing.T) {
 		{"a full table accepts its members", offer(crowded, newer, 0), Recorded},
 		{"a member is present for 5 s", working().wait(5*sec - 1).Reporters, 4},
 		{"it is then absent", working().wait(5 * sec).Reporters, 0},
-		{"a new member is present from its first request", presentWith(stranger, 1), 2},
-		{"one that has sent none is not", presentWith(stranger, 0), 1},
-		{"nor is one that has only restarted", presentWith(wire.Origin{Member: "0", Incarnation: 1}, 0), 1},
 		{"an outage keeps the last count", failingFleet().wait(5 * sec).Reporters, 4},
 		{"a member is kept for 30 s", working().wait(30*sec - 1).agg.Reporters(), 4},
 		{"it is then dropped", working().wait(30 * sec).agg.Reporters(), 0},
 		{"an aggregator without members is idle", fleetOf(0).agg.Idle(t0 + 61*sec), true},
 		{"a new one is not", fleetOf(0).agg.Idle(t0 + 60*sec), false},
 		{"one with members is not", fleetOf(1).agg.Idle(t0 + 61*sec), false},
+	})
+}
+
+func TestReportersBesideANewMember(t *testing.T) {
+	reporters := func(callers int, sent uint64) int {
+		f := fleetOf(callers).tick(saw{ok: 10})
+		var row wire.ReportRow
+		row.Flow.Sent = sent
+		f.agg.Report(f.now, wire.Origin{Member: "new"}, &row)
+		return f.wait(Tick).Reporters
+	}
+	checkRules(t, []rule{
+		{"without a call it does not confirm an only caller", reporters(1, 0), 1},
+		{"with a request it does", reporters(1, 1), 2},
+		{"beside several callers it counts for the size of the fleet", reporters(2, 0), 3},
 	})
 }
 
@@ -220,7 +225,6 @@ func TestCallerTimeoutIsTheMedian(t *testing.T) {
 		for i, d := range timeouts {
 			var row wire.ReportRow
 			row.Timeout = d
-			row.Totals.Demand = 1
 			f.agg.Report(f.now, wire.Origin{Member: fmt.Sprint(i)}, &row)
 		}
 		return f.wait(age).agg.timeout

@@ -73,7 +73,7 @@ type fleet struct {
 
 func fleetOf(members int) *fleet {
 	f := &fleet{agg: New(t0), rows: make([]wire.ReportRow, members), now: t0}
-	return f.tick(saw{withheld: 1}) // A first row adds nothing, but its traffic makes the member present.
+	return f.tick(saw{})
 }
 
 // report sends the next report of each member. The last argument also applies to all further members.
