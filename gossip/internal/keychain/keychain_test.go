@@ -42,15 +42,8 @@ func TestOneKeyKeepsNothing(t *testing.T) {
 // it, some seconds after all hold the new one, and in any case after ten minutes.
 func TestReplacedKeyIsDropped(t *testing.T) {
 	before, after := bytes.Repeat([]byte("o"), 32), bytes.Repeat([]byte("n"), 32)
-	meta := func(keys ...[]byte) []byte {
-		var all string
-		for _, key := range keys {
-			all += roster.Fingerprint(key)
-		}
-		return roster.Meta{Keys: all}.Encode()
-	}
 	k, r := newTest(before)
-	peer := &memberlist.Node{Name: "a", Addr: net.IP{10, 0, 0, 1}, Port: 1, Meta: meta(before)}
+	peer := &memberlist.Node{Name: "a", Addr: net.IP{10, 0, 0, 1}, Port: 1, Meta: metaWith(before)}
 	r.NotifyJoin(peer)
 	now := clock.Now()
 	if !k.Set(now, [][]byte{after}) || k.Set(now, [][]byte{after}) {
@@ -59,7 +52,7 @@ func TestReplacedKeyIsDropped(t *testing.T) {
 	if k.Choose(now+dropDeadline-1) || len(k.Ring().GetKeys()) != 2 || !bytes.Equal(k.Ring().GetPrimaryKey(), before) {
 		t.Error("the other member cannot read the key in use")
 	}
-	peer.Meta = meta(after, before)
+	peer.Meta = metaWith(after, before)
 	r.NotifyUpdate(peer)
 	for now += time.Minute; !bytes.Equal(k.Ring().GetPrimaryKey(), after); now += time.Second {
 		k.Choose(now)
@@ -69,7 +62,7 @@ func TestReplacedKeyIsDropped(t *testing.T) {
 	}
 
 	k, r = newTest(before)
-	r.NotifyJoin(&memberlist.Node{Name: "a", Addr: net.IP{10, 0, 0, 1}, Port: 1, Meta: meta(before)})
+	r.NotifyJoin(&memberlist.Node{Name: "a", Addr: net.IP{10, 0, 0, 1}, Port: 1, Meta: metaWith(before)})
 	k.Set(now, [][]byte{after})
 	if !k.Choose(now+dropDeadline) || !bytes.Equal(k.Ring().GetPrimaryKey(), after) || len(k.Ring().GetKeys()) != 1 {
 		t.Error("the old key is still held after ten minutes")
@@ -107,4 +100,69 @@ func TestSetKeepsRing(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestOnlyDocumentedKeysAreAccepted checks any sequence of Set calls against the documentation of
+// SetKeys: the given keys are accepted, and a removed one for at most ten minutes. It is dropped
+// sooner once the other member holds a new key. memberlist admits whoever has a key on its ring.
+func TestOnlyDocumentedKeysAreAccepted(t *testing.T) {
+	const step = 5 * time.Second
+	property.Check(t, func(t *rapid.T) {
+		most := rapid.SampledFrom([]int{3, 6, roster.MaxKeys + 3}).Draw(t, "most keys")
+		draw := func() (keys [][]byte) {
+			size := most - rapid.IntRange(0, min(most-1, 5)).Draw(t, "fewer")
+			for _, b := range rapid.SliceOfN(rapid.ByteRange(0, byte(5*most)), size, size).Draw(t, "keys") {
+				keys = append(keys, bytes.Repeat([]byte{b}, 16))
+			}
+			return keys
+		}
+		given := draw()
+		k, r := newTest(given...)
+		peer := &memberlist.Node{Name: "a", Addr: net.IP{10, 0, 0, 1}, Port: 1, Meta: metaWith(given[0])}
+		r.NotifyJoin(peer)
+		now := clock.Now()
+		lastGiven := map[byte]time.Duration{}
+		for range rapid.IntRange(1, 6).Draw(t, "changes") {
+			for _, key := range given {
+				lastGiven[key[0]] = now
+			}
+			if rapid.Bool().Draw(t, "only the last key goes") && len(given) > 1 {
+				given = given[:len(given)-1]
+			} else {
+				given = draw()
+			}
+			limit := dropDeadline
+			if rapid.Bool().Draw(t, "the peer follows") {
+				peer.Meta = metaWith(given[0])
+				r.NotifyUpdate(peer)
+				limit = time.Minute
+			}
+			changed := now
+			for range rapid.IntRange(1, 150).Draw(t, "steps") {
+				k.Set(now, given) // A program may repeat this every few seconds.
+				k.Choose(now)
+				accepted := k.Ring().GetKeys()
+				for _, key := range given {
+					if !contains(accepted, key) {
+						t.Fatalf("the given key %d is not accepted", key[0])
+					}
+				}
+				for _, key := range accepted {
+					age := now - lastGiven[key[0]]
+					if !contains(given, key) && (age >= dropDeadline || now-changed >= limit) {
+						t.Fatalf("key %d is accepted %v after its removal", key[0], age)
+					}
+				}
+				now += step
+			}
+		}
+	})
+}
+
+func metaWith(keys ...[]byte) []byte {
+	var all string
+	for _, key := range keys {
+		all += roster.Fingerprint(key)
+	}
+	return roster.Meta{Keys: all}.Encode()
 }
