@@ -79,6 +79,7 @@ func TestHowAStatusOfTheServerIsClassified(t *testing.T) {
 			{"so is one with pushback", of(codes.Unavailable, internal, below(pushbackKey, "0")), blamed},
 			{"other endpoints may not", of(codes.Unavailable, below(retrygrpc.Because, "db")), unavailable},
 			{"it may postpone a call", of(codes.Unavailable, internal, postponed, repeatable), blamed + " +Postponed"},
+			{"a proxy may join the values", of(codes.Unavailable, internal, trailerOf(pushbackKey, "-1", faultKey, "below,below", attempts.RetryTrailer, "other, later"), repeatable), blamed + " +Postponed"},
 			{"that call must be repeatable", of(codes.Unavailable, internal, postponed), blamed + " +Postponed final"},
 			{"it keeps a positive pushback", of(codes.Unavailable, internal, below(pushbackKey, "0", attempts.RetryTrailer, attempts.RetryLater)), blamed + " +Postponed"},
 			{"it must be able to wait", of(codes.Unavailable, internal, postponed, failFast), blamed + " refused"},

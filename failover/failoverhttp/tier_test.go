@@ -117,6 +117,21 @@ func TestEndpointsThatWantNoRetry(t *testing.T) {
 	}
 }
 
+func TestNoRetryInAHeaderThatAProxyHasJoined(t *testing.T) {
+	for _, value := range []string{"no, out-of-time", "out-of-time,no"} {
+		attempts := 0
+		base := stub(func(*http.Request) (*http.Response, error) {
+			attempts++
+			return respond(503, retryhttp.Retry, value, "Retry-After", "0"), nil
+		})
+		s := newSetup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a", URL: "http://a", Internal: true}}}, base)
+		_, _ = read2(s.client.Get("http://svc/"))(t)
+		if attempts != 1 {
+			t.Errorf("%q: %d attempts, want 1", value, attempts)
+		}
+	}
+}
+
 // A failure counts against the endpoint even if it also asks for no retries.
 func TestNoRetryIsAFailureStill(t *testing.T) {
 	base := stub(func(*http.Request) (*http.Response, error) { return respond(503, retryhttp.Retry, "no"), nil })

@@ -70,6 +70,7 @@ func TestServers(t *testing.T) {
 		{"some get less than usual", partner, nil, plus, job},
 		{"whatever they say", partner, []string{"critical"}, plus, job},
 		{"but for even less", partner, []string{"sheddable"}, plus, spare},
+		{"also in a list that a proxy has joined", partner, []string{"critical; turn=7, sheddable"}, plus, spare},
 		{"a server may lower all", priority.With(inside, spare), []string{"critical-plus"}, plus, spare},
 	} {
 		t.Run(c.name, func(t *testing.T) {

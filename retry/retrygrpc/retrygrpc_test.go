@@ -300,7 +300,7 @@ func TestReadBecause(t *testing.T) {
 }
 
 func TestReadWaited(t *testing.T) {
-	for value, want := range map[string]time.Duration{"430": 430 * time.Millisecond, "-1": 0, "soon": 0, "": 0, "99999999999999999999": 0} {
+	for value, want := range map[string]time.Duration{"430": 430 * time.Millisecond, "430,20": 20 * time.Millisecond, "-1": 0, "soon": 0, "": 0, "99999999999999999999": 0} {
 		if got := retrygrpc.ReadWaited(metadata.Pairs("murmuration-waited", value)); got != want {
 			t.Errorf("%q is read as %v, want %v", value, got, want)
 		}

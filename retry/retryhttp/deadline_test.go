@@ -51,7 +51,7 @@ func TestHandlerEndsAtTheClientTimeout(t *testing.T) {
 		{[]string{"0"}, 0, none},
 		{[]string{"-5"}, 0, none},
 		{[]string{"1.5"}, 0, none},
-		{[]string{"950, 400"}, 0, none},
+		{[]string{"950, 400"}, 0, 400 * time.Millisecond},
 		{[]string{""}, 0, none},
 	} {
 		within(t, tc.allowed, func(_ http.ResponseWriter, ctx context.Context) {

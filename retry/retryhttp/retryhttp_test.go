@@ -35,7 +35,7 @@ func TestHandlerReadsTheNumber(t *testing.T) {
 		{[]string{"2"}, 2},
 		{[]string{"4711"}, 10},
 		{[]string{"1", "3"}, 3},
-		{[]string{"1,3"}, 0},
+		{[]string{"1,3"}, 3},
 		{[]string{"many"}, 0},
 	} {
 		got := -1
@@ -112,7 +112,9 @@ func TestRefused(t *testing.T) {
 		{[]string{"yes", "no"}, true},
 		{[]string{""}, false},
 		{[]string{"not now"}, false},
-		{[]string{"no, no"}, false},
+		{[]string{"no, no"}, true},
+		{[]string{"no,out-of-time"}, true},
+		{[]string{"later, out-of-time"}, false},
 	} {
 		if got := retryhttp.Refused(http.Header{retryhttp.Retry: tc.values}); got != tc.want {
 			t.Errorf("%q: %v, want %v", tc.values, got, tc.want)
@@ -181,7 +183,11 @@ func FuzzPreviousAttempts(f *testing.F) {
 	f.Fuzz(func(t *testing.T, a, b string) {
 		got := -1
 		resp := serve(t, func(_ http.ResponseWriter, r *http.Request) { got = retry.Previous(r.Context()) }, a, b)
-		if want := max(plainly(a), plainly(b)); got != want || resp.StatusCode != http.StatusOK {
+		want := 0
+		for value := range strings.SplitSeq(a+","+b, ",") {
+			want = max(want, plainly(strings.Trim(value, " \t")))
+		}
+		if got != want || resp.StatusCode != http.StatusOK {
 			t.Errorf("%q and %q are read as %d, want %d; status %d", a, b, got, want, resp.StatusCode)
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
@@ -47,7 +48,7 @@ func HasOwnDeadline(ctx context.Context, timeout time.Duration, sent bool) bool 
 // digits, however many. It returns at most attempts.MaxPrevious. It returns the largest of several
 // values and ignores invalid ones; without a valid value it returns 0.
 func readPrevious(values ...string) (most int) {
-	for _, v := range values {
+	for v := range textutil.Elements(values) {
 		n := 0
 		for i := 0; i < len(v); i++ {
 			if v[i] < '0' || v[i] > '9' {
@@ -76,7 +77,7 @@ func ServeClass(ctx context.Context, values ...string) context.Context {
 	class := trusted
 	known := trusted > criticality.Critical
 	var hash criticality.UserHash
-	for _, value := range values {
+	for value := range textutil.Elements(values) {
 		for word := range strings.SplitSeq(value, ";") { // a later release may add more words
 			word = strings.ToLower(strings.TrimSpace(word))
 			if c, ok := criticality.ParseClass(word); ok && c >= trusted {

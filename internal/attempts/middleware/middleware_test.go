@@ -19,8 +19,8 @@ func TestReadPrevious(t *testing.T) {
 		{[]string{"+1"}, 0},
 		{[]string{"1.5"}, 0},
 		{[]string{"9x"}, 0},
-		{[]string{" 1"}, 0},
-		{[]string{"1, 2"}, 0},
+		{[]string{" 1"}, 1},
+		{[]string{"1, 2"}, 2},
 		{[]string{"٣"}, 0}, // a decimal digit, but not an ASCII one
 		{[]string{"2", "5", "3"}, 5},
 		{[]string{"x", "2", ""}, 2},

@@ -12,8 +12,9 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-
 	"unicode/utf8"
+
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
 // Own is the value that a server sends if none of its own calls failed.
@@ -57,35 +58,44 @@ func Encode(calls []Cause) string {
 	return strings.Join(chains, ", ")
 }
 
-// Read validates the header or trailer values of a failed response and returns the cause chain. It
-// returns "" if there is none, or if the value is not in the format that Encode produces.
+// Read validates the header or trailer values of a failed response and returns the cause chain, as
+// Encode writes it. A proxy may have split or joined the values at their commas. Read returns "" if
+// there is no chain, or if the values have any other content.
 func Read(values []string) string {
-	if len(values) != 1 || len(values[0]) > maxBytes {
-		return ""
-	}
-	value := values[0]
-	if value == Own {
-		return value
-	}
-	var calls int
-	for call := range strings.SplitSeq(value, ", ") {
-		hops := 0
-		for name := range strings.SplitSeq(call, " ") {
-			hops++
-			if hops > maxHops {
-				return ""
-			}
-			raw, err := url.QueryUnescape(name)
-			if err != nil || !isName(raw) || url.QueryEscape(raw) != name {
-				return ""
-			}
+	var calls []string
+	for call := range textutil.Elements(values) {
+		if len(calls) == maxCalls || len(call) > maxBytes {
+			return ""
 		}
-		calls++
-		if calls > maxCalls {
+		calls = append(calls, call)
+	}
+	if len(calls) == 1 && calls[0] == Own {
+		return Own
+	}
+	for _, call := range calls {
+		if !isChain(call) {
 			return ""
 		}
 	}
+	value := strings.Join(calls, ", ")
+	if len(value) > maxBytes {
+		return ""
+	}
 	return value
+}
+
+// isChain reports whether a text is the encoded chain of one call.
+func isChain(call string) bool {
+	if strings.Count(call, " ") >= maxHops {
+		return false
+	}
+	for name := range strings.SplitSeq(call, " ") {
+		raw, err := url.QueryUnescape(name)
+		if err != nil || !isName(raw) || url.QueryEscape(raw) != name {
+			return false
+		}
+	}
+	return true
 }
 
 // isName reports whether a name is safe to print unescaped in a log, a page or a terminal.

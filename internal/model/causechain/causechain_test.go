@@ -39,7 +39,7 @@ func TestEncode(t *testing.T) {
 
 func TestReadAcceptsOnlyEncodedValues(t *testing.T) {
 	for _, values := range [][]string{
-		nil, {""}, {"a", "b"}, {"a,b"}, {"a, b, c"}, {"a b c d e"}, {" a"}, {"a "}, {"a  b"}, {"a, "}, {"* a"}, {"a *"}, {"a\nb"}, {"a%0Ab"}, {"%1B[2J"},
+		nil, {""}, {"a, b, c"}, {"a", "b,c"}, {"a b c d e"}, {"a  b"}, {"*, a"}, {"* a"}, {"a *"}, {"a\nb"}, {"a%0Ab"}, {"%1B[2J"},
 		{"%E2%80%AEa"}, {"%zz"}, {"%2c"}, {"ü"}, {"<b>"}, {"%FF"}, {strings.Repeat("a", maxBytes+1)},
 	} {
 		if word := Read(values); word != "" {
@@ -48,6 +48,14 @@ func TestReadAcceptsOnlyEncodedValues(t *testing.T) {
 	}
 	if Read([]string{Own}) != Own || Services(Own) != nil || Sentence(Own) != "" {
 		t.Error("* means something else")
+	}
+}
+
+func TestReadAcceptsWhatAProxyHasJoinedOrSplit(t *testing.T) {
+	for _, values := range [][]string{{"a b, c"}, {"a b,c"}, {"a b", "c"}, {" a b ,\tc, "}} {
+		if word := Read(values); word != "a b, c" {
+			t.Errorf("%q is read as %q", values, word)
+		}
 	}
 }
 
@@ -81,7 +89,7 @@ func FuzzRead(f *testing.F) {
 		if word == "" {
 			return
 		}
-		if word != s || strings.ContainsAny(Sentence(word), "\x00\x1b\r\n") {
+		if Read([]string{word}) != word || strings.ContainsAny(Sentence(word), "\x00\x1b\r\n") {
 			t.Errorf("%q is read as %q: %s", s, word, Sentence(word))
 		}
 	})
