@@ -51,6 +51,7 @@ type outage struct {
 	fault    testbed.State // the zero State holds requests, and serves them afterwards
 	latency  time.Duration // if set, it replaces the fault: all responses take this long
 	length   time.Duration
+	cold     time.Duration // the latency that is added after the fault, under any load
 }
 
 // A result is what the calls from the onset on have met, in percent of them.
@@ -58,6 +59,7 @@ type result struct {
 	failed  float64
 	atOnce  float64 // calls that fail within 100 ms
 	evicted float64 // calls that wait until the server is back, and fail with over a tenth of their time left
+	delayed float64 // calls after the fault that take over a quarter of their deadline
 	lateRPS float64 // requests per second in the second half of the fault
 }
 
@@ -112,17 +114,21 @@ func (o outage) run(t testing.TB, service string, members []*gossip.Cluster) res
 
 	back := onset + o.length
 	times := testbed.Arrivals(cmp.Or(o.seed, random.Uint64()), 0, o.rate, back+afterFault)
-	var failed, atOnce, evicted atomic.Int32
+	var failed, atOnce, evicted, delayed atomic.Int32
 	testbed.Drive(t.Context(), start, times, func(i int) {
 		ctx, cancel := context.WithTimeout(context.Background(), o.deadline)
 		defer cancel()
 		// The arrival time is random, and the same with and without gossip.
 		client := clients[int(times[i]%time.Duration(len(clients)))]
-		if client(ctx) == nil || times[i] < onset {
+		err := client(ctx)
+		ended := time.Since(start)
+		if times[i] >= back && ended-times[i] > o.deadline/4 {
+			delayed.Add(1)
+		}
+		if err == nil || times[i] < onset {
 			return
 		}
 		failed.Add(1)
-		ended := time.Since(start)
 		if ended-times[i] < sec/10 {
 			atOnce.Add(1)
 		}
@@ -135,6 +141,7 @@ func (o outage) run(t testing.TB, service string, members []*gossip.Cluster) res
 		failed:  percent * float64(failed.Load()),
 		atOnce:  percent * float64(atOnce.Load()),
 		evicted: percent * float64(evicted.Load()),
+		delayed: percent * float64(delayed.Load()),
 		lateRPS: float64(testbed.Count(primary.Arrived(), back-o.length/2, back)) / (o.length / 2).Seconds(),
 	}
 }
@@ -153,6 +160,9 @@ func (o outage) slowed(q *testbed.Queue) testbed.Handler {
 	return func(ctx context.Context, path string) error {
 		if o.during(q.Now()) {
 			return errors.Join(q.Handle(ctx, path), testbed.Sleep(ctx, o.latency))
+		}
+		if q.Now() >= onset+o.length {
+			return errors.Join(q.Handle(ctx, path), testbed.Sleep(ctx, o.cold))
 		}
 		return q.Handle(ctx, path)
 	}

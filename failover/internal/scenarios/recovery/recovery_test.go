@@ -89,6 +89,17 @@ func TestASlowServerIsUsed(t *testing.T) {
 	atMost(t, o, "the mean percentage of failed calls", meanFailed(inCluster(t, 16, bothProtocols(o))), 20)
 }
 
+// A server with a cold cache is slower under any load, which the pacer must not take for a queue.
+func TestTheBacklogReachesAServerThatComesBackSlower(t *testing.T) {
+	o := outage{name: "cold cache", fault: sends503, capacity: 1000, length: 6 * sec, cold: sec * 4 / 10, rate: 24, deadline: 10 * sec}
+	results := inCluster(t, 12, bothProtocols(o, o, o))
+	var delayed float64
+	for _, r := range results {
+		delayed += r.delayed / float64(len(results))
+	}
+	atMost(t, o, "the mean percentage of delayed calls", delayed, 10)
+}
+
 // The breaker would have opened, had the cluster not spared it the attempts.
 func TestAConfiguredBreakerStillFailsFastInAHang(t *testing.T) {
 	o := outage{name: "breaker", breaker: breaker.Config{ConsecutiveFailures: 3}, fault: drops, capacity: 1000, length: 20 * sec, rate: 10, deadline: 8 * sec}
