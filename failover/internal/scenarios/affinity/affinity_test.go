@@ -65,6 +65,33 @@ func TestReplicasAgreeAboutKeys(t *testing.T) {
 	}
 }
 
+// A worker serves one user after the other, with several calls in a row for each. Every further pod that a
+// user's calls reach has a cache miss.
+func TestCallsInARowStayAtOnePod(t *testing.T) {
+	for _, tc := range []struct{ pods, calls, limit int }{{10, 15, 350}, {3, 30, 400}, {30, 10, 250}} {
+		calltest.InVirtualTime(t, fmt.Sprint(tc.pods, " pods"), func(t *testing.T) {
+			g := calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(tc.pods)})
+			further := 0
+			for user := range 400 {
+				reached := map[string]bool{}
+				for range tc.calls {
+					err := g.Do(failover.WithAffinity(t.Context(), fmt.Sprint("user-", user)), func(ctx context.Context, e failover.Endpoint) error {
+						reached[e.Name] = true
+						return calltest.Sleep(ctx, 5*ms)
+					})
+					if err != nil {
+						t.Fatal(err)
+					}
+				}
+				further += len(reached) - 1
+			}
+			if further > tc.limit {
+				t.Errorf("the calls of 400 users reach %d further pods, want at most %d", further, tc.limit)
+			}
+		})
+	}
+}
+
 func TestANinthPodMovesFewKeys(t *testing.T) {
 	calltest.InVirtualTime(t, "in a cluster", func(t *testing.T) {
 		g := calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(8), Cluster: gossiptest.For(t)})
