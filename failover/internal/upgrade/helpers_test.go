@@ -32,23 +32,34 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// withGroup runs a program in virtual time, and afterwards lets the timers run out that it has left
-// behind. By default its group has only the primary.
+// inVirtualTime runs a program in virtual time, and afterwards lets the timers run out that it has
+// left behind.
+func inVirtualTime(t *testing.T, program func(*testing.T)) {
+	t.Helper()
+	virtualtime.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Hour) })
+		program(t)
+	})
+}
+
+// newGroup returns a group that logs nothing, and closes it at the end of the test.
+func newGroup(t testing.TB, service string, c failover.Config) *failover.Group {
+	c.Logger = slog.New(slog.DiscardHandler)
+	g := must(failover.New(service, c))
+	t.Cleanup(func() { g.Close() })
+	return g
+}
+
+// withGroup runs a program with one group in virtual time. By default the group has only the primary.
 func withGroup(t *testing.T, c failover.Config, program func(*testing.T, *failover.Group)) {
 	t.Helper()
 	if c.Endpoints == nil {
 		c.Endpoints = pair()[:1]
 	}
-	c.Logger = slog.New(slog.DiscardHandler)
-	virtualtime.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { time.Sleep(time.Hour) })
-		g := must(failover.New("api", c))
-		t.Cleanup(func() { g.Close() })
-		program(t, g)
-	})
+	inVirtualTime(t, func(t *testing.T) { program(t, newGroup(t, "api", c)) })
 }
 
-func atMost[N int | int32](t *testing.T, limit, got N, what string) {
+func atMost[N int | int32](t testing.TB, limit, got N, what string) {
 	t.Helper()
 	if got > limit {
 		t.Errorf("%d %s, want at most %d", got, what, limit)
