@@ -165,6 +165,24 @@ func TestRandom(t *testing.T) {
 	}
 }
 
+// TestRandomWaiting checks that about half of the histories with waiting have no AttemptTimeout.
+func TestRandomWaiting(t *testing.T) {
+	untimed := 0
+	for seed := range uint64(1000) {
+		text := script.RandomWaiting(seed).String()
+		if !strings.Contains(text, "\nuntimed\n") {
+			continue
+		}
+		untimed++
+		if strings.Contains(text, "\ntimeout ") {
+			t.Errorf("seed %d is untimed, but sets a timeout", seed)
+		}
+	}
+	if untimed < 450 || untimed > 550 {
+		t.Errorf("%d of 1000 histories are untimed, want about half", untimed)
+	}
+}
+
 func TestShrink(t *testing.T) {
 	asked := 0
 	fails := func(s script.Script) bool { // fails with a stall of 5 s or more and at least two members

@@ -97,7 +97,8 @@ func (t *tally) String() string {
 }
 
 // TestSoak runs random histories and checks all guarantees. The environment variable SEEDS sets the
-// number of histories, and START the first seed. Calls wait in the histories with odd seeds.
+// number of histories, and START the first seed. Calls wait in the histories with odd seeds, and
+// half of those have no AttemptTimeout.
 func TestSoak(t *testing.T) {
 	seeds, start := testenv.Size(2, 10), 1
 	if testenv.Slow() {
