@@ -48,3 +48,26 @@ func TestLateRejections(t *testing.T) {
 		}
 	}
 }
+
+// TestWholeReportCounts checks that the usage of a member with the whole limit counts in full, even
+// if reports were lost, and that an implausible amount does not.
+func TestWholeReportCounts(t *testing.T) {
+	for _, tc := range []struct {
+		name       string
+		after      time.Duration
+		used, want float64
+	}{
+		{"slightly more than its level", Tick, 30, 30},
+		{"three reports were lost", 4 * Tick, 100, 100},
+		{"far more than its level", Tick, 1e6, 31.25},
+	} {
+		s := NewAggregator(0)
+		s.SetMembership(6, 0, everybody)
+		s.Report(0, "a", 1, 1, Report{Next: 1, Limit: 100, Burst: 100})
+		a := s.members.Get("a")
+		a.credit, a.level, a.levelSentAt = 0, 100, 0
+		if got, _ := s.clampReport(tc.after, a, tc.used, 0); got != tc.want {
+			t.Errorf("%s: %v of %v count, want %v", tc.name, got, tc.used, tc.want)
+		}
+	}
+}
