@@ -31,7 +31,8 @@
 // GetBody may rewind a shared reader, as that of connect-go does. Unless it comes from
 // http.NewRequest, a retry or a redirect first closes the earlier bodies and waits for their last
 // Read. If the call may be hedged, both attempts stream such a body through one buffer. Beyond
-// 4 MiB, only the first attempt continues.
+// 4 MiB, or once the buffers of all calls in the process take 64 MiB, only the first attempt
+// continues.
 //
 // # What counts against an endpoint
 //

@@ -28,3 +28,6 @@ func ShortenGRPCTimeout(value string, elapsed time.Duration) (before, after time
 	shortenRPCTimeouts(h, elapsed)
 	return parseGRPCTimeout(value), parseGRPCTimeout(h.Get(grpcTimeout))
 }
+
+// HedgeMemory returns how many bytes of the budget for hedges are in use.
+func HedgeMemory() int64 { return hedgeMemory.used.Load() }

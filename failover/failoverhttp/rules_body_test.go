@@ -194,16 +194,16 @@ func TestReadAheadOfAWaitingCall(t *testing.T) {
 func TestMemoryOfWaitingCalls(t *testing.T) {
 	checkRules(t, func(*testing.T) []rule {
 		// filled returns the size of a full buffer, and what it has taken from a budget with some bytes left.
-		filled := func(left, allowance, limit int64, steps ...func(*waitBuffer)) []any {
-			b := &waitBuffer{budget: new(memoryBudget), allowance: allowance, limit: limit}
-			b.budget.take(waitMemoryBytes - left)
+		filled := func(left, allowance, limit int64, steps ...func(*bodyBuffer)) []any {
+			b := &bodyBuffer{budget: new(memoryBudget), allowance: allowance, limit: limit}
+			b.budget.take(budgetBytes - left)
 			for space := b.space(); len(space) > 0; space = b.space() {
 				b.extend(len(space))
 			}
 			with(b, steps...)
-			return list(len(b.data), b.budget.used.Load()-(waitMemoryBytes-left))
+			return list(len(b.data), b.budget.used.Load()-(budgetBytes-left))
 		}
-		refund := (*waitBuffer).refund
+		refund := (*bodyBuffer).refund
 		return []rule{
 			{"the allowance is free", filled(0, 700, 1000), list(700, 0)},
 			{"the rest is charged", filled(300, 700, 1000), list(1000, 300)},
