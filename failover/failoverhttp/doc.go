@@ -32,7 +32,7 @@
 // http.NewRequest, a retry or a redirect first closes the earlier bodies and waits for their last
 // Read. If the call may be hedged, both attempts stream such a body through one buffer. Beyond
 // 4 MiB, or once the buffers of all calls in the process take 64 MiB, only the first attempt
-// continues.
+// continues. A file needs no buffer: both attempts read it, and only a retry calls GetBody.
 //
 // # What counts against an endpoint
 //

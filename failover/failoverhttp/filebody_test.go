@@ -3,6 +3,7 @@ package failoverhttp_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"mime/multipart"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
@@ -162,4 +164,102 @@ func TestFileOfAForm(t *testing.T) {
 	if code, _ := read2(s.client.Do(req))(t); code != http.StatusOK {
 		t.Errorf("got %d", code)
 	}
+}
+
+// fileUpload returns a request whose body is a file, from an offset on, and that file.
+func fileUpload(t *testing.T, message []byte, getBody func() (io.ReadCloser, error)) (*http.Request, *os.File) {
+	t.Helper()
+	const head = "head"
+	path := filepath.Join(t.TempDir(), "upload")
+	if err := os.WriteFile(path, append([]byte(head), message...), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.Seek(int64(len(head)), io.SeekStart); err != nil {
+		t.Fatal(err)
+	}
+	req, _ := http.NewRequestWithContext(failoverhttp.WithResend(t.Context()), http.MethodPut, "http://svc/", f)
+	req.GetBody = getBody
+	return req, f
+}
+
+func wantClosedFile(t *testing.T, f *os.File) {
+	t.Helper()
+	if _, err := f.Seek(0, io.SeekCurrent); !errors.Is(err, os.ErrClosed) {
+		t.Errorf("the file is still open: %v", err)
+	}
+}
+
+func TestFileWithAGetBodyIsHedgedAtAnySize(t *testing.T) {
+	message := randomBytes()
+	for _, length := range []int64{int64(len(message)), -1} {
+		inBubble(t, fmt.Sprint("length=", length), func(t *testing.T) {
+			req, f := fileUpload(t, message, func() (io.ReadCloser, error) {
+				t.Error("GetBody was called, although it may rewind the file under the first attempt")
+				return nil, errors.ErrUnsupported
+			})
+			req.ContentLength = length
+			wantOK(t, newSetup(t, hedgeAfterASecond(), stub(func(r *http.Request) (*http.Response, error) {
+				_, _ = r.GetBody() // net/http forgets some of these.
+				wantRest(t, r.Body, nil, message)
+				wantNoHedgeMemory(t)
+				if r.URL.Host == "b" {
+					return respond(200), nil
+				}
+				select {
+				case <-r.Context().Done():
+				case <-time.After(time.Minute):
+					t.Error("there was no hedge")
+				}
+				return nil, errors.ErrUnsupported
+			}), "http://a", "http://b"), req)
+			wantClosedFile(t, f)
+		})
+	}
+}
+
+// TestGetBodyOfAFileServesTheNextRequest has a GetBody that returns other bytes, and that needs the
+// file to be closed, as one that takes a lock does.
+func TestGetBodyOfAFileServesTheNextRequest(t *testing.T) {
+	for name, c := range map[string]failover.Config{"unhedged": {}, "hedged": hedgeAfterASecond()} {
+		for _, status := range []int{http.StatusServiceUnavailable, http.StatusTemporaryRedirect} {
+			inBubble(t, fmt.Sprint(name, ",", status), func(t *testing.T) {
+				var f *os.File
+				req, f := fileUpload(t, randomBytes(), func() (io.ReadCloser, error) {
+					wantClosedFile(t, f)
+					return io.NopCloser(strings.NewReader("another message")), nil
+				})
+				var first io.ReadCloser
+				wantOK(t, newSetup(t, c, stub(func(r *http.Request) (*http.Response, error) {
+					if first == nil {
+						first = r.Body
+						readSome(first)
+						return respond(status, "Location", "/next"), nil
+					}
+					if _, err := io.Copy(io.Discard, first); err == nil {
+						t.Error("the first body has ended without an error")
+					}
+					_ = first.Close()
+					wantRest(t, r.Body, nil, []byte("another message"))
+					return respond(200), nil
+				}), "http://a", "http://b"), req)
+			})
+		}
+	}
+}
+
+func TestHedgedFileStaysOpenUntilItHasBeenSent(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		req, f := fileUpload(t, randomBytes(), func() (io.ReadCloser, error) { return nil, errors.ErrUnsupported })
+		var sent io.ReadCloser
+		wantOK(t, newSetup(t, hedgeAfterASecond(), stub(func(r *http.Request) (*http.Response, error) {
+			sent = r.Body
+			return respond(200), nil
+		}), "http://a"), req)
+		wantRest(t, sent, nil, randomBytes())
+		wantClosedFile(t, f)
+	})
 }

@@ -38,6 +38,8 @@ func (r *bufferReader) Read(p []byte) (n int, err error) {
 			return n, err
 		case r.offset == 0 && b.isCutOff(): // A new copy need not equal the buffer.
 			err = r.reopen()
+		case b.file != nil:
+			return r.readFile(p)
 		case r.isBehind():
 			n = copy(p, b.buf.data[r.offset:])
 			r.offset += int64(n)
@@ -95,6 +97,19 @@ func (r *bufferReader) failure() error {
 	return nil
 }
 
+// readFile reads from the file that takes the place of the buffer. If a retry closes the file
+// meanwhile, the read fails, so it never reports a premature end.
+func (r *bufferReader) readFile(p []byte) (n int, err error) {
+	b := r.buffer
+	position := b.file.from + r.offset
+	b.unlocked(func() { n, err = b.file.at.ReadAt(p, position) })
+	r.offset += int64(n)
+	if err == io.EOF {
+		r.continueWith(http.NoBody)
+	}
+	return n, err
+}
+
 // hasLeft reports whether r will never read the buffer again.
 func (r *bufferReader) hasLeft() bool { return r.own != nil || r.failure() != nil }
 
@@ -109,7 +124,7 @@ func (r *bufferReader) canProceed() bool {
 func (r *bufferReader) mayTakeOver() bool {
 	b := r.buffer
 	switch {
-	case b.source == nil, b.filling, r.isBehind(), !r.inUse:
+	case b.source == nil, b.file != nil, b.filling, r.isBehind(), !r.inUse:
 		return false
 	case b.retired:
 		return true
