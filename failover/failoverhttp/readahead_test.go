@@ -230,6 +230,41 @@ func TestReadAheadIsBounded(t *testing.T) {
 	})
 }
 
+func TestReadAheadIsFreedOnceItHasBeenSent(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		const size = 200_000
+		backend := newRestartingBackend()
+		_, via := waitingClient(t, backend.RoundTrip)
+		calls := manyCalls(100)
+		heapAtMost := watchHeap(t)
+		responses := make([]*http.Response, calls)
+		var all sync.WaitGroup
+		for i := range responses {
+			all.Go(func() {
+				ctx, cancel := context.WithTimeout(inHandler(t), time.Minute)
+				t.Cleanup(cancel)
+				req, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://svc.test/", blankBody(size))
+				resp, err := via.RoundTrip(req)
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				responses[i] = resp
+				<-backend.bodies
+			})
+		}
+		time.Sleep(2 * time.Second) // The calls wait, and their bodies are read ahead.
+		heapAtMost(memoryBound+calls*heapPerCall, "while the calls wait")
+		all.Wait()
+		heapAtMost(calls*heapPerCall, "while the responses are open")
+		for _, resp := range responses {
+			if resp != nil {
+				_ = resp.Body.Close()
+			}
+		}
+	})
+}
+
 type byteCounter struct{ n *atomic.Int64 }
 
 func (c byteCounter) Write(p []byte) (int, error) {
