@@ -1,11 +1,9 @@
 package failoverhttp
 
 import (
-	"bytes"
 	"io"
 	"maps"
 	"net/http"
-	"sync"
 	"time"
 )
 
@@ -14,7 +12,8 @@ const (
 	// body of an error usually arrives with the headers, so the wait normally takes microseconds.
 	prefetchWait = 5 * time.Millisecond
 
-	prefetchChunkBytes = 4 << 10 // size of one read
+	// prefetchAllowanceBytes are prefetched even if drainMemory is exhausted. Most errors are shorter.
+	prefetchAllowanceBytes = 4 << 10
 )
 
 // prefetch starts to buffer the body of a response that may be retried, and returns the response
@@ -36,12 +35,14 @@ func (a *attempt) prefetch(resp *http.Response) *http.Response {
 	copied := *resp
 	copied.Trailer = resp.Trailer.Clone()
 	b := &prefetchedBody{source: resp, trailer: &copied.Trailer, filling: true, filled: make(chan struct{})}
+	// The extra byte finds the end of a body that is exactly at the limit.
+	b.buf = bodyBuffer{budget: &drainMemory, allowance: prefetchAllowanceBytes, limit: limit + 1}
 	b.closeBy = time.Now().Add(orDefault(a.t.DrainTimeout, defaultDrainTimeout))
 	b.changed.L = &b.mu
 	copied.Body = b
 	go func() {
 		defer close(b.filled)
-		b.fill(limit + 1) // The extra byte finds the end of a body that is exactly at the limit.
+		b.fill()
 	}()
 	if copied.ContentLength >= 0 {
 		await(b.filled, prefetchWait)
@@ -58,27 +59,45 @@ type prefetchedBody struct {
 	filled  chan struct{} // closed when fill has returned
 	closeBy time.Time     // until when a read by fill may delay the closing of the source
 
-	mu      sync.Mutex
-	changed sync.Cond // signals changes to the fields below
-	buf     bytes.Buffer
-	err     error // the error that ended fill, or nil if fill reached its limit
+	monitor // guards the fields below
+	buf     bodyBuffer
+	offset  int   // bytes of buf that Read has returned
+	err     error // the error that ended fill, or nil if buf could not grow
 	filling bool
 	closed  bool
 }
 
-// fill buffers up to limit bytes. It does not close the source.
-func (b *prefetchedBody) fill(limit int64) {
-	chunk := make([]byte, prefetchChunkBytes)
-	for more := true; more; {
-		n, err := b.source.Body.Read(chunk[:min(limit, prefetchChunkBytes)])
-		limit -= int64(n)
-		b.mu.Lock()
-		b.buf.Write(chunk[:n])
-		more = err == nil && limit > 0 && !b.closed
-		b.err, b.filling = err, more
+// fill reads until the body ends, the buffer is full, or the body is closed. It does not close the
+// source.
+func (b *prefetchedBody) fill() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	defer func() {
+		b.filling = false
 		b.changed.Broadcast()
-		b.mu.Unlock()
+	}()
+	for b.err == nil && !b.closed {
+		space := b.buf.space()
+		if len(space) == 0 {
+			return
+		}
+		var n int
+		var err error
+		b.unlocked(func() { n, err = b.source.Body.Read(space) })
+		if b.closed {
+			return
+		}
+		b.buf.extend(n)
+		b.err = err
+		b.changed.Broadcast()
 	}
+}
+
+// leaveBudget is called when the caller gets the response, and may never close it.
+func (b *prefetchedBody) leaveBudget() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.buf.leaveBudget()
 }
 
 func (b *prefetchedBody) Read(p []byte) (int, error) {
@@ -101,15 +120,16 @@ func (b *prefetchedBody) Read(p []byte) (int, error) {
 func (b *prefetchedBody) readBuffered(p []byte) (n int, buffered bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for b.buf.Len() == 0 && b.filling && !b.closed {
+	for b.offset == len(b.buf.data) && b.filling && !b.closed {
 		b.changed.Wait()
 	}
 	switch {
 	case b.closed:
 		return 0, true, http.ErrBodyReadAfterClose
-	case b.buf.Len() > 0:
-		n, err = b.buf.Read(p)
-		return n, true, err
+	case b.offset < len(b.buf.data):
+		n = copy(p, b.buf.data[b.offset:])
+		b.offset += n
+		return n, true, nil
 	}
 	return 0, b.err != nil, b.err
 }
@@ -120,6 +140,7 @@ func (b *prefetchedBody) Close() error {
 	b.mu.Lock()
 	reading, again := b.filling, b.closed
 	b.closed = true
+	b.buf.free()
 	b.changed.Broadcast()
 	b.mu.Unlock()
 	wait := time.Until(b.closeBy)
