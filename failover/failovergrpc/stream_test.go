@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"io"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
+	"weak"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -16,6 +19,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -284,4 +288,28 @@ func TestPanicOfAnInterceptor(t *testing.T) {
 	}()
 	_, _ = s.client.FullDuplexCall(bounded(t))
 	t.Error("returns")
+}
+
+func TestOpenStreamDoesNotKeepItsRequest(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		network := newMemoryNetwork(t, nil)
+		s := network.setup(t, failover.Config{}, nil, network.server(t, nil).addr)
+		request := asks(1, 1)
+		sent := weak.Make(request)
+		st, err := s.client.StreamingOutputCall(failovergrpc.WithResend(bounded(t)), request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := st.Recv(); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		runtime.GC()
+		if sent.Value() != nil {
+			t.Error("the request is still in memory after the first response")
+		}
+		if _, err := st.Recv(); err != nil {
+			t.Error(err)
+		}
+	})
 }
