@@ -19,7 +19,7 @@ func StatusInBody(contentType string, parts ...[]byte) string {
 
 // WaitMemory returns how many bytes of the budgets for bodies are in use.
 func WaitMemory() (requests, responses int64) {
-	return requestMemory.used.Load(), drainMemory.used.Load() + responseMemory.used.Load()
+	return requestMemory.used.Load(), prefetchMemory.used.Load() + responseMemory.used.Load()
 }
 
 // ShortenGRPCTimeout returns what a Grpc-Timeout means before and after elapsed has been deducted.

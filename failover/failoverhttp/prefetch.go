@@ -12,7 +12,7 @@ const (
 	// body of an error usually arrives with the headers, so the wait normally takes microseconds.
 	prefetchWait = 5 * time.Millisecond
 
-	// prefetchAllowanceBytes are prefetched even if drainMemory is exhausted. Most errors are shorter.
+	// prefetchAllowanceBytes are prefetched even if prefetchMemory is exhausted. Most errors are shorter.
 	prefetchAllowanceBytes = 4 << 10
 )
 
@@ -36,7 +36,7 @@ func (a *attempt) prefetch(resp *http.Response) *http.Response {
 	copied.Trailer = resp.Trailer.Clone()
 	b := &prefetchedBody{source: resp, trailer: &copied.Trailer, filling: true, filled: make(chan struct{})}
 	// The extra byte finds the end of a body that is exactly at the limit.
-	b.buf = bodyBuffer{budget: &drainMemory, allowance: prefetchAllowanceBytes, limit: limit + 1}
+	b.buf = bodyBuffer{budget: &prefetchMemory, allowance: prefetchAllowanceBytes, limit: limit + 1}
 	b.closeBy = time.Now().Add(orDefault(a.t.DrainTimeout, defaultDrainTimeout))
 	b.changed.L = &b.mu
 	copied.Body = b

@@ -1,7 +1,6 @@
 package failoverhttp_test
 
 import (
-	"errors"
 	"io"
 	"net/http"
 	"sync"
@@ -33,12 +32,12 @@ func callsBeyondBothBudgets() int64 {
 	return 2500
 }
 
-// wantBudgetsFull checks the memory that is charged for responses.
-func wantBudgetsFull(t *testing.T, budgets int64) {
+// wantBudgetFull checks the memory that is charged for responses.
+func wantBudgetFull(t *testing.T) {
 	t.Helper()
 	synctest.Wait()
-	if _, used := failoverhttp.WaitMemory(); used > budgets*memoryBound || used < budgets*memoryBound-1<<20 {
-		t.Errorf("%d bytes are charged for responses, want nearly %d", used, budgets*memoryBound)
+	if _, used := failoverhttp.WaitMemory(); used > memoryBound || used < memoryBound-1<<20 {
+		t.Errorf("%d bytes are charged for responses, want nearly %d", used, memoryBound)
 	}
 }
 
@@ -63,14 +62,15 @@ func TestPrefetchesShareABound(t *testing.T) {
 			})
 		}
 		time.Sleep(500 * time.Millisecond) // The calls are in their backoff.
-		wantBudgetsFull(t, 1)
+		wantBudgetFull(t)
 		heapAtMost(memoryBound+calls*heapPerCall, "during the backoff")
 		wg.Wait()
 		wantNoWaitMemory(t)
 	})
 }
 
-func TestShortResponsesOfWaitingCallsShareABound(t *testing.T) {
+// The first DrainBytes of a waiting call's response always fit, however many calls wait.
+func TestShortResponsesOfWaitingCallsStayWhole(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		turn := make(chan struct{})
 		g, client := waitingClient(t, func(*http.Request) (*http.Response, error) {
@@ -88,11 +88,7 @@ func TestShortResponsesOfWaitingCallsShareABound(t *testing.T) {
 					return
 				}
 				defer resp.Body.Close()
-				n, err := io.Copy(io.Discard, resp.Body)
-				if n == pageBytes {
-					return
-				}
-				if !errors.Is(err, io.ErrUnexpectedEOF) || n < 4<<10 {
+				if n, err := io.Copy(io.Discard, resp.Body); n != pageBytes || err != nil {
 					t.Errorf("a body ends after %d bytes with %v", n, err)
 				}
 			})
@@ -101,8 +97,8 @@ func TestShortResponsesOfWaitingCallsShareABound(t *testing.T) {
 			synctest.Wait()
 			turn <- struct{}{}
 		}
-		wantBudgetsFull(t, 2)
-		heapAtMost(2*memoryBound+calls*heapPerCall, "while the calls wait")
+		synctest.Wait()
+		heapAtMost(memoryBound+calls*(72<<10+heapPerCall), "while the calls wait")
 		_ = g.Close()
 		wg.Wait()
 		wantNoWaitMemory(t)
