@@ -15,8 +15,9 @@ type idleTime struct {
 }
 
 type refusal struct {
-	at   time.Duration
-	left float64 // share of its work that remains
+	at      time.Duration
+	timeout time.Duration // how long its caller would have waited for it
+	left    float64       // share of its work that remains
 
 	retry bool
 }
@@ -41,13 +42,17 @@ func (s *Server) wouldSucceed(w *World, m *Member) bool {
 	})
 }
 
-// recordRefusal records an attempt that the client of m has just refused to send.
-func (s *Server) recordRefusal(w *World, m *Member, retry bool) {
-	if !s.wouldSucceed(w, m) {
+// recordRefusal records an attempt of a call that its client has just refused to send.
+func (s *Server) recordRefusal(w *World, c *activeCall, retry bool) {
+	if !s.wouldSucceed(w, c.member) {
 		return
 	}
+	timeout := s.service.Timeout
+	if w.cfg.Strategy.untimed { // Only the deadline ends the attempt, and a wait may have used most of it.
+		timeout = min(timeout, c.Until-w.now)
+	}
 	s.allocateIdleTime(w)
-	s.idle.refused = append(s.idle.refused, refusal{w.now, 1, retry})
+	s.idle.refused = append(s.idle.refused, refusal{w.now, timeout, 1, retry})
 }
 
 // callerWaits reports whether a caller would still be waiting after took.
@@ -73,7 +78,7 @@ func (s *Server) allocateIdleTime(w *World) {
 	each := float64(len(s.workers)) / s.capacity * float64(time.Second)
 	for len(i.refused) > 0 && from < w.now {
 		r := &i.refused[0]
-		timeout := s.service.Timeout - s.Delay - w.cfg.RTT
+		timeout := r.timeout - s.Delay - w.cfg.RTT
 		if from < r.at+timeout {
 			done := from + time.Duration(r.left*each/float64(free))
 			if done > w.now {
