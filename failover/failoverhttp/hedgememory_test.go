@@ -2,6 +2,7 @@ package failoverhttp_test
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"runtime"
@@ -189,5 +190,34 @@ func TestUploadThatOutlastsItsCallKeepsNoBuffer(t *testing.T) {
 		wantOK(t, s, blankUpload(t.Context(), size, size))
 		heapAtMost(size/4, "after the response")
 		wantBytes(t, sent, size-beginning)
+	})
+}
+
+// stallingPrimary reads the whole body of each request, but only the host b responds.
+func stallingPrimary(t *testing.T, size int64) http.RoundTripper {
+	return stub(func(r *http.Request) (*http.Response, error) {
+		wantBytes(t, r.Body, size)
+		if r.URL.Host == "b" {
+			resp := respond(200)
+			resp.Request = r
+			return resp, nil
+		}
+		select {
+		case <-r.Context().Done():
+		case <-time.After(time.Minute):
+			t.Error("there was no hedge")
+		}
+		return nil, errors.ErrUnsupported
+	})
+}
+
+func TestResponseOfAHedgeKeepsNoBuffer(t *testing.T) {
+	const size = 4e6
+	virtualtime.Test(t, func(t *testing.T) {
+		s := newSetup(t, hedgeAfterASecond(), stallingPrimary(t, size), "http://a", "http://b")
+		heapAtMost := watchHeap(t)
+		resp, err := s.transport.RoundTrip(blankUpload(t.Context(), size, size))
+		heapAtMost(size/4, "while the response is open")
+		read(t, resp, err)
 	})
 }
