@@ -221,3 +221,19 @@ func TestResponseOfAHedgeKeepsNoBuffer(t *testing.T) {
 		read(t, resp, err)
 	})
 }
+
+// TestUploadsOfUnknownLengthNearTheBoundAreHedged checks that spare capacity takes little of the bound.
+func TestUploadsOfUnknownLengthNearTheBoundAreHedged(t *testing.T) {
+	const total = 56 << 20
+	for _, size := range []int64{200 << 10, 1 << 20} {
+		virtualtime.Test(t, func(t *testing.T) {
+			s := newSetup(t, hedgeEveryCall(), stallingPrimary(t, size), "http://a", "http://b")
+			var wg sync.WaitGroup
+			for range total / size {
+				wg.Go(func() { wantOK(t, s, blankUpload(t.Context(), size, -1)) })
+			}
+			wg.Wait()
+			wantNoHedgeMemory(t)
+		})
+	}
+}
