@@ -263,3 +263,35 @@ func TestHedgedFileStaysOpenUntilItHasBeenSent(t *testing.T) {
 		wantClosedFile(t, f)
 	})
 }
+
+// TestCopyOfAHedgedFileDoesNotKeepItOpen has a base that reads the beginning of a copy, as one that
+// logs requests does. It may forget the copy, or read the rest after the call.
+func TestCopyOfAHedgedFileDoesNotKeepItOpen(t *testing.T) {
+	message := randomBytes()[:200_000]
+	for _, winner := range []string{"a", "b"} {
+		for name, again := range map[string][]byte{"same bytes": message, "other bytes": message[1:]} {
+			inBubble(t, winner+","+name, func(t *testing.T) {
+				req, f := fileUpload(t, message, func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(again)), nil })
+				var logged io.ReadCloser
+				var beginning []byte
+				wantOK(t, newSetup(t, hedgeAfterASecond(), stub(func(r *http.Request) (*http.Response, error) {
+					body, _ := r.GetBody()
+					peeked := readSome(body)
+					wantRest(t, r.Body, nil, message)
+					if r.URL.Host != winner {
+						<-r.Context().Done()
+						return nil, r.Context().Err()
+					}
+					logged, beginning = body, peeked
+					return respond(200), nil
+				}), "http://a", "http://b"), req)
+				wantClosedFile(t, f)
+				if bytes.Equal(again, message) {
+					wantRest(t, logged, beginning, message)
+				} else if _, err := io.Copy(io.Discard, logged); err == nil {
+					t.Error("the copy has joined two different messages")
+				}
+			})
+		}
+	}
+}

@@ -1,8 +1,8 @@
 package failoverhttp
 
 import (
-	"bytes"
 	"errors"
+	"hash/crc32"
 	"io"
 	"net/http"
 )
@@ -15,11 +15,14 @@ type bufferReader struct {
 	hedge  bool
 	send   int // unused for a hedge
 	offset int64
+	sum    uint32        // the checksum of the bytes before offset
 	own    io.ReadCloser // the source from which it continues without the buffer
 	closed bool
 
 	// inUse is set for the Body of a send, and for a result of the base's GetBody from its first
 	// Read. The base may forget such a result, which must keep neither the data nor the source.
+	// It is never set for such a result if the source is a file: the base may also read only the
+	// beginning, and the file must be closed all the same.
 	inUse bool
 }
 
@@ -27,7 +30,9 @@ func (r *bufferReader) Read(p []byte) (n int, err error) {
 	b := r.buffer
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	r.inUse = true
+	if b.file == nil {
+		r.inUse = true
+	}
 	for {
 		if err := r.failure(); err != nil {
 			return 0, err
@@ -38,11 +43,11 @@ func (r *bufferReader) Read(p []byte) (n int, err error) {
 			return n, err
 		case r.offset == 0 && b.isCutOff(): // A new copy need not equal the buffer.
 			err = r.reopen()
-		case b.file != nil:
+		case b.hasOpenFile():
 			return r.readFile(p)
 		case r.isBehind():
 			n = copy(p, b.buf.data[r.offset:])
-			r.offset += int64(n)
+			r.advance(p[:n])
 			return n, nil
 		case b.err == io.EOF:
 			r.continueWith(http.NoBody)
@@ -91,23 +96,34 @@ func (r *bufferReader) failure() error {
 		return errBodyRewound
 	case r.own != nil:
 		return nil
+	case r.buffer.file != nil && r.buffer.ended:
+		return nil // A copy is opened only after the file is closed, so it disturbs no other attempt.
 	case r.hedge && r.buffer.retired:
 		return errBodyTooLarge
 	}
 	return nil
 }
 
-// readFile reads from the file that takes the place of the buffer. If a retry closes the file
-// meanwhile, the read fails, so it never reports a premature end.
+// readFile reads from the file that takes the place of the buffer. It never reports a
+// premature end, even if a retry closes the file meanwhile.
 func (r *bufferReader) readFile(p []byte) (n int, err error) {
 	b := r.buffer
 	position := b.file.from + r.offset
 	b.unlocked(func() { n, err = b.file.at.ReadAt(p, position) })
-	r.offset += int64(n)
+	if !b.hasOpenFile() {
+		return 0, nil // It was closed meanwhile. The next Read fails, or opens a copy.
+	}
+	r.advance(p[:n])
 	if err == io.EOF {
 		r.continueWith(http.NoBody)
 	}
 	return n, err
+}
+
+// advance records that r has delivered p.
+func (r *bufferReader) advance(p []byte) {
+	r.offset += int64(len(p))
+	r.sum = crc32.Update(r.sum, crc32.IEEETable, p)
 }
 
 // hasLeft reports whether r will never read the buffer again.
@@ -145,12 +161,11 @@ func (r *bufferReader) continueWith(source io.ReadCloser) {
 }
 
 // reopen gives r a source of its own, at its offset. That is needed if the base reads a large body
-// twice, for example to sign it.
+// twice, for example to sign it, or if it reads a copy of a file after that has been closed.
 func (r *bufferReader) reopen() (err error) {
 	b := r.buffer
-	delivered := b.buf.data[:r.offset]
 	var source io.ReadCloser
-	b.unlocked(func() { source, err = openAfter(b.open, delivered) })
+	b.unlocked(func() { source, err = openAfter(b.open, r.offset, r.sum) })
 	if err != nil {
 		return err
 	}
@@ -162,15 +177,16 @@ func (r *bufferReader) reopen() (err error) {
 	return nil
 }
 
-// openAfter opens a body and skips its beginning. It compares that, because copies may differ, as
-// multipart messages with random boundaries do.
-func openAfter(open bodyOpener, beginning []byte) (io.ReadCloser, error) {
+// openAfter opens a body and skips its first bytes. It compares their checksum, because copies may
+// differ, as multipart messages with random boundaries do.
+func openAfter(open bodyOpener, offset int64, sum uint32) (io.ReadCloser, error) {
 	body, err := open()
 	if err != nil {
 		return nil, err
 	}
-	skipped, err := io.ReadAll(io.LimitReader(body, int64(len(beginning))))
-	if err == nil && !bytes.Equal(skipped, beginning) {
+	skipped := crc32.NewIEEE()
+	_, err = io.Copy(skipped, io.LimitReader(body, offset))
+	if err == nil && skipped.Sum32() != sum {
 		err = errBodyChanged
 	}
 	if err != nil {
