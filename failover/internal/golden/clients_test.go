@@ -12,12 +12,13 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/retry"
 )
 
 const (
 	serviceURL = "http://service"
 	keys       = 20 // that keyed calls use in turn
-	rareCalls  = 5  // One call in this many is a write among reads.
+	rareCalls  = 5  // One call in this many is a write among reads, or a read among watches.
 )
 
 // client returns the function that makes a call of the scenario's kind.
@@ -49,6 +50,10 @@ func (s scenario) client(t *testing.T, group *failover.Group, servers *servers) 
 			if number%100 < 30 { // For a while, there are only long polls.
 				return send(breaker.WithLongPoll(ctx), transport, http.MethodGet, serviceURL+pollPath)
 			}
+		case "watch":
+			if number%rareCalls != 0 {
+				return watch(ctx, transport)
+			}
 		case "mixed":
 			if number%rareCalls == 0 {
 				return send(ctx, transport, http.MethodPost, serviceURL)
@@ -63,6 +68,14 @@ func (s scenario) client(t *testing.T, group *failover.Group, servers *servers) 
 func send(ctx context.Context, via http.RoundTripper, method, url string) error {
 	_, err := fetch(ctx, via, method, url)
 	return err
+}
+
+// watch makes a long poll with a deadline and a timeout of its own.
+func watch(ctx context.Context, via http.RoundTripper) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*watchLength+991)
+	defer cancel()
+	ctx = retry.WithAttemptTimeout(breaker.WithLongPoll(ctx), 3*watchLength)
+	return send(ctx, via, http.MethodGet, serviceURL+watchPath)
 }
 
 func download(ctx context.Context, via http.RoundTripper) error {

@@ -17,7 +17,26 @@ const (
 	callsPerSecond = 10
 	deadline       = 5 * time.Second
 	runLength      = 50 * time.Second
+
+	quietCallsPerSecond = 2
+	spikeCallsPerSecond = 50
 )
+
+// spike follows a quiet minute in the scenarios of that name, which end with it.
+var spike = period{time.Minute, 80 * time.Second}
+
+// callRate returns the calls per second at a time, or 0 once the calls have ended.
+func (s scenario) callRate(now time.Duration) float64 {
+	switch {
+	case s.fault != "spike" && now < runLength:
+		return callsPerSecond
+	case s.fault == "spike" && now < spike.from:
+		return quietCallsPerSecond
+	case s.fault == "spike" && now < spike.to:
+		return spikeCallsPerSecond
+	}
+	return 0
+}
 
 // A call is the trace of one call, which its context carries.
 type call struct {
@@ -53,15 +72,15 @@ func (s scenario) run(t *testing.T) string {
 	do := s.client(t, group, servers)
 	arrivals := rand.New(rand.NewPCG(1, 1))
 	var running sync.WaitGroup
-	for servers.now() < runLength {
-		time.Sleep(time.Duration(arrivals.ExpFloat64() * float64(time.Second) / callsPerSecond))
+	for s.callRate(servers.now()) > 0 {
+		time.Sleep(time.Duration(arrivals.ExpFloat64() * float64(time.Second) / s.callRate(servers.now())))
 		c := servers.newCall()
 		running.Go(func() {
 			// The odd nanoseconds keep the deadline from coinciding with a timer of the library.
 			ctx, cancel := context.WithTimeout(context.WithValue(t.Context(), callKey{}, c), deadline+997)
 			defer cancel()
 			if s.setting == "timeout" { // Package synctest fires simultaneous timers in a random order.
-				ctx = retry.WithAttemptTimeout(ctx, time.Second-time.Duration(1+c.number))
+				ctx = retry.WithAttemptTimeout(ctx, s.timeout()-time.Duration(1+c.number))
 			}
 			began := time.Now()
 			c.failed = do(ctx) != nil
