@@ -192,8 +192,8 @@ type Queue struct {
 	Service string `json:"service"`
 	Waiting int    `json:"waiting"` // how many calls wait
 
-	// Reason says why most of them wait: unavailable, concurrency_limit, traffic_spike, throttled
-	// or dependency. See retry.WaitReason.
+	// Reason says why most of them wait: unavailable, concurrency_limit, throttled or dependency.
+	// See retry.WaitReason.
 	Reason string `json:"reason"`
 
 	// LongestWait is the time since the oldest of them first joined the queue.

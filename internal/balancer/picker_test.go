@@ -153,13 +153,3 @@ func TestThrottledRefusals(t *testing.T) {
 		}
 	}
 }
-
-// TestSpikeDoesNotSpillOver checks that a call that is refused as part of a traffic spike is
-// neither diverted nor retried.
-func TestSpikeDoesNotSpillOver(t *testing.T) {
-	table, c, v := NewTable("", tier(3, 0)), Picker{}, &known{}
-	c.Begin(&table, v)
-	if s := c.Refused(&table, v, Refusal{Partial: true, Spike: true}); s != (Step{}) {
-		t.Errorf("got %+v", s)
-	}
-}

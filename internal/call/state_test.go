@@ -34,7 +34,6 @@ func TestReasonToWait(t *testing.T) {
 		{"settled", results{refused}, Condition{Settled: true}, 0},
 		{"throttled", results{throttled}, Condition{}, waitqueue.Throttled},
 		{"dependency", results{{Err: errAttempt, Kind: attempts.Dependency}}, Condition{}, waitqueue.Dependency},
-		{"spike", results{{Err: errAttempt, Kind: attempts.Spike}}, Condition{}, waitqueue.Spike},
 		{"unknown error", results{unknown}, Condition{}, 0},
 		{"unknown error of a primary", results{unknown}, Condition{MaySwitch: true}, waitqueue.Unavailable},
 		{"one slow request", results{timedOut}, Condition{}, 0},

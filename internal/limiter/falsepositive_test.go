@@ -111,7 +111,7 @@ func refusedShare(takes func(*rand.Rand) time.Duration, guest bool, rate float64
 		now = next
 		for range burst {
 			n++
-			s, no := w.Acquire(now, limiter.Request{Timeout: time.Second, Random: r.Float64(), Yields: guest, UsualConcurrency: usual})
+			s, no := w.Acquire(now, limiter.Request{Timeout: time.Second, Yields: guest, UsualConcurrency: usual})
 			switch took := takes(r); {
 			case no == limiter.None:
 				open.add(ending{now + min(took, time.Second), min(took, time.Second), took < time.Second, s})

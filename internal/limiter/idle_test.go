@@ -14,7 +14,7 @@ func TestIdle(t *testing.T) {
 	run := func(took time.Duration, ok bool) (refused int) {
 		for range 3000 { // 100 a second
 			now += 10 * time.Millisecond
-			s, no := w.Acquire(now, limiter.Request{Timeout: time.Second, Random: .5})
+			s, no := w.Acquire(now, limiter.Request{Timeout: time.Second})
 			if no != limiter.None {
 				refused++
 				continue

@@ -40,7 +40,7 @@ func TestNegligibleTraffic(t *testing.T) {
 			}
 			for range c.n {
 				now += 200 * time.Microsecond
-				sent, no := w.Acquire(now, limiter.Request{Timeout: c.patience, Random: .5})
+				sent, no := w.Acquire(now, limiter.Request{Timeout: c.patience})
 				if no == limiter.None {
 					took := min(c.took, c.patience)
 					open.add(ending{at: now + took, took: took, ok: c.took < c.patience, sent: sent})

@@ -166,44 +166,6 @@ func TestFastPath(t *testing.T) {
 	})
 }
 
-// The usual rate is 100 requests a second, so a spike begins at 310 and is throttled to 110.
-func TestSpikeThrottling(t *testing.T) {
-	admitted := func(rate int, req Request, state ...given) (n int) {
-		for i := range rate {
-			l := limited(append([]given{slowAgo(0)}, state...)...)
-			l.rate.recent = float64(rate)
-			req.Random = (float64(i) + 0.5) / float64(rate)
-			if l.ask(req).State(t0).SpikeAdmitRatio == 0 {
-				n++
-			}
-		}
-		return n
-	}
-	summed := func(rates ...float64) bool {
-		var d Demand
-		for _, rate := range rates {
-			l := limited().ask(Request{})
-			l.rate.recent = rate
-			d.Add(l)
-		}
-		return d.IsSpike()
-	}
-	checkRules(t, []rule{
-		{"below the threshold", admitted(309, Request{}), 309},
-		{"at the threshold", admitted(310, Request{}), 110},
-		{"the rate grows by a twentieth each second", admitted(600, Request{}, slowAgo(2*sec)), 121},
-		{"throttling ends after 30 s", admitted(600, Request{}, slowAgo(31*sec)), 600},
-		{"moved traffic is exempt", admitted(600, Request{Moved: true}), 600},
-		{"retries are exempt", admitted(600, Request{Retry: true}), 600},
-		{"queued requests are exempt", admitted(600, Request{Queued: true}), 600},
-		{"lenient requests are exempt", admitted(600, Request{Lenient: true}), 600},
-		{"a new process uses the rate of its peers", admitted(600, Request{UsualRate: 50}, justStarted), 60},
-		{"a new process without peers has no spike", admitted(600, Request{}, justStarted), 600},
-		{"traffic that shifts between endpoints is no spike", summed(0, 400), false},
-		{"traffic that rises at all endpoints is one", summed(400, 400), true},
-	})
-}
-
 func TestRequestRate(t *testing.T) {
 	after := func(requests uint64, state ...given) *Limiter {
 		l := limited(append(state, untrackedRequests(requests))...)

@@ -149,21 +149,29 @@ func TestSpikeIsLogged(t *testing.T) {
 	log := new(lines)
 	w := member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	e, now := endpoint("eu"), time.Hour
-	calls := func(lasts time.Duration, rate int, took time.Duration) {
+	// The endpoint serves 100 requests a second, one after the other.
+	type request struct {
+		permit     limiter.Permit
+		sent, done time.Duration
+	}
+	var queue []request
+	calls := func(lasts time.Duration, rate int) {
 		for range int(lasts.Seconds()) * rate {
 			now += time.Second / time.Duration(rate)
-			if s, no := e.Acquire(now, e.Advice(), upstream.Request{Timeout: time.Second, Spread: uint32(now / time.Millisecond)}); no == limiter.None {
-				e.Release(now, s, model.Success, took, time.Second)
+			for ; len(queue) > 0 && queue[0].done <= now; queue = queue[1:] {
+				e.Release(now, queue[0].permit, model.Success, queue[0].done-queue[0].sent, time.Second)
+			}
+			if permit, no := e.Acquire(now, e.Advice(), upstream.Request{Timeout: time.Second}); no == limiter.None {
+				queue = append(queue, request{permit, now, now + time.Duration(len(queue)+1)*10*time.Millisecond})
 			}
 			if now%tick == 0 {
 				w.LogRestriction(now, e, e.Advice())
 			}
 		}
 	}
-	calls(time.Minute, 20, time.Millisecond)
-	calls(time.Second, 20, 900*time.Millisecond)
-	calls(5*time.Second, 500, time.Millisecond)
-	if log.count("\n") != 1 || log.count(`level=WARN msg="gossip: this process throttles a spike in its own traffic to an endpoint`) != 1 || log.count("keeps_to=0.") != 1 {
+	calls(time.Minute, 20)
+	calls(5*time.Second, 500)
+	if log.count("level=WARN") != 1 || log.count(`level=WARN msg="gossip: this process throttles a spike in its own traffic to an endpoint`) != 1 || log.count("keeps_to=0.") != 1 {
 		t.Errorf("told\n%s", log)
 	}
 }

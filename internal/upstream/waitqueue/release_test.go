@@ -93,7 +93,7 @@ func TestSlowCallsAreReleasedByTime(t *testing.T) {
 		{"a probe that no longer fails fast starts that", func(r *rig, c *Call) { r.fail(c); r.probeWith(c); r.now += sec }, [3]int{1, 2, 4}},
 		{"up to twice the usual concurrency", func(r *rig, c *Call) { slow(r, c); r.main.rate = 2 }, [3]int{2, 2, 0}},
 		{"until an attempt fails", func(r *rig, c *Call) { slow(r, c); r.fail(c) }, [3]int{}},
-		{"or is rejected", func(r *rig, c *Call) { slow(r, c); r.add(Request{Reason: Spike}) }, [3]int{}},
+		{"or is rejected", func(r *rig, c *Call) { slow(r, c); r.add(Request{Reason: Limited}) }, [3]int{}},
 		{"not fast calls", func(r *rig, c *Call) { r.succeed(c, usual) }, [3]int{}},
 		{"not calls that load has slowed", func(r *rig, c *Call) { r.succeed(c, sec) }, [3]int{}},
 		{"not at the concurrency limit", func(r *rig, c *Call) { r.limited = true; slow(r, c) }, [3]int{}},

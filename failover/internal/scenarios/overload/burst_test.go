@@ -90,8 +90,8 @@ func TestABurstThatTheServerCanAbsorb(t *testing.T) {
 	}
 }
 
-// Each server completes about 77 requests a second. Throttled calls must wait in the same lane as those at
-// the concurrency limit, or over a third fail while the standby is idle.
+// Each server completes about 77 requests a second. The primary alone would lose over a third of the
+// calls.
 func TestASpikeSpillsOverToTheStandby(t *testing.T) {
 	calltest.InVirtualTime(t, "a deadline of 1 s", func(t *testing.T) {
 		servers := map[string]queueingServer{
@@ -108,7 +108,8 @@ func TestASpikeSpillsOverToTheStandby(t *testing.T) {
 	})
 }
 
-// The server completes about 150 requests a second. Without the throttle, the others lose over half.
+// The server completes about 150 requests a second. If the runaway replica aimed at the same latency as the
+// others, they would lose over half.
 func TestARunawayReplicaSparesTheOthers(t *testing.T) {
 	calltest.InVirtualTime(t, "three others", func(t *testing.T) {
 		server := queueingServer{make(chan struct{}, 8), 50 * ms}
@@ -120,7 +121,7 @@ func TestARunawayReplicaSparesTheOthers(t *testing.T) {
 		}
 		failuresIn([]phase{{time.Minute, 15}, {time.Minute, 170}}, 5*time.Second, server.viaDo(t))
 		replicas.Wait()
-		if n := failed.Load(); n > 700 {
+		if n := failed.Load(); n > 550 {
 			t.Errorf("%d of the others' 2,700 calls in that minute have failed", n)
 		}
 	})
