@@ -187,6 +187,7 @@ func TestRequestRate(t *testing.T) {
 		{"one request a second is not", negligible(Request{}, rateOf(1)), false},
 		{"a large burst is not", negligible(Request{}, rateOf(0.5), burst), false},
 		{"a fleet with four requests a second is not", negligible(Request{UsualRate: 0.5, FleetSize: 8}, rateOf(0.5)), false},
+		{"unless the cluster admits all of them", negligible(Request{UsualRate: 0.5, FleetSize: 8, FleetSlowFrom: 100 * ms}, rateOf(0.5)), true},
 		{"the first requests are spread over 20 s", negligible(Request{}, rateOf(3), justStarted), true},
 	})
 }
