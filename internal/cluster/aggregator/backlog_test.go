@@ -54,6 +54,29 @@ func TestReleaseRateFollowsTheEndpoint(t *testing.T) {
 	}
 }
 
+// Long polls report no success, and do not count as in flight.
+func TestReleaseRateGrowsWithLongPolls(t *testing.T) {
+	for name, c := range map[string]struct {
+		members     int    // that open long polls
+		each        uint64 // in a tick
+		least, most float64
+	}{
+		"at all members":       {10, 2, 250, 350},
+		"a false claim of one": {1, 10_000, 70, 200},
+	} {
+		b := recovered(t)
+		for range 8 {
+			for _, m := range b.members[:c.members] {
+				m.row.Flow.Sent += c.each
+			}
+			b.tick(quiet)
+		}
+		if rate := b.d.ReleaseRate * recoveredBacklog; rate < c.least || rate > c.most {
+			t.Errorf("%s: %.1f calls a second are released, want %v to %v", name, rate, c.least, c.most)
+		}
+	}
+}
+
 func TestPacingEndsWithTheBacklog(t *testing.T) {
 	b := recovered(t)
 	b.setBacklog(0)

@@ -25,6 +25,7 @@ type reporter struct {
 	capacity    float64
 	target      uint16
 	sent        uint16 // low bits of the number of attempts sent; only a change matters
+	pooledSent  uint16 // the same of the last row that was pooled
 	mix         model.Mix
 	spillover   bool
 	overridden  bool
@@ -107,6 +108,7 @@ func (r *reporter) record(now time.Duration, from wire.Origin, row *wire.ReportR
 	}
 	if first {
 		r.pooled, r.pooledAt = reported, now
+		r.pooledSent = uint16(row.Flow.Sent)
 	}
 	if first || reported != r.reported {
 		r.changedAt = now
@@ -138,6 +140,7 @@ type contribution struct {
 	*reporter
 	demand, ok, slow, fast, slowOK float64
 	attempts                       float64 // that have completed, before clamping
+	begun                          float64 // attempts that were sent, before clamping
 	failedRetries                  float64
 	probeDemand                    float64 // in ticks
 	latency                        float64 // seconds, summed over ok
@@ -171,6 +174,8 @@ func (p *contribution) difference(timeout float64) {
 	is, was := p.reported, p.pooled
 	p.pooled = is
 	p.pending = false
+	p.begun = float64(p.sent - p.pooledSent)
+	p.pooledSent = p.sent
 	p.demand = sub(is.demand, was.demand)
 	p.ok = sub(is.ok, was.ok)
 	p.slow = sub(is.slow, was.slow)

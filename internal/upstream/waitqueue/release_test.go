@@ -88,12 +88,27 @@ func TestCallsThatASuccessReleases(t *testing.T) {
 
 func TestSlowCallsAreReleasedByTime(t *testing.T) {
 	slow := func(r *rig, c *Call) { r.Succeeded(r.now, c, Success{Latency: sec, Median: sec}) }
+	// The probe c is a long poll. Other calls succeed at once, and then each second.
+	besideOthers := func(r *rig, c *Call, successes int) {
+		r.fail(c)
+		r.now += sec
+		r.probeWith(c)
+		for range successes {
+			r.succeed(nil, usual)
+			r.now += sec
+		}
+		r.main.size = 0
+	}
 	rules[[3]int]{
 		{"they double with each interval", slow, [3]int{2, 4, 8}},
 		{"a probe that no longer fails fast starts that", func(r *rig, c *Call) { r.fail(c); r.probeWith(c); r.now += sec }, [3]int{1, 2, 4}},
 		{"up to twice the usual concurrency", func(r *rig, c *Call) { slow(r, c); r.main.rate = 2 }, [3]int{2, 2, 0}},
 		{"until an attempt fails", func(r *rig, c *Call) { slow(r, c); r.fail(c) }, [3]int{}},
 		{"or is rejected", func(r *rig, c *Call) { slow(r, c); r.add(Request{Reason: Limited}) }, [3]int{}},
+		{"a rate limit only takes off what it has rejected", func(r *rig, c *Call) { slow(r, c); r.ramp = 6; r.add(Request{Reason: Limited, Paced: true}) }, [3]int{4, 8, 16}},
+		{"a probe stays in flight while other calls succeed", func(r *rig, c *Call) { besideOthers(r, c, 2) }, [3]int{1, 2, 4}},
+		{"not while their latency rises", func(r *rig, c *Call) { besideOthers(r, c, 2); r.succeed(nil, 5*usual) }, [3]int{}},
+		{"not if the server has responded only once", func(r *rig, c *Call) { besideOthers(r, c, 1) }, [3]int{}},
 		{"not fast calls", func(r *rig, c *Call) { r.succeed(c, usual) }, [3]int{}},
 		{"not calls that load has slowed", func(r *rig, c *Call) { r.succeed(c, sec) }, [3]int{}},
 		{"not at the concurrency limit", func(r *rig, c *Call) { r.limited = true; slow(r, c) }, [3]int{}},
