@@ -11,7 +11,7 @@ func TestTimeOfTheNextProbe(t *testing.T) {
 	rules[time.Duration]{
 		{"one per interval", unchanged, 250 * ms},
 		{"a probe in flight in an outage", func(r *rig, c *Call) { r.outage(0) }, sec},
-		{"a probe without a result keeps its lease", func(r *rig, c *Call) { r.outage(0); r.Done(c) }, sec},
+		{"a probe without a result keeps its lease", func(r *rig, c *Call) { r.outage(0); r.Done(r.now, c) }, sec},
 		{"a failed probe does not", func(r *rig, c *Call) { r.fail(c) }, 250 * ms},
 		{"the server asks the probe for a pause", func(r *rig, c *Call) { r.outage(0); r.Failed(r.now, c, pause) }, 3 * sec},
 		{"it asks another call", func(r *rig, c *Call) { r.outage(0); r.fail(c); r.Failed(r.now, new(Call), pause) }, 250 * ms},

@@ -63,9 +63,16 @@ func (w *window) adjust(load float64, baseline time.Duration, slower bool) {
 	w.size = min(w.size, float64(w.inFlight+releasesPerSuccess+1)) // only a size that is in use is tested
 }
 
-// Done frees the place of a call in its window, if it has one. A probe that ends without a result
+// Done records that a call is over, however it has ended.
+func (q *Core) Done(now time.Duration, c *Call) {
+	q.checkRanOut(now, c)
+	q.leaveWindow(c)
+}
+
+// leaveWindow frees the place of a call in its window, if it has one. A probe that ends without a result
 // keeps its lease, since the server may still be working on it.
-func (q *Core) Done(c *Call) {
+func (q *Core) leaveWindow(c *Call) {
+	c.releasedAt = 0
 	if q.pending == c {
 		q.pending = nil
 	}

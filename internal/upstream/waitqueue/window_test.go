@@ -35,7 +35,7 @@ func TestWindowAfterAFailure(t *testing.T) {
 	rules[window]{
 		{"a full server halves it", func(r *rig, c *Call) { r.setLoad(1.5); r.fail(c) }, window{size: 4}},
 		{"a steady latency keeps it", func(r *rig, c *Call) { r.setLoad(1.2); r.fail(c) }, window{size: 8}},
-		{"so does a call outside the window", func(r *rig, c *Call) { r.setLoad(1.5); r.Done(c); r.fail(c) }, window{size: 8}},
+		{"so does a call outside the window", func(r *rig, c *Call) { r.setLoad(1.5); r.Done(r.now, c); r.fail(c) }, window{size: 8}},
 		{"a rejection frees the place", func(r *rig, c *Call) { r.join(c, Request{}) }, window{size: 8}},
 		{"a cancellation frees it", func(r *rig, c *Call) { r.Cancel(r.now, c) }, window{size: 8}},
 	}.check(t, func(r *rig, c *Call) { r.probeWith(c); r.main.size = 8 }, func(r *rig, c *Call) window { return r.main.window })
