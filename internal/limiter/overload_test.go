@@ -13,19 +13,27 @@ import (
 func TestSteepQueue(t *testing.T) {
 	for _, tc := range []struct {
 		bears   float64
-		longest time.Duration
-	}{{50, 600 * ms}, {20, time.Second}, {10, 5 * time.Second}} {
+		longest time.Duration // of the queue, apart from the trial
+		inTrial time.Duration
+	}{{50, 600 * ms, time.Second}, {20, time.Second, 2500 * ms}, {10, 5 * time.Second, 5 * time.Second}} {
 		p := newProcess()
 		p.bears = 200
 		p.run(30*time.Second, 100, limiter.Request{})
 		p.bears = tc.bears
-		longest := time.Duration(0)
-		for range 100 {
-			p.run(100*ms, 100, limiter.Request{})
-			longest = max(longest, p.free-p.now)
+		longestWithin := func(d time.Duration) (longest time.Duration) {
+			for range d / (100 * ms) {
+				p.run(100*ms, 100, limiter.Request{})
+				longest = max(longest, p.free-p.now)
+			}
+			return longest
 		}
-		if own := p.State(p.now).Baseline; longest > tc.longest || own > 110*ms {
-			t.Errorf("at %v of 100 calls a second the queue was %v long, and answers are said to take %v by themselves", tc.bears, longest, own)
+		// The limiter tests once, and within some seconds, whether the latency is a queue.
+		onset, inTrial, later := longestWithin(time.Second), longestWithin(6*time.Second), longestWithin(20*time.Second)
+		if max(onset, later) > tc.longest || inTrial > tc.inTrial {
+			t.Errorf("at %v of 100 calls a second the queue was %v, %v and %v long", tc.bears, onset, inTrial, later)
+		}
+		if own := p.State(p.now).Baseline; own > 110*ms {
+			t.Errorf("at %v of 100 calls a second the baseline is %v", tc.bears, own)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func TestOvertaking(t *testing.T) {
 func TestBaselineEstimate(t *testing.T) {
 	unlimited := math.Inf(1)
 	from := func(baseline time.Duration, limit float64, n, busy int, latency time.Duration) time.Duration {
-		l := limited()
+		l := limited(rateOf(1))
 		l.baseline, l.usualBaseline, l.limit = baseline, baseline, limit
 		l.lastOnTarget = t0 - latency
 		l.updateBaseline(t0, n, busy, latency)

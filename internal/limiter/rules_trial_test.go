@@ -1,0 +1,103 @@
+package limiter
+
+import (
+	"testing"
+	"time"
+)
+
+// rounds feeds the trial with rounds of responses, each of which lasts one round trip.
+type rounds struct {
+	*Limiter
+	now time.Duration
+}
+
+// starved returns a limiter that keeps refusing the usual 100 requests a second under a limit of 20. The
+// baseline is 20 ms and the timeout 1 s, so the target is 510 ms.
+func starved(state ...given) *rounds {
+	l := limited(append([]given{limitOf(20), baselineOf(20 * ms)}, state...)...)
+	l.usualBaseline = l.baseline
+	return &rounds{l, t0}
+}
+
+// then adds a round for each latency, with n requests in flight.
+func (r *rounds) then(n int, latencies ...time.Duration) *rounds {
+	for _, latency := range latencies {
+		for range minRoundResponses {
+			r.now += latency / minRoundResponses
+			r.lastSlow, r.lastRefusal = r.now, r.now
+			r.followTrial(r.now, n, latency)
+		}
+	}
+	return r
+}
+
+func (r *rounds) timesOut(n int) *rounds {
+	r.estimator.lastResponse = r.now
+	for range n {
+		r.now += ms
+		r.recordSlowFailure(r.now, sec)
+	}
+	return r
+}
+
+func TestWhenATrialBegins(t *testing.T) {
+	const high = 700 * ms
+	checkRules(t, []rule{
+		{"a steady latency above the target triples the limit", starved().then(20, high, high).limit, 61},
+		{"it becomes the baseline", starved().then(20, high, high).baseline, 630 * ms},
+		{"near the target, the step is cautious", starved().then(20, 510*ms, 510*ms).limit, 35},
+		{"the baseline then stays", starved().then(20, 510*ms, 510*ms).baseline, 20 * ms},
+		{"the limit stays within the usual demand", starved(limitOf(50)).then(50, high, high).limit, 101},
+		{"not while the latency rises", starved().then(20, 600*ms, high).limit, 20},
+		{"not while it falls", starved().then(20, 800*ms, high).limit, 20},
+		{"not while the load rises", starved().then(15, high).then(20, high).limit, 20},
+		{"not if the limit serves the usual demand", starved(limitOf(60)).then(60, high, high).limit, 60},
+		{"not while a standby serves the other calls", starved(func(l *Limiter) { l.standbyServes = true }).then(20, high, high).limit, 20},
+		{"not after timeouts in a row", starved().timesOut(2).then(20, high, high).limit, 20},
+		{"but after a single one", starved().timesOut(1).then(20, high, high).limit, 61},
+		{"not at a server that is always slow", starved(baselineOf(200*ms)).then(20, high, high).limit, 20},
+		{"not in a process that has just started", starved(func(l *Limiter) { l.rate.since = t0 - sec }).then(20, high, high).limit, 20},
+	})
+}
+
+func TestTheResultOfATrial(t *testing.T) {
+	const high = 700 * ms
+	begun := func() *rounds { return starved().then(20, high, high).then(20, high) }
+	cautious := func() *rounds { return starved().then(20, 510*ms, 510*ms).then(20, 510*ms) }
+	reverted := func() *rounds { return cautious().then(35, 890*ms, 890*ms) }
+	checkRules(t, []rule{
+		{"requests from before it decide nothing", starved().then(20, high, high, 950*ms).trial.state, raised},
+		{"the same latency shows no queue", begun().then(61, high).trial.state, foundNoQueue},
+		{"a cautious trial then accepts it", cautious().then(35, 510*ms).baseline, 459 * ms},
+		{"and the next one is not cautious", cautious().then(35, 510*ms, 510*ms).limit, 101},
+		{"a higher latency restores the limit", reverted().limit, 20},
+		{"and the baseline", begun().then(30, 950*ms, 950*ms).baseline, 20 * ms},
+		{"so do timeouts", begun().timesOut(2).limit, 20},
+		{"no trial follows at that queue", reverted().then(20, 510*ms, 510*ms, 510*ms, 510*ms).limit, 20},
+		{"one does if the latency stays high", reverted().then(20, 890*ms, 890*ms).limit, 61},
+	})
+}
+
+func TestAStepInLatencyAfterAnOutage(t *testing.T) {
+	// Only a probe is in flight, while the other calls wait in the queue.
+	probed := func(latency time.Duration, state ...given) *Limiter {
+		l := limited(append([]given{unlimited, baselineOf(20 * ms), silentFor(3 * sec)}, state...)...)
+		l.usualBaseline = l.baseline
+		l.followBaseline(t0, 1, 1, latency)
+		return l
+	}
+	// Missing responses have cut the limit, and the first one arrives.
+	afterCuts := func(latency time.Duration, state ...given) float64 {
+		l := limited(append([]given{limitOf(5), baselineOf(20 * ms)}, state...)...)
+		l.followBaseline(t0, 2, 40, latency)
+		return l.limit
+	}
+	checkRules(t, []rule{
+		{"the probe's latency becomes the baseline", probed(700 * ms).baseline, 700 * ms},
+		{"not if hardly any call has waited", probed(700*ms, rateOf(2)).baseline, 20 * ms},
+		{"not for spillover traffic", probed(700*ms, spilloverOf(4)).baseline, 20 * ms},
+		{"a step raises the limit to the usual demand", afterCuts(700 * ms), 101},
+		{"not a step within the target", afterCuts(400 * ms), 5},
+		{"not after an overflow", afterCuts(700*ms, func(l *Limiter) { l.lastOverflow = t0 - sec }), 5},
+	})
+}
