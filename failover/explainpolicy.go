@@ -39,7 +39,7 @@ func (c *snapshot) explainPolicy() string {
 		waiting += "; for a slot: " + explainSlotWait(&l)
 	}
 	if l.UntilClientDeadline && l.Queue {
-		waiting += "; not limited to two fifths of a client's timeout (Queue.UntilClientDeadline)"
+		waiting += "; in an outage, not limited to two fifths of a client's timeout (Queue.UntilClientDeadline), but at a busy service it is"
 	}
 	least := ""
 	if l.Backoff.Min > 0 {

@@ -120,7 +120,8 @@ func TestExplainStatesThePolicy(t *testing.T) {
 		"5 s in all (Queue.MaxWait)":                       {Queue: failover.QueueConfig{MaxWait: 5 * time.Second}, Retry: retry.Policy{MaxAttempts: 3}},
 		"because of Budget, Retry.BaseDelay":               {Retry: retry.Policy{BaseDelay: time.Second}, Budget: retry.BudgetConfig{Ratio: 0.2}},
 		"unreachable server (Await)":                       {Await: time.Minute},
-		"waiting: off":                                     {Await: -1},
+		"in an outage, not limited to two fifths":          {Queue: failover.QueueConfig{UntilClientDeadline: true}},
+		"waiting: off": {Await: -1},
 	} {
 		if got := grouptest.New(t, c).Explain().String(); !strings.Contains(got, want) {
 			t.Errorf("%q is missing from\n%s", want, got)
