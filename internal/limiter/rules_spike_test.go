@@ -40,3 +40,21 @@ func TestTrafficSpikes(t *testing.T) {
 		{"traffic that has only moved between them is no spike", summed(400, 0), false},
 	})
 }
+
+func TestASpikeIsLimitedEarlyIfItsCallsCanWait(t *testing.T) {
+	queues := func(recent float64, requests ...Request) bool {
+		l := limited(baselineOf(20 * ms))
+		l.estimator.mean = 400 * ms
+		l.rate = requestRate{recent: recent}
+		for _, req := range requests {
+			req.UsualRate = 10
+			l.rate.detectSpike(0, &req)
+		}
+		return l.spikeQueues(500 * ms)
+	}
+	checkRules(t, []rule{
+		{"calls that wait", queues(100, Request{}), true},
+		{"not the usual traffic", queues(10, Request{}), false},
+		{"not if one of them cannot wait", queues(100, Request{Impatient: true}, Request{}), false},
+	})
+}

@@ -121,7 +121,7 @@ func TestARunawayReplicaSparesTheOthers(t *testing.T) {
 		}
 		failuresIn([]phase{{time.Minute, 15}, {time.Minute, 170}}, 5*time.Second, server.viaDo(t))
 		replicas.Wait()
-		if n := failed.Load(); n > 550 {
+		if n := failed.Load(); n > 200 {
 			t.Errorf("%d of the others' 2,700 calls in that minute have failed", n)
 		}
 	})
