@@ -129,7 +129,7 @@ var (
 	legends   = regexp.MustCompile(`{{(\w+)}}`)
 	quoted    = regexp.MustCompile(`"[^"]*"`)
 	selectors = regexp.MustCompile(`(murmuration_\w+)\s*(?:{([^}]*)})?`)
-	groups    = regexp.MustCompile(`\bby \(([^)]*)\)`)
+	groups    = regexp.MustCompile(`\b(?:by|on) \(([^)]*)\)`)
 	values    = regexp.MustCompile(`^label_values\((\w+), (\w+)\)$`)
 	matchers  = regexp.MustCompile(`^\s*(\w+)\s*(?:=|!=|=~|!~)\s*$`)
 )
