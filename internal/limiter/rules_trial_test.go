@@ -3,6 +3,8 @@ package limiter
 import (
 	"testing"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
 // rounds feeds the trial with rounds of responses, each of which lasts one round trip.
@@ -99,5 +101,21 @@ func TestAStepInLatencyAfterAnOutage(t *testing.T) {
 		{"a step raises the limit to the usual demand", afterCuts(700 * ms), 101},
 		{"not a step within the target", afterCuts(400 * ms), 5},
 		{"not after an overflow", afterCuts(700*ms, func(l *Limiter) { l.lastOverflow = t0 - sec }), 5},
+	})
+}
+
+func TestATrialDoesNotRiskAHigherClass(t *testing.T) {
+	// limitBeside returns the limit if every tenth request has the given class, and the others the default one.
+	limitBeside := func(class criticality.Class) float64 {
+		r := starved().then(20, 700*ms)
+		r.trial.countRequest(&Request{Class: class})
+		for range 9 {
+			r.trial.countRequest(&Request{})
+		}
+		return r.then(20, 700*ms).limit
+	}
+	checkRules(t, []rule{
+		{"the limit has room for the higher class", limitBeside(criticality.CriticalPlus), 20},
+		{"a lower class prevents no trial", limitBeside(criticality.Sheddable), 61},
 	})
 }
