@@ -8,7 +8,7 @@ import (
 )
 
 // LimitError implements health.Breaker. It returns the error for an attempt that the concurrency
-// limit refuses. surge says that the limit is holding back a traffic spike.
+// limit refuses. surge says that the limit is throttling a traffic spike.
 func (m *machine) LimitError(now time.Duration, surge, retry bool) error {
 	b, c := (*Breaker)(m), syncutil.LoadOrInit(&m.refusals)
 	cache := &c.limit
@@ -20,10 +20,14 @@ func (m *machine) LimitError(now time.Duration, surge, retry bool) error {
 	was := cache.Load()
 	err := b.reject(cache, nil, now, func() OpenError {
 		w := b.shared.LimiterState(now)
-		return OpenError{
-			Source: SourceLocal, Surge: surge, Retry: retry, Window: max(int(w.Limit), 1),
+		e := OpenError{
+			Source: SourceLocal, Surge: surge, Retry: retry,
 			Phi: max(w.AdmitRatio, .01), Evidence: b.limitEvidence(&w), causeHint: b.shared.CauseHint(now),
 		}
+		if !surge { // Other replicas have no spike, and ByVerdict must not say that they refuse the call too.
+			e.Window = max(int(w.Limit), 1)
+		}
+		return e
 	})
 	if cache.Load() != was { // Look for a change to Dimmed once per new error, not per refusal.
 		b.notify()

@@ -77,7 +77,7 @@ func afterWait(l *call.Loop, rejection error) error {
 // onlyBusy reports whether a rejection comes from the concurrency limit of a responsive endpoint.
 func (b *Breaker) onlyBusy(rejection error) bool {
 	e, ok := rejection.(*OpenError)
-	return ok && e.Window > 0 && !b.record.MissingResponses()
+	return ok && e.atLimit() && !b.record.MissingResponses()
 }
 
 // waitsForSlots reports whether calls wait at the concurrency limit. They do not if the program has
