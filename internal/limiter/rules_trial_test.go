@@ -45,18 +45,16 @@ func (r *rounds) timesOut(n int) *rounds {
 func TestWhenATrialBegins(t *testing.T) {
 	const high = 700 * ms
 	checkRules(t, []rule{
-		{"a steady latency above the target triples the limit", starved().then(20, high, high).limit, 61},
+		{"a steady latency above the target raises the limit by half", starved().then(20, high, high).limit, 31},
 		{"it becomes the baseline", starved().then(20, high, high).baseline, 630 * ms},
-		{"near the target, the step is cautious", starved().then(20, 510*ms, 510*ms).limit, 35},
-		{"the baseline then stays", starved().then(20, 510*ms, 510*ms).baseline, 20 * ms},
-		{"the limit stays within the usual demand", starved(limitOf(50)).then(50, high, high).limit, 101},
+		{"near the target, the baseline stays", starved().then(20, 510*ms, 510*ms).baseline, 20 * ms},
 		{"not while the latency rises", starved().then(20, 600*ms, high).limit, 20},
 		{"not while it falls", starved().then(20, 800*ms, high).limit, 20},
 		{"not while the load rises", starved().then(15, high).then(20, high).limit, 20},
 		{"not if the limit serves the usual demand", starved(limitOf(60)).then(60, high, high).limit, 60},
 		{"not while a standby serves the other calls", starved(func(l *Limiter) { l.standbyServes = true }).then(20, high, high).limit, 20},
 		{"not after timeouts in a row", starved().timesOut(2).then(20, high, high).limit, 20},
-		{"but after a single one", starved().timesOut(1).then(20, high, high).limit, 61},
+		{"but after a single one", starved().timesOut(1).then(20, high, high).limit, 31},
 		{"not at a server that is always slow", starved(baselineOf(200*ms)).then(20, high, high).limit, 20},
 		{"not in a process that has just started", starved(func(l *Limiter) { l.rate.since = t0 - sec }).then(20, high, high).limit, 20},
 	})
@@ -66,17 +64,21 @@ func TestTheResultOfATrial(t *testing.T) {
 	const high = 700 * ms
 	begun := func() *rounds { return starved().then(20, high, high).then(20, high) }
 	cautious := func() *rounds { return starved().then(20, 510*ms, 510*ms).then(20, 510*ms) }
-	reverted := func() *rounds { return cautious().then(35, 890*ms, 890*ms) }
+	reverted := func() *rounds { return cautious().then(31, 790*ms, 790*ms) }
 	checkRules(t, []rule{
 		{"requests from before it decide nothing", starved().then(20, high, high, 950*ms).trial.state, raised},
-		{"the same latency shows no queue", begun().then(61, high).trial.state, foundNoQueue},
-		{"a cautious trial then accepts it", cautious().then(35, 510*ms).baseline, 459 * ms},
-		{"and the next one is not cautious", cautious().then(35, 510*ms, 510*ms).limit, 101},
+		{"the same latency shows no queue", begun().then(31, high).trial.state, foundNoQueue},
+		{"a cautious trial then accepts it", cautious().then(31, 510*ms).baseline, 459 * ms},
+		{"and the next one triples the limit", cautious().then(31, 510*ms, 510*ms).limit, 94},
+		{"but stays within the usual demand", starved(limitOf(30)).then(30, high, high, high).then(46, high, high).limit, 101},
+		{"while it is open, calls need time for a longer queue", begun().TrialLatency(), 1050 * ms},
+		{"afterwards they do not", reverted().TrialLatency(), 0 * ms},
 		{"a higher latency restores the limit", reverted().limit, 20},
 		{"and the baseline", begun().then(30, 950*ms, 950*ms).baseline, 20 * ms},
 		{"so do timeouts", begun().timesOut(2).limit, 20},
 		{"no trial follows at that queue", reverted().then(20, 510*ms, 510*ms, 510*ms, 510*ms).limit, 20},
-		{"one does if the latency stays high", reverted().then(20, 890*ms, 890*ms).limit, 61},
+		{"nor while the trial's queue drains", reverted().then(30, 765*ms, 765*ms).trial.state, foundQueue},
+		{"one does if the latency stays high", reverted().then(20, 790*ms, 790*ms).limit, 31},
 	})
 }
 
@@ -115,7 +117,7 @@ func TestATrialDoesNotRiskAHigherClass(t *testing.T) {
 		return r.then(20, 700*ms).limit
 	}
 	checkRules(t, []rule{
-		{"the limit has room for the higher class", limitBeside(criticality.CriticalPlus), 20},
-		{"a lower class prevents no trial", limitBeside(criticality.Sheddable), 61},
+		{"the limit has capacity for the higher class", limitBeside(criticality.CriticalPlus), 20},
+		{"a lower class prevents no trial", limitBeside(criticality.Sheddable), 31},
 	})
 }

@@ -168,7 +168,10 @@ func (c *libraryClient) reportSuccess(a *Attempt, took time.Duration) {
 	} else if c.queue == nil || c.queue.Idle(c.now()) {
 		return
 	}
-	if c.queue.Succeeded(c.now(), released, waitqueue.Success{Latency: took, Median: c.Latency(a.Endpoint), Tail: c.records[a.Endpoint].Tail()}) {
+	success := waitqueue.Success{
+		Latency: took, Median: c.Latency(a.Endpoint), Tail: c.records[a.Endpoint].Tail(), TrialLatency: c.eps[a.Endpoint].TrialLatency(),
+	}
+	if c.queue.Succeeded(c.now(), released, success) {
 		for at := range c.eps {
 			c.expedite(at)
 		}

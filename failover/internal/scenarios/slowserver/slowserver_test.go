@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
@@ -76,6 +77,24 @@ func TestFullServers(t *testing.T) {
 			t.Errorf("successful calls use %.1f %% of the capacity, want at least %.1f %%", used.of("all"), limit)
 		}
 	})
+}
+
+// With a long deadline, calls wait for seconds before they are sent. A trial that gave them its slots
+// would make them time out in the longer queue, and waste the server's work for a whole round trip.
+func TestATrialWastesNoWorkOfAFullServer(t *testing.T) {
+	for _, deadline := range []time.Duration{10 * time.Second, 20 * time.Second} {
+		w := world{
+			seed: 1, change: capacityStep, replicas: 1, pods: 1, entry: "Do", rate: 25, deadline: deadline,
+			workers: 2, work: 50 * time.Millisecond, spread: 0.15, load: 2.4,
+		}
+		nettest.InVirtualTime(t, func(t testing.TB) {
+			used := w.goodput(w.run(t, make([]*gossip.Cluster, 1)))
+			t.Logf("successful calls use %.0f %% of the capacity in %v", used, w)
+			if used < 95 {
+				t.Error("want at least 95 %")
+			}
+		})
+	}
 }
 
 // goodput returns the successful calls as a percentage of those that the server could have served.
