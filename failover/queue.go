@@ -39,7 +39,7 @@ func (g *Group) reportSuccess(t *target, took time.Duration, released *waitqueue
 	if !q.Watching() && released == nil {
 		return
 	}
-	success := waitqueue.Success{Latency: took, Median: t.Evidence.Latency(), Tail: t.Evidence.Tail(), TrialLatency: t.Shared.TrialLatency()}
+	success := waitqueue.Success{Latency: took, Median: t.Evidence.Latency(), Tail: t.Evidence.Tail(), TrialLatency: g.shared.TrialLatency()}
 	success.Elsewhere = t.hasOthers && !t.FailedWithin(waitqueue.RejectionMemory, clock.Now())
 	if q.Succeeded(released, success) && t.MinOpen() == 0 {
 		// Probe the other endpoints too, or the first one to recover would get the whole backlog.

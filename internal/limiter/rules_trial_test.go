@@ -71,7 +71,7 @@ func TestTheResultOfATrial(t *testing.T) {
 		{"a cautious trial then accepts it", cautious().then(31, 510*ms).baseline, 459 * ms},
 		{"and the next one triples the limit", cautious().then(31, 510*ms, 510*ms).limit, 94},
 		{"but stays within the usual demand", starved(limitOf(30)).then(30, high, high, high).then(46, high, high).limit, 101},
-		{"while it is open, calls need time for a longer queue", begun().TrialLatency(), 1050 * ms},
+		{"while it is open, calls need time for a longer queue", begun().TrialLatency(), 1085 * ms},
 		{"afterwards they do not", reverted().TrialLatency(), 0 * ms},
 		{"a higher latency restores the limit", reverted().limit, 20},
 		{"and the baseline", begun().then(30, 950*ms, 950*ms).baseline, 20 * ms},

@@ -117,7 +117,7 @@ func (q *Core) next(now time.Duration, l *lane) *Call {
 			return c
 		}
 		needed := q.neededTime(c)
-		wanted := max(needed, min(q.suspected, c.fullTime()))
+		wanted := max(needed, min(max(q.suspected, q.trialLatency), c.fullTime()))
 		if c.timeLeft(now) > wanted {
 			return c
 		}
@@ -161,9 +161,15 @@ func (q *Core) setAside(c *Call, latency time.Duration) {
 	q.asideLatency = latency
 }
 
-// restoreSetAside returns those calls to their lanes once the latency has halved.
-func (q *Core) restoreSetAside() {
-	if !q.hasHalved(q.asideLatency) {
+// restoreSetAside returns those calls to their lanes once the latency has halved, or a trial of the
+// concurrency limit has ended. trialLatency is that of the latest Success.
+func (q *Core) restoreSetAside(trialLatency time.Duration) {
+	if q.hasHalved(trialLatency) { // The server has recovered, although the trial has no result yet.
+		trialLatency = 0
+	}
+	trialEnded := trialLatency < q.trialLatency
+	q.trialLatency = trialLatency
+	if !trialEnded && !q.hasHalved(q.asideLatency) {
 		return
 	}
 	q.asideLatency = 0

@@ -34,9 +34,27 @@ func TestSuspectedLatency(t *testing.T) {
 		{"a slow success lowers it a little", func(r *rig, c *Call) { r.timeOut(c, 2*sec); r.now += sec; r.succeed(nil, 2200*ms) }, 2950 * ms},
 		{"a fast one ends it", func(r *rig, c *Call) { r.timeOut(c, 2*sec); r.succeed(nil, sec) }, 0},
 		{"the first response after fast failures", func(r *rig, _ *Call) { r.outage(sec); r.now += 2 * sec; r.succeed(nil, 2*sec) }, 2 * sec},
-		{"what a trial of the limit may lead to", func(r *rig, _ *Call) { r.Succeeded(r.now, nil, Success{Latency: 2 * sec, TrialLatency: 3 * sec}) }, 3 * sec},
 		{"not the first one after a hang", func(r *rig, c *Call) { r.timeOut(c, 5*sec); r.now += 2 * sec; r.succeed(nil, 2*sec) }, 0},
 	}.check(t, unchanged, func(r *rig, _ *Call) time.Duration { return r.suspected })
+}
+
+func TestATrialOfTheLimitSkipsCallsThatAreShortOfTime(t *testing.T) {
+	// The call has 2.5 s left. Responses take 2 s, and 3 s if the trial finds a queue.
+	inTrial := func(r *rig, c *Call) {
+		r.waitWith(c, 5*sec)
+		r.main.inFlight++
+		r.now += 2500 * ms
+		r.expected = 2 * sec
+		r.Succeeded(r.now, nil, Success{Latency: 2 * sec, TrialLatency: 3 * sec})
+	}
+	rules[bool]{
+		{"the call is set aside", inTrial, true},
+		{"it returns when the trial ends", func(r *rig, c *Call) { inTrial(r, c); r.succeed(nil, 2*sec) }, false},
+		{"and when the server has recovered", func(r *rig, c *Call) {
+			inTrial(r, c)
+			r.Succeeded(r.now, nil, Success{Latency: 20 * ms, TrialLatency: 3 * sec})
+		}, false},
+	}.check(t, unchanged, func(_ *rig, c *Call) bool { return c.aside })
 }
 
 func TestTheNewestCallProbesAServerThatMayBeSlow(t *testing.T) {
