@@ -214,7 +214,7 @@ func TestBrokenLocalPath(t *testing.T) {
 		check := func(when string, broken bool) {
 			t.Helper()
 			wants(t, g, true, []string{"b"})
-			if s.Endpoint("a").OwnPathBroken() != broken {
+			if s.Endpoint("a").OwnPathBroken(clock.Now()) != broken {
 				t.Errorf("%s: its own path is told to be broken: %v", when, !broken)
 			}
 		}

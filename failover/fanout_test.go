@@ -14,7 +14,7 @@ import (
 )
 
 // TestFailedCallInAFanOut has a request that needs several concurrent calls. If one of them finally
-// fails, the dependency is at fault even if others succeed later. It is not if a retry has
+// fails, the dependency is at fault and is named, even if others succeed later. It is not if a retry has
 // succeeded.
 func TestFailedCallInAFanOut(t *testing.T) {
 	for _, tc := range []struct {
@@ -39,7 +39,7 @@ func TestFailedCallInAFanOut(t *testing.T) {
 				return nil
 			})
 		}
-		if below, word := middleware.End(ctx, true); below != tc.want || word == "svc" {
+		if below, word := middleware.End(ctx, true); below != tc.want || (word == "svc") != tc.want {
 			t.Errorf("a call %s: the server says %v, %q", tc.name, below, word)
 		}
 	}

@@ -20,6 +20,8 @@ import (
 //	// DecidedBy is the highest authority that restricts one of them, and local if none is restricted.
 //	Cause     Cause
 //	DecidedBy breaker.Source
+//	// Culprit is where the failures begin. Summary points to it.
+//	Culprit Culprit
 //	// FailedOver means that calls succeed at the endpoints in Serving although a preferred one is
 //	// unhealthy. Serving lists the healthy endpoints at which attempts have recently succeeded.
 //	FailedOver bool
@@ -87,7 +89,31 @@ const (
 	CauseTrafficSpike = model.CauseTrafficSpike // this process suddenly sends far more than usual
 	CauseOverride     = model.CauseOverride     // an operator restricts it
 	CauseHealthCheck  = model.CauseHealthCheck  // it fails its health check, which another endpoint passes
-	CauseThrottling   = model.CauseThrottling   // it asks all requests to pause, as with 429
+	CauseThrottling   = model.CauseThrottling   // it asks all requests to pause, as with 429; or, for a service, many of them
+	CauseRecovering   = model.CauseRecovering   // it works again, but is still getting its traffic back after an ejection
+)
+
+// Culprit says where the failures of the calls to a service begin, as far as this process can tell. The
+// zero Culprit means that nothing counts against the service.
+//
+//	Kind CulpritKind
+//	// Chain is the cause chain of CulpritDependency: the service that the called one calls, then the one
+//	// that this calls, and so on. The last one is the culprit. It is empty if no response has named one.
+//	Chain []string
+//	// Endpoint is the endpoint of CulpritEndpoint.
+//	Endpoint string
+type Culprit = model.Culprit
+
+// CulpritKind is the kind of thing at which failures begin.
+type CulpritKind = model.CulpritKind
+
+// The kinds of culprit. In a Culprit, the caller is this process.
+const (
+	CulpritService     = model.CulpritService     // the service itself
+	CulpritDependency  = model.CulpritDependency  // a service further downstream
+	CulpritEndpoint    = model.CulpritEndpoint    // one pod or other endpoint, while others work
+	CulpritNetworkPath = model.CulpritNetworkPath // a caller that cannot reach what other callers reach
+	CulpritFlood       = model.CulpritFlood       // a caller that sends several times its usual traffic
 )
 
 // Status returns what the callers of the service experience. It suits a status page or a periodic
@@ -118,6 +144,7 @@ func (l *retryLoop) countFailure(ctx context.Context, err error) {
 	if l.lastVerdict.Expected && ended == nil {
 		return // The program has marked the error as neutral.
 	}
+	l.countLateCall()
 	l.group.shared.CallFailed(l.Sent > 0)
 	l.group.notifyFailed(ctx, err)
 }

@@ -151,6 +151,8 @@ type (
 	Speed = membership.Speed
 	// Because is the cause chain in most of an endpoint's failed responses; see breaker.Because.
 	Because = membership.Because
+	// RootCause is a place at which failures in the cluster begin; see Health.RootCauses.
+	RootCause = membership.RootCause
 	// Override is an operator's signed instruction about a service or one of its endpoints.
 	Override = membership.Override
 	// OverrideKind is the action of an override.

@@ -51,7 +51,7 @@ func describeEndpoint(now time.Duration, service string, ep *upstream.Endpoint) 
 		DecidedBy: status.DecidedBy.String(), RetriesDecidedBy: status.RetriesDecidedBy.String(),
 		Override: cmp.Or(a.Override, a.RetriesOff), Routing: a.Routing,
 		Window: int(limit.Limit), UnderWay: limit.InFlight, Surge: limit.SpikeAdmitRatio,
-		Breaker: ep.Breaker(), Pushback: a.Pushback(now), OwnPathBroken: ep.OwnPathBroken(),
+		Breaker: ep.Breaker(), Pushback: a.Pushback(now), OwnPathBroken: ep.OwnPathBroken(now),
 		Avoided: ep.Ejection(now), Part: ep.Weight(), Because: model.MostBlamed(ep.Causes(now)),
 		Fresh: given.FreshVerdicts, Classes: given.ByClass.Shares(), Speed: given.Speed,
 	}

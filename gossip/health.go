@@ -40,6 +40,7 @@ func (c *cluster) Health() Health {
 	r := c.lastRound
 	closed := c.closed
 	c.mu.Unlock()
+	h.RootCauses = cloneRootCauses(h.RootCauses)
 	h.Key = c.keys.Current()
 	h.Shadow = c.shadowReason()
 	h.Seeds = append([]Seed(nil), r.seeds...)
@@ -75,6 +76,7 @@ func (c *cluster) Health() Health {
 		h.Reason = "this member is closed; working with local rules"
 		h.Members = 1
 		h.Coverage = 0
+		h.RootCauses = nil
 	}
 	return h
 }

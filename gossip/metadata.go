@@ -85,33 +85,6 @@ func (w *watcher) checkUnrelated(k *driverState, h *Health) {
 	}
 }
 
-// maxAnnouncers is how many replicas of a program announce a failing dependency. In a large fleet
-// all replicas detect it at the same time, and each announcement goes to every member.
-const maxAnnouncers = 16
-
-// announceFailingDependency announces the downstream service whose calls fail in this process, if
-// that has changed. Members that call this process may time out while it waits for that service,
-// and need the announcement to attribute the failure correctly.
-func (d *driver) announceFailingDependency(now time.Duration) {
-	if now-d.dependencyAnnouncedAt < time.Second { // rate-limited, because each change goes to every member
-		return
-	}
-	before := 0
-	for _, m := range d.members {
-		if m.Program == d.c.cfg.Program && m.Name < d.c.name {
-			before++
-		}
-	}
-	dependency := ""
-	if before < maxAnnouncers {
-		dependency = d.watcher.endpoint.FailingDependency()
-	}
-	if d.c.delegate.updateMeta(func(m *roster.Meta) { m.Below = dependency }) {
-		d.c.metadataChanged()
-		d.dependencyAnnouncedAt = now
-	}
-}
-
 // metadataChanged schedules a broadcast of this member's metadata. It does not block.
 func (c *cluster) metadataChanged() { c.metaChanged.Notify() }
 

@@ -40,7 +40,8 @@ type watcher struct {
 	faults   []reachability.Fault // paths to other members that do not work
 	faultsAt time.Duration        // when faults was updated
 
-	endpoint *monitor.Watcher
+	endpoint   *monitor.Watcher
+	rootCauses rootCauses
 
 	// extraScans limits the scans of all endpoints between two ticks. When thousands of endpoints
 	// fail at once, the scans would otherwise cost more than the coordination itself.
@@ -61,10 +62,8 @@ type endpointNotes struct {
 
 func newWatcher(c *cluster) *watcher {
 	w := &watcher{c: c, since: time.Now(), recorded: clock.Now(), faultsAt: clock.Now(), extraScans: tokenbucket.New(20, 20)}
-	w.endpoint = monitor.New(monitor.Watcher{Member: &monitor.Member{Name: c.name}, Zone: c.cfg.Zone, Log: c.cfg.Logger, Level: c.cfg.recordLevel, Record: w.recordIncident, Cluster: clusterlog.Cluster(func(endpoint string) (called, below string) {
-		m, called := c.roster.At(endpoint)
-		return called, m.Below
-	})})
+	self := &monitor.Member{Name: c.name, Program: c.cfg.Program, Addr: func() string { return c.advertisedAddr().String() }}
+	w.endpoint = monitor.New(monitor.Watcher{Member: self, Zone: c.cfg.Zone, Log: c.cfg.Logger, Level: c.cfg.recordLevel, Record: w.recordIncident, Cluster: clusterlog.Cluster(w.peerAt)})
 	return w
 }
 
@@ -114,6 +113,7 @@ func (w *watcher) observe(now time.Duration, k *driverState) {
 	}
 	uncovered := w.checkEndpoints(now, k, &h)
 	h.Troubles = w.endpoint.Troubles()
+	h.RootCauses = w.rootCauses.current
 	mixed := describeMixed(h.MixedEndpoints)
 	w.logTransition(&w.mixedLogged, mixed != "", "gossip: not all members call the same servers; two environments may share this cluster",
 		"gossip: there is no sign any more that members call different servers under the same endpoint name", reasonAttr(mixed)...)
@@ -176,7 +176,7 @@ func (w *watcher) checkEndpoints(now time.Duration, k *driverState, h *Health) (
 		w.endpoint.LogEndpoint(now, &u.notes.Endpoint, u.advice)
 		// Calls fail over from an unreachable endpoint, and the remaining probes are too few to
 		// count as use.
-		if now-u.notes.last < monitor.IdleTimeout && u.ep.OwnPathBroken() {
+		if now-u.notes.last < monitor.IdleTimeout && u.ep.OwnPathBroken(now) {
 			h.OwnPaths = append(h.OwnPaths, u.service+"/"+u.ep.Name())
 		}
 		if !u.notes.inUse {

@@ -3,6 +3,7 @@ package membership
 import (
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/monitor"
 )
 
@@ -27,6 +28,11 @@ type Health struct {
 	// Troubles lists the services whose calls fail in this process, each with the diagnosis that is
 	// also logged: what is wrong, since when, and which service to investigate.
 	Troubles []Trouble `json:"troubles,omitempty"`
+
+	// RootCauses lists where the failures of the whole cluster begin, according to what all members
+	// announce. Every member has the same list within a few seconds, whichever services it calls. It has
+	// at most 8 entries, and those that affect the most programs come first.
+	RootCauses []RootCause `json:"root_causes,omitempty"`
 
 	Members int `json:"members"` // live members, including this one
 
@@ -148,6 +154,40 @@ type Health struct {
 //	Service string
 //	Says    string // one or two human-readable sentences
 type Trouble = monitor.Trouble
+
+// RootCause is a place at which failures in the cluster begin. All texts come from other members. They
+// are printable and bounded in size, but are not escaped for any format.
+//
+//	// Kind is CulpritDependency only if Service reports a failing dependency that no member has named.
+//	Kind failover.CulpritKind
+//	// Service is the service that fails, has a failing endpoint, is flooded, or cannot be reached.
+//	Service string
+//	// Cause is how calls to it fail. It is empty if no member that calls it has said so.
+//	Cause Cause
+//	// Endpoint is the endpoint of CulpritEndpoint.
+//	Endpoint string
+//	// Program is the Config.Program of the suspect in CulpritNetworkPath and CulpritFlood. Member and Addr
+//	// are its name and gossip address. They are empty if several members flood the service.
+//	Program string
+//	Member  string
+//	Addr    string
+//	// Since is when it began, by the clocks of the members that report it.
+//	Since time.Time
+//	// Affected lists the programs whose calls fail or wait, and Through the services that lie between
+//	// them and Service. Each of the Paths has such a program, and then the services down to Service. All
+//	// three are sorted, and have at most 16 entries. They are empty if no caller is affected.
+//	Affected []string
+//	Through  []string
+//	Paths    [][]string
+//	// Members is how many members report it. In a large fleet, only about 16 replicas of each program do.
+//	Members int
+//	// Unconfirmed means that it rests on one member's word: other members at most repeat that.
+//	Unconfirmed bool
+//	// LookAt names the culprit: the Service, the Endpoint, the Member, or the Program of several members.
+//	LookAt string
+//	// Says has all of the above in one sentence.
+//	Says string
+type RootCause = model.RootCause
 
 // Seed is the result of the last round of joining for one entry of Config.Seeds.
 type Seed struct {

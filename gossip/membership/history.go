@@ -46,12 +46,16 @@ type Point struct {
 //	Zone     string // the member's zone
 //	Service  string
 //	Endpoint string
-//	Alone    bool      // standalone: the process had no cluster
-//	Shadow   bool      // in shadow mode for at least part of the time; see Would
-//	Began    time.Time // when the first restriction began, to within 250 ms
-//	Ended    time.Time // when the last restriction ended
-//	Cut      bool      // cut short: the process stopped using the endpoint or the cluster
-//	Ongoing  bool      // not over yet: Ended is the time of this interim record
+//	// Program and Addr are the member's Config.Program and gossip address. They are empty without a
+//	// cluster, and in records of earlier releases.
+//	Program string
+//	Addr    string
+//	Alone   bool      // standalone: the process had no cluster
+//	Shadow  bool      // in shadow mode for at least part of the time; see Would
+//	Began   time.Time // when the first restriction began, to within 250 ms
+//	Ended   time.Time // when the last restriction ended
+//	Cut     bool      // cut short: the process stopped using the endpoint or the cluster
+//	Ongoing bool      // not over yet: Ended is the time of this interim record
 //	// Summary states in one sentence what was wrong and what callers experienced, such as "eu is
 //	// unresponsive; calls go to us and succeed". Records of earlier releases lack this field and
 //	// the next three.
@@ -59,6 +63,9 @@ type Point struct {
 //	Cause     Cause           // the cause that lasted longest
 //	DecidedBy breaker.Source  // who restricted it longest; omitted if local
 //	Callers   IncidentCallers // the effect on calls to the whole service
+//	// Culprit is the one that the status of the service has named for the longest time. It is zero if
+//	// there was none, and in records of earlier releases.
+//	Culprit failover.Culprit
 //	// FoundBy is who restricted the endpoint first. Local means the process itself.
 //	FoundBy breaker.Source
 //	// Decided is when the cluster or an operator first restricted the endpoint, or zero if neither

@@ -71,7 +71,8 @@ type serving struct {
 	request *Request // own, unless an outer context has one already
 	own     Request
 
-	ownDeadline bool // see MarkOwnDeadline
+	ownDeadline   bool   // see MarkOwnDeadline
+	timeoutMillis uint32 // see SetClientTimeout; 0 if unknown
 }
 
 // Serve returns the context for serving a request that had n previous attempts; see
@@ -108,6 +109,23 @@ func (t *Terms) Request() *Request {
 // MarkOwnDeadline records that the server has chosen the deadline of ctx, which must be a result of
 // Serve that is not in use yet. Otherwise that deadline counts as the client's.
 func MarkOwnDeadline(ctx context.Context) { Of(ctx).serving.ownDeadline = true }
+
+// SetClientTimeout records how much time the client has given the request of ctx, which must be a
+// result of Serve that is not in use yet.
+func SetClientTimeout(ctx context.Context, timeout time.Duration) {
+	Of(ctx).serving.timeoutMillis = uint32(min(max(timeout.Milliseconds(), 0), math.MaxUint32))
+}
+
+// RequestAge returns for how long the incoming request has been served. That follows from its client's
+// timeout, so that no request has to read the clock for it. It is unknown without such a timeout.
+func (t *Terms) RequestAge() (age time.Duration, known bool) {
+	s := t.serving
+	if s == nil || s.ownDeadline || s.timeoutMillis == 0 {
+		return 0, false
+	}
+	deadline, known := s.Deadline()
+	return time.Duration(s.timeoutMillis)*time.Millisecond - time.Until(deadline), known
+}
 
 // IsClientDeadline reports whether until, the deadline of the context, is that of the incoming
 // request, and so was chosen by its client.

@@ -13,11 +13,12 @@ type Failure struct {
 	Uncertain bool          // the service may be healthy: the call was abandoned early, or shed
 	Refused   bool          // the call was not sent, because earlier ones had failed
 	Final     bool          // the whole call failed, and no later success clears it; see CallFailed
+	NameOnly  bool          // it is only for the cause chain, and does not excuse the server; see NameCall
 }
 
 // sameKind reports whether two entries replace each other in a request's list of failures.
 func (c *Failure) sameKind(other *Failure) bool {
-	return c.Service == other.Service && c.Final == other.Final
+	return c.Service == other.Service && c.Final == other.Final && c.NameOnly == other.NameOnly
 }
 
 // requestEnded is the value of Request.failed after End. Later calls, such as those of background
@@ -99,6 +100,12 @@ func (r *Request) End() (failed []Failure, certain bool) {
 // concurrent calls, and the success of one must not clear the failure of another.
 func (r *Request) CallFailed(service string) {
 	r.Failed(Failure{Service: service, Final: true, Uncertain: true})
+}
+
+// NameCall offers a call that has finally failed for the cause chain of the response. The service need
+// not be at fault, as after a 429. cause is the cause chain that leads on from it, if any.
+func (r *Request) NameCall(service, cause string) {
+	r.Failed(Failure{Service: service, Cause: cause, Final: true, NameOnly: true})
 }
 
 // ResponseBroke records that a response from a service failed after it had begun. cause is the

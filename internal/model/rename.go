@@ -26,6 +26,9 @@ func (r Renamer) Active(a Active) Active {
 // Status renames the endpoints in s, except in its Summary.
 func (r Renamer) Status(s ServiceStatus) ServiceStatus {
 	s.Serving = r.list(s.Service, s.Serving)
+	if s.Culprit.Endpoint != "" {
+		s.Culprit.Endpoint = r(s.Service, s.Culprit.Endpoint)
+	}
 	s.Endpoints = slices.Clone(s.Endpoints)
 	for i := range s.Endpoints {
 		s.Endpoints[i].Name = r(s.Service, s.Endpoints[i].Name)

@@ -2,6 +2,7 @@ package model
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,7 +20,8 @@ const (
 	CauseTrafficSpike Cause = "traffic_spike" // this process suddenly sends far more than usual
 	CauseOverride     Cause = "override"      // an operator restricts it
 	CauseHealthCheck  Cause = "health_check"  // it fails its health check, which another endpoint passes
-	CauseThrottling   Cause = "throttling"    // it asks all requests to pause, as with 429
+	CauseThrottling   Cause = "throttling"    // it asks all requests to pause, as with 429; or, for a service, many of them
+	CauseRecovering   Cause = "recovering"    // it works again, but is still getting its traffic back after an ejection
 )
 
 // String returns the words that follow "is" in a sentence about an endpoint.
@@ -39,6 +41,17 @@ func (c Cause) String() string {
 		return string(c)
 	}
 }
+
+// Phrase is Cause.String for an endpoint that may still serve some requests.
+func Phrase(c Cause) string {
+	if c == CauseThrottling {
+		return "throttling requests"
+	}
+	return c.String()
+}
+
+// IsFault reports whether something is wrong with an endpoint that has the cause c.
+func IsFault(c Cause) bool { return c != "" && c != CauseRecovering }
 
 // CauseOfPhrase undoes Cause.String, and returns any other text as it is. The text logs of earlier
 // releases have these phrases in place of the causes.
@@ -141,6 +154,9 @@ type ServiceStatus struct {
 	Cause     Cause  `json:"cause,omitempty"`
 	DecidedBy Source `json:"decided_by"`
 
+	// Culprit is where the failures begin. Summary points to it.
+	Culprit Culprit `json:"culprit,omitzero"`
+
 	// FailedOver means that calls succeed at the endpoints in Serving although a preferred one is
 	// unhealthy. Serving lists the healthy endpoints at which attempts have recently succeeded.
 	FailedOver bool     `json:"failed_over,omitzero"`
@@ -163,7 +179,49 @@ type ServiceStatus struct {
 }
 
 // FailedAttempts counts the attempts that have failed within the window of a ServiceStatus.
-type FailedAttempts struct{ TimedOut, Other uint64 }
+type FailedAttempts struct {
+	TimedOut, Other uint64
+	Downstream      uint64 // of Other, those that the server attributes to a downstream dependency
+	Throttled       uint64 // responses such as 429, which are not part of Other
+}
+
+// mostlyThrottled reports whether throttling is the main reason why attempts fail.
+func (f FailedAttempts) mostlyThrottled() bool {
+	return f.Throttled >= minAffectedCalls && f.Throttled > f.TimedOut+f.Other
+}
+
+// AffectsCallers reports whether many calls fail or wait.
+func AffectsCallers(s *ServiceStatus) bool {
+	return s.Impact == ImpactFailing || s.Impact == ImpactDelayed
+}
+
+const (
+	// recentFailuresPeriod is the time that ServiceStatus.RecentFailures covers.
+	recentFailuresPeriod = 30 * time.Second
+
+	// Calls keep failing if one in this many has failed in that time, and no fewer than minLastingFailures.
+	lastingFailuresOneIn = 20
+	minLastingFailures   = 10
+)
+
+// KeepsFailing reports whether calls have been failing for a while, even if too few for ImpactFailing.
+func KeepsFailing(s *ServiceStatus) bool {
+	if s.Calls.Failed == 0 || s.RecentFailures < minLastingFailures {
+		return false
+	}
+	calls := float64(s.Calls.Succeeded+s.Calls.Failed) * recentFailuresPeriod.Seconds() / s.Window.Seconds()
+	return float64(s.RecentFailures*lastingFailuresOneIn) >= calls
+}
+
+// Troubled reports whether there is a culprit to find.
+func Troubled(s *ServiceStatus) bool { return IsFault(s.Cause) || AffectsCallers(s) || KeepsFailing(s) }
+
+// SetCulprit completes a status after Conclude.
+func SetCulprit(s *ServiceStatus, c Culprit) {
+	s.Culprit = c
+	s.Culprit.Chain = slices.Clone(c.Chain) // The program may change its copy.
+	s.Summary += CulpritClause(s.Service, &c)
+}
 
 // Conclude derives the other fields from Service, Calls, RecentFailures, Waiting, SchedulingDelay and
 // Endpoints.
@@ -182,23 +240,39 @@ func (s *ServiceStatus) Conclude(failed FailedAttempts) {
 			s.Serving = append(s.Serving, e.Name)
 		}
 	}
-	switch s.Impact = s.Calls.Impact(); {
+	s.Impact = s.Calls.Impact()
+	switch {
 	case s.Impact == ImpactIdle && (s.Waiting > 0 || failed.TimedOut+failed.Other >= minAffectedCalls),
 		s.Impact == ImpactSucceeding && s.Waiting >= minAffectedCalls:
 		s.Impact = ImpactDelayed
-	case s.Impact == ImpactFailing && s.Cause == "" && failed.TimedOut > failed.Other:
-		s.Cause = CauseSlow // no endpoint is unresponsive, so some responses do come in time
-	case s.Impact == ImpactFailing && s.Cause == "" && failed.Other > 0:
-		s.Cause = CauseFailing
+	}
+	if cause := s.causeOfFailures(failed); cause != "" && !IsFault(s.Cause) {
+		s.Cause = cause
+		unhealthy = nil
 	}
 	s.FailedOver = s.Impact == ImpactSucceeding && preferred && len(s.Serving) > 0
 	s.Summary = s.sentence(unhealthy)
 	if s.Calls.Failed == 0 && s.RecentFailures > 0 {
 		s.Summary += fmt.Sprintf(", but %d failed in the last half minute", s.RecentFailures)
 	}
-	if s.SchedulingDelay > 0 && (s.Impact == ImpactFailing || s.Impact == ImpactDelayed) {
+	if s.SchedulingDelay > 0 && AffectsCallers(s) {
 		s.Summary += "; this process is short of CPU"
 	}
+}
+
+// causeOfFailures returns why calls fail or wait although no endpoint has a fault, or "".
+func (s *ServiceStatus) causeOfFailures(failed FailedAttempts) Cause {
+	switch {
+	case (AffectsCallers(s) || KeepsFailing(s)) && failed.mostlyThrottled():
+		return CauseThrottling
+	case s.Impact != ImpactFailing:
+		return ""
+	case failed.TimedOut > failed.Other:
+		return CauseSlow // no endpoint is unresponsive, so some responses do come in time
+	case failed.Other > 0:
+		return CauseFailing
+	}
+	return ""
 }
 
 // sentence describes the calls within Window, and the given unhealthy endpoints.
@@ -222,12 +296,14 @@ func (c Cause) severity() int {
 	switch c {
 	case "":
 		return 0
-	case CauseFailing:
-		return 2
-	case CauseUnresponsive:
-		return 3
-	default:
+	case CauseRecovering:
 		return 1
+	case CauseFailing:
+		return 3
+	case CauseUnresponsive:
+		return 4
+	default:
+		return 2
 	}
 }
 
@@ -238,7 +314,11 @@ func Sentence(subject string, cause Cause, impact Impact, calls CallCounts, othe
 	if cause == CauseOverloaded && impact == ImpactSucceeding && len(others) > 0 {
 		clause = "excess " + clause
 	}
-	return subject + " " + cause.String() + "; " + clause
+	state := cause.String()
+	if len(others) == 0 && calls.Succeeded > 0 {
+		state = Phrase(cause)
+	}
+	return subject + " " + state + "; " + clause
 }
 
 // maxNamedEndpoints is how many endpoints a sentence names.

@@ -3,7 +3,6 @@ package monitor
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
@@ -14,14 +13,21 @@ import (
 
 const timeOfDay = "15:04:05"
 
-// diagnosis describes what is wrong with a service.
+// diagnosis describes what is wrong with a service, according to its status.
 type diagnosis struct {
-	cause      model.Cause // from the service's status; empty if calls have spilled over, or if it is unknown
-	spilled    bool        // see census.spilled
-	downstream bool        // a downstream dependency causes the failures
-	chain      []string    // its cause chain; nil if unknown
-	extent     extent
-	since      time.Time // when it began to hold
+	cause   model.Cause // empty if calls have spilled over, or if it is unknown
+	spilled bool        // see census.spilled
+	culprit model.Culprit
+	extent  extent
+	since   time.Time // when it began to hold
+}
+
+// downstream reports whether a downstream dependency causes the failures.
+func (t *diagnosis) downstream() bool { return t.culprit.Kind == model.CulpritDependency }
+
+// inService reports whether the fault is in the service or in some of its endpoints.
+func (t *diagnosis) inService() bool {
+	return t.culprit.Kind == model.CulpritService || t.culprit.Kind == model.CulpritEndpoint
 }
 
 // extent is how many of a service's pods are unhealthy. It is 0 if that is unknown or irrelevant.
@@ -37,20 +43,31 @@ func (t *diagnosis) matches(other *diagnosis) bool {
 	if t.spilled != other.spilled {
 		return false
 	}
-	if t.downstream != other.downstream || !slices.Equal(t.chain, other.chain) {
+	if t.inService() != other.inService() {
 		return false // The responsibility has moved.
 	}
-	if !t.downstream && t.cause != other.cause {
+	if !t.inService() {
+		return model.SameCulprit(&t.culprit, &other.culprit)
+	}
+	if t.cause != other.cause {
 		return false // The service itself fails in another way.
 	}
 	return t.extent == other.extent || t.extent == 0 || other.extent == 0
 }
 
-// extends reports whether t's cause chain continues the logged one to a dependency further
-// downstream.
+// extends reports whether t points to a culprit behind the logged one: to a dependency further
+// downstream, or to this process.
 func (t *diagnosis) extends(logged *diagnosis) bool {
-	n := len(logged.chain)
-	return len(t.chain) > n && slices.Equal(t.chain[:n], logged.chain)
+	switch t.culprit.Kind {
+	case model.CulpritDependency:
+		chain := t.culprit.Chain
+		deeper := logged.culprit.Dependency() == "" || slices.Contains(chain, logged.culprit.Dependency())
+		return deeper && t.culprit.Dependency() != logged.culprit.Dependency() && len(chain) > 0
+	case model.CulpritNetworkPath, model.CulpritFlood:
+		return logged.inService()
+	case model.CulpritService, model.CulpritEndpoint:
+	}
+	return false
 }
 
 // startOf returns since when a diagnosis has held that was made in the tick that began at tickStart.
@@ -58,7 +75,7 @@ func (p *problem) startOf(is *diagnosis, tickStart time.Time) time.Time {
 	switch {
 	case p.ticks <= podRecentTicks: // The first diagnoses differ only because evidence is still arriving.
 		return p.began
-	case is.matches(&p.latest), p.latest.downstream && is.extends(&p.latest):
+	case is.matches(&p.latest), p.latest.downstream() && is.extends(&p.latest):
 		return p.latest.since
 	}
 	return tickStart
@@ -68,7 +85,7 @@ func (p *problem) startOf(is *diagnosis, tickStart time.Time) time.Time {
 func (s *Service) diagnose() diagnosis {
 	t := s.diagnoseCause()
 	switch {
-	case t.downstream || t.spilled || s.bad == 0:
+	case !t.inService() || s.bad == 0:
 		t.extent = 0
 	case s.bad < s.pods:
 		t.extent = somePods
@@ -78,50 +95,18 @@ func (s *Service) diagnose() diagnosis {
 	return t
 }
 
-// diagnoseCause takes the cause from the status of the service, and adds whether a downstream
-// dependency is responsible.
+// diagnoseCause takes the cause and the culprit from the status of the service.
 func (s *Service) diagnoseCause() diagnosis {
-	c := &s.recent
-	cause := s.status(clock.Now()).Cause
-	failures := c.timedOut + c.failed
-	noNewEvidence := failures == 0 && !s.ejected || cause == ""
+	st := s.status(clock.Now())
+	noNewFailure := s.recent.timedOut+s.recent.failed == 0 && !s.ejected
+	noNewEvidence := st.Culprit.Kind == "" || (noNewFailure || !model.IsFault(st.Cause)) && len(st.Culprit.Chain) == 0
 	switch {
 	case s.spilled:
 		return diagnosis{spilled: true}
 	case s.lines > 0 && noNewEvidence:
 		return s.diagnosis
-	case s.responseChain != nil && 4*c.downstream >= failures: // calls that wait for the same dependency time out
-		return diagnosis{cause: cause, downstream: true, chain: s.responseChain}
-	case 2*c.downstream > failures, 2*c.timedOut >= failures && c.timedOut > 0 && s.gossipChain != nil:
-		return diagnosis{cause: cause, downstream: true, chain: s.gossipChain}
 	}
-	return diagnosis{cause: cause}
-}
-
-// AgreedChain returns the cause chain that at least 80 % of the reports, and no fewer than least,
-// support. It returns nil if there is none. A report of "payments" also supports "payments > bank",
-// provided that the longer chain has at least half as many reports.
-func AgreedChain(names map[string]uint64, least uint64) []string {
-	var all, most uint64
-	for _, n := range names {
-		all += n
-	}
-	best := ""
-	for name, own := range names {
-		n := own
-		for other, m := range names {
-			if strings.HasPrefix(name, other+model.ChainSeparator) && m <= 2*own {
-				n += m
-			}
-		}
-		if n > most || n == most && name > best {
-			best, most = name, n
-		}
-	}
-	if best == "" || most < least || 5*most < 4*all {
-		return nil
-	}
-	return strings.Split(best, model.ChainSeparator)
+	return diagnosis{cause: st.Cause, culprit: st.Culprit}
 }
 
 // FaultPhrase returns the predicate of a sentence about an endpoint that was ejected for the fault
@@ -133,16 +118,22 @@ func FaultPhrase(f model.Fault) string {
 // sentence describes what is wrong with a service, since when, and how many calls are affected.
 func (s *Service) sentence(w *Watcher, c *counts) string {
 	t := &s.diagnosis
-	var where, pod string
+	var where string
 	state := "degraded"
 	since := " since " + t.since.Format(timeOfDay)
-	if t.cause != "" {
+	switch {
+	case t.cause == "":
+	case s.ejected: // Calls avoid some pods entirely.
 		state = t.cause.String()
+	default:
+		state = model.Phrase(t.cause)
 	}
 	switch {
 	case t.spilled:
 		return s.Name() + " has been " + state + since + ": " + s.status(clock.Now()).Summary + ". " + lostCalls(&c.calls)
-	case t.downstream || s.pods < 2:
+	case t.culprit.Kind == "":
+		return "calls to " + s.Name() + " have failed or waited" + since + ", although no attempt counts against it; they may have had too little time. " + lostCalls(&c.calls)
+	case !t.inService() || s.pods < 2:
 	case s.bad >= s.pods:
 		where = " on both " + s.endpointsNoun()
 		if s.pods > 2 {
@@ -153,23 +144,27 @@ func (s *Service) sentence(w *Watcher, c *counts) string {
 		}
 	case s.bad > 0:
 		where = fmt.Sprintf(" on %d of %d %s", s.bad, s.pods, s.endpointsNoun())
-		if s.bad == 1 {
-			pod = w.podName(s.worst.Name())
-		}
 	}
-	return s.Name() + " has been " + state + where + since + CauseSuffix(t.downstream, t.chain, pod) + ". " + lostCalls(&c.calls)
+	found := t.culprit
+	if found.Endpoint != "" {
+		found.Endpoint = w.podName(found.Endpoint)
+	}
+	return s.Name() + " has been " + state + where + since + CauseSuffix(s.Name(), &found) + ". " + lostCalls(&c.calls)
 }
 
-// CauseSuffix returns the end of a sentence about an unhealthy service. It names the responsible
-// downstream dependency or the single unhealthy pod, as far as these are known.
-func CauseSuffix(downstream bool, names []string, pod string) string {
-	switch {
-	case names != nil:
-		return causechain.Hint(names)
-	case downstream:
-		return ", because of a downstream dependency, which its own log may name"
-	case pod != "":
-		return ": look at " + pod
+// CauseSuffix returns the end of a sentence about an unhealthy service, which points to the culprit.
+func CauseSuffix(service string, c *model.Culprit) string {
+	switch c.Kind {
+	case model.CulpritDependency:
+		if len(c.Chain) == 0 {
+			return ", because of a downstream dependency, which its own log may name"
+		}
+		return causechain.Hint(c.Chain)
+	case model.CulpritEndpoint:
+		return ": look at " + c.Endpoint
+	case model.CulpritNetworkPath, model.CulpritFlood:
+		return model.CulpritClause(service, c)
+	case model.CulpritService:
 	}
 	return "; no downstream cause is known"
 }
@@ -178,7 +173,7 @@ func CauseSuffix(downstream bool, names []string, pod string) string {
 func (w *Watcher) podName(address string) string {
 	name := labels.HostName(address)
 	if name == "" && w.Cluster != nil {
-		name, _ = w.Cluster.Peer(address)
+		name, _ = w.Cluster.Peer("", address)
 	}
 	if name == "" {
 		return address

@@ -24,7 +24,7 @@ func (l *lines) count(what string) int { return strings.Count(l.String(), what) 
 
 // member returns the Watcher of a member of a cluster.
 func member(w monitor.Watcher) *monitor.Watcher {
-	w.Cluster = clusterlog.Cluster(func(string) (called, below string) { return "", "" })
+	w.Cluster = clusterlog.Cluster(func(_, _ string) (name string, chain []string) { return "", nil })
 	return monitor.New(w)
 }
 

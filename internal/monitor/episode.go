@@ -32,9 +32,6 @@ const (
 	// logEjectionAfterTicks is how long pods must be ejected before that is logged, if no calls
 	// fail. It is long because a pod that restarts is soon back.
 	logEjectionAfterTicks = 60
-	// recoveredAfter is the number of consecutive successes after which a pod that was ejected for
-	// failures counts as healthy, because the verdict is then out of date.
-	recoveredAfter = 8
 	// recoveryTicks is the number of ticks with calls and hardly any failures that end an episode.
 	recoveryTicks = 6
 	// flappingRecoveryTicks replaces recoveryTicks within flapPeriod of the previous episode.
@@ -52,14 +49,13 @@ const (
 // problem is a Watcher's state for a service while it is unhealthy, and for flapPeriod afterwards.
 type problem struct {
 	census
-	responseChain []string  // the cause chain that most failed responses report
-	gossipChain   []string  // the cause chain that most affected pods publish by gossip
-	awaitingPods  bool      // recovery has been logged, but some pods had not responded yet
-	ended         time.Time // end of the previous logged episode
-	endedEarly    bool      // it ended only because load balancing passed over the few failing pods
-	warned        time.Time // time of the last warning about one of the endpoints
-	ticks         int       // ticks since the episode began; 0 if there is none
-	unlogged      unloggedCalls
+	awaitingPods bool      // recovery has been logged, but some pods had not responded yet
+	ended        time.Time // end of the previous logged episode
+	endedEarly   bool      // it ended only because load balancing passed over the few failing pods
+	warned       time.Time // time of the last warning about one of the endpoints
+	ticks        int       // ticks since the episode began; 0 if there is none
+	unlogged     unloggedCalls
+	finding      findingState
 	episode
 
 	current   *model.ServiceStatus // see Service.status
@@ -68,15 +64,12 @@ type problem struct {
 
 // census sums up the failures at a service's endpoints in one tick.
 type census struct {
-	tick           counts
-	spilled        bool              // calls succeed, but only at endpoints that this process does not prefer
-	bad            int               // pods that are ejected, or where most attempts fail
-	down           int               // pods in use that have had no success since their last failure
-	affectedPods   int               // pods where a significant share fails, such as all calls of one route
-	ejected        bool              // some of the bad pods are ejected or bypassed
-	worst          *Endpoint         // one of the bad pods
-	responseChains map[string]uint64 // recent failed responses, by cause chain
-	gossipChains   map[string]uint64 // affected pods, by the cause chain that they publish
+	tick         counts
+	spilled      bool // calls succeed, but only at endpoints that this process does not prefer
+	bad          int  // pods that are ejected, or where most attempts fail
+	down         int  // pods in use that have had no success since their last failure
+	affectedPods int  // pods where a significant share fails, such as all calls of one route
+	ejected      bool // some of the bad pods are ejected or bypassed
 }
 
 // episode is a period in which a service is unhealthy.
@@ -96,7 +89,7 @@ type episode struct {
 // least until the next tick.
 func (s *Service) ensureProblem() *problem {
 	if s.problem == nil {
-		s.problem = &problem{census: census{responseChains: map[string]uint64{}, gossipChains: map[string]uint64{}}}
+		s.problem = new(problem)
 	}
 	return s.problem
 }
@@ -130,25 +123,24 @@ func (s *Service) allowWarning(now time.Time) bool {
 
 // resetCensus clears the census, and drops the whole problem state if it is no longer needed.
 func (s *Service) resetCensus(now time.Time) {
-	clear(s.responseChains)
-	clear(s.gossipChains)
-	s.census = census{responseChains: s.responseChains, gossipChains: s.gossipChains}
+	s.census = census{}
 	if s.ticks > 0 || s.awaitingPods {
 		return // The service has not fully recovered.
 	}
-	if s.unlogged.idle(now) && !s.recentlyReported(now) {
+	if s.unlogged.idle(now) && s.finding.idle(now) && !s.recentlyReported(now) {
 		s.problem = nil
 	}
 }
 
 // advance updates the service's episode with the census of one tick, and logs any transition.
 func (s *Service) advance(w *Watcher) {
-	s.responseChain = AgreedChain(s.responseChains, minAffectedCalls)
-	s.gossipChain = AgreedChain(s.gossipChains, uint64(s.affectedPods+1)/2)
 	status := s.status(clock.Now())
 	s.tick.ok = s.ok
 	s.tick.calls.Succeeded = s.succeeded
 	s.spilled = spilled(status)
+	if w.Cluster != nil {
+		s.updateFinding(w, status)
+	}
 	s.unlogged.add(s.tick.calls, w.before)
 	if s.awaitingPods && s.down == 0 && s.all > 0 {
 		s.awaitingPods = false
@@ -221,8 +213,11 @@ func spilled(st *model.ServiceStatus) bool {
 // worthLogging reports whether an episode that has not been logged yet is long and severe enough to
 // log.
 func (s *Service) worthLogging(w *Watcher, is *diagnosis) bool {
+	if is.culprit.Kind == "" && !is.spilled && s.sum.timedOut+s.sum.failed > 0 {
+		return false // Attempts have failed, but too few for the status to name a culprit.
+	}
 	least := logAfterTicks
-	if is.chain == nil && (is.downstream || s.recent.timedOut > 0) {
+	if len(is.culprit.Chain) == 0 && (is.downstream() || s.recent.timedOut > 0 || is.cause == model.CauseUnresponsive) {
 		least = logUnattributedAfterTicks
 	}
 	affectsCallers := s.sum.manyAffected() || s.spilled
@@ -244,10 +239,8 @@ func (s *Service) logNewDiagnosis(w *Watcher, is diagnosis) {
 	s.logProblem(w)
 }
 
-// logProblem logs the current diagnosis as a warning, and publishes its cause chain.
+// logProblem logs the current diagnosis as a warning.
 func (s *Service) logProblem(w *Watcher) {
-	names := s.diagnosis.chain
-	s.Cause.Store(&names)
 	st := s.status(clock.Now())
 	text := s.sentence(w, &s.recent)
 	if st.Waiting > 0 {
@@ -274,13 +267,12 @@ func (s *Service) endEpisode(w *Watcher) {
 		return
 	}
 	s.ended = w.at
-	s.Cause.Store(nil)
 	what := " has recovered. From "
 	if s.healthyTicks == 0 {
 		what = " has not been called for a minute. From "
 	}
 	text := s.Name() + what + s.began.Format(timeOfDay) + " to " + s.last.Format(timeOfDay) + " " + lostCalls(&s.cost.calls)
-	s.awaitingPods = s.healthyTicks > 0 && !s.diagnosis.downstream && s.down > 0
+	s.awaitingPods = s.healthyTicks > 0 && !s.diagnosis.downstream() && s.down > 0
 	s.endedEarly = s.awaitingPods && !s.widespread
 	if s.awaitingPods {
 		text += fmt.Sprintf(". No response yet from %d of %d %s", s.down, s.all, s.endpointsNoun())
@@ -294,8 +286,8 @@ func (s *Service) attrs(c *counts, more ...slog.Attr) []slog.Attr {
 	if c.calls.Waited > 0 {
 		all = append(all, slog.Uint64("waited", c.calls.Waited))
 	}
-	if s.diagnosis.downstream && len(s.diagnosis.chain) > 0 {
-		all = append(all, slog.String("because", strings.Join(s.diagnosis.chain, model.ChainSeparator)))
+	if chain := s.diagnosis.culprit.Chain; len(chain) > 0 {
+		all = append(all, slog.String("because", strings.Join(chain, model.ChainSeparator)))
 	}
 	return s.callAttrs(&c.calls, append(all, more...)...)
 }

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"log/slog"
 	"time"
 
@@ -22,6 +23,25 @@ type unloggedCalls struct {
 	model.CallCounts
 	since    time.Time
 	lastLine time.Time // when failures were last logged
+
+	failedAt      string // the endpoint of the first attempt that has failed since then, by its own fault
+	failedAtOther bool   // an attempt at another one has too
+}
+
+// attemptFailed records that an attempt has failed at an endpoint.
+func (u *unloggedCalls) attemptFailed(endpoint string) {
+	u.failedAt = cmp.Or(u.failedAt, endpoint)
+	u.failedAtOther = u.failedAtOther || endpoint != u.failedAt
+}
+
+// whereCallsFailed returns the end of a line about a few failed calls. They may be too few to name a
+// culprit, but the reader can still see whether the replicas' lines agree on one pod.
+func (s *Service) whereCallsFailed(w *Watcher) string {
+	u := &s.unlogged
+	if u.failedAt == "" || u.failedAtOther || len(s.Endpoints()) < 2 {
+		return ""
+	}
+	return "; attempts have failed only at " + w.podName(u.failedAt)
 }
 
 // add counts the calls of a tick that began at the given time.
@@ -61,7 +81,7 @@ func (s *Service) logFailures(w *Watcher) {
 		if u.SuccessRate() < warnBelowSuccess {
 			level = slog.LevelWarn
 		}
-		w.log(level, s.Name()+": since "+u.since.Format(timeOfDay)+", "+lostCalls(&u.CallCounts), s.callAttrs(&u.CallCounts)...)
+		w.log(level, s.Name()+": since "+u.since.Format(timeOfDay)+", "+lostCalls(&u.CallCounts)+s.whereCallsFailed(w), s.callAttrs(&u.CallCounts)...)
 	}
 	s.unlogged = unloggedCalls{lastLine: w.at}
 }

@@ -3,7 +3,6 @@ package monitor
 import (
 	"fmt"
 	"log/slog"
-	"math"
 	"slices"
 	"time"
 
@@ -17,7 +16,6 @@ func (w *Watcher) Track(e *Endpoint, sample *model.Sample) {
 	now := clock.Now()
 	was := e.Totals
 	e.Totals = sample.Totals
-	e.outcomes.inFlight = int16(min(sample.Flow.InFlight, math.MaxInt16))
 	e.countTimeouts(now, &was)
 	seen := incident.Observation{
 		Advice: e.Advice(), Breaker: e.Breaker(), Ejection: e.Ejection(now), Status: e.Status(now),
@@ -34,6 +32,11 @@ func (w *Watcher) Track(e *Endpoint, sample *model.Sample) {
 	}
 	seen.Bypassed = e.bypassed(now, &seen.Status)
 	e.outcomes.bypassed = seen.Bypassed && !seen.Status.Spare
+	e.outcomes.faulty = model.IsFault(seen.Status.Cause)
+	if seen.Status.Cause == "" && e.Throttles(now) {
+		seen.Status.Cause = model.CauseThrottling
+		seen.Throttles = true
+	}
 	before, calls := e.Service.countCalls(w.tick, now)
 	if (e.history == nil || e.history.incidents == nil) && seen.Quiet() {
 		return
@@ -42,8 +45,9 @@ func (w *Watcher) Track(e *Endpoint, sample *model.Sample) {
 	b, _ := e.Service.Budget()
 	seen.Borrowed = b.Borrowed
 	seen.ServiceCalls = calls
+	seen.Culprit = e.Service.RecentCulprit(now)
 	if seen.Status.Cause != "" {
-		seen.Serving = e.Service.status(now).Serving
+		seen.Serving = slices.DeleteFunc(slices.Clone(e.Service.status(now).Serving), func(name string) bool { return name == e.Name() })
 	}
 	if p.incidents == nil { // all other counters were zero, because the endpoint was quiet
 		p.incidents = incident.New(w.before, incident.Counters{Totals: was, Borrowed: b.Borrowed, ServiceCalls: before})
@@ -97,6 +101,10 @@ func (w *Watcher) Ongoing(e *Endpoint) *incident.Record {
 // complete fills in the fields of a record that the tracker does not know.
 func (w *Watcher) complete(e *Endpoint, r *incident.Record) {
 	r.Member = w.Member.Name
+	r.Program = w.Member.Program
+	if w.Member.Addr != nil {
+		r.Addr = w.Member.Addr()
+	}
 	r.Zone = w.Zone
 	r.Alone = w.Cluster == nil
 	r.Service = e.Service.Name()
@@ -113,7 +121,7 @@ func (w *Watcher) complete(e *Endpoint, r *incident.Record) {
 	if len(e.Service.Endpoints()) == 1 {
 		subject = r.Service
 	}
-	r.Summary = incident.Summarize(subject, r.Cause, &r.Callers)
+	r.Summary = incident.Summarize(subject, r.Cause, &r.Callers) + model.CulpritClause(r.Service, &r.Culprit)
 }
 
 // emit completes the record of a finished incident, and passes it to the log and the hook. r may be

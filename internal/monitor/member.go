@@ -13,6 +13,8 @@ import (
 // Member identifies the process in its incident records.
 type Member struct {
 	Name    string
+	Program string        // empty without a cluster
+	Addr    func() string // returns the gossip address, which can change; nil without a cluster
 	records atomic.Uint64 // records emitted so far; numbers their IDs
 }
 

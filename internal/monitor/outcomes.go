@@ -1,11 +1,9 @@
 package monitor
 
 import (
-	"strings"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/causechain"
 )
 
 // outcomes tracks the recent attempt outcomes of one endpoint. Every endpoint has one, so the
@@ -15,17 +13,12 @@ type outcomes struct {
 	last        attempts // attempts in the last observed tick
 	demand      uint32   // cumulative first attempts as of that tick, including those in flight
 	tick        uint16   // number of that tick
-	inFlight    int16    // attempts in flight in that tick
-	successes   int16    // consecutive successes, capped at recoveredAfter; see resetSuccesses
 	calledTicks uint8    // remaining ticks for which the endpoint counts as recently called
 	known, left bool     // the counters have been read; the endpoint is no longer in use
 	down        bool     // attempts have failed, and none has succeeded since
+	faulty      bool     // its status has a fault
 	bypassed    bool     // it is a preferred endpoint, but calls stay away from it
 }
-
-// resetSuccesses restarts the count of successes, and leaves out the attempts in flight. Errors
-// return sooner than responses, so the rest of a batch at a flaky pod would look like a recovery.
-func (n *outcomes) resetSuccesses() { n.successes = -n.inFlight }
 
 // reading is a snapshot of an endpoint's cumulative counters, which may wrap around.
 type reading struct{ ok, timedOut, failed, unsent, downstream uint32 }
@@ -74,10 +67,6 @@ func (e *Endpoint) recordTick(d *counts) (since counts) {
 	} else if n.calledTicks > 0 {
 		n.calledTicks--
 	}
-	n.successes = int16(min(int64(n.successes)+int64(d.ok), recoveredAfter))
-	if d.unsuccessful() > 0 {
-		n.resetSuccesses()
-	}
 	return since
 }
 
@@ -117,39 +106,39 @@ func (w *Watcher) observe(now time.Duration, e *Endpoint) {
 	if d != (counts{ok: d.ok}) {
 		s.ensureProblem().tick.add(d)
 	}
+	if d.timedOut+d.failed > d.downstream {
+		s.unlogged.attemptFailed(e.Name())
+	}
 	if n.left {
 		return
 	}
 	s.all++
 	n.down = d.ok == 0 && (n.down || d.timedOut+d.failed > 0)
+	if n.faulty {
+		s.ensureProblem()
+	}
 	if n.down {
 		s.ensureProblem().down++
 	}
-	for _, b := range e.Causes(now) {
-		s.ensureProblem().responseChains[strings.Join(b.Services, model.ChainSeparator)] += b.Answers
-	}
 	a := e.Ejection(now)
-	if a.Share == 0 { // the cluster may eject a pod before this process has seen it fail
-		n.resetSuccesses()
-	}
-	recovered := a.Fault != model.FaultSlow && n.successes >= recoveredAfter
 	// The share can stay small if the breaker keeps most attempts from a pod that is down.
 	severe := a.Share > 0.5 || a.Share > 0 && n.down
-	ejected := severe && reportable(&a) && !recovered
+	ejected := severe && reportable(&a) && e.Status(now).Cause != model.CauseRecovering
 	avoided := ejected || n.bypassed
 	if avoided || since.unsuccessful() > since.ok {
 		x := s.ensureProblem()
 		x.bad++
-		x.worst = e
 		x.ejected = x.ejected || avoided
 	}
 	if since.significant(since.unsuccessful()) {
 		s.ensureProblem().affectedPods++
-		if w.Cluster != nil {
-			if _, downstream := w.Cluster.Peer(e.Name()); downstream != "" {
-				s.gossipChains[strings.Join(causechain.Services(downstream), model.ChainSeparator)]++
-			}
+	}
+	if w.Cluster != nil {
+		var announced []string
+		if n.down || n.faulty || since.unsuccessful() > 0 {
+			_, announced = w.Cluster.Peer(s.Name(), e.Name())
 		}
+		e.SetAnnouncedChain(announced)
 	}
 	if avoided || n.calledTicks > 0 {
 		s.pods++

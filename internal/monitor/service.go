@@ -7,7 +7,6 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/causechain"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -140,32 +139,6 @@ func (w *Watcher) finishTick() {
 type Trouble struct {
 	Service string `json:"service"`
 	Says    string `json:"says"` // one or two human-readable sentences
-}
-
-// FailingDependency returns the cause chain of the service at which most calls of this process are
-// affected, in the format of package causechain, or "" if there is none. This process's own callers
-// need it by gossip, because they may receive no response while it waits for that service.
-func (w *Watcher) FailingDependency() (chain string) {
-	var worst *Service
-	for _, s := range w.services {
-		if s.problem == nil || s.ticks < logAfterTicks || !s.widespread {
-			continue
-		}
-		if !s.sum.manyAffected() {
-			continue
-		}
-		if worst == nil || s.sum.affected() > worst.sum.affected() {
-			worst = s
-		}
-	}
-	if worst == nil {
-		return ""
-	}
-	is := worst.diagnose()
-	for _, name := range slices.Backward(append([]string{worst.Name()}, is.chain...)) {
-		chain = causechain.Encode([]causechain.Cause{{Service: name, Downstream: chain}})
-	}
-	return chain
 }
 
 // Troubles returns the services that have a logged problem, sorted by name.

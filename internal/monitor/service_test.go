@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -65,6 +66,15 @@ func send(e *monitor.Endpoint, n uint64, o model.Outcome) {
 	for range n {
 		e.Send(e.Advice(), time.Second, false, 0).End(o, time.Millisecond)
 	}
+}
+
+// finding returns the path of the first finding, or "".
+func (v *caller) finding() string {
+	all := v.w.Findings()
+	if len(all) == 0 {
+		return ""
+	}
+	return strings.Join(all[0].Path(), " ")
 }
 
 // wants checks the lines since the last call.
@@ -176,17 +186,17 @@ func TestIntermediateServiceIsNotBlamed(t *testing.T) {
 
 		v = newEvening(t, "orders") // No response ever arrives, but its pods are members of the cluster.
 		below := ""
-		v.w.Cluster = clusterlog.Cluster(func(string) (string, string) { return "", below })
+		v.w.Cluster = clusterlog.Cluster(func(_, _ string) (string, []string) { return "", strings.Fields(below) })
 		v.run(time.Minute, 5, 0, 0)
 		v.run(time.Second, 0, 3, 0)
-		if v.run(tick, 0, 3, 0); v.w.FailingDependency() != "orders" {
-			t.Errorf("others hear of %q", v.w.FailingDependency())
+		if v.run(tick, 0, 3, 0); v.finding() != "orders" {
+			t.Errorf("others hear of %q", v.finding())
 		}
 		below = "payments bank"
 		v.run(10*time.Second, 0, 3, 0)
 		v.wants(`gossip: orders has been unresponsive since ` + at + `, because its calls to payments fail, and those of payments to bank fail: look at bank\. `)
-		if v.w.FailingDependency() != "orders payments bank" {
-			t.Errorf("others hear of %q", v.w.FailingDependency())
+		if v.finding() != "orders payments bank" {
+			t.Errorf("others hear of %q", v.finding())
 		}
 		if refusals := v.pods[0].CauseHint(clock.Now()); refusals != ", because its calls to payments fail, and those of payments to bank fail: look at bank" {
 			t.Errorf("refusals say %q", refusals)
@@ -213,8 +223,8 @@ func TestIntermediateServiceIsNotBlamed(t *testing.T) {
 func TestOneBadPod(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
-		v.w.Cluster = clusterlog.Cluster(func(address string) (string, string) {
-			return map[string]string{"10.0.0.1:80": "payments-1"}[address], ""
+		v.w.Cluster = clusterlog.Cluster(func(_, address string) (string, []string) {
+			return map[string]string{"10.0.0.1:80": "payments-1"}[address], nil
 		})
 		v.run(time.Minute, 5, 0, 0)
 		avoid := func(share float64) {
@@ -270,8 +280,12 @@ func TestOldVerdict(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
 		v.run(time.Minute, 5, 0, 0)
-		v.pods[0].Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(.99), Fault: model.FaultFails})
+		ejection := &model.Ejection{EjectedAt: clock.Now()}
+		v.pods[0].Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(.99), Fault: model.FaultFails, Ejection: ejection})
 		v.run(time.Minute, 5, 0, 0)
+		if st := v.service.Status(clock.Now()); st.Summary != "10.0.0.1:80 is recovering; calls go to 10.0.0.2:80 and 10.0.0.3:80 and succeed" || st.Culprit.Kind != "" {
+			t.Errorf("the status is %+v", st)
+		}
 		v.wants()
 		v.pods[0].Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3})
 		v.run(5*time.Second, 0, 0, 2)

@@ -30,9 +30,9 @@ type Logger interface {
 
 // Cluster supplies what only a cluster member reports: verdicts, overrides and shadow mode.
 type Cluster interface {
-	// Peer returns the name of the pod at an address, and the cause chain that the member there
-	// publishes for its failing calls, in the format of package causechain. Either may be empty.
-	Peer(address string) (name, chain string)
+	// Peer returns the name of the pod at an endpoint's address, and the cause chain that the process
+	// there publishes for its failing calls. Either may be empty.
+	Peer(service, address string) (name string, chain []string)
 	// Observe extends the process's own observation with the cluster's view.
 	Observe(now time.Duration, e *upstream.Endpoint, own incident.Observation) incident.Observation
 	// Lines extends the process's own log line for an endpoint, given the cluster's advice a.

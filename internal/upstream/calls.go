@@ -1,7 +1,6 @@
 package upstream
 
 import (
-	"cmp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,9 +12,6 @@ const (
 	windowSeconds    = 10 // the longest rolling window of calls, and how long a success counts as recent
 	minWindowSeconds = 3  // the shortest one, so that the status follows a recovery quickly
 	minWindowCalls   = 20 // the window grows beyond its minimum until it holds this many calls
-
-	failureStreak       = 3  // failed attempts in a row that make an endpoint unhealthy
-	failureStreakExpiry = 60 // seconds after the last of them until the streak is forgotten
 )
 
 // callCounter counts the calls to a service by their outcome. A successful call costs nothing here:
@@ -41,13 +37,17 @@ type callCounter struct {
 
 // callBucket holds the calls of one second.
 type callBucket struct {
-	second                              int64
-	succeeded, failed, rejected, waited uint32
-	timedOutAttempts, failedAttempts    uint32
+	second                                int64
+	succeeded, failed, rejected, waited   uint32
+	timedOutAttempts, failedAttempts      uint32
+	downstreamAttempts, throttledAttempts uint32
 }
 
 // secondOf needs 64 bits, because clock.Now counts from 1970.
 func secondOf(now time.Duration) int64 { return int64(now / time.Second) }
+
+// clockOf returns the reading of clock.Now at which a second begins.
+func clockOf(second int64) time.Duration { return time.Duration(second) * time.Second }
 
 // Overcounts reports whether the count of failed calls may include calls that succeeded in the end.
 // Without a group, failed calls are estimated as failed and rejected attempts minus retries.
@@ -104,6 +104,8 @@ func (c *callCounter) add(now time.Duration, d model.CallCounts, failed model.Fa
 	b.waited += uint32(d.Waited)
 	b.timedOutAttempts += uint32(failed.TimedOut)
 	b.failedAttempts += uint32(failed.Other)
+	b.downstreamAttempts += uint32(failed.Downstream)
+	b.throttledAttempts += uint32(failed.Throttled)
 	if d.Failed > 0 {
 		if c.failures == nil {
 			c.failures = new(recentFailures)
@@ -187,6 +189,8 @@ func (c *callCounter) recent(now time.Duration) (n model.CallCounts, failed mode
 		n.Add(model.CallCounts{Succeeded: uint64(b.succeeded), Failed: uint64(b.failed), Rejected: uint64(b.rejected), Waited: uint64(b.waited)})
 		failed.TimedOut += uint64(b.timedOutAttempts)
 		failed.Other += uint64(b.failedAttempts)
+		failed.Downstream += uint64(b.downstreamAttempts)
+		failed.Throttled += uint64(b.throttledAttempts)
 	}
 	return n, failed, time.Duration(length) * time.Second
 }
@@ -196,74 +200,4 @@ func (c *callCounter) recentFailures(now time.Duration) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.failures.sum(c.notBeforeNewest(secondOf(now)))
-}
-
-// recentOutcomes summarises an endpoint's latest attempts. The counts are readings of cumulative
-// counters and may wrap, since only their differences matter.
-type recentOutcomes struct {
-	ok, timedOut, failed, rejected, retries, excused uint32
-
-	okAt, failedAt int64 // the seconds of the last success and of the last failure
-	streak         uint8 // failures since the last reading with a success, up to failureStreak
-	timeouts       bool  // the latest failures were mostly timeouts
-	everOK         bool
-}
-
-// countOutcomes adds the attempts that have ended since the last reading to e.recent and to the
-// service's call counts. The caller holds mu, and has collected the counters.
-func (e *Endpoint) countOutcomes(now time.Duration) {
-	r := &e.recent
-	t := cmp.Or(e.tallied.Load(), &noTally)
-	n := &e.sums.attempts
-	grown := func(was *uint32, is uint64) uint64 {
-		d := uint32(is) - *was
-		*was = uint32(is)
-		return uint64(d)
-	}
-	ok := grown(&r.ok, n.OK+t.wouldRefuse.ok.Load()+t.wouldHold.ok.Load())
-	timedOut := grown(&r.timedOut, n.FailSlow)
-	failed := grown(&r.failed, n.FailFast+t.wouldRefuse.failed.Load()+t.wouldHold.failed.Load())
-	rejected := grown(&r.rejected, t.refused.Load()+t.byBreaker.Load())
-	retries := grown(&r.retries, t.retries.Load())
-	if timedOut+failed > 0 {
-		r.failedAt = secondOf(now)
-		r.timeouts = timedOut >= failed
-		r.streak = uint8(min(uint64(r.streak)+timedOut+failed, failureStreak))
-	}
-	if ok > 0 {
-		r.okAt = secondOf(now)
-		r.everOK = true
-		r.streak = 0
-	}
-	d := model.CallCounts{Succeeded: ok}
-	c := &e.service.calls
-	failed += grown(&r.excused, e.DownstreamFailures()) // failures of a downstream dependency are not part of a streak
-	if !c.exact.Load() && !e.implicit.Load() {
-		d.Failed = timedOut + failed - min(retries, timedOut+failed) + rejected
-		d.Rejected = rejected
-		c.retried.CompareAndSwap(false, retries > 0)
-	}
-	if d != (model.CallCounts{}) || timedOut+failed > 0 || c.pending() {
-		c.add(now, d, model.FailedAttempts{TimedOut: timedOut, Other: failed})
-	}
-}
-
-func (r *recentOutcomes) serving(now time.Duration) bool {
-	return r.everOK && secondOf(now)-r.okAt < windowSeconds
-}
-
-func (r *recentOutcomes) failedLately(now time.Duration) bool {
-	return secondOf(now)-r.failedAt < failureStreakExpiry
-}
-
-// cause returns the cause that the current streak of failures suggests, or "" if there is no
-// streak.
-func (r *recentOutcomes) cause(now time.Duration) model.Cause {
-	switch {
-	case r.streak < failureStreak || !r.failedLately(now):
-		return ""
-	case r.timeouts:
-		return model.CauseUnresponsive
-	}
-	return model.CauseFailing
 }

@@ -23,7 +23,10 @@ type causeCounter struct {
 	all    map[string]uint64 // cumulative, by encoded chain
 	recent []causeBucket     // the newest last
 
-	excused atomic.Uint64 // see RecordDownstreamFailure
+	excused   atomic.Uint64            // see RecordDownstreamFailure
+	throttled atomic.Uint64            // see RecordThrottled
+	late      atomic.Uint64            // see RecordLateCall
+	announced atomic.Pointer[[]string] // see SetAnnouncedChain
 }
 
 // causeBucket counts the responses that carried one cause chain within one second.
@@ -83,6 +86,57 @@ func (e *Endpoint) DownstreamFailures() uint64 {
 	return 0
 }
 
+// RecordThrottled counts a response such as 429, which refuses a request but does not count as a failure
+// of the endpoint.
+func (e *Endpoint) RecordThrottled() {
+	if e != nil {
+		syncutil.LoadOrInit(&e.causes).throttled.Add(1)
+	}
+}
+
+func (e *Endpoint) throttledResponses() uint64 {
+	if n := e.causeCounts(); n != nil {
+		return n.throttled.Load()
+	}
+	return 0
+}
+
+// RecordLateCall counts a call that has run out of time at the endpoint although it had enough, and whose
+// attempt does not count as a timeout because the usual latency has risen too.
+func (e *Endpoint) RecordLateCall() {
+	if e != nil {
+		syncutil.LoadOrInit(&e.causes).late.Add(1)
+	}
+}
+
+func (e *Endpoint) lateCalls() uint64 {
+	if n := e.causeCounts(); n != nil {
+		return n.late.Load()
+	}
+	return 0
+}
+
+// SetAnnouncedChain records the cause chain that the endpoint's own process publishes by gossip. It is
+// nil if that publishes none.
+func (e *Endpoint) SetAnnouncedChain(chain []string) {
+	if slices.Equal(chain, e.announcedChain()) {
+		return
+	}
+	own := chain // Only this copy escapes.
+	syncutil.LoadOrInit(&e.causes).announced.Store(&own)
+}
+
+func (e *Endpoint) announcedChain() []string {
+	n := e.causeCounts()
+	if n == nil {
+		return nil
+	}
+	if chain := n.announced.Load(); chain != nil {
+		return *chain
+	}
+	return nil
+}
+
 // Causes returns the cause chains in the failed responses of the last ten seconds, the most
 // frequent first.
 func (e *Endpoint) Causes(now time.Duration) []model.Blame {
@@ -102,21 +156,6 @@ func (e *Endpoint) Causes(now time.Duration) []model.Blame {
 		}
 	}
 	return topCauses(sums)
-}
-
-// CauseHint returns a suffix for error messages that names the dependency to investigate. It is
-// empty unless the log has named one, or the failed responses agree on one.
-func (e *Endpoint) CauseHint(now time.Duration) string {
-	if e == nil {
-		return ""
-	}
-	if names := e.service.Cause.Load(); names != nil && *names != nil {
-		return causechain.Hint(*names)
-	}
-	if all := e.Causes(now); model.MostBlamed(all).Certain() && all[0].Services != nil {
-		return causechain.Hint(all[0].Services)
-	}
-	return ""
 }
 
 // CausesSince is like Causes for all responses since an earlier call, which returned was. Pass nil

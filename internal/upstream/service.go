@@ -14,13 +14,11 @@ import (
 // Service is a member's shared state for one upstream service: its endpoints and the advice
 // about them. It is safe for concurrent use.
 type Service struct {
-	name      string
-	burns     atomic.Uint64 // how often advice has emptied the retry budget
-	watchOnly bool          // see SetWatchOnly
-	shadow    atomic.Uint32 // a ShadowBy
-	// Cause is the chain of downstream dependencies that the log last blamed for this service's
-	// failures, nearest first. It is nil if there is none.
-	Cause       atomic.Pointer[[]string]
+	name        string
+	burns       atomic.Uint64                // how often advice has emptied the retry budget
+	watchOnly   bool                         // see SetWatchOnly
+	shadow      atomic.Uint32                // a ShadowBy
+	culprit     atomic.Pointer[foundCulprit] // of the last Status; nil if that found no trouble
 	clusterSize coord.ClusterSize
 	policy      *Policy // nil without a cluster, where there are no peers to compare with
 	timing      Timing

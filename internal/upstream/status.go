@@ -18,9 +18,11 @@ import (
 func (s *Service) Status(now time.Duration) model.ServiceStatus {
 	st := model.ServiceStatus{Service: s.name, Waiting: s.QueueStatus().Waiting, SchedulingDelay: procpause.RunQueueDelay(now)}
 	all := s.Endpoints()
+	inUse := make([]*Endpoint, 0, len(all))
 	st.Endpoints = make([]model.EndpointStatus, 0, len(all))
 	for _, e := range all {
 		if e.InUse() {
+			inUse = append(inUse, e)
 			st.Endpoints = append(st.Endpoints, e.Status(now))
 		}
 	}
@@ -30,6 +32,7 @@ func (s *Service) Status(now time.Duration) model.ServiceStatus {
 		st.RecentFailures = s.calls.recentFailures(now)
 	}
 	st.Conclude(failed)
+	model.SetCulprit(&st, s.findCulprit(now, &st, inUse, failed))
 	return st
 }
 
@@ -51,6 +54,7 @@ func (e *Endpoint) Status(now time.Duration) model.EndpointStatus {
 	f.Breaker = e.Breaker()
 	f.Ejected = ejected.Share > 0
 	f.Fault = ejected.Fault
+	f.Recovered = f.Ejected && recent.runs.showRecovery(secondOf(now-ejected.Age))
 	f.Streak = recent.cause(now)
 	f.FailedLately = recent.failedLately(now)
 	if f.Limiter.InFlight == 0 && !f.FailedLately { // The limiter learns of a recovery only from the next attempt.

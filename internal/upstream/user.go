@@ -187,13 +187,6 @@ func (u *User) breaker() *LocalBreaker {
 	return &u.own
 }
 
-// OwnPathBroken reports whether this member fails to reach the endpoint although the cluster, which
-// has received its reports, considers the endpoint healthy.
-func (e *Endpoint) OwnPathBroken() bool {
-	own := lastReported(e, (*User).breaker)
-	return own != nil && (*own).OwnPath()
-}
-
 // Breaker returns the state of this member's own breaker, or closed if it has none.
 func (e *Endpoint) Breaker() string {
 	if own := lastReported(e, (*User).breaker); own != nil {

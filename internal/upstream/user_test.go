@@ -17,7 +17,7 @@ func TestUsers(t *testing.T) {
 	e := NewService("payments").Endpoint("a")
 	check := func(when, breaker string, target uint16, avoided float64) {
 		t.Helper()
-		if b, p, a := e.Breaker(), e.Sample().Place.Target, e.Ejection(0).Share; b != breaker || p != target || a != avoided || e.OwnPathBroken() != (breaker == "open") {
+		if b, p, a := e.Breaker(), e.Sample().Place.Target, e.Ejection(0).Share; b != breaker || p != target || a != avoided || e.OwnPathBroken(0) != (breaker == "open") {
 			t.Errorf("%s: breaker %s, target %d, avoided %v; want %s, %d, %v", when, b, p, a, breaker, target, avoided)
 		}
 	}

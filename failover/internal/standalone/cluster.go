@@ -164,6 +164,10 @@ func (c *Cluster) step(now time.Duration) bool {
 	for _, e := range present {
 		publish(e, now, now-c.demandAt < throttleExpiry)
 	}
+	alerted := c.alerted.Load() || now < c.alertUntil
+	if alerted && !r.logsProblem() {
+		c.service.Status(now) // Errors and cause chains use the culprit that this finds.
+	}
 	if r != nil {
 		for _, e := range r.endpoints {
 			r.LogEndpoint(now, e, e.Advice())

@@ -28,6 +28,8 @@ type Meta struct {
 	// Below is the downstream dependency that currently makes its calls fail, in the format of
 	// package causechain. It is usually empty.
 	Below string
+	// Findings is what it has found about its failing calls; see EncodeFindings. It is usually empty.
+	Findings string
 	// Uses holds the marks (see UsesOf) of the services and quotas that it uses. It is empty if it
 	// uses none or too many, or if its release does not publish them.
 	Uses string
@@ -62,6 +64,7 @@ const (
 	metaSwitches   = 10
 	metaChecks     = 11
 	metaOtherPorts = 12
+	metaFindings   = 13
 
 	maxMeta = 512 // bytes, as memberlist allows
 
@@ -90,6 +93,8 @@ func (m Meta) Encode() []byte {
 	section(metaPools, m.Pools, "")
 	section(metaSwitches, m.CanSwitch, m.Switchovers)
 	section(metaOtherPorts, m.OtherPorts != "" && len(b)+2+len(m.OtherPorts) <= maxMeta, m.OtherPorts)
+	findings := firstFindings(m.Findings, min(maxFindingsSize, maxMeta-len(b)-2))
+	section(metaFindings, findings != "", findings)
 	return b
 }
 
@@ -123,6 +128,8 @@ func decodeMeta(b []byte) (m Meta) {
 			if service := string(b[2 : 2+n]); coord.CheckName(service) == nil {
 				m.OtherPorts = service
 			}
+		case metaFindings:
+			m.Findings = firstFindings(string(b[2:2+n]), maxFindingsSize)
 		case metaChecks:
 			copy(m.Checks[:], b[2:2+n])
 		case metaVersionOf:

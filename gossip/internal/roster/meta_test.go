@@ -15,6 +15,7 @@ func FuzzMeta(f *testing.F) {
 	f.Add(Meta{}.Encode())
 	f.Add(Meta{Version: "v1.2.3"}.Encode())
 	f.Add(Meta{Checks: ServiceFilter{15: 1}}.Encode())
+	f.Add(Meta{Findings: EncodeFindings(someFindings)}.Encode())
 	f.Add(Meta{Program: "checkout"}.Encode())
 	f.Add(Meta{Below: "payments ledger"}.Encode())
 	f.Add(Meta{Uses: UsesOf([]string{"payments", "ledger"})}.Encode())
@@ -32,7 +33,11 @@ func FuzzMeta(f *testing.F) {
 		if m.Program != "" && !IsProgram(m.Program) {
 			t.Errorf("program %q", m.Program)
 		}
-		if got := decodeMeta(m.Encode()); got != m {
+		got := decodeMeta(m.Encode())
+		if strings.HasPrefix(m.Findings, got.Findings) { // The last ones are left out if the rest is long.
+			m.Findings = got.Findings
+		}
+		if got != m {
 			t.Errorf("%+v came back as %+v", m, got)
 		}
 	})
@@ -55,7 +60,7 @@ func TestMetaSkipsWhatItDoesNotKnow(t *testing.T) {
 			t.Errorf("%v: %q, want %q", test.meta, got, test.want)
 		}
 	}
-	if n := len(Meta{strings.Repeat("z", MaxZone), true, strings.Repeat("k", MaxKeys*fingerprintSize), strings.Repeat("v", maxVersion), strings.Repeat("p", MaxProgram), true, true, strings.Repeat("b", maxBelow), strings.Repeat("u", maxMarks*markSize), true, strings.Repeat("s", MaxSwitchovers*markSize), strings.Repeat("o", 64), ServiceFilter{1}}.Encode()); n > memberlist.MetaMaxSize {
+	if n := len(Meta{strings.Repeat("z", MaxZone), true, strings.Repeat("k", MaxKeys*fingerprintSize), strings.Repeat("v", maxVersion), strings.Repeat("p", MaxProgram), true, true, strings.Repeat("b", maxBelow), longestFindings(), strings.Repeat("u", maxMarks*markSize), true, strings.Repeat("s", MaxSwitchovers*markSize), strings.Repeat("o", 64), ServiceFilter{1}}.Encode()); n > memberlist.MetaMaxSize {
 		t.Errorf("%d bytes of metadata", n)
 	}
 }
@@ -78,7 +83,7 @@ func TestMetaGolden(t *testing.T) {
 	m := Meta{
 		Zone: "eu", Leaving: true, Keys: "key1key2", Version: "v1.2.3", Program: "shop", Shares: true, Pools: true,
 		Below: "payments ledger", Uses: UsesOf([]string{"payments", "db"}), CanSwitch: true, Switchovers: UsesOf([]string{"db"}),
-		OtherPorts: "db",
+		OtherPorts: "db", Findings: EncodeFindings(someFindings),
 	}
 	m.Checks.Add("payments")
 	golden, err := os.ReadFile("testdata/meta.hex")

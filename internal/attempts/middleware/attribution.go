@@ -1,7 +1,9 @@
 package middleware
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
@@ -28,13 +30,13 @@ func End(ctx context.Context, failed bool) (downstream bool, cause string) {
 	paused := false
 	now := clock.Now()
 	for _, c := range calls {
-		failureRate, optional := dependencies.record(now, failureKind{c.Service, c.Final}, failed)
+		failureRate, optional := dependencies.record(now, failureKind{c.Service, c.Final, c.NameOnly}, failed)
 		if failed && !optional {
-			if failureRate > blameThreshold {
+			if failureRate > blameThreshold && !c.NameOnly {
 				downstream = true
 			}
-			if failureRate >= namingThreshold && !c.Uncertain {
-				causes = append(causes, causechain.Cause{Service: c.Service, Downstream: c.Cause})
+			if failureRate >= namingThreshold && mayName(now, &c) {
+				causes = addCause(causes, &c)
 			}
 		}
 		paused = paused || c.Timeout > 0 && procpause.LongestDelay(now, pauseLookback(&c)) > c.Timeout/2
@@ -43,6 +45,27 @@ func End(ctx context.Context, failed bool) (downstream bool, cause string) {
 		return downstream, ""
 	}
 	return downstream, causechain.Encode(causes)
+}
+
+// mayName reports whether a failure is certain enough for the cause chain.
+func mayName(now time.Duration, c *attempts.Failure) bool {
+	if !c.NameOnly {
+		return !c.Uncertain
+	}
+	if procpause.RunQueueDelay(now) > 0 {
+		return false // The call may have run out of time in this process.
+	}
+	return !Tolerates(now, c.Service)
+}
+
+// addCause names a service at most once.
+func addCause(causes []causechain.Cause, c *attempts.Failure) []causechain.Cause {
+	i := slices.IndexFunc(causes, func(known causechain.Cause) bool { return known.Service == c.Service })
+	if i < 0 {
+		return append(causes, causechain.Cause{Service: c.Service, Downstream: c.Cause})
+	}
+	causes[i].Downstream = cmp.Or(causes[i].Downstream, c.Cause)
+	return causes
 }
 
 // recentPauses is how long after a process pause a timeout may be due to it.

@@ -22,8 +22,9 @@ type dependencyStats struct {
 
 // failureKind is a kind of downstream failure that a request may or may not survive.
 type failureKind struct {
-	service string
-	final   bool // see attempts.Failure.Final
+	service  string
+	final    bool // see attempts.Failure.Final
+	nameOnly bool // see attempts.Failure.NameOnly
 }
 
 var dependencies dependencyTracker
@@ -64,4 +65,18 @@ func (n *dependencyTracker) record(now time.Duration, kind failureKind, failed b
 	}
 	n.stats[kind] = k
 	return failureRate, optional
+}
+
+// Tolerates reports whether the requests of this process usually succeed although a call to the service
+// has finally failed.
+func Tolerates(now time.Duration, service string) bool {
+	dependencies.mu.Lock()
+	defer dependencies.mu.Unlock()
+	for _, nameOnly := range []bool{false, true} {
+		k := dependencies.stats[failureKind{service, true, nameOnly}]
+		if now < k.optionalUntil || 1-k.successRate < blameThreshold {
+			return true
+		}
+	}
+	return false
 }

@@ -10,6 +10,7 @@ package causechain
 
 import (
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -56,6 +57,14 @@ func Encode(calls []Cause) string {
 		}
 	}
 	return strings.Join(chains, ", ")
+}
+
+// Of returns the encoded chain of services that have called each other in the given order.
+func Of(services []string) (value string) {
+	for _, name := range slices.Backward(services) {
+		value = Encode([]Cause{{Service: name, Downstream: value}})
+	}
+	return value
 }
 
 // Read validates the header or trailer values of a failed response and returns the cause chain, as

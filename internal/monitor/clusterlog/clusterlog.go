@@ -25,10 +25,12 @@ const (
 )
 
 // Cluster adapts a function to monitor.Cluster. The function implements Peer.
-type Cluster func(address string) (name, chain string)
+type Cluster func(service, address string) (name string, chain []string)
 
 // Peer implements monitor.Cluster.
-func (c Cluster) Peer(address string) (name, chain string) { return c(address) }
+func (c Cluster) Peer(service, address string) (name string, chain []string) {
+	return c(service, address)
+}
 
 // Observe implements monitor.Cluster. An incident record shows the cluster's advice or, if the
 // cluster restricts nothing, the effect of the local concurrency limit.
@@ -76,7 +78,7 @@ func (Cluster) Lines(now time.Duration, e *upstream.Endpoint, a *model.Advice, l
 	case local:
 		l.Message = monitor.LocalThrottleMessage
 		l.Attrs = localAttrs(now, e)
-	case e.OwnPathBroken():
+	case e.OwnPathBroken(now):
 		l.Message = "calls to an endpoint fail for this member but succeed for others; check this member and its network path"
 		l.Advice = a
 		l.Warn = true

@@ -1,6 +1,7 @@
 package incident
 
 import (
+	"encoding/json"
 	"log/slog"
 	"reflect"
 	"strings"
@@ -12,6 +13,15 @@ import (
 // Record.
 func (r *Record) Attrs() []slog.Attr { return attrs(reflect.ValueOf(*r)) }
 
+// chain is a cause chain that is a JSON array in text logs too. The usual form, "[a b]", would split
+// a name that has a space.
+type chain []string
+
+func (c chain) String() string {
+	text, _ := json.Marshal([]string(c)) // Strings always encode.
+	return string(text)
+}
+
 func attrs(v reflect.Value) (all []slog.Attr) {
 	for i := range v.NumField() {
 		name, option, _ := strings.Cut(v.Type().Field(i).Tag.Get("json"), ",")
@@ -21,6 +31,8 @@ func attrs(v reflect.Value) (all []slog.Attr) {
 			all = append(all, slog.GroupAttrs(name, attrs(x)...))
 		case x.Kind() == reflect.String: // A text handler would call the String method of a Cause.
 			all = append(all, slog.String(name, x.String()))
+		case name == "chain":
+			all = append(all, slog.Any(name, chain(x.Interface().([]string))))
 		default:
 			all = append(all, slog.Any(name, x.Interface()))
 		}

@@ -16,6 +16,27 @@ type causeTime struct {
 	took  time.Duration
 }
 
+// culpritTime is how long the status of the service has named one culprit.
+type culpritTime struct {
+	culprit model.Culprit
+	took    time.Duration
+}
+
+// maxCulprits bounds the culprits that one incident keeps track of.
+const maxCulprits = 16
+
+// noteCulprit records the culprit during an interval.
+func (x *openIncident) noteCulprit(took time.Duration, c *model.Culprit) {
+	i := slices.IndexFunc(x.culprits, func(known culpritTime) bool { return model.SameCulprit(&known.culprit, c) })
+	switch {
+	case c.Kind == "":
+	case i >= 0:
+		x.culprits[i].took += took
+	case len(x.culprits) < maxCulprits:
+		x.culprits = append(x.culprits, culpritTime{*c, took})
+	}
+}
+
 // noteStatus records the status of the endpoint during an interval.
 func (x *openIncident) noteStatus(took time.Duration, s *Observation) {
 	if st := &s.Status; st.Restricted() || st.Ejected {
@@ -24,7 +45,8 @@ func (x *openIncident) noteStatus(took time.Duration, s *Observation) {
 			x.record.Retries = max(x.record.Retries, st.Retries)
 		}
 	}
-	if s.Status.Cause == "" {
+	x.noteCulprit(took, &s.Culprit)
+	if !model.IsFault(s.Status.Cause) {
 		return
 	}
 	i := slices.IndexFunc(x.causes, func(c causeTime) bool { return c.cause == s.Status.Cause })
@@ -40,12 +62,20 @@ func (x *openIncident) noteStatus(took time.Duration, s *Observation) {
 	}
 }
 
-// conclude fills in the fault, the source of the decision, and the effect on callers.
+// conclude fills in the fault, the culprit, the source of the decision, and the effect on callers.
 func (x *openIncident) conclude(r *Record, calls model.CallCounts) {
 	var longest time.Duration
 	for _, c := range x.causes {
 		if c.took > longest {
 			r.Cause, longest = c.cause, c.took
+		}
+	}
+	longest = 0
+	for _, c := range x.culprits {
+		if c.took > longest {
+			r.Culprit = c.culprit
+			r.Culprit.Chain = slices.Clone(c.culprit.Chain)
+			longest = c.took
 		}
 	}
 	for source, took := range x.sources {

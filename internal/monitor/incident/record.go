@@ -20,7 +20,7 @@ const Version = 1
 // the endpoint has its own record, with the same Service and Endpoint and about the same times.
 //
 // An incident begins when the cluster, an operator or the process itself restricts or ejects the
-// endpoint. It is over when the endpoint has been neither restricted nor ejected for 10 seconds.
+// endpoint, or when the endpoint throttles calls so that they fail or wait. It is over when the endpoint has been neither restricted nor ejected for 10 seconds.
 type Record struct {
 	Version  int    `json:"version"`        // version of the format: 1
 	ID       string `json:"id"`             // unique: the member's name and a number
@@ -28,6 +28,11 @@ type Record struct {
 	Zone     string `json:"zone,omitempty"` // the member's zone
 	Service  string `json:"service"`
 	Endpoint string `json:"endpoint"`
+
+	// Program and Addr are the member's Config.Program and gossip address. They are empty without a
+	// cluster, and in records of earlier releases.
+	Program string `json:"program,omitempty"`
+	Addr    string `json:"addr,omitempty"`
 
 	Alone  bool      `json:"alone,omitempty"` // standalone: the process had no cluster
 	Shadow bool      `json:"shadow"`          // in shadow mode for at least part of the time; see Would
@@ -44,6 +49,10 @@ type Record struct {
 	Cause     model.Cause  `json:"cause,omitempty"`     // the cause that lasted longest
 	DecidedBy model.Source `json:"decided_by,omitzero"` // who restricted it longest; omitted if local
 	Callers   Callers      `json:"callers,omitzero"`    // the effect on calls to the whole service
+
+	// Culprit is the one that the status of the service has named for the longest time. It is zero if
+	// there was none, and in records of earlier releases.
+	Culprit model.Culprit `json:"culprit,omitzero"`
 
 	// FoundBy is who restricted the endpoint first. Local means the process itself.
 	FoundBy model.Source `json:"found_by"`

@@ -29,12 +29,14 @@ type Observation struct {
 	Shadow           bool          // the process is in shadow mode and does not follow Advice
 	ThrottlesLocally bool          // the process throttles calls by its own decision
 	Bypassed         bool          // calls stay away from the endpoint because of Status.Cause
+	Throttles        bool          // the endpoint refuses so many requests, as with 429, that calls fail or wait
 	Breaker          string        // the state of the local breaker
 	Ejection         model.Avoidance
 	Counters
 
 	Status  model.EndpointStatus // what is in force in this process
 	Serving []string             // the healthy endpoints of the service that serve calls
+	Culprit model.Culprit        // of the service
 }
 
 // Quiet reports whether the endpoint is unrestricted and no restriction has ever affected its
@@ -56,7 +58,7 @@ func (s *Observation) restrictedBy(called bool) (who model.Source, restricted bo
 		return s.Ejection.Source, true
 	}
 	breakerRestricts := s.Breaker == "open" || s.Breaker == "half-open" && called
-	return model.SourceLocal, s.ThrottlesLocally || s.Bypassed || breakerRestricts
+	return model.SourceLocal, s.ThrottlesLocally || s.Bypassed || s.Throttles || breakerRestricts
 }
 
 // Tracker produces the incident records of one endpoint. It observes the endpoint once per
@@ -79,8 +81,9 @@ type openIncident struct {
 	from      Counters       // the counters at the start
 	timeline  timeline
 
-	causes  []causeTime
-	sources [model.SourceOperator + 1]time.Duration // time for which each source restricted the endpoint
+	causes   []causeTime
+	culprits []culpritTime
+	sources  [model.SourceOperator + 1]time.Duration // time for which each source restricted the endpoint
 
 	// liftedAt is when the last restriction was lifted, and till holds the counters at that time.
 	// liftedAt is zero while the endpoint is restricted.

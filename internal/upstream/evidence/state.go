@@ -20,6 +20,7 @@ type Facts struct {
 	// These only refine State.Cause, so the request path leaves them out.
 	Ejected      bool        // outlier detection has ejected the endpoint
 	Fault        model.Fault // for this reason
+	Recovered    bool        // but its latest attempts have all succeeded
 	Streak       model.Cause // what a streak of failures in the counters of the whole process suggests
 	FailedLately bool        // those counters show a failure within the last minute
 }
@@ -115,10 +116,14 @@ func cause(f *Facts, r *model.Restriction) model.Cause {
 		return model.CauseTrafficSpike
 
 	// 5. The cluster sees hardly any success, or the endpoint is an outlier.
-	case stalled && 2*a.Evidence.Silent >= a.Evidence.Failures, f.Ejected && f.Fault == model.FaultHangs:
+	case stalled && 2*a.Evidence.Silent >= a.Evidence.Failures:
 		return model.CauseUnresponsive
-	case f.Ejected && f.Fault == model.FaultSlow:
+	case f.Ejected && f.Fault == model.FaultSlow: // Successes do not show that it is fast again.
 		return model.CauseSlow
+	case f.Ejected && f.Recovered:
+		return model.CauseRecovering
+	case f.Ejected && f.Fault == model.FaultHangs:
+		return model.CauseUnresponsive
 	case stalled, f.Ejected:
 		return model.CauseFailing
 

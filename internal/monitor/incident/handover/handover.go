@@ -68,15 +68,17 @@ func Read(b []byte, now time.Time) *incident.Record {
 	if len(r.Override) > maxTextBytes || len(r.Because) > model.MaxBlames {
 		return nil
 	}
-	for _, name := range []string{r.ID, r.Member, r.Zone, e.Steward, e.State} {
+	for _, name := range []string{r.ID, r.Member, r.Program, r.Addr, r.Zone, e.Steward, e.State} {
 		if len(name) > maxNameBytes {
 			return nil
 		}
 	}
-	texts := []string{r.ID, r.Member, r.Zone, r.Service, r.Endpoint, r.Override, e.Steward, e.State}
+	texts := []string{r.ID, r.Member, r.Program, r.Addr, r.Zone, r.Service, r.Endpoint, r.Override, e.Steward, e.State}
 	for _, b := range r.Because {
 		texts = append(texts, b.Services...)
 	}
+	texts = append(texts, string(r.Culprit.Kind), r.Culprit.Endpoint)
+	texts = append(texts, r.Culprit.Chain...)
 	for _, text := range texts {
 		if strings.ContainsFunc(text, unicode.IsControl) {
 			return nil

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
@@ -16,14 +17,24 @@ import (
 // Headline summarizes an incident: what was wrong, what callers experienced if that is known, for
 // how long, and where to look.
 func (x *Incident) Headline() string {
-	lasted := clock.Format(x.Ended.Sub(x.Began))
-	because := x.rootCause()
-	if x.Ongoing() {
-		lasted = "ongoing, " + lasted + " so far"
+	return x.headline(x.culprit(), duration(x.Ended.Sub(x.Began), x.Ongoing()))
+}
+
+// duration says how long an incident has lasted.
+func duration(lasted time.Duration, ongoing bool) string {
+	if ongoing {
+		return "ongoing, " + clock.Format(lasted) + " so far"
 	}
+	return clock.Format(lasted)
+}
+
+// headline is Headline for a given culprit and duration.
+func (x *Incident) headline(found model.Culprit, lasted string) string {
+	downstream := found.Kind == model.CulpritDependency
 	if summary := x.summary(); summary != "" {
-		if because != nil {
-			summary += monitor.CauseSuffix(true, because, "")
+		unnamedEndpoint := found.Kind == model.CulpritEndpoint && !strings.Contains(summary, found.Endpoint+" is ")
+		if downstream || unnamedEndpoint {
+			summary += monitor.CauseSuffix(x.Service, &found)
 		}
 		return textutil.Printable(summary + " (" + lasted + ")")
 	}
@@ -32,22 +43,22 @@ func (x *Incident) Headline() string {
 	fault := x.fault()
 	at := x.endpoints(func(r *gossip.Incident) bool { return fault == model.FaultNone || faultOf(r) == fault })
 	state := monitor.FaultPhrase(fault)
-	var where, pod string
+	var where string
 	switch {
-	case because != nil:
+	case downstream:
 		state = monitor.FaultPhrase(model.FaultFails)
 	case len(at) > 1:
 		where = fmt.Sprintf(" on %d pods", len(at))
 	case x.firstEjection() != nil:
 		where = " on 1 pod"
-		pod = at[0]
+		found = model.Culprit{Kind: model.CulpritEndpoint, Endpoint: at[0]}
 	case at[0] != x.Service:
 		where = " at " + at[0]
 	}
-	if fault == model.FaultNone && because == nil {
+	if fault == model.FaultNone && !downstream {
 		return textutil.Printable(x.Service + " was restricted" + where + " for " + lasted)
 	}
-	return textutil.Printable(x.Service + " was" + strings.TrimPrefix(state, "is") + where + " for " + lasted + monitor.CauseSuffix(because != nil, because, pod))
+	return textutil.Printable(x.Service + " was" + strings.TrimPrefix(state, "is") + where + " for " + lasted + monitor.CauseSuffix(x.Service, &found))
 }
 
 // fault returns the fault that accounts for the most calls that failed, were rejected, or would
@@ -82,19 +93,6 @@ func faultOf(r *gossip.Incident) model.Fault {
 		return model.FaultHangs
 	}
 	return model.FaultFails
-}
-
-// rootCause returns the chain of downstream dependencies that caused the failures, if most failed
-// responses name the same chain and there are enough of them.
-func (x *Incident) rootCause() []string {
-	names := map[string]uint64{}
-	failed := x.Enforcing.Failed + x.Shadow.Failed
-	for i := range x.Records {
-		for _, b := range x.Records[i].Because {
-			names[strings.Join(b.Services, model.ChainSeparator)] += b.Answers
-		}
-	}
-	return monitor.AgreedChain(names, max(3, failed/4))
 }
 
 // endpoints returns the sorted endpoint names of the matching records.

@@ -1,0 +1,63 @@
+package failover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model/causechain"
+)
+
+// This file decides whether a failed call points to its service when the culprit is sought. That includes
+// failures that do not count against an endpoint, and it changes nothing about any call.
+
+// nameCall offers a failed call for the cause chain of the incoming request for which it was made.
+func (l *retryLoop) nameCall(ctx context.Context, request *attempts.Request) {
+	found := l.group.shared.RecentCulprit(clock.Now())
+	r := l.Latest()
+	var named bool
+	switch {
+	case errors.Is(ctx.Err(), context.Canceled):
+	case l.ranOutOfTime(ctx):
+		named = l.hadEnoughTime()
+	case r.Rejected: // It stands for the earlier failures.
+		named = found.Kind != ""
+	default:
+		named = r.Mark.Throttled || l.serviceAtFault()
+	}
+	if named {
+		// After a timeout or a rejection there is no response, but earlier ones may have led further.
+		request.NameCall(l.group.service, cmp.Or(l.Last.Mark.Cause, causechain.Of(found.Chain)))
+	}
+}
+
+// countLateCall lets the status know of a call that has timed out at a service that has become slow.
+func (l *retryLoop) countLateCall() {
+	if l.Sent == 0 || l.lastVerdict.Outcome.Counts() || l.Last.Mark.Downstream {
+		return // There was no attempt, or it is counted already.
+	}
+	timedOut := l.Last.TimedOut || l.Last.TooSlow || errors.Is(l.Last.Err, context.DeadlineExceeded)
+	if timedOut && l.hadEnoughTime() {
+		l.failedAt.Shared.RecordLateCall()
+	}
+}
+
+func (l *retryLoop) ranOutOfTime(ctx context.Context) bool {
+	return ctx.Err() != nil || l.Latest().TimedOut || l.Last.TooSlow
+}
+
+// minEnoughTime is the least time that is enough for a call of which the caller's timeout is unknown.
+const minEnoughTime = 100 * time.Millisecond
+
+// hadEnoughTime reports whether the service has used up the time of a call, which had not gone elsewhere before.
+func (l *retryLoop) hadEnoughTime() bool {
+	now := clock.Now()
+	took := now - min(cmp.Or(l.firstSent, now), cmp.Or(l.Since, now))
+	if age, known := l.Terms.RequestAge(); known {
+		return 2*took >= age
+	}
+	return l.at != nil && took > max(l.at.Evidence.Latency(), minEnoughTime)
+}

@@ -1,0 +1,111 @@
+package failover_test
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
+	"github.com/murmuration-go/murmuration/retry/retryhttp"
+)
+
+// middleTier is a server that works for a while, and then calls a dependency. Its clients wait for a second.
+type middleTier struct {
+	group   *failover.Group
+	handler http.Handler
+
+	mu            sync.Mutex
+	work, latency time.Duration
+	status        int // of the dependency
+}
+
+func newMiddleTier(t *testing.T, dependency string) *middleTier {
+	g, err := failover.New(dependency, failover.Config{Endpoints: []failover.Endpoint{{URL: "http://dependency"}}, Logger: grouptest.Quick().Logger})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = g.Close() })
+	m := &middleTier{group: g, latency: 50 * time.Millisecond, status: http.StatusOK}
+	client := &http.Client{Transport: failoverhttp.NewTransport(g, calltest.Transport(func(r *http.Request) (*http.Response, error) {
+		_, latency, status := m.state()
+		if err := testbed.Sleep(r.Context(), latency); err != nil {
+			return nil, err
+		}
+		return &http.Response{StatusCode: status, Header: http.Header{}, Body: http.NoBody, Request: r}, nil
+	}))}
+	m.handler = retryhttp.Internal(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		work, _, _ := m.state()
+		time.Sleep(work)
+		if testbed.Get(r.Context(), client, "http://dependency/") != nil {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+	}))
+	return m
+}
+
+func (m *middleTier) state() (work, latency time.Duration, status int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.work, m.latency, m.status
+}
+
+func (m *middleTier) set(work, latency time.Duration, status int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.work, m.latency, m.status = work, latency, status
+}
+
+// serve handles a request, and returns the response.
+func (m *middleTier) serve(ctx context.Context) *httptest.ResponseRecorder {
+	r := httptest.NewRequestWithContext(ctx, http.MethodGet, "/", http.NoBody)
+	r.Header.Set(retryhttp.Timeout, "1000")
+	w := httptest.NewRecorder()
+	m.handler.ServeHTTP(w, r)
+	return w
+}
+
+func TestAServerNamesTheCallThatHasMadeItsRequestFail(t *testing.T) {
+	const ms = time.Millisecond
+	for _, tc := range []struct {
+		name          string
+		usualLatency  time.Duration
+		work, latency time.Duration
+		status        int
+		named         bool
+		culprit       failover.CulpritKind
+	}{
+		{"throttles", 50 * ms, 0, 50 * ms, http.StatusTooManyRequests, true, failover.CulpritService},
+		{"is-slow", 900 * ms, 0, 1100 * ms, http.StatusOK, true, failover.CulpritService},
+		{"has-no-time", 50 * ms, 960 * ms, 50 * ms, http.StatusOK, false, ""},
+	} {
+		virtualtime.Test(t, func(t *testing.T) {
+			m := newMiddleTier(t, tc.name)
+			m.set(0, tc.usualLatency, http.StatusOK)
+			for range 100 {
+				m.serve(t.Context())
+			}
+			m.set(tc.work, tc.latency, tc.status)
+			w := m.serve(t.Context())
+			if named := len(retryhttp.ReadBecause(w.Header())) > 0; w.Code == http.StatusOK || named != tc.named {
+				t.Errorf("a dependency that %s: the response is %d with %v", tc.name, w.Code, w.Header())
+			}
+			if retryhttp.FaultBelow(w.Header()) {
+				t.Errorf("a dependency that %s excuses the server, although no attempt counts against it", tc.name)
+			}
+			for range 15 {
+				m.serve(t.Context())
+			}
+			if st := m.group.Status(); st.Culprit.Kind != tc.culprit {
+				t.Errorf("a dependency that %s: the status is %+v", tc.name, st)
+			}
+		})
+	}
+}

@@ -1,0 +1,92 @@
+package gossip
+
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+	"time"
+
+	"github.com/murmuration-go/murmuration/gossip/internal/roster"
+	"github.com/murmuration-go/murmuration/internal/attempts/middleware"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/causechain"
+	"github.com/murmuration-go/murmuration/internal/model/culprit"
+)
+
+// This file publishes in the member's metadata what it has found about its failing calls. Every member
+// derives the root causes from that. The members that call this process need it too, because they may get
+// no response while it waits for a dependency.
+
+const (
+	// maxAnnouncers is about how many replicas of a program announce the same. In a large fleet all of
+	// them find a fault at the same time, and each announcement goes to every member.
+	maxAnnouncers = 16
+
+	// announceInterval is the shortest time between two changes. It also suffices for one to spread.
+	announceInterval = time.Second
+)
+
+// announcer is the driver's state for announcing findings.
+type announcer struct {
+	announcedAt time.Duration // when the metadata last changed
+	announcing  bool          // it has findings
+	waitsSince  time.Duration // since when there have been findings that are not announced; otherwise 0
+}
+
+// announceFindings updates the member's metadata if its findings have changed.
+func (d *driver) announceFindings(now time.Duration) {
+	a := &d.announcer
+	if now-a.announcedAt < announceInterval {
+		return
+	}
+	findings := d.watcher.endpoint.Findings()
+	if len(findings) == 0 {
+		a.waitsSince = 0
+	} else if !a.announcing && !d.mayAnnounce(now, findings) {
+		return
+	}
+	for i := range findings {
+		findings[i].Tolerated = middleware.Tolerates(now, findings[i].Service)
+	}
+	a.announcing = len(findings) > 0
+	changed := d.c.delegate.updateMeta(func(m *roster.Meta) {
+		m.Findings = roster.EncodeFindings(findings)
+		m.Below = failingDependency(findings)
+	})
+	if changed {
+		d.c.metadataChanged()
+		a.announcedAt = now
+	}
+}
+
+// mayAnnounce reports whether it is this member's turn to begin. The replicas of a program begin in waves
+// of doubling size, until enough of them say the same. So any of them can report a fault that only it has.
+func (d *driver) mayAnnounce(now time.Duration, findings []culprit.Finding) bool {
+	a := &d.announcer
+	a.waitsSince = cmp.Or(a.waitsSince, now)
+	rank := 0
+	for i := range d.members {
+		if m := &d.members[i]; m.Program == d.c.cfg.Program && m.Name < d.c.name {
+			rank++
+		}
+	}
+	wave := bits.Len(uint(rank / maxAnnouncers))
+	if now-a.waitsSince < time.Duration(wave)*announceInterval {
+		return false
+	}
+	return wave == 0 || slices.ContainsFunc(findings, func(f culprit.Finding) bool {
+		return d.watcher.rootCauses.announcers(d.c.cfg.Program, &f) < maxAnnouncers
+	})
+}
+
+// failingDependency returns Meta.Below: the cause chain of the first finding that explains why the
+// requests of this process fail.
+func failingDependency(findings []culprit.Finding) string {
+	for i := range findings {
+		f := &findings[i]
+		if f.Affected && !f.Tolerated && f.Culprit.Kind != model.CulpritNetworkPath {
+			return causechain.Of(f.Path())
+		}
+	}
+	return ""
+}

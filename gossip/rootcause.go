@@ -1,0 +1,137 @@
+package gossip
+
+import (
+	"slices"
+	"time"
+
+	"github.com/murmuration-go/murmuration/gossip/internal/roster"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/causechain"
+	"github.com/murmuration-go/murmuration/internal/model/culprit"
+)
+
+// rootCauses derives Health.RootCauses from the metadata of the members. It works only after that has
+// changed, and holds nothing while no member announces a finding.
+type rootCauses struct {
+	outdated bool // the members have changed since update
+	current  []RootCause
+
+	counts    map[announcement]int
+	byProgram map[string][]string // the cause chain that most replicas of a program publish
+
+	// firstSeen has the start of what members of earlier releases announce, since they send none.
+	firstSeen map[memberChain]time.Time
+}
+
+// announcement identifies the findings that say the same.
+type announcement struct {
+	program, service string
+	kind             model.CulpritKind
+}
+
+type memberChain struct{ member, service string }
+
+// update recomputes the root causes if the members have changed.
+func (r *rootCauses) update(members []roster.Member) {
+	if !r.outdated {
+		return
+	}
+	seen := r.firstSeen
+	*r = rootCauses{}
+	if !slices.ContainsFunc(members, func(m roster.Member) bool { return m.Findings != "" || m.Below != "" }) {
+		return
+	}
+	r.counts = map[announcement]int{}
+	r.firstSeen = map[memberChain]time.Time{}
+	var reports []culprit.Report
+	for i := range members {
+		m := &members[i]
+		for _, f := range r.findingsOf(m, seen) {
+			r.counts[announcement{m.Program, f.Service, f.Culprit.Kind}]++
+			reports = append(reports, culprit.Report{Member: textutil.Printable(m.Name), Addr: m.Addr, Program: m.Program, Finding: f})
+		}
+	}
+	r.current = culprit.Roots(reports)
+	r.byProgram = chainsByProgram(members)
+}
+
+// findingsOf returns what a member announces. seen is the previous firstSeen.
+func (r *rootCauses) findingsOf(m *roster.Member, seen map[memberChain]time.Time) []culprit.Finding {
+	if m.Leaving {
+		return nil
+	}
+	if m.Findings != "" {
+		return roster.DecodeFindings(m.Findings)
+	}
+	path := causechain.Services(m.Below)
+	if path == nil {
+		return nil
+	}
+	key := memberChain{m.Name, path[0]}
+	since, known := seen[key]
+	if !known {
+		since = time.Now().Truncate(time.Second)
+	}
+	r.firstSeen[key] = since
+	f := culprit.Finding{Service: path[0], Culprit: model.Culprit{Kind: model.CulpritService}, Since: since, Affected: true}
+	if len(path) > 1 {
+		f.Culprit = model.Culprit{Kind: model.CulpritDependency, Chain: path[1:]}
+	}
+	return []culprit.Finding{f}
+}
+
+// announcers returns how many replicas of a program announce a finding like f.
+func (r *rootCauses) announcers(program string, f *culprit.Finding) int {
+	return r.counts[announcement{program, f.Service, f.Culprit.Kind}]
+}
+
+// chainsByProgram returns a cause chain for each program of which most replicas publish one, or as
+// many as ever do. It is that of the first such replica.
+func chainsByProgram(members []roster.Member) map[string][]string {
+	replicas := map[string]int{}
+	publishing := map[string]int{}
+	chains := map[string][]string{}
+	for i := range members {
+		m := &members[i]
+		replicas[m.Program]++
+		if m.Below == "" {
+			continue
+		}
+		publishing[m.Program]++
+		if chains[m.Program] == nil {
+			chains[m.Program] = causechain.Services(m.Below)
+		}
+	}
+	for program, n := range publishing {
+		if 2*n < min(replicas[program], maxAnnouncers) {
+			delete(chains, program)
+		}
+	}
+	return chains
+}
+
+// peerAt implements monitor.Cluster.Peer.
+func (w *watcher) peerAt(service, endpoint string) (name string, chain []string) {
+	m, name := w.c.roster.At(endpoint)
+	if m.Below != "" {
+		return name, causechain.Services(m.Below)
+	}
+	// Behind a load balancer or on a shared host, only the name of the program shows who serves the calls.
+	return name, w.rootCauses.byProgram[service]
+}
+
+// cloneRootCauses returns a copy that shares no memory with the original.
+func cloneRootCauses(all []RootCause) []RootCause {
+	all = slices.Clone(all)
+	for i := range all {
+		c := &all[i]
+		c.Affected = slices.Clone(c.Affected)
+		c.Through = slices.Clone(c.Through)
+		c.Paths = slices.Clone(c.Paths)
+		for j := range c.Paths {
+			c.Paths[j] = slices.Clone(c.Paths[j])
+		}
+	}
+	return all
+}

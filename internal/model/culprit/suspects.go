@@ -1,0 +1,187 @@
+package culprit
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// This file decides what is wrong at a service that no other failure explains, from the reports of the
+// members that call it.
+
+// suspect identifies a root cause.
+type suspect struct {
+	kind     model.CulpritKind
+	service  string // empty for CulpritNetworkPath, because one member can lose several services
+	endpoint string
+	member   string
+}
+
+// maxEndpointSuspects is how many endpoints of a service are named. Beyond that, the service is at fault.
+const maxEndpointSuspects = 2
+
+// suspectOf returns the suspect that a report names, if it ends at a root.
+func suspectOf(r *Report) suspect {
+	switch kind := r.Culprit.Kind; {
+	case kind == model.CulpritNetworkPath:
+		return suspect{kind: kind, member: r.Member}
+	case len(r.Culprit.Chain) > 0:
+		return suspect{kind: model.CulpritService, service: r.end()}
+	default:
+		return suspect{kind: kind, service: r.Service, endpoint: r.Culprit.Endpoint}
+	}
+}
+
+// suspectsOf returns the suspects of a root, of which there is at least one. The first rule that applies decides.
+func suspectsOf(n *node) []suspect {
+	if n.suspects != nil {
+		return n.suspects
+	}
+	byKind := map[model.CulpritKind]int{}
+	var specific []suspect
+	for _, r := range n.reports {
+		if len(r.Culprit.Chain) > 0 {
+			continue // It only repeats what a direct caller has found.
+		}
+		s := suspectOf(r)
+		byKind[s.kind]++
+		isSpecific := s.kind == model.CulpritEndpoint || s.kind == model.CulpritNetworkPath
+		if isSpecific && !slices.Contains(specific, s) {
+			specific = append(specific, s)
+		}
+	}
+	general := byKind[model.CulpritService] + byKind[model.CulpritDependency]
+	switch {
+	case byKind[model.CulpritFlood] > 0:
+		n.suspects = []suspect{{kind: model.CulpritFlood, service: n.name}}
+	case len(specific) > 0 && len(specific) <= maxEndpointSuspects && byKind[model.CulpritEndpoint]+byKind[model.CulpritNetworkPath] >= general:
+		n.suspects = specific
+	case byKind[model.CulpritDependency] > byKind[model.CulpritService]:
+		n.suspects = []suspect{{kind: model.CulpritDependency, service: n.name}}
+	default:
+		n.suspects = []suspect{{kind: model.CulpritService, service: n.name}}
+	}
+	return n.suspects
+}
+
+// entry collects the reports that one suspect explains.
+type entry struct {
+	suspect
+	direct  []*Report // of the members that call the service
+	reports []*Report // of all members
+	paths   [][]string
+}
+
+type entries map[suspect]*entry
+
+// add assigns a report to the suspects of a root. route leads from the end of the report to the root.
+func (all *entries) add(root *node, r *Report, route []string) {
+	if *all == nil {
+		*all = entries{}
+	}
+	suspects := suspectsOf(root)
+	direct := r.Service == root.name
+	if own := suspectOf(r); direct && slices.Contains(suspects, own) {
+		suspects = []suspect{own}
+	}
+	for _, s := range suspects {
+		e := (*all)[s]
+		if e == nil {
+			e = &entry{suspect: s}
+			(*all)[s] = e
+		}
+		e.reports = append(e.reports, r)
+		if direct {
+			e.direct = append(e.direct, r)
+		}
+		if r.Affected {
+			e.paths = append(e.paths, slices.Concat([]string{cmp.Or(r.Program, r.Member)}, r.Path(), route[1:]))
+		}
+	}
+}
+
+func (all entries) rootCauses() (causes []model.RootCause) {
+	for e := range maps.Values(all) {
+		causes = append(causes, e.rootCause())
+	}
+	slices.SortFunc(causes, func(a, b model.RootCause) int {
+		return cmp.Or(cmp.Compare(len(b.Affected), len(a.Affected)), cmp.Compare(b.Members, a.Members), cmp.Compare(a.Says, b.Says))
+	})
+	return causes[:min(len(causes), MaxRoots)]
+}
+
+func (e *entry) rootCause() model.RootCause {
+	c := model.RootCause{Kind: e.kind, Service: e.service, Endpoint: e.endpoint, Cause: commonCause(e.direct), Members: countMembers(e.reports)}
+	c.Unconfirmed = c.Members == 1 || countMembers(e.direct) == 1
+	c.LookAt = cmp.Or(e.endpoint, e.service)
+	witnesses := e.direct
+	if e.kind == model.CulpritFlood || e.kind == model.CulpritNetworkPath {
+		witnesses = slices.DeleteFunc(slices.Clone(e.direct), func(r *Report) bool { return r.Culprit.Kind != e.kind })
+		nameCaller(&c, witnesses)
+	}
+	if len(witnesses) == 0 {
+		witnesses = e.reports
+	}
+	c.Since = beginning(witnesses)
+	for _, path := range e.paths {
+		c.Affected = append(c.Affected, path[0])
+		c.Through = append(c.Through, path[1:len(path)-1]...)
+	}
+	c.Affected = sortedSet(c.Affected)
+	c.Through = sortedSet(c.Through)
+	slices.SortFunc(e.paths, slices.Compare)
+	c.Paths = slices.CompactFunc(e.paths, slices.Equal)
+	c.Paths = slices.Clone(c.Paths[:min(len(c.Paths), maxListed)])
+	c.Says = sentence(&c)
+	return c
+}
+
+// nameCaller makes the members that have found themselves at fault the subject of a root cause. If
+// they run several programs, it names the one with the most of them.
+func nameCaller(c *model.RootCause, own []*Report) {
+	c.Service = own[0].Service
+	c.Program = mostCommon(own, func(r *Report) string { return r.Program })
+	c.LookAt = cmp.Or(c.Program, c.Service)
+	if countMembers(own) == 1 {
+		c.Member = own[0].Member
+		c.Addr = own[0].Addr
+		c.LookAt = c.Member
+	}
+}
+
+// commonCause returns the cause that most of the reports give.
+func commonCause(reports []*Report) model.Cause {
+	return model.Cause(mostCommon(reports, func(r *Report) string { return string(r.Cause) }))
+}
+
+// mostCommon returns the most frequent value that is not empty, or else "".
+func mostCommon(reports []*Report, of func(*Report) string) (most string) {
+	counts := map[string]int{}
+	for _, r := range reports {
+		counts[of(r)]++
+	}
+	delete(counts, "")
+	for _, value := range slices.Sorted(maps.Keys(counts)) {
+		if counts[value] > counts[most] {
+			most = value
+		}
+	}
+	return most
+}
+
+func countMembers(reports []*Report) int {
+	members := map[string]bool{}
+	for _, r := range reports {
+		members[r.Member] = true
+	}
+	return len(members)
+}
+
+// sortedSet returns the first maxListed of the distinct names.
+func sortedSet(names []string) []string {
+	slices.Sort(names)
+	names = slices.Compact(names)
+	return slices.Clone(names[:min(len(names), maxListed)])
+}

@@ -1,0 +1,144 @@
+package monitor
+
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/culprit"
+)
+
+// This file decides what a member tells the others about its failing calls. Each change goes to every
+// member, so a finding follows the status only with a delay.
+
+const (
+	// findingAfterTicks is how long the status must name another culprit before the finding does.
+	findingAfterTicks = 3
+	// harmlessFindingAfterTicks replaces it for a first finding while no call fails or waits.
+	harmlessFindingAfterTicks = 12
+	// findingDetailsAfterTicks replaces it if only the details differ, such as the cause.
+	findingDetailsAfterTicks = 12
+	// withdrawAfterTicks replaces it if the status names no culprit any more.
+	withdrawAfterTicks = 8
+
+	// troubleGap is the longest time without a culprit that does not end the trouble of a service.
+	troubleGap = 10 * time.Second
+)
+
+// findingState is the state of a service's finding.
+type findingState struct {
+	published culprit.Finding // zero if there is none
+
+	otherCulpritTicks, otherDetailsTicks int // for which the status has differed from it
+
+	began, last time.Time // the first and the last tick in which the status had a culprit
+	affected    uint64    // calls that have failed or waited in that time
+
+	// recovering is set from the end of an outage until the next failed attempt. Endpoints are restored
+	// gradually, and those that are left are no new culprit.
+	recovering bool
+}
+
+// updateFinding follows the status of one tick.
+func (s *Service) updateFinding(w *Watcher, st *model.ServiceStatus) {
+	f := &s.finding
+	f.followTrouble(w, st, &s.tick)
+	is := s.currentFinding(st)
+	if model.SameCulprit(&is.Culprit, &f.published.Culprit) {
+		f.otherCulpritTicks = 0
+	} else {
+		f.otherCulpritTicks++
+	}
+	if is.Equal(&f.published) {
+		f.otherDetailsTicks = 0
+	} else {
+		f.otherDetailsTicks++
+	}
+	detailsAreDue := f.otherCulpritTicks == 0 && f.otherDetailsTicks >= findingDetailsAfterTicks
+	if f.otherCulpritTicks >= f.ticksBefore(&is) || detailsAreDue {
+		f.published = is
+		f.otherCulpritTicks = 0
+		f.otherDetailsTicks = 0
+	}
+}
+
+// followTrouble records since when the service has had a culprit, and what that has cost.
+func (f *findingState) followTrouble(w *Watcher, st *model.ServiceStatus, tick *counts) {
+	switch {
+	case model.AffectsCallers(st):
+		inOutage := f.published.Affected && f.published.Culprit.Kind != model.CulpritEndpoint
+		f.recovering = f.recovering || inOutage
+	case tick.timedOut+tick.failed > 0:
+		f.recovering = false
+	}
+	lost := tick.calls.Failed + tick.calls.Waited
+	if st.Culprit.Kind == "" && tick.unsuccessful()+lost == 0 {
+		return
+	}
+	if w.at.Sub(f.last) > troubleGap {
+		f.began = w.before
+		f.affected = 0
+	}
+	f.last = w.at
+	f.affected += max(lost, tick.timedOut+tick.failed)
+}
+
+// ticksBefore returns for how long a different finding must hold before it is published.
+func (f *findingState) ticksBefore(is *culprit.Finding) int {
+	switch {
+	case is.Service == "":
+		return withdrawAfterTicks
+	case f.published.Service == "" && !is.Affected:
+		return harmlessFindingAfterTicks
+	}
+	return findingAfterTicks
+}
+
+// currentFinding returns the finding that a status supports, or the zero one.
+func (s *Service) currentFinding(st *model.ServiceStatus) culprit.Finding {
+	// Calls hang for a while before the first of them fails or waits, and so do the requests that need them.
+	hangs := st.Cause == model.CauseUnresponsive && len(st.Serving) == 0
+	affected := model.AffectsCallers(st) || model.KeepsFailing(st) || hangs
+	switch {
+	case st.Culprit.Kind == "", st.Impact == model.ImpactIdle:
+		return culprit.Finding{}
+	case affected && !hangs && s.finding.affected < minAffectedCalls:
+		return culprit.Finding{}
+	case !affected && (s.finding.recovering || !model.IsFault(st.Cause)):
+		return culprit.Finding{}
+	}
+	f := culprit.Finding{Service: s.Name(), Culprit: st.Culprit, Cause: st.Cause, Since: s.finding.began, Affected: affected}
+	var responses []model.Blame
+	for _, e := range s.Endpoints() {
+		responses = append(responses, e.Causes(clock.Now())...)
+	}
+	f.Admitted = culprit.AdmitsFault(responses)
+	return f
+}
+
+// idle reports whether the state may be dropped.
+func (f *findingState) idle(now time.Time) bool {
+	return f.published.Service == "" && now.Sub(f.last) > troubleGap
+}
+
+// Findings returns what this process has found about the services whose calls fail. Those that have
+// affected the most calls come first.
+func (w *Watcher) Findings() (all []culprit.Finding) {
+	var services []*Service
+	for _, s := range w.services {
+		if s.problem != nil && s.finding.published.Service != "" {
+			services = append(services, s)
+		}
+	}
+	// Only the magnitude of the counts is compared, so that the order seldom changes.
+	slices.SortFunc(services, func(a, b *Service) int {
+		return cmp.Or(cmp.Compare(bits.Len64(b.finding.affected), bits.Len64(a.finding.affected)), cmp.Compare(a.Name(), b.Name()))
+	})
+	for _, s := range services {
+		all = append(all, s.finding.published)
+	}
+	return all
+}

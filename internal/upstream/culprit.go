@@ -1,0 +1,136 @@
+package upstream
+
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/limiter"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/causechain"
+	"github.com/murmuration-go/murmuration/internal/model/culprit"
+)
+
+// This file gathers the evidence for culprit.Find, and keeps its last result for the request path,
+// which cannot afford to gather it.
+
+const (
+	// culpritFreshFor is how long the request path uses a result. While calls fail, each tick renews it.
+	culpritFreshFor = 2 * time.Second
+	// servesWithin is the age of the last success up to which an endpoint counts as serving requests.
+	servesWithin = 3 * time.Second
+	// culpritMemory is how long a result counts as culprit.Evidence.Previous.
+	culpritMemory = 15 * time.Second
+)
+
+// foundCulprit is a result of culprit.Find, with its time.
+type foundCulprit struct {
+	model.Culprit
+	cause model.Cause // of the status
+	at    time.Duration
+}
+
+// lastCulprit returns the last result, unless it is older than maxAge.
+func (s *Service) lastCulprit(now, maxAge time.Duration) (c model.Culprit, known bool) {
+	found := s.culprit.Load()
+	if found == nil || (now-found.at).Abs() > maxAge {
+		return model.Culprit{}, false
+	}
+	return found.Culprit, true
+}
+
+// RecentCulprit returns the culprit of the last Status, if that was a moment ago. It takes no lock.
+func (s *Service) RecentCulprit(now time.Duration) model.Culprit {
+	c, _ := s.lastCulprit(now, culpritFreshFor)
+	return c
+}
+
+// Throttles reports whether calls to the service fail or wait because this endpoint refuses many of them,
+// as with 429. It need not refuse all.
+func (e *Endpoint) Throttles(now time.Duration) bool {
+	if e == nil {
+		return false
+	}
+	found := e.service.culprit.Load()
+	if found == nil || found.cause != model.CauseThrottling || (now-found.at).Abs() > culpritFreshFor {
+		return false
+	}
+	r := e.recentOutcomes()
+	return r.shares.significant()
+}
+
+// findCulprit returns the culprit for a status. inUse has the endpoints of st.Endpoints.
+func (s *Service) findCulprit(now time.Duration, st *model.ServiceStatus, inUse []*Endpoint, failed model.FailedAttempts) model.Culprit {
+	if !model.Troubled(st) {
+		s.culprit.Store(nil)
+		return model.Culprit{}
+	}
+	v := culprit.Evidence{Service: s.name, Failed: failed}
+	v.Previous, _ = s.lastCulprit(now, culpritMemory)
+	outcomes := make([]recentOutcomes, len(inUse))
+	var firstFailure int64 // of the endpoint that has begun to fail last
+	for i, e := range inUse {
+		outcomes[i] = e.recentOutcomes()
+		if outcomes[i].shares.significant() {
+			firstFailure = max(firstFailure, outcomes[i].shares.since)
+		}
+	}
+	for i, e := range inUse {
+		status := &st.Endpoints[i]
+		v.Serves = v.Serves || status.Cause != model.CauseUnresponsive && now-clockOf(outcomes[i].okAt) <= servesWithin
+		v.Endpoints = append(v.Endpoints, culprit.Endpoint{
+			Name: e.name, State: stateForCulprit(status, &outcomes[i], firstFailure), Spare: status.Spare,
+			Responses: e.Causes(now), Announced: e.announcedChain(),
+			OwnPath: e.OwnPathBroken(now), OthersFail: othersFail(e.Advice()),
+		})
+	}
+	v.Spike = hasSpike(now, st, inUse)
+	c := culprit.Find(&v)
+	s.culprit.Store(&foundCulprit{c, st.Cause, now})
+	return c
+}
+
+// hasSpike returns culprit.Evidence.Spike.
+func hasSpike(now time.Duration, st *model.ServiceStatus, inUse []*Endpoint) bool {
+	strained := model.AffectsCallers(st) || st.Cause == model.CauseTrafficSpike || st.Cause == model.CauseOverloaded
+	if !strained {
+		return false
+	}
+	var demand limiter.Demand // of all endpoints, because traffic may only have moved between them
+	current := false
+	for _, e := range inUse {
+		demand.Add(e.limiter)
+		current = current || e.LimiterState(now).Spike
+	}
+	return current && demand.IsSpike()
+}
+
+// stateForCulprit classifies an endpoint. Only its successes since firstFailure count, which is the second
+// in which its siblings began to fail.
+func stateForCulprit(st *model.EndpointStatus, r *recentOutcomes, firstFailure int64) culprit.State {
+	switch {
+	case model.IsFault(st.Cause), r.shares.mostFail():
+		return culprit.Faulty
+	case r.shares.significant():
+		return culprit.Affected
+	case !st.Serving || r.okAt < firstFailure:
+		return culprit.Unknown
+	case r.runs.succeededSince(firstFailure):
+		return culprit.Reliable
+	}
+	return culprit.Working
+}
+
+// CauseHint returns a suffix for error messages that names the dependency to investigate, or "".
+func (e *Endpoint) CauseHint(now time.Duration) string {
+	if e == nil {
+		return ""
+	}
+	c, known := e.service.lastCulprit(now, culpritFreshFor)
+	if !known { // Nothing reads the status of the service, so only this endpoint's responses count.
+		only := culprit.Endpoint{Responses: e.Causes(now)}
+		c = culprit.Find(&culprit.Evidence{Service: e.service.name, Endpoints: []culprit.Endpoint{only}})
+	}
+	if len(c.Chain) == 0 {
+		return ""
+	}
+	return causechain.Hint(c.Chain)
+}

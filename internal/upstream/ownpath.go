@@ -1,0 +1,81 @@
+package upstream
+
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// This file tells whether calls fail only for this member. The result is for people, and changes no call.
+
+const (
+	// ownPathSlack is by how much a failure may follow the cluster's evidence of other members' successes.
+	// The attempt was sent earlier, and is counted only at the next tick.
+	ownPathSlack = 500 * time.Millisecond
+	// ownPathMemory is how long after the last failure the path counts as broken.
+	ownPathMemory = 30 * time.Second
+	// maxVerdictLag is how old that evidence may be. Aggregators repeat the verdict on a healthy endpoint
+	// every 5 s.
+	maxVerdictLag = 10 * time.Second
+)
+
+// OwnPathBroken reports whether this member fails to reach the endpoint although the cluster, which
+// has received its reports, considers the endpoint healthy.
+func (e *Endpoint) OwnPathBroken(now time.Duration) bool {
+	if e == nil {
+		return false
+	}
+	if own := lastReported(e, (*User).breaker); own != nil && (*own).OwnPath() {
+		return true
+	}
+	// The local breaker stays closed if few attempts are sent, or if each takes long to time out.
+	r := e.recentOutcomes()
+	return r.streak > 0 && e.othersGetResponses(&r) && e.getsNoResponse(now, &r)
+}
+
+// othersGetResponses reports whether other members have succeeded during the present streak of failures.
+func (e *Endpoint) othersGetResponses(r *recentOutcomes) bool {
+	a := e.Advice()
+	if !a.Coordinated() || othersFail(a) {
+		return false
+	}
+	lastFailure := clockOf(r.failedAt)
+	if lastFailure < a.HealthyFrom+time.Second {
+		return false // The endpoint has had an outage, and this member has yet to see its recovery.
+	}
+	return a.HealthyUntil+ownPathSlack >= max(r.streakSince, lastFailure-maxVerdictLag)
+}
+
+// othersFail reports whether the cluster has found anything wrong with an endpoint that one member alone
+// cannot explain.
+func othersFail(a *model.Advice) bool {
+	slow := a.SlowFrom > 0 && a.Speed.Lately > a.SlowFrom
+	return slow || a.FailingMembers > 1 || a.Eject > 0 || a.Outage.Down()
+}
+
+// getsNoResponse reports whether several attempts in a row have got no response, at this endpoint or at
+// all endpoints of the service.
+func (e *Endpoint) getsNoResponse(now time.Duration, r *recentOutcomes) bool {
+	if now-clockOf(r.failedAt) > ownPathMemory {
+		return false
+	}
+	unreached := e.evidence() != nil && e.evidence().Unreached()
+	if !r.timeouts && !unreached {
+		return false
+	}
+	if len(e.Causes(now)) > 0 || e.announcedChain() != nil {
+		return false // It waits for a dependency that the requests of the others may not need.
+	}
+	if r.streak >= failureStreak {
+		return true
+	}
+	failures := 0
+	for _, sibling := range e.service.Endpoints() {
+		its := sibling.recentOutcomes()
+		if clockOf(its.okAt) > r.streakSince {
+			return false
+		}
+		failures += int(its.streak)
+	}
+	return failures >= failureStreak
+}
