@@ -118,7 +118,8 @@ func TestImpactInABrowser(t *testing.T) {
 	page.until("the ongoing incident", says("#incidents", "ongoing")+" && "+says("#incidents", "payments / eu"))
 
 	s.hanging.Store("stock-1")
-	page.until("an outage", says("#headline", "Callers are affected: calls to stock fail")+" && "+says("#notices", "stock is unresponsive; calls fail")+
+	page.until("an outage", says("#headline", "Root cause: stock is unresponsive")+" && "+says("#local", "Callers are affected: calls to stock fail")+
+		" && "+says("#notices", "stock is unresponsive; calls fail")+
 		" && "+cell("Breaker", "open")+" && "+cell("Decided by", "the cluster")+" && "+cell("Retries", "off")+" && "+cell("Active endpoint", "none"))
 	page.until("unanimous verdicts", says("#facts", "Verdicts that disagree0"))
 	if !eval[bool](page, `document.querySelector(".good").getBoundingClientRect().top > document.querySelector("#services .bad").getBoundingClientRect().top`) {

@@ -52,6 +52,8 @@ var pages = map[string]struct{ file, kind string }{
 	"overrides.js":            {"overrides.js", script},
 	"dom.js":                  {"dom.js", script},
 	"status.js":               {"status.js", script},
+	"causes.js":               {"causes.js", script},
+	"rootcauses.js":           {"rootcauses.js", script},
 	"services.js":             {"services.js", script},
 	"decisions.js":            {"decisions.js", script},
 	"incidents.js":            {"incidents.js", script},

@@ -1,8 +1,9 @@
 // Package console serves a status page for a cluster. Mount [Handler] on an internal listener. It
 // is read-only unless its [Options] authorize operators, for example with [Bearer].
 //
-// The page shows the cluster as one member sees it: which endpoints are restricted, who decided
-// that, on what evidence and how long ago. The same data is available as JSON.
+// The page begins with the root causes of the whole cluster. It then shows the cluster as one member
+// sees it: which endpoints are restricted, who decided that, on what evidence and how long ago. The
+// same data is available as JSON.
 //
 //	mux.Handle("/debug/murmuration/", console.Handler(cluster, console.Options{}))
 //
@@ -54,9 +55,16 @@
 //	    incidents      number of incidents in api/v1/incidents
 //	    ongoing_incidents  a list of gossip.Incident that are not over, without their time series
 //	    last_incident  ID of the newest incident in api/v1/incidents; missing if there is none
-//	api/v1/health      a gossip.Health
+//	api/v1/health      a gossip.Health:
+//	    root_causes    where the failures of the whole cluster begin: at most 8 of {kind, service,
+//	                   cause, endpoint, program, member, addr, since, affected, through, paths,
+//	                   members, unconfirmed, look_at, says}, see gossip.RootCause. kind is service,
+//	                   dependency, endpoint, network_path or flood. The key is missing if there is
+//	                   no root cause, and at members of earlier releases
 //	api/v1/members     all of gossip.Member
-//	api/v1/services    a gossip.ServiceStatus for each service: what its callers experience
+//	api/v1/services    a gossip.ServiceStatus for each service: what its callers experience:
+//	    culprit        where the failures of these calls begin: {kind, chain, endpoint}, see
+//	                   failover.Culprit. It is missing if there is none. An incident has this key too
 //	api/v1/endpoints   all endpoints, each as {gossip.Endpoint, load, last, verdicts}:
 //	    load           the last second as {phi, wanted, ok, failed, rejected, retries, demand},
 //	                   see gossip.Point, or null. phi is the admit ratio: the fraction of first

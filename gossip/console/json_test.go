@@ -32,7 +32,7 @@ const (
 )
 
 var paths = []string{
-	"", "app.js", "page.js", "dom.js", "status.js", "services.js", "decisions.js", "incidents.js", "overrides.js", "plots.js", "words.js", "style.css", "icon.svg", "uplot/uPlot.iife.min.js", "uplot/uPlot.min.css", "uplot/LICENSE",
+	"", "app.js", "page.js", "dom.js", "status.js", "causes.js", "rootcauses.js", "services.js", "decisions.js", "incidents.js", "overrides.js", "plots.js", "words.js", "style.css", "icon.svg", "uplot/uPlot.iife.min.js", "uplot/uPlot.min.css", "uplot/LICENSE",
 	"api/v1/snapshot", "api/v1/health", "api/v1/members", "api/v1/services", "api/v1/endpoints", "api/v1/decisions", "api/v1/history", "api/v1/incidents", "api/v1/overrides",
 }
 

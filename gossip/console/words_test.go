@@ -29,10 +29,11 @@ import (
 
 // evaluate is a module for Node.js. It reads the page's modules and the input from standard input.
 const evaluate = `
-const { words, statusModule, input } = JSON.parse(await new Response(process.stdin).text())
+const { words, statusModule, causesModule, input } = JSON.parse(await new Response(process.stdin).text())
 const url = (source) => "data:text/javascript," + encodeURIComponent(source)
 const say = await import(url(words))
-const status = await import(url(statusModule.replace('"./words.js"', () => JSON.stringify(url(words)))))
+const load = (source) => import(url(source.replace('"./words.js"', () => JSON.stringify(url(words)))))
+const [status, causes] = [await load(statusModule), await load(causesModule)]
 console.log(JSON.stringify(%s))`
 
 // say describes endpoints in the words of the page.
@@ -202,22 +203,21 @@ func TestKindsInWords(t *testing.T) {
 }
 
 // inWords evaluates a JavaScript expression over an input. In the expression, the modules
-// words.js and status.js of the page are called say and status.
+// words.js, status.js and causes.js of the page are called say, status and causes.
 func inWords(t testing.TB, expression string, input any) map[string]string {
 	t.Helper()
 	node, err := exec.LookPath("node")
 	if err != nil {
 		t.Skip("the words of the page can only be tested with Node.js, which is not installed")
 	}
-	words, err := os.ReadFile("web/words.js")
-	if err != nil {
-		t.Fatal(err)
+	source := func(name string) string {
+		text, err := os.ReadFile(filepath.Join("web", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
 	}
-	status, err := os.ReadFile("web/status.js")
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := json.Marshal(map[string]any{"words": string(words), "statusModule": string(status), "input": input})
+	text, err := json.Marshal(map[string]any{"words": source("words.js"), "statusModule": source("status.js"), "causesModule": source("causes.js"), "input": input})
 	if err != nil {
 		t.Fatal(err)
 	}

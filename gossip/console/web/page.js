@@ -1,9 +1,11 @@
 // Writes a snapshot into the page.
 
+import * as causes from "./causes.js"
 import * as decisions from "./decisions.js"
 import { $, badge, classify, make, pairs, rows, set, sync } from "./dom.js"
 import * as incidents from "./incidents.js"
 import * as overrides from "./overrides.js"
+import * as rootCauses from "./rootcauses.js"
 import * as services from "./services.js"
 import * as status from "./status.js"
 import * as say from "./words.js"
@@ -13,6 +15,7 @@ const maxNotices = 6 // of each kind
 // show writes the whole page. extra is the age of a stale snapshot in nanoseconds, and else 0.
 export function show(s, extra) {
   const all = status.services(s)
+  title(s, extra)
   header(s)
   overview(all, s, extra)
   services.list(all, s, extra)
@@ -24,25 +27,38 @@ export function show(s, extra) {
   cluster(s, extra)
 }
 
+// title begins with the root cause, because a tab has room for only a few words.
+function title(s, extra) {
+  const brief = causes.brief(s.health.root_causes ?? [])
+  const parts = [brief && extra > 0 ? `Last known: ${brief}` : brief, s.cluster || "no cluster", "Murmuration"]
+  document.title = say.plain(parts.filter(Boolean).join(" – "))
+}
+
 // header is never green. It describes the coordination, which also works during an outage.
 function header(s) {
   const h = s.health
   set($("cluster"), s.cluster || "no cluster")
   set($("member"), h.name ? `as seen by ${say.short(h.name)}${s.zone ? ` in ${s.zone}` : ""}` : "")
   $("member").title = h.name ?? ""
-  document.title = say.plain(`${s.cluster || "no cluster"} – Murmuration`)
   if (h.mode === "alone") badge($("mode"), "warn", "standalone")
   else badge($("mode"), h.mode === "coordinated" ? "none" : "warn", `${say.many(h.members, "member")}, ${h.mode}`)
   $("watching").hidden = !s.endpoints.some((e) => e.shadow) && !h.shadow
 }
 
-// overview shows the headline, and below it a notice for each problem, the most urgent first.
+// overview shows the headline and the root causes of the cluster. Below them is a notice for each
+// problem at this member, the most urgent first.
 function overview(all, s, extra) {
-  const [tone, text] = status.headline(all)
+  const roots = s.health.root_causes ?? []
+  const local = status.headline(all)
+  const [tone, text] = causes.headline(roots, local)
   const notices = [...serviceNotices(all, s, extra), ...clusterNotices(s, extra), ...shadowNotices(s)]
   const problem = notices.some(([, t]) => t === "bad" || t === "warn")
   set($("headline"), extra > 0 ? `No data for ${say.span(extra)}. Last known: ${text}` : text)
-  classify($("headline"), extra > 0 || tone === "good" && problem ? "none" : tone)
+  const shown = (t) => (extra > 0 || t === "good" && problem ? "none" : t)
+  classify($("headline"), shown(tone))
+  rootCauses.list(roots, s, extra)
+  $("local").hidden = roots.length === 0
+  set(classify($("local-headline"), shown(local[0])), local[1])
   sync($("notices"), notices, () => {
     const li = make("li")
     li.append(make("b"), make("div"))

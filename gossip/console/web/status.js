@@ -1,14 +1,13 @@
 // Turns a snapshot into what the page says about services. It does not touch the page.
 //
-// What callers experience, and who decided what, come from the server, which takes them from the
-// same source as errors and metrics. Colours follow the callers' experience rather than the state
-// of endpoints, so a failover that works is not red.
+// What callers experience, who the culprit is, and who decided what, come from the server, which
+// takes them from the same source as errors and metrics. Colours follow the callers' experience
+// rather than the state of endpoints, so a failover that works is not red.
 
 import * as say from "./words.js"
 
 // The tones from the most to the least urgent. They are also classes of the style sheet.
 const tones = ["bad", "warn", "operator", "info", "good", "none"]
-const marks = { bad: "✕", warn: "▲", operator: "◆", info: "↷", good: "●", none: "○" }
 const impacts = { failing: "fail", delayed: "delayed", succeeding: "succeed", idle: "idle" }
 
 const maxNamed = 3 // names in a sentence
@@ -37,11 +36,13 @@ const switched = (active) => Boolean(active) && active.endpoint !== active.endpo
 // failures returns how many calls have failed lately, however small their share is.
 const failures = (status) => Math.max(status.recent_failures ?? 0, status.calls.failed)
 
+const hasFault = (status) => Boolean(status.cause) && !say.recovering(status)
+
 function tone({ status, affected, active, queue }) {
   if (status.impact === "failing") return "bad"
   if (status.impact === "delayed" || failures(status) > 0 || active?.blocked) return "warn"
   if (affected.some((e) => e.override ?? e.routing)) return "operator"
-  if (status.impact === "idle" && status.cause) return "warn"
+  if (status.impact === "idle" && hasFault(status)) return "warn"
   if (status.cause || affected.length > 0 || switched(active) || queue) return "info"
   return status.impact === "idle" ? "none" : "good"
 }
@@ -51,13 +52,16 @@ function names(list) {
   return list.slice(0, maxNamed).join(", ") + (more > 0 ? ` and ${more} more` : "")
 }
 
-// headline answers whether callers are affected: [tone, text].
+// headline answers whether this member's callers are affected: [tone, text].
 export function headline(all) {
   const having = (test) => names(all.filter(test).map((v) => v.name))
   const failing = having((v) => v.status.impact === "failing")
   const delayed = having((v) => v.status.impact === "delayed")
-  const notable = having((v) => v.tone !== "good" && v.tone !== "none")
-  const line = (t, text) => [t, `${marks[t]} ${text}`]
+  const recovers = (v) => v.tone === "info" && say.recovering(v.status)
+  const recovering = having(recovers)
+  const notable = having((v) => v.tone !== "good" && v.tone !== "none" && !recovers(v))
+  const dependencies = [...new Set(all.flatMap((v) => v.status.culprit?.chain?.slice(-1) ?? []))]
+  const line = (t, text) => [t, `${say.marks[t]} ${text}`]
   const losing = all.filter((v) => v.status.impact !== "failing" && failures(v.status) > 0)
   const lost = losing.reduce((n, v) => n + failures(v.status), 0)
   const effects = [
@@ -65,10 +69,12 @@ export function headline(all) {
     delayed && `calls to ${delayed} are delayed`,
     lost > 0 && `${lost} ${lost === 1 ? "call" : "calls"} to ${names(losing.map((v) => v.name))} failed in the last half minute`,
   ].filter(Boolean)
-  if (effects.length > 0) return line(failing ? "bad" : "warn", `${failing || delayed ? "Callers" : "Some callers"} are affected: ${effects.join("; ")}`)
+  const pointer = dependencies.length > 0 ? `; look at ${names(dependencies)}` : ""
+  if (effects.length > 0) return line(failing ? "bad" : "warn", `${failing || delayed ? "Callers" : "Some callers"} are affected: ${effects.join("; ")}${pointer}`)
   if (all.length === 0) return line("none", "No service is in use")
   if (all.every((v) => v.status.impact === "idle")) return line(all[0].tone, "No call has completed recently")
   if (notable) return line(all[0].tone, `Callers are not affected, but look at ${notable}`)
+  if (recovering) return line("info", `Calls succeed, and traffic is returning to recovered endpoints of ${recovering}`)
   return line("good", "Calls succeed, and nothing is restricted")
 }
 
@@ -92,7 +98,6 @@ export function notice(v, at, extra) {
     groups.size > maxGroups ? "More endpoints are listed in the details of the service." : "",
     v.active?.blocked || switched(v.active) ? say.active(v.active) : "",
     v.queue ? say.waiting(v.queue) : "",
-    v.trouble?.says.includes(": look at ") ? `Log: ${v.trouble.says}` : "", // it names a dependency or a pod
   ].filter(Boolean)]
 }
 
@@ -112,7 +117,7 @@ export function row(v) {
   const total = c.succeeded + c.failed
   return [
     [v.name],
-    [`${marks[v.tone]} ${impact === "succeeding" && failures(v.status) > 0 ? "some failed" : (impacts[impact] ?? impact)}`],
+    [`${say.marks[v.tone]} ${impact === "succeeding" && failures(v.status) > 0 ? "some failed" : (impacts[impact] ?? impact)}`],
     [total > 0 ? say.share(c.succeeded / total) : "–", impact === "failing"],
     acrossEndpoints(v, say.breakerState, say.breaker, "closed"),
     deciders(v),
@@ -164,6 +169,7 @@ function activeEndpoint({ status, active, endpoints }) {
 // endpointTone returns the tone of an endpoint of a service. It is red only if callers are affected.
 export function endpointTone(e, v) {
   if (e.override ?? e.routing) return "operator"
+  if (say.recovering(e)) return "info"
   if (say.condition(e)) return v.tone === "bad" ? "bad" : "warn"
   return v.tone === "bad" || v.tone === "warn" ? "none" : "good"
 }

@@ -1,5 +1,8 @@
 // Formats values and endpoints as text. It does not touch the page. Durations are in nanoseconds.
 
+// marks has a symbol for each tone, so that no meaning depends on colour alone.
+export const marks = { bad: "✕", warn: "▲", operator: "◆", info: "↷", good: "●", none: "○" }
+
 export function span(ns) {
   const s = ns / 1e9
   if (s > 0 && s < 0.001) return "under 1 ms"
@@ -210,13 +213,8 @@ export function pushback(e, extra) {
   return e.pushback > extra ? `retries wait ${span(e.pushback - extra)}` : "none"
 }
 
-// blames reports whether enough failed responses name the same downstream dependency to point it out.
-export function blames(e) {
-  const b = e.because
-  return Boolean(b?.services) && b.named >= 5 && b.named >= 0.8 * b.answered
-}
-
-// because says which downstream dependency most failed responses name.
+// because counts the failed responses that name a downstream dependency. That is only evidence: the
+// status of the service names the culprit.
 export function because(b) {
   if (!b) return ""
   return `${b.named} of ${many(b.answered, "failed response")} say that ${b.services ? `its call to ${b.services} failed` : "none of its own calls failed"}`
@@ -224,27 +222,36 @@ export function because(b) {
 
 const causes = { traffic_spike: "traffic spike", health_check: "failing the health check", throttling: "throttling all requests", override: "" }
 
+// recovering reports whether an endpoint, or each unhealthy one of a service, works again after an ejection.
+export const recovering = ({ cause }) => cause === "recovering"
+
 // excluded reports whether calls avoid an endpoint whatever the state of its breaker.
 export const excluded = (e) => e.cause === "health_check" || e.cause === "throttling"
 
 // condition says what is wrong with an endpoint and what is restricted, or returns "" if nothing is.
 export function condition(e) {
   const override = e.override ?? e.routing
-  const state = breakerState(e)
   return [
     override ? `${override.kind} override` : causes[e.cause] ?? e.cause,
-    state === "closed" ? "" : state === "open" || state === "half-open" ? `breaker ${state}` : breaker(e),
+    breakerCondition(e),
     e.retries === "all" ? "" : `retries ${retries(e)}`,
     e.own_path_broken ? "unreachable from this member only" : "",
     e.pushback > 0 ? "retries paused" : "",
-    blames(e) ? `its calls to ${e.because.services} fail` : "",
   ].filter(Boolean).join(", ")
+}
+
+function breakerCondition(e) {
+  const state = breakerState(e)
+  if (state === "closed") return ""
+  if (state === "open" || state === "half-open") return `breaker ${state}`
+  return state === "ejected" && recovering(e) ? "" : breaker(e)
 }
 
 // explanation says who has restricted an endpoint, when, and why. at is the time of the snapshot.
 export function explanation(e, at, extra) {
   const otherDecider = e.retries !== "all" && e.retries_decided_by !== e.decided_by
   return [
+    recovering(e) ? "It works again, and is getting its traffic back gradually." : "",
     restriction(e, at, extra),
     excluded(e) ? "It gets only the calls that no other endpoint can take." : "",
     otherDecider ? `Retries were restricted by ${decider(e.retries_decided_by)}.` : "",
