@@ -210,7 +210,7 @@ func incidents(ctx context.Context, args []string, out, errs io.Writer) error {
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "BEGAN\tCALLS\tREJECTED\tWOULD HAVE BEEN\tREPLICAS\tWHAT HAPPENED")
-	for _, x := range slices.Backward(report.Merge(all)) {
+	for _, x := range slices.Backward(report.Groups(report.Merge(all))) {
 		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s\n", x.Began.Local().Format(time.DateTime),
 			x.Wanted(), x.NotSent(), x.Would.Refuse.OK+x.Would.Refuse.Failed, x.Members(), x.Headline())
 	}

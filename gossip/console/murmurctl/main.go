@@ -1,5 +1,18 @@
-// Murmurctl diagnoses a cluster's network, places, lists and revokes operators' overrides through
-// the console of any member, and reports on incidents.
+// Murmurctl prints the root causes of a cluster's failures, diagnoses its network, places, lists and
+// revokes operators' overrides through the console of any member, and reports on incidents.
+//
+//	murmurctl status -console http://10.0.0.7:6060/debug/murmuration/
+//
+// The command status says what is broken, since when, and which programs are affected. With -json
+// it prints an object with these keys:
+//
+//	healthy      true if the three lists are empty
+//	member       the name of the member that was asked
+//	members      the number of live members
+//	root_causes  a list of gossip.RootCause
+//	troubles     a list of gossip.Trouble, about that member's own calls
+//	caveats      sentences that say why the member may not know every root cause: it is alone,
+//	             suspects a partition, or runs an earlier release
 //
 //	murmurctl check -cluster shop -seeds dns+shop-gossip.default.svc:7960 -keys /etc/shop/gossip.key
 //
@@ -27,9 +40,10 @@
 // ongoing incidents. In CSV, times need their zone, and numbers a decimal point. If log rotation
 // has split a line between two files, concatenate them in order.
 //
-// Both commands merge the records that several members have of one incident, and skip duplicates. A
-// report shows what callers experienced, how the cluster restricted calls (or would have, for
-// members in shadow mode), and what other strategies would have achieved.
+// Both commands merge the records that several members have of one incident, and skip duplicates.
+// Records of several services are one incident if they have the same root cause and overlap in
+// time. A report shows what callers experienced, how the cluster restricted calls (or would have,
+// for members in shadow mode), and what other strategies would have achieved.
 //
 // Murmurctl signs overrides itself, with a private key that no member has, so an attacker who
 // compromises a member cannot place overrides. Add the public key, which the commands keygen and
@@ -41,8 +55,8 @@
 // The console's console.Options.Authorize decides who may place overrides. If it asks for a
 // bearer token, set the environment variable MURMURCTL_TOKEN.
 //
-// The exit status is 0 on success, 1 on failure or if check has found a problem, and 2 on wrong
-// usage.
+// The exit status is 0 on success, and 2 on wrong usage. It is 1 on failure, if check has found a
+// problem, or if status does not find the cluster healthy.
 package main
 
 import (
@@ -73,6 +87,7 @@ type command struct {
 }
 
 var commands = []command{
+	{"status", "print what is broken in the cluster, since when, and which programs are affected", showStatus},
 	{"check", "join a cluster for a few seconds and report problems with its network and keys", check},
 	{"keygen", "create an operator's key pair and print the public key", keygen},
 	{"public", "print the public key that belongs to a private key", public},

@@ -26,6 +26,8 @@ import (
 type remote struct {
 	at    string
 	ahead time.Duration // offset of its clock from this host's, from the last Date header
+
+	contentType string // of the last response
 }
 
 // overrideState is a console's response to GET api/v1/overrides.
@@ -203,7 +205,8 @@ const (
 	maxQuoted = 200 // characters quoted from a non-JSON error, such as a proxy's page
 )
 
-// do sends a request to a path relative to the console's URL, and decodes the response.
+// do sends a request to a path relative to the console's URL, and decodes the response unless
+// result is nil.
 func (r *remote) do(ctx context.Context, method, path string, body, result any) error {
 	at := textutil.TrimSpace(r.at)
 	if strings.Count(at, "://") > 1 && strings.ContainsAny(at, " ,;|") {
@@ -243,6 +246,7 @@ func (r *remote) do(ctx context.Context, method, path string, body, result any) 
 	}
 	defer func() { _ = resp.Body.Close() }()
 	r.ahead = clockOffset(resp.Header.Get("Date"), time.Now())
+	r.contentType = resp.Header.Get("Content-Type")
 	if resp.Request.Method != method { // a redirect turned the POST into a GET
 		return fmt.Errorf("%s redirects to %s, so nothing was placed or revoked; give -console the latter URL, without api/v1/overrides at its end", address.Public(base.String()), address.Public(resp.Request.URL.String()))
 	}
@@ -258,6 +262,9 @@ func (r *remote) do(ctx context.Context, method, path string, body, result any) 
 			fault.Error = fmt.Sprintf("%.*s", maxQuoted, strings.TrimSpace(string(data)))
 		}
 		return errors.Join(fmt.Errorf("%s responded with %s: %s", address.Public(base.String()), resp.Status, fault.Error), hint(resp.StatusCode))
+	}
+	if result == nil {
+		return nil
 	}
 	if err := json.Unmarshal(data, result); err != nil {
 		return fmt.Errorf("the response of %s is not that of a console; check -console, and whether a login page responds instead: %w", address.Public(base.String()), err)

@@ -23,8 +23,11 @@ type Line struct {
 
 const (
 	timeOfDay = `(\d\d:\d\d:\d\d)`
-	from      = `(?:gossip|failover): ([^"]+?) `
+	from      = `(?:gossip|failover): (?:calls to )?([^"]+?) `
 	failed    = `(\d+) of (\d+) calls failed(?:, (\d+) of them not sent)?`
+
+	// callsAffected is the condition of a line that accuses no service. Its subject is the calls.
+	callsAffected = "have failed or waited"
 
 	// waited also matches the wording in the logs of earlier releases.
 	waited = `(\d+) calls (?:had to wait in the queue|without any timeout had to wait for room)`
@@ -36,7 +39,7 @@ const (
 
 // The patterns also match the wording of earlier releases, such as "hangs" and "answers again".
 var (
-	begins = regexp.MustCompile(from + `((?:has been |hangs|fails|is slow|does badly)[^"]*?) since ` + timeOfDay + `([^"]*?)\. ` + callCounts)
+	begins = regexp.MustCompile(from + `((?:has been |hangs|fails|is slow|does badly|` + callsAffected + `)[^"]*?) since ` + timeOfDay + `([^"]*?)\. ` + callCounts)
 	ends   = regexp.MustCompile(from + `(?:has recovered|answers again|has not been called for a minute)\. From ` + timeOfDay + ` to ` + timeOfDay + ` ` + callCounts)
 	stamp  = regexp.MustCompile(`\d{4}[-/]\d\d[-/]\d\d[ T]\d\d:\d\d:\d\d(?:\.\d+)?`)
 )

@@ -10,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // Outage is the merged log lines of all replicas about one period in which a service was degraded.
@@ -21,6 +22,15 @@ type Outage struct {
 }
 
 type sentence struct{ condition, why string }
+
+// precision is 1 if the sentence points to a dependency, a pod or a flood, and otherwise 0.
+func (s sentence) precision() int {
+	flood := model.Culprit{Kind: model.CulpritFlood}
+	if strings.Contains(s.why, ": look at ") || s.why == model.CulpritClause("", &flood) {
+		return 1
+	}
+	return 0
+}
 
 // sum adds up the calls of several lines.
 type sum struct {
@@ -73,11 +83,10 @@ func (t *Outage) When() string {
 }
 
 // String describes the outage in the wording that most replicas logged. It prefers a wording that
-// names the dependency or pod to look at.
+// points to a culprit.
 func (t *Outage) String() string {
-	known := func(s sentence) int { return min(strings.Index(s.why, ": look at "), 0) }
 	wordings := slices.SortedFunc(maps.Keys(t.wordings), func(a, b sentence) int {
-		return cmp.Or(cmp.Compare(known(b), known(a)), cmp.Compare(t.wordings[b], t.wordings[a]), cmp.Compare(a.condition+a.why, b.condition+b.why))
+		return cmp.Or(cmp.Compare(b.precision(), a.precision()), cmp.Compare(t.wordings[b], t.wordings[a]), cmp.Compare(a.condition+a.why, b.condition+b.why))
 	})
 	is := sentence{condition: "was degraded"} // the log does not go back to the beginning
 	if len(wordings) > 0 {
@@ -96,6 +105,10 @@ func (t *Outage) String() string {
 	if state, ok := strings.CutPrefix(is.condition, "has been "); ok && t.over.lines > 0 {
 		is.condition = "was " + state
 	}
+	statement := t.Service + " " + is.condition + lasts
+	if is.condition == callsAffected {
+		statement = "calls to " + t.Service + " have been affected" + lasts
+	}
 	cost := fmt.Sprintf("%d of %d calls%s failed", calls.failed, calls.calls, whose)
 	switch {
 	case calls.failed == 0:
@@ -106,5 +119,5 @@ func (t *Outage) String() string {
 	if calls.waited > 0 {
 		cost += fmt.Sprintf("; %d calls had to wait in the queue", calls.waited)
 	}
-	return textutil.Printable(t.Service + " " + is.condition + lasts + is.why + ". " + cost)
+	return textutil.Printable(statement + is.why + ". " + cost)
 }

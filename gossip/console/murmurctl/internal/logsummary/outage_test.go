@@ -3,6 +3,9 @@ package logsummary
 import (
 	"strings"
 	"testing"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/monitor"
 )
 
 // night is what the logs of two replicas of orders, and of a gateway, have of an outage around midnight, and of another one.
@@ -65,5 +68,42 @@ func TestWithoutDates(t *testing.T) {
 	l, ok := Read([]byte("gossip: pay\x1bments hangs since 23:59:56, and no cause behind it is known. 9 of 10 calls failed"))
 	if all := Merge([]Line{l}); !ok || all[0].When() != "23:59:56" || all[0].String() != "pay\uFFFDments hangs since 23:59:56, and no cause behind it is known. 9 of 10 calls failed" {
 		t.Errorf("%v, %s %s", ok, all[0].When(), all[0])
+	}
+}
+
+// TestEndings reads each ending of the log's sentences, beside the lines of two replicas that know no culprit.
+func TestEndings(t *testing.T) {
+	const unknown = "gossip: stock has been slow since 16:06:08; no downstream cause is known. 1 of 9 calls failed"
+	for _, tt := range []struct {
+		culprit model.Culprit
+		prevail bool
+	}{
+		{model.Culprit{Kind: model.CulpritDependency}, false},
+		{model.Culprit{Kind: model.CulpritNetworkPath}, false},
+		{model.Culprit{Kind: model.CulpritDependency, Chain: []string{"payments", "bank"}}, true},
+		{model.Culprit{Kind: model.CulpritEndpoint, Endpoint: "10.0.0.1:80"}, true},
+		{model.Culprit{Kind: model.CulpritFlood}, true},
+	} {
+		ending := monitor.CauseSuffix("stock", &tt.culprit)
+		l, ok := Read([]byte("gossip: stock has been throttling requests since 16:06:08" + ending + ". 9 of 10 calls failed"))
+		if !ok || l.Service != "stock" || l.Why != ending || l.Failed != 9 {
+			t.Errorf("%q is read as %+v", ending, l)
+		}
+		other, _ := Read([]byte(unknown))
+		if got := Merge([]Line{other, other, l})[0].String(); strings.Contains(got, ending) != tt.prevail {
+			t.Errorf("%q is merged into %q", ending, got)
+		}
+	}
+}
+
+// TestNoCulprit reads the line that accuses no service.
+func TestNoCulprit(t *testing.T) {
+	const why = ", although no attempt counts against it; they may have had too little time. "
+	l, ok := Read([]byte("gossip: calls to stock have failed or waited since 16:06:08" + why + "9 of 10 calls failed"))
+	if !ok || l.Service != "stock" {
+		t.Fatalf("read as %+v", l)
+	}
+	if got, want := Merge([]Line{l})[0].String(), "calls to stock have been affected since 16:06:08"+why+"9 of 10 calls failed"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -282,7 +282,7 @@ func (x *filler) set(to reflect.Value, text string) (err error) {
 // parseNames reads a list of names: as JSON, as "[a b]" from a slog.TextHandler, or a single name
 // that a log store has taken out of its array. The text form cannot express a space within a name.
 func parseNames(text string) (names []string) {
-	if json.Unmarshal([]byte(text), &names) == nil {
+	if err := json.Unmarshal([]byte(text), &names); err == nil && names != nil {
 		return names
 	}
 	if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {

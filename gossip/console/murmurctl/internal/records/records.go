@@ -15,6 +15,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/logsummary"
+	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
@@ -74,6 +75,9 @@ func (s *Set) Add(r gossip.Incident) error {
 	r.LowestPhi = min(max(r.LowestPhi, 0), 1)
 	if !validCourse(r.Course) {
 		r.Course = nil
+	}
+	if !validCulprit(&r.Culprit) {
+		r.Culprit = model.Culprit{}
 	}
 	id := r.ID
 	if id == "" {

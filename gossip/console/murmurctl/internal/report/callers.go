@@ -74,7 +74,7 @@ func (x *Incident) summary() string {
 	}
 	affected := x.endpoints(func(r *gossip.Incident) bool { return r.Cause == worst.Cause })
 	slices.Sort(servedBy)
-	servedBy = slices.DeleteFunc(slices.Compact(servedBy), func(name string) bool { return len(affected) > 1 && slices.Contains(affected, name) })
+	servedBy = slices.DeleteFunc(slices.Compact(servedBy), func(name string) bool { return slices.Contains(affected, name) })
 	c := gossip.IncidentCallers{
 		Impact: x.Callers.Impact(), ServedBy: servedBy,
 		Succeeded: x.Callers.Succeeded, Failed: x.Callers.Failed, Rejected: x.Callers.Rejected, Waited: x.Callers.Waited,
@@ -107,11 +107,11 @@ func outcomes(c model.CallCounts) string {
 // lead returns the first paragraphs of a report: the ongoing incidents or else the last one, each
 // with what its callers experienced.
 func (r *Report) lead() (paragraphs []string) {
-	describe := func(label string, x *Incident) string {
+	describe := func(label string, x *Group) string {
 		return strings.TrimSpace(fmt.Sprintf("%s %s: %s. %s", label, x.Began.Format("2 January at 15:04:05"), x.Headline(), outcomes(x.Callers)))
 	}
 	ongoing := 0
-	for _, x := range slices.Backward(r.Incidents) {
+	for _, x := range slices.Backward(r.Groups) {
 		if x.Ongoing() {
 			ongoing++
 			if ongoing <= maxOngoingListed {
@@ -121,7 +121,7 @@ func (r *Report) lead() (paragraphs []string) {
 	}
 	switch {
 	case ongoing == 0:
-		return []string{describe("The last incident began on", r.Incidents[len(r.Incidents)-1])}
+		return []string{describe("The last incident began on", r.Groups[len(r.Groups)-1])}
 	case ongoing > maxOngoingListed:
 		paragraphs = append(paragraphs, fmt.Sprintf("Further ongoing incidents, listed below: %d.", ongoing-maxOngoingListed))
 	}
@@ -132,10 +132,10 @@ func (r *Report) lead() (paragraphs []string) {
 // which lead has described.
 func (r *Report) impacts() string {
 	n := map[model.Impact]int{}
-	for _, x := range r.Incidents {
-		n[x.Callers.Impact()]++
+	for _, x := range r.Groups {
+		n[x.impact()]++
 	}
-	if len(r.Incidents) == 1 || n[model.ImpactIdle] == len(r.Incidents) {
+	if len(r.Groups) == 1 || n[model.ImpactIdle] == len(r.Groups) {
 		return ""
 	}
 	var parts []string

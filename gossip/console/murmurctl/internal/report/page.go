@@ -34,7 +34,7 @@ func (r *Report) Page(to io.Writer) error {
 // view is the data of the page's template.
 type view struct {
 	*Report
-	shown map[*Incident]shown
+	shown map[*Group]shown
 }
 
 // shown says how an incident appears on the page.
@@ -45,16 +45,16 @@ type shown struct {
 
 // index numbers the incidents, and chooses which are expanded and plotted: those in which the most
 // calls were rejected, or would have been.
-func (r *Report) index() map[*Incident]shown {
-	ranked := slices.Clone(r.Incidents)
-	slices.SortStableFunc(ranked, func(a, b *Incident) int {
+func (r *Report) index() map[*Group]shown {
+	ranked := slices.Clone(r.Groups)
+	slices.SortStableFunc(ranked, func(a, b *Group) int {
 		return cmp.Or(cmp.Compare(b.NotMade(), a.NotMade()), cmp.Compare(b.Ended.Sub(b.Began), a.Ended.Sub(a.Began)))
 	})
-	all := map[*Incident]shown{}
+	all := map[*Group]shown{}
 	for rank, x := range ranked {
 		all[x] = shown{Open: rank < maxExpanded, Plotted: rank < maxPlotted}
 	}
-	for i, x := range r.Incidents {
+	for i, x := range r.Groups {
 		s := all[x]
 		s.Number = i + 1
 		all[x] = s
@@ -63,11 +63,11 @@ func (r *Report) index() map[*Incident]shown {
 }
 
 // Shown says how an incident appears.
-func (v view) Shown(x *Incident) shown { return v.shown[x] }
+func (v view) Shown(x *Group) shown { return v.shown[x] }
 
 // Bar is the part of an incident that lies within one day, as percentages of the day.
 type Bar struct {
-	*Incident
+	*Group
 	Left, Width float64
 }
 
@@ -85,7 +85,7 @@ func (v view) Calendar() (rows []struct {
 			Date time.Time
 			Bars []Bar
 		}{Date: day}
-		for _, x := range v.Incidents {
+		for _, x := range v.Groups {
 			if x.Ended.Before(day) || !x.Began.Before(next) {
 				continue
 			}

@@ -14,7 +14,8 @@ import (
 // Report describes the incidents of a period.
 type Report struct {
 	From, To  time.Time
-	Incidents []*Incident          // in the order in which they began
+	Incidents []*Incident          // of each service, in the order in which they began
+	Groups    []*Group             // the same records by fault, in the order in which they began
 	Outages   []*logsummary.Outage // outages from logs without records, the newest first
 	Notes     []string             // what was wrong with the input
 	Sums
@@ -26,6 +27,10 @@ func New(from, to time.Time, records []gossip.Incident, notes []string) *Report 
 	for _, x := range r.Incidents {
 		x.Began, x.Ended = x.Began.In(to.Location()), x.Ended.In(to.Location())
 		r.add(&x.Sums)
+	}
+	r.Groups = Groups(r.Incidents)
+	for _, g := range r.Groups {
+		g.in(to.Location())
 	}
 	return r
 }
@@ -58,7 +63,7 @@ func (r *Report) Summary() []string {
 		return []string{"There is no record of an incident. Each replica writes a record when an incident has been over for ten seconds: to gossip.Config.IncidentFile, and to its log at level INFO (DEBUG if it has set no handler for slog). Its console, which -console reads, has the last 100 records and the incidents that are still going on."}
 	}
 	paragraphs := append(r.lead(), fmt.Sprintf("There %s of %s, recorded by %s.%s The records cover only the calls during incidents.",
-		there(len(r.Incidents), "incident"), count(uint64(len(r.Services())), "service"), count(uint64(r.Members()), "replica"), r.impacts()))
+		there(len(r.Groups), "incident"), count(uint64(len(r.Services())), "service"), count(uint64(r.Members()), "replica"), r.impacts()))
 	if r.Shadow.Members() > 0 {
 		paragraphs = append(paragraphs, r.shadowSummary())
 	}
@@ -141,20 +146,20 @@ func (r *Report) Services() (all []*Service) {
 
 // Day is the incidents that began on one day.
 type Day struct {
-	Date      time.Time // its beginning
-	Incidents []*Incident
+	Date   time.Time // its beginning
+	Groups []*Group
 }
 
 // Days returns the days on which incidents began, the last one first.
 func (r *Report) Days() (all []Day) {
-	for _, x := range r.Incidents {
+	for _, x := range r.Groups {
 		y, m, d := x.Began.Date()
 		date := time.Date(y, m, d, 0, 0, 0, 0, x.Began.Location())
 		if n := len(all); n == 0 || !all[n-1].Date.Equal(date) {
 			all = append(all, Day{Date: date})
 		}
 		last := &all[len(all)-1]
-		last.Incidents = append(last.Incidents, x)
+		last.Groups = append(last.Groups, x)
 	}
 	slices.Reverse(all)
 	return all

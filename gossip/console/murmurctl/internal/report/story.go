@@ -59,6 +59,9 @@ func (x *Incident) detectionParagraph() string {
 	if r := x.first(func(r *gossip.Incident) bool { return r.Cause == model.CauseHealthCheck }); r != nil {
 		return "A health check reported it."
 	}
+	if r := x.first(func(r *gossip.Incident) bool { return r.Cause == model.CauseThrottling }); r != nil {
+		return "It refused requests with 429 or a similar response, so check its rate limit or quota. The attempts below do not include those."
+	}
 	if r := x.first(func(r *gossip.Incident) bool { return r.Alone && (r.Dimmed > 0 || r.Retries != coord.RetryAll) }); r != nil {
 		return "The replica detected it by itself" + evidenceClause(&r.Evidence) + "."
 	}

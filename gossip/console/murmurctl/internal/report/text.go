@@ -26,12 +26,9 @@ func (r *Report) Text(to io.Writer) error {
 	}
 	for _, d := range r.Days() {
 		fmt.Fprintf(&b, "\n%s\n", d.Date.Format("Monday, 2 January"))
-		for _, x := range d.Incidents {
+		for _, g := range d.Groups {
 			b.WriteString("\n")
-			wrap(&b, "  ", x.Began.Format("15:04:05")+" "+x.Headline()+".")
-			for _, s := range x.Story() {
-				wrap(&b, "    ", s)
-			}
+			writeGroup(&b, g)
 		}
 	}
 	if len(r.Incidents) > 0 {
@@ -62,6 +59,21 @@ func (r *Report) Text(to io.Writer) error {
 	}
 	_, err := io.WriteString(to, b.String())
 	return err
+}
+
+// writeGroup writes the headline of a group, and the story of each of its parts.
+func writeGroup(b *strings.Builder, g *Group) {
+	wrap(b, "  ", g.Began.Format("15:04:05")+" "+g.Headline()+".")
+	for _, x := range g.Parts {
+		indent := "    "
+		if heading := g.Heading(x); heading != "" {
+			wrap(b, indent, heading)
+			indent += "  "
+		}
+		for _, s := range x.Story() {
+			wrap(b, indent, s)
+		}
+	}
 }
 
 // wrap writes a paragraph in lines of at most lineWidth characters. It does not break words.

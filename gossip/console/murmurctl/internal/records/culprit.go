@@ -1,0 +1,27 @@
+package records
+
+import (
+	"slices"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// maxChain bounds the services in the cause chain of a culprit. It is several times what members record.
+const maxChain = 16
+
+// validCulprit reports whether the fields of a culprit fit its kind. A kind that a later release has
+// added may use any of them.
+func validCulprit(c *model.Culprit) bool {
+	if len(c.Chain) > maxChain || slices.Contains(c.Chain, "") {
+		return false
+	}
+	switch c.Kind {
+	case model.CulpritDependency:
+		return c.Endpoint == ""
+	case model.CulpritEndpoint:
+		return c.Endpoint != "" && len(c.Chain) == 0
+	case "", model.CulpritService, model.CulpritNetworkPath, model.CulpritFlood:
+		return c.Endpoint == "" && len(c.Chain) == 0
+	}
+	return true
+}

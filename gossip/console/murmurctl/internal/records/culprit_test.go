@@ -1,0 +1,61 @@
+package records
+
+import (
+	"bytes"
+	"log/slog"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+func TestCulpritInLogs(t *testing.T) {
+	for _, c := range []model.Culprit{
+		{Kind: model.CulpritFlood},
+		{Kind: model.CulpritEndpoint, Endpoint: "[::1]:80"},
+		{Kind: model.CulpritDependency},
+		{Kind: model.CulpritDependency, Chain: []string{"null"}},
+		{Kind: model.CulpritDependency, Chain: []string{"fraud checks", `"a" > {b}`, "bank"}},
+		{Kind: "later", Chain: []string{"bank"}, Endpoint: "eu"},
+	} {
+		r := record(1)
+		r.Culprit = c
+		var text, js bytes.Buffer
+		for _, h := range []slog.Handler{slog.NewTextHandler(&text, nil), slog.NewJSONHandler(&js, nil)} {
+			slog.New(h).LogAttrs(t.Context(), slog.LevelInfo, "gossip: record of an incident of an endpoint", r.Attrs()...)
+		}
+		for _, line := range []string{text.String(), js.String(), slogDefault(t, r)} {
+			var s Set
+			if err := s.Read("log", strings.NewReader(line)); err != nil {
+				t.Fatal(err)
+			}
+			if all := s.All(); len(all) != 1 || !reflect.DeepEqual(all[0], r) {
+				t.Errorf("%q is not read from %s", c, line)
+			}
+		}
+	}
+}
+
+// TestDamagedCulprit checks that the rest of the record is kept.
+func TestDamagedCulprit(t *testing.T) {
+	for _, c := range []model.Culprit{
+		{Chain: []string{"bank"}},
+		{Kind: model.CulpritEndpoint},
+		{Kind: model.CulpritFlood, Chain: []string{"bank"}},
+		{Kind: model.CulpritDependency, Endpoint: "eu"},
+		{Kind: model.CulpritDependency, Chain: []string{"bank", ""}},
+		{Kind: model.CulpritDependency, Chain: slices.Repeat([]string{"bank"}, maxChain+1)},
+	} {
+		r := record(1)
+		r.Culprit = c
+		var s Set
+		if err := s.Add(r); err != nil {
+			t.Fatal(err)
+		}
+		if got := s.All()[0]; !reflect.DeepEqual(got, record(1)) {
+			t.Errorf("%q becomes %q", c, got.Culprit)
+		}
+	}
+}
