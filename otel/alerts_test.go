@@ -219,28 +219,42 @@ func TestViewsAgreeOnFailedCalls(t *testing.T) {
 // scrapedSeries has the samples of each series in the notation of promtool, by its name in Prometheus.
 type scrapedSeries map[string][]string
 
-// add records the metrics about the calls of a process as its sample with the given index.
+// add records the metrics of a process as its sample with the given index.
 func (s scrapedSeries) add(l *lab, instance string, index int) {
-	set := func(name string, attrs attribute.Set, value int64) {
+	for name, samples := range s {
+		if strings.Contains(name, fmt.Sprintf("{instance=%q", instance)) {
+			s[name] = append(samples, "stale") // unless the process still has the series
+		}
+	}
+	set := func(name string, attrs attribute.Set, value any) {
 		labels := []string{fmt.Sprintf("instance=%q", instance)}
 		for _, a := range attrs.ToSlice() {
 			labels = append(labels, fmt.Sprintf("%s=%q", strings.ReplaceAll(string(a.Key), ".", "_"), a.Value.Emit()))
 		}
 		name += "{" + strings.Join(labels, ",") + "}"
 		if s[name] == nil {
-			s[name] = slices.Repeat([]string{"_"}, scrapes)
+			s[name] = slices.Repeat([]string{"_"}, index+1)
 		}
-		s[name][index] = strconv.FormatInt(value, 10)
+		s[name][index] = fmt.Sprint(value)
 	}
 	for _, m := range l.collect() {
-		switch m.Name {
-		case "murmuration.client.call.duration":
-			for _, p := range m.Data.(metricdata.Histogram[float64]).DataPoints {
-				set("murmuration_client_call_duration_seconds_count", p.Attributes, int64(p.Count))
+		name := strings.ReplaceAll(m.Name, ".", "_") + map[string]string{"s": "_seconds", "1": "_ratio"}[m.Unit]
+		switch data := m.Data.(type) {
+		case metricdata.Histogram[float64]:
+			for _, p := range data.DataPoints {
+				set(name+"_count", p.Attributes, p.Count)
 			}
-		case "murmuration.client.call.failure":
-			for _, p := range m.Data.(metricdata.Sum[int64]).DataPoints {
-				set("murmuration_client_call_failure_total", p.Attributes, p.Value)
+		case metricdata.Sum[int64]:
+			for _, p := range data.DataPoints {
+				set(name+"_total", p.Attributes, p.Value)
+			}
+		case metricdata.Gauge[int64]:
+			for _, p := range data.DataPoints {
+				set(name, p.Attributes, p.Value)
+			}
+		case metricdata.Gauge[float64]:
+			for _, p := range data.DataPoints {
+				set(name, p.Attributes, p.Value)
 			}
 		}
 	}
@@ -265,10 +279,6 @@ func checkQueries(t *testing.T, promtool string, series scrapedSeries, failed bo
 		pages, percentFailed = 1, 100/callsPerScrape
 	}
 	var test strings.Builder
-	fmt.Fprintf(&test, "rule_files: [rules.yaml]\nevaluation_interval: %v\ntests:\n- interval: %[1]v\n  input_series:\n", scrapeInterval)
-	for _, name := range slices.Sorted(maps.Keys(series)) {
-		fmt.Fprintf(&test, "  - {series: %q, values: %q}\n", name, strings.Join(series[name], " "))
-	}
 	test.WriteString("  promql_expr_test:\n")
 	expect := func(query string, want int) {
 		fmt.Fprintf(&test, "  - {eval_time: %v, expr: %q, exp_samples: [{labels: '{}', value: %d}]}\n", (scrapes-1)*scrapeInterval, query, want)
@@ -278,12 +288,26 @@ func checkQueries(t *testing.T, promtool string, series scrapedSeries, failed bo
 	expect("round(100 * sum(murmuration_service:failures) / "+callsPerSecond+") or vector(0)", percentFailed)
 	expect("round(100 * sum("+panelQuery(t, "Success ratio")+"))", 100-percentFailed)
 	expect("round(100 * sum("+panelQuery(t, "Errors")+") / "+callsPerSecond+") or vector(0)", percentFailed)
+	testRules(t, promtool, series, test.String())
+}
+
+// testRules gives the series to the shipped rules. checks is the rest of a test group of promtool.
+// Summaries have N in place of the percentage of failed calls, which varies.
+func testRules(t *testing.T, promtool string, series scrapedSeries, checks string) {
+	t.Helper()
+	var test strings.Builder
+	fmt.Fprintf(&test, "rule_files: [rules.yaml]\nevaluation_interval: %v\ntests:\n- interval: %[1]v\n  input_series:\n", scrapeInterval)
+	for _, name := range slices.Sorted(maps.Keys(series)) {
+		fmt.Fprintf(&test, "  - {series: %q, values: %q}\n", name, strings.Join(series[name], " "))
+	}
+	test.WriteString(checks)
 
 	manifests, err := os.ReadFile("../examples/kubernetes/monitoring.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, groups, _ := strings.Cut(string(manifests), "\n  groups:\n")
+	groups = strings.ReplaceAll(groups, `{{ printf "%.0f" $value }}`, "N")
 	folder := t.TempDir()
 	for name, text := range map[string]string{"rules.yaml": "groups:\n" + groups, "test.yaml": test.String()} {
 		if err := os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600); err != nil {

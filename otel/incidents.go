@@ -3,12 +3,14 @@ package otel
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip/membership"
+	"github.com/murmuration-go/murmuration/internal/model/culprit"
 )
 
 // incident records the metrics and the span of an incident that has ended.
@@ -52,6 +54,9 @@ func incidentAttributes(r *membership.Incident) []attribute.KeyValue {
 	if r.Cause != "" {
 		all = append(all, causeKey.String(string(r.Cause)))
 	}
+	if r.Culprit.Kind != "" {
+		all = append(all, incidentCulprit(r)...)
+	}
 	if e := &r.Evidence; e.Outcomes > 0 {
 		all = append(all, n(failuresKey, e.Failures), n(outcomesKey, e.Outcomes))
 	}
@@ -65,4 +70,16 @@ func incidentAttributes(r *membership.Incident) []attribute.KeyValue {
 		all = append(all, n(wouldRefuseKey, r.Would.Refuse.OK+r.Would.Refuse.Failed), n(wrongRefusalsKey, r.Would.Refuse.OK))
 	}
 	return all
+}
+
+// incidentCulprit returns the culprit of a record, with the attributes of murmuration.root_cause.
+func incidentCulprit(r *membership.Incident) (attrs []attribute.KeyValue) {
+	report := culprit.Report{Member: r.Member, Finding: culprit.Finding{Service: r.Service, Culprit: r.Culprit}}
+	if roots := culprit.Roots([]culprit.Report{report}); len(roots) > 0 {
+		attrs = culpritAttributes(&roots[0])
+	}
+	if len(r.Culprit.Chain) > 0 {
+		attrs = append(attrs, becauseKey.String(strings.Join(r.Culprit.Chain, " > ")))
+	}
+	return attrs
 }

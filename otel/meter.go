@@ -16,7 +16,7 @@ import (
 // dashboard's row "Calls" and the first table of docs/telemetry.md.
 var essentialMetrics = []string{
 	"murmuration.client.call.duration", "murmuration.client.call.failure", "murmuration.client.call.refusal", "murmuration.client.retry",
-	"murmuration.service.impact", "murmuration.endpoint.unhealthy", "murmuration.endpoint.serving",
+	"murmuration.root_cause", "murmuration.service.impact", "murmuration.endpoint.unhealthy", "murmuration.endpoint.serving",
 	"murmuration.endpoint.phi", "murmuration.endpoint.avoided", "murmuration.endpoint.because", "murmuration.discovery.failing",
 	"murmuration.endpoint.active", "murmuration.failover.since",
 	"murmuration.cluster.mode", "murmuration.cluster.member.count", "murmuration.cluster.split_suspected",

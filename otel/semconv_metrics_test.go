@@ -59,6 +59,7 @@ var metricRules = map[string]metricRule{
 	"murmuration.endpoint.retry_mode":     {"1", gaugeInt, append(endpoint, "murmuration.retry_mode"), nil},
 	"murmuration.endpoint.grant":          {"{retry}", gauge, endpoint, nil},
 	"murmuration.endpoint.pushback":       {"s", gauge, endpoint, nil},
+	"murmuration.root_cause":              {"{cause}", gaugeInt, append(service, "murmuration.culprit", "murmuration.culprit_kind", "murmuration.culprit_service"), []string{"murmuration.cause"}},
 	"murmuration.service.impact":          {"1", gaugeInt, append(service, "murmuration.impact"), nil},
 	"murmuration.endpoint.serving":        {"{endpoint}", gaugeInt, append(service, "murmuration.endpoint"), nil},
 	"murmuration.endpoint.unhealthy":      {"{endpoint}", gaugeInt, append(service, "murmuration.endpoint", "murmuration.cause", "murmuration.decided_by"), nil},

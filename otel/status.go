@@ -7,6 +7,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // impacts are the values of murmuration.impact, from the least to the most severe.
@@ -23,8 +24,8 @@ type unhealthySeries struct {
 // endpoint.
 func statusGauges(m *meter, metricName func(service, endpoint string) string) func(metric.Observer, []failover.Status) {
 	impact := m.intGauge("murmuration.service.impact", "1" /* by service, impact */, "1 for what the callers of the service experience (idle, succeeding, delayed or failing), and 0 for the other values.")
-	unhealthy := m.intGauge("murmuration.endpoint.unhealthy", "{endpoint}" /* by service, endpoint, cause, decided_by */, "Unhealthy endpoints, by what is wrong and by who restricts them. Healthy endpoints have no series.")
-	serving := m.intGauge("murmuration.endpoint.serving", "{endpoint}" /* by service, endpoint */, "Healthy endpoints at which an attempt has succeeded within the last ten seconds.")
+	unhealthy := m.intGauge("murmuration.endpoint.unhealthy", "{endpoint}" /* by service, endpoint, cause, decided_by */, "Unhealthy endpoints, by what is wrong and by who restricts them. Healthy and recovering endpoints have no series.")
+	serving := m.intGauge("murmuration.endpoint.serving", "{endpoint}" /* by service, endpoint */, "Healthy or recovering endpoints at which an attempt has succeeded within the last ten seconds.")
 	return func(to metric.Observer, all []failover.Status) {
 		worst := map[string]int{} // index into impacts, by service, which may have several groups
 		faults, healthy := map[unhealthySeries]int64{}, map[name]int64{}
@@ -38,8 +39,8 @@ func statusGauges(m *meter, metricName func(service, endpoint string) string) fu
 				if _, known := healthy[n]; !known && len(healthy) >= maxTargets {
 					continue
 				}
-				healthy[n] += boolToInt(e.Cause == "" && e.Serving)
-				if e.Cause != "" {
+				healthy[n] += boolToInt(!model.IsFault(e.Cause) && e.Serving)
+				if model.IsFault(e.Cause) {
 					faults[unhealthySeries{n, e.Cause, e.DecidedBy}]++
 				}
 			}
