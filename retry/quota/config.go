@@ -46,8 +46,10 @@ type Config struct {
 	// More calls have to wait, but the limit holds even if demand rises just as the network fails.
 	// A member saves only its share of one second for a burst.
 	//
-	// In a partition it holds for about five minutes. After that each side has the whole limit,
-	// because a lasting partition cannot be told from a crash of the other members.
+	// In a partition it holds for about five minutes, if no replica starts meanwhile. After that each
+	// side has the whole limit, because a lasting partition cannot be told from a crash of the other
+	// members. A new replica counts as the replacement of a missing one, so a deploy during a partition
+	// doubles the usage within seconds.
 	Safe bool
 
 	// MaxWait is how long a call may wait for quota. A call that would have to wait longer is
