@@ -154,7 +154,7 @@ func TestSplitHeals(t *testing.T) {
 }
 
 // TestLostMemberFadesToLocalRules cuts a member off from all others. It must run standalone and
-// report that, while its last advice is held, fades and ends. It must come back by itself.
+// report that, while its last advice fades and ends. It must come back by itself.
 func TestLostMemberFadesToLocalRules(t *testing.T) {
 	n := min(size(t), 6)
 	virtualtime.Test(t, func(t *testing.T) {
@@ -192,8 +192,8 @@ func TestLostMemberFadesToLocalRules(t *testing.T) {
 			phi = now.AdmitRatio
 			return !now.InForce()
 		})
-		if took := time.Since(cut); took < 10*time.Second {
-			t.Errorf("local rules %v after the loss, want it held 10 s", took)
+		if took := time.Since(cut); took < 4*time.Second || took > 15*time.Second {
+			t.Errorf("local rules %v after the loss, want up to 5 s for the verdicts and a few for the fading", took)
 		}
 		f.until(t, "solitude", 2*time.Minute, func() bool { return lost.Health().Mode == ModeAlone })
 		f.net.Split()

@@ -70,8 +70,8 @@ func (t *Pool) count(is func(*contribution) bool) (n int) {
 	return n
 }
 
-// reporters returns the number of reporters that a verdict states. A verdict with a single reporter binds only
-// that one. New members count towards the size of the fleet, but cannot confirm an only caller without a call of
+// reporters returns the number of reporters that a verdict states. Nothing is restricted on the word of a
+// single one. New members count towards the size of the fleet, but cannot confirm an only caller without a call of
 // their own. They report a standby before they have called it.
 func (t *Pool) reporters() int {
 	if t.count(func(r *contribution) bool { return r.present(t.now) && r.called }) == 1 {

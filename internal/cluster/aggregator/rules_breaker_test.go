@@ -42,7 +42,7 @@ func TestWhatOpensTheSharedBreaker(t *testing.T) {
 		{"quiet members do not wait at a slow endpoint", fleetOf(20).tick(saw{ok: 1, latency: 600 * ms}, saw{}).tick(saw{slow: 1}).Outage.State, hanging},
 		{"most failures decide the kind", failingFleet().tick(saw{slow: 3}).Outage.State, hanging},
 		{"a closed breaker denies an outage during timeouts", working().tick(saw{slow: 1}).Outage, model.Outage{ProbeChance: model.AdmitAll}},
-		{"it denies a stall of the only member", fleetOf(1).tick(saw{late: 100}).Outage, model.Outage{ProbeChance: model.AdmitAll}},
+		{"it says nothing about the stall of an only caller", fleetOf(1).tick(saw{late: 100}).Outage, model.Outage{}},
 		{"otherwise it says nothing", working().tick(one).Outage, model.Outage{}},
 	})
 }

@@ -126,7 +126,7 @@ func TestOutlierStatsNeedTwoMembers(t *testing.T) {
 
 func TestContentsOfADecision(t *testing.T) {
 	mixed := working().run(2*Tick, saw{ok: 6, slow: 1, fast: 2})
-	stall := fleetOf(1).tick(saw{late: 30, withheld: 30})
+	stall := fleetOf(2).tick(saw{late: 15, withheld: 15})
 	echo := func(n uint64) saw {
 		return saw{late: 5, grounds: model.Grounds{Failures: n, Outcomes: n, Window: 3 * sec}}
 	}

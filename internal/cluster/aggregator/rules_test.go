@@ -165,7 +165,7 @@ func stalledFor(d time.Duration) given {
 func probingFor(d time.Duration) given { return func(s *scene) { s.controller.probingSince = t0 - d } }
 func noSuccess(s *scene)               { s.obs.ok, s.obs.succeeding = 0, 0 }
 func oneSucceeds(s *scene)             { s.obs.succeeding = 1 }
-func oneMember(s *scene)               { s.obs.present = 1 }
+func oneMember(s *scene)               { s.obs.onlyCaller = true }
 func lasting(s *scene)                 { s.controller.slowTicks = pauseTicks }
 
 // latencyOf sets a latency that has been reached gradually.

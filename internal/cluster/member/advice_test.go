@@ -78,7 +78,7 @@ func TestLongTimeoutsAreExempt(t *testing.T) {
 }
 
 // TestAdviceFades checks what happens without new verdicts. They stay fresh for 5 s. The admit
-// ratio is then kept for 10 s and doubles each second, with retries off, and finally local rules
+// ratio then doubles each second, with retries off, and finally local rules
 // apply. A single remaining aggregator makes no difference.
 func TestAdviceFades(t *testing.T) {
 	for _, voices := range []int{0, 1} {
@@ -95,9 +95,9 @@ func TestAdviceFades(t *testing.T) {
 			switch gone := s.now - heard; {
 			case gone < 5*time.Second:
 				s.wants(.25, coord.RetryNone, 3)
-			case gone <= 15*time.Second:
+			case gone == 5*time.Second:
 				s.wants(.25, coord.RetryNone, voices)
-			case gone < 16*time.Second:
+			case gone < 6*time.Second:
 				s.wants(float64(2*model.RatioOf(.25))/65535, coord.RetryNone, voices)
 			default:
 				s.wants(1, coord.RetryAll, voices)
@@ -160,7 +160,7 @@ func TestBusyMembersLimitThemselves(t *testing.T) {
 		}
 		all(dim)
 		is("dimmed", .25, !busy)
-		s.wait(10 * time.Second)
+		s.wait(5 * time.Second)
 		if busy {
 			is("without stewards", 1, false)
 		} else {
@@ -198,8 +198,8 @@ func TestEndOfRestriction(t *testing.T) {
 	}
 }
 
-// TestStandaloneTakesNoAdvice checks a member that has lost its cluster. It keeps the last
-// restriction for a while and then follows local rules, whatever it decides as the only remaining
+// TestStandaloneTakesNoAdvice checks a member that has lost its cluster. It relaxes the last
+// restriction and then follows local rules, whatever it decides as the only remaining
 // aggregator.
 func TestStandaloneTakesNoAdvice(t *testing.T) {
 	s := newMember(t)
@@ -213,8 +213,8 @@ func TestStandaloneTakesNoAdvice(t *testing.T) {
 	s.wants(1, coord.RetryAll, 0)
 }
 
-// TestOnlyAboutOneReporter checks that a verdict based on one reporter binds a member only if it
-// may be that reporter.
+// TestOnlyAboutOneReporter checks that a verdict based on one reporter, as earlier releases send it,
+// binds no member. An only caller follows its own concurrency limit.
 func TestOnlyAboutOneReporter(t *testing.T) {
 	one := dim
 	one.Reporters = 1
@@ -227,7 +227,9 @@ func TestOnlyAboutOneReporter(t *testing.T) {
 			s.hear(x, one)
 		}
 	}
-	busy.wants(.25, coord.RetryNone, 3)
+	if a := busy.advice; !a.Advisory || !a.AllowsRetries() {
+		t.Errorf("an only caller does not follow its own limit: %+v", a)
+	}
 	quiet.idle = false
 	quiet.tick()
 	quiet.wants(1, coord.RetryAll, 3)

@@ -5,32 +5,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
-	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
-
-// TestLeftAlone checks a member that all others have left during an incident. It keeps the last
-// restriction for ten seconds, or until some of its own calls have succeeded in a row.
-func TestLeftAlone(t *testing.T) {
-	for _, well := range []bool{false, true} {
-		s := newMember(t)
-		for _, x := range s.stewards {
-			s.hear(x, dim)
-		}
-		s.node.SetMembers(member.NewRoster([]string{s.self}))
-		s.idle = !well
-		s.wait(5 * time.Second)
-		want, mode := .25, coord.RetryNone
-		if well {
-			want, mode = 1, coord.RetryAll
-		}
-		if a := s.advice; a.AdmitRatio != model.RatioOf(want) || a.Mode != mode {
-			t.Errorf("own calls succeed: %v; after 5 s phi is %.2f, retries %v", well, a.AdmitRatio.Float(), a.Mode)
-		}
-	}
-}
 
 // TestProcessPause checks that a process which was suspended until after an incident neither acts
 // on its stale state nor sends it to others.

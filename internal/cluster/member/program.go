@@ -31,6 +31,22 @@ type programState struct {
 	peersRefreshedAt time.Duration // when the peer aggregators last got a refresh
 }
 
+// hasOnlyCaller reports whether no endpoint has several reporters. One endpoint does not show that, because
+// few members probe it while it is ejected.
+func (c *programState) hasOnlyCaller() bool {
+	return !slices.ContainsFunc(c.endpoints.All(), func(d *endpointState) bool { return d.row.Reporters > 1 })
+}
+
+// leaveToOnlyCaller lets an only caller judge the endpoints as it would without a cluster. The next caller
+// then inherits no ejection. Members of earlier releases would take a latency up to SlowFrom for normal,
+// and expect the aggregators to throttle them in an overload.
+func (c *programState) leaveToOnlyCaller() {
+	c.tiers = nil
+	for _, d := range c.endpoints.All() {
+		d.row.SlowFrom = 0
+	}
+}
+
 // find returns the position of a program in s.programs.
 func (s *service) find(program string) (at int, found bool) {
 	return slices.BinarySearchFunc(s.programs, program, func(c *programState, program string) int { return cmp.Compare(c.program, program) })

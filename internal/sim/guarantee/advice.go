@@ -18,9 +18,7 @@ import (
 const (
 	restrictiveValidity = 5 * time.Second         // validity of a verdict that restricts or grants something
 	closedValidity      = 15 * time.Second        // validity of a verdict that does neither
-	holdFor             = 10 * time.Second        // how long the last admit ratio is held
 	fadeSlack           = 1300 * time.Millisecond // one step of the fading, and a tick until it shows
-	recoverySuccesses   = 3                       // successes after which a member without peers may stop holding it
 )
 
 // verdictLog is the reference model of the verdicts that a member has received from its
@@ -63,13 +61,11 @@ func (e *entry) fresh(now time.Duration) bool {
 // adviceState is a member's advice at the last check, and the state of its fading.
 type adviceState struct {
 	admitRatio    model.Ratio
-	informational bool // the admit ratio was only informational, and so is not held
+	informational bool // the admit ratio was only informational, and so does not fade
 	until         time.Duration
 	fading        bool          // there are fewer than two fresh verdicts
 	since         time.Duration // since when it fades
 	held          model.Ratio   // admit ratio at that time
-	counts        model.Totals  // the member's own calls at that time
-	proven        bool          // the member has no peers left, and its own calls succeed again
 }
 
 func newVerdictLog(w *sim.World, m *sim.Member) *verdictLog {
@@ -240,21 +236,15 @@ func (c *Checker) checkEvidence(w *sim.World, m *sim.Member, p place) {
 		"%s: admit ratio %.4f, retries %v as of %v, %v, because of %+v", m.Name, a.AdmitRatio.Float(), a.Mode, a.AsOf, now, *why)
 }
 
-// checkFading checks G4. Without two fresh verdicts, the last admit ratio is held for ten seconds
-// and then doubles each second. Meanwhile there are no retries. A member without peers need not
-// hold the ratio once its own calls succeed. If the endpoint was not throttled, nothing may be
-// restricted any more.
+// checkFading checks G4. Without two fresh verdicts, the last admit ratio doubles each second. Meanwhile
+// there are no retries. If the endpoint was not throttled, nothing may be restricted any more.
 func (c *Checker) checkFading(w *sim.World, m *sim.Member, p place, now time.Duration, a *sim.Advice, fresh int) {
 	was := c.logs[m].advice[p]
-	counts := m.Counted(p.service, p.endpoint)
 	if !was.fading {
-		was.fading, was.since, was.held, was.counts, was.proven = true, now, was.admitRatio, counts, false
+		was.fading, was.since, was.held = true, now, was.admitRatio
 		if was.informational {
 			was.held = model.AdmitAll
 		}
-	}
-	if counts.FailSlow+counts.FailFast == was.counts.FailSlow+was.counts.FailFast && counts.OK >= was.counts.OK+recoverySuccesses {
-		was.proven = was.proven || len(c.logs[m].members) < 2
 	}
 	gone := now - was.since
 	if was.held == model.AdmitAll {
@@ -267,13 +257,14 @@ func (c *Checker) checkFading(w *sim.World, m *sim.Member, p place, now time.Dur
 		return
 	}
 	least := was.held.Float()
-	if steps := math.Floor((gone - holdFor - fadeSlack).Seconds()) + 1; steps > 0 {
+	if steps := math.Floor((gone - fadeSlack).Seconds()) + 1; steps > 0 {
 		least = min(least*math.Exp2(steps), 1)
 	}
 	c.check(w, "G4", a.AdmitRatio >= was.admitRatio && a.AdmitRatio.Float() >= least-1./65535,
 		"%s: admit ratio %.4f after %.4f, %v after the last two fresh verdicts; at least %.4f is due", m.Name, a.AdmitRatio.Float(), was.admitRatio.Float(), gone, least)
-	c.check(w, "G4", gone >= holdFor || was.proven || a.AdmitRatio == was.held,
-		"%s: admit ratio %.4f, %v after the last two fresh verdicts; %.4f is to be held", m.Name, a.AdmitRatio.Float(), gone, was.held.Float())
+	most := was.held.Float() * math.Exp2(math.Floor((gone+fadeSlack).Seconds())+1)
+	c.check(w, "G4", a.AdmitRatio.Float() <= most+1./65535,
+		"%s: admit ratio %.4f, %v after the last two fresh verdicts; at most %.4f is due", m.Name, a.AdmitRatio.Float(), gone, most)
 	c.check(w, "G4", a.AdmitRatio == model.AdmitAll || a.Advisory || a.Mode == coord.RetryNone,
 		"%s: retries %v while advice fades", m.Name, a.Mode)
 }
