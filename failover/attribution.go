@@ -56,8 +56,11 @@ const minEnoughTime = 100 * time.Millisecond
 func (l *retryLoop) hadEnoughTime() bool {
 	now := clock.Now()
 	took := now - min(cmp.Or(l.firstSent, now), cmp.Or(l.Since, now))
+	if l.at != nil && took <= l.at.Evidence.Latency() {
+		return false // Most responses would not have come in that time.
+	}
 	if age, known := l.Terms.RequestAge(); known {
 		return 2*took >= age
 	}
-	return l.at != nil && took > max(l.at.Evidence.Latency(), minEnoughTime)
+	return took > minEnoughTime
 }

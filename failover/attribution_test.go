@@ -84,6 +84,7 @@ func TestAServerNamesTheCallThatHasMadeItsRequestFail(t *testing.T) {
 	}{
 		{"throttles", 50 * ms, 0, 50 * ms, http.StatusTooManyRequests, true, failover.CulpritService},
 		{"is-slow", 900 * ms, 0, 1100 * ms, http.StatusOK, true, failover.CulpritService},
+		{"has-too-little-time", 600 * ms, 450 * ms, 600 * ms, http.StatusOK, false, ""},
 		{"has-no-time", 50 * ms, 960 * ms, 50 * ms, http.StatusOK, false, ""},
 	} {
 		virtualtime.Test(t, func(t *testing.T) {

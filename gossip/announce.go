@@ -40,13 +40,14 @@ func (d *driver) announceFindings(now time.Duration) {
 		return
 	}
 	findings := d.watcher.endpoint.Findings()
+	for i := range findings {
+		findings[i].Tolerated = d.tolerates(now, findings[i].Service)
+	}
+	findings = append(findings, d.watcher.contradictions(now, &d.driverState)...)
 	if len(findings) == 0 {
 		a.waitsSince = 0
 	} else if !a.announcing && !d.mayAnnounce(now, findings) {
 		return
-	}
-	for i := range findings {
-		findings[i].Tolerated = middleware.Tolerates(now, findings[i].Service)
 	}
 	a.announcing = len(findings) > 0
 	changed := d.c.delegate.updateMeta(func(m *roster.Meta) {
@@ -57,6 +58,13 @@ func (d *driver) announceFindings(now time.Duration) {
 		d.c.metadataChanged()
 		a.announcedAt = now
 	}
+}
+
+// tolerates reports whether the requests of this process do not depend on its failing calls to a service.
+func (d *driver) tolerates(now time.Duration, service string) bool {
+	s := d.used.Get(service)
+	inBackground := s != nil && s.svc.OnlyInBackground() && middleware.ServesInternally()
+	return inBackground || middleware.Tolerates(now, service)
 }
 
 // mayAnnounce reports whether it is this member's turn to begin. The replicas of a program begin in waves

@@ -1,10 +1,12 @@
 package gossip
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/causechain"
@@ -20,6 +22,10 @@ type rootCauses struct {
 	counts    map[announcement]int
 	byProgram map[string][]string // the cause chain that most replicas of a program publish
 
+	// By service; see otherprograms.go.
+	loneWitnesses map[string]loneWitness
+	reached       map[string]bool
+
 	// firstSeen has the start of what members of earlier releases announce, since they send none.
 	firstSeen map[memberChain]time.Time
 }
@@ -30,6 +36,12 @@ type announcement struct {
 	kind             model.CulpritKind
 }
 
+// loneWitness describes the only member that finds anything wrong with a service, if it gets no response.
+type loneWitness struct {
+	program string
+	seenAt  time.Duration
+}
+
 type memberChain struct{ member, service string }
 
 // update recomputes the root causes if the members have changed.
@@ -37,7 +49,7 @@ func (r *rootCauses) update(members []roster.Member) {
 	if !r.outdated {
 		return
 	}
-	seen := r.firstSeen
+	seen, lone := r.firstSeen, r.loneWitnesses
 	*r = rootCauses{}
 	if !slices.ContainsFunc(members, func(m roster.Member) bool { return m.Findings != "" || m.Below != "" }) {
 		return
@@ -54,6 +66,28 @@ func (r *rootCauses) update(members []roster.Member) {
 	}
 	r.current = culprit.Roots(reports)
 	r.byProgram = chainsByProgram(members)
+	r.findLoneWitnesses(reports, lone)
+}
+
+// findLoneWitnesses sets loneWitnesses and reached. known is the previous loneWitnesses.
+func (r *rootCauses) findLoneWitnesses(reports []culprit.Report, known map[string]loneWitness) {
+	witnesses := map[string]int{}
+	reaching := map[string]bool{}
+	for i := range reports {
+		if f := &reports[i]; f.Culprit.Kind == culprit.Reaches {
+			reaching[f.Service] = true
+		} else {
+			witnesses[f.Service]++
+		}
+	}
+	r.loneWitnesses = map[string]loneWitness{}
+	r.reached = map[string]bool{}
+	for i := range reports {
+		if f := &reports[i]; f.NoResponse && witnesses[f.Service] == 1 {
+			r.loneWitnesses[f.Service] = loneWitness{f.Program, cmp.Or(known[f.Service].seenAt, clock.Now())}
+			r.reached[f.Service] = reaching[f.Service]
+		}
+	}
 }
 
 // findingsOf returns what a member announces. seen is the previous firstSeen.

@@ -199,18 +199,20 @@ const (
 	// recentFailuresPeriod is the time that ServiceStatus.RecentFailures covers.
 	recentFailuresPeriod = 30 * time.Second
 
-	// Calls keep failing if one in this many has failed in that time, and no fewer than minLastingFailures.
-	lastingFailuresOneIn = 20
-	minLastingFailures   = 10
+	// Calls keep failing if KeepsFailingShare of them have failed in that time, and at least minLastingFailures.
+	KeepsFailingShare  = 0.05
+	minLastingFailures = 10
 )
+
+// LastingFailureShare estimates the share of the calls that have failed within the last half minute.
+func LastingFailureShare(s *ServiceStatus) float64 {
+	calls := float64(s.Calls.Succeeded+s.Calls.Failed) * recentFailuresPeriod.Seconds() / s.Window.Seconds()
+	return float64(s.RecentFailures) / max(calls, 1)
+}
 
 // KeepsFailing reports whether calls have been failing for a while, even if too few for ImpactFailing.
 func KeepsFailing(s *ServiceStatus) bool {
-	if s.Calls.Failed == 0 || s.RecentFailures < minLastingFailures {
-		return false
-	}
-	calls := float64(s.Calls.Succeeded+s.Calls.Failed) * recentFailuresPeriod.Seconds() / s.Window.Seconds()
-	return float64(s.RecentFailures*lastingFailuresOneIn) >= calls
+	return s.Calls.Failed > 0 && s.RecentFailures >= minLastingFailures && LastingFailureShare(s) >= KeepsFailingShare
 }
 
 // Troubled reports whether there is a culprit to find.

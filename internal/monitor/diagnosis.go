@@ -97,16 +97,20 @@ func (s *Service) diagnose() diagnosis {
 
 // diagnoseCause takes the cause and the culprit from the status of the service.
 func (s *Service) diagnoseCause() diagnosis {
-	st := s.status(clock.Now())
+	now := clock.Now()
+	cause := s.status(now).Cause
+	found := s.RecentCulprit(now)
 	noNewFailure := s.recent.timedOut+s.recent.failed == 0 && !s.ejected
-	noNewEvidence := st.Culprit.Kind == "" || (noNewFailure || !model.IsFault(st.Cause)) && len(st.Culprit.Chain) == 0
+	sameOrNoFault := noNewFailure || !model.IsFault(cause)
 	switch {
 	case s.spilled:
 		return diagnosis{spilled: true}
-	case s.lines > 0 && noNewEvidence:
+	case found.Kind == "" && s.ticks > 1: // The failed attempts have left the window of the status.
+		return s.latest
+	case s.lines > 0 && sameOrNoFault && len(found.Chain) == 0:
 		return s.diagnosis
 	}
-	return diagnosis{cause: st.Cause, culprit: st.Culprit}
+	return diagnosis{cause: cause, culprit: found}
 }
 
 // FaultPhrase returns the predicate of a sentence about an endpoint that was ejected for the fault

@@ -213,9 +213,6 @@ func spilled(st *model.ServiceStatus) bool {
 // worthLogging reports whether an episode that has not been logged yet is long and severe enough to
 // log.
 func (s *Service) worthLogging(w *Watcher, is *diagnosis) bool {
-	if is.culprit.Kind == "" && !is.spilled && s.sum.timedOut+s.sum.failed > 0 {
-		return false // Attempts have failed, but too few for the status to name a culprit.
-	}
 	least := logAfterTicks
 	if len(is.culprit.Chain) == 0 && (is.downstream() || s.recent.timedOut > 0 || is.cause == model.CauseUnresponsive) {
 		least = logUnattributedAfterTicks

@@ -26,6 +26,10 @@ const (
 
 	// troubleGap is the longest time without a culprit that does not end the trouble of a service.
 	troubleGap = 10 * time.Second
+	// maxLeadTime is by how much the first failures can precede a finding.
+	maxLeadTime = 15 * time.Second
+	// maxCallInterval is for how long a finding outlasts the last calls in the window of the status.
+	maxCallInterval = 25 * time.Second
 )
 
 // findingState is the state of a service's finding.
@@ -35,6 +39,7 @@ type findingState struct {
 	otherCulpritTicks, otherDetailsTicks int // for which the status has differed from it
 
 	began, last time.Time // the first and the last tick in which the status had a culprit
+	lastCall    time.Time // the last tick in which the status had calls
 	affected    uint64    // calls that have failed or waited in that time
 
 	// recovering is set from the end of an outage until the next failed attempt. Endpoints are restored
@@ -45,8 +50,11 @@ type findingState struct {
 // updateFinding follows the status of one tick.
 func (s *Service) updateFinding(w *Watcher, st *model.ServiceStatus) {
 	f := &s.finding
-	f.followTrouble(w, st, &s.tick)
+	s.followTrouble(w, st)
 	is := s.currentFinding(st)
+	if is.Service == "" && f.lingers(st, w.at) {
+		is = f.published
+	}
 	if model.SameCulprit(&is.Culprit, &f.published.Culprit) {
 		f.otherCulpritTicks = 0
 	} else {
@@ -59,6 +67,10 @@ func (s *Service) updateFinding(w *Watcher, st *model.ServiceStatus) {
 	}
 	detailsAreDue := f.otherCulpritTicks == 0 && f.otherDetailsTicks >= findingDetailsAfterTicks
 	if f.otherCulpritTicks >= f.ticksBefore(&is) || detailsAreDue {
+		if f.isNewIncident(&is, w.at) {
+			f.began = w.at.Add(-time.Duration(f.otherCulpritTicks) * w.at.Sub(w.before))
+			is.Since = f.began
+		}
 		f.published = is
 		f.otherCulpritTicks = 0
 		f.otherDetailsTicks = 0
@@ -66,7 +78,9 @@ func (s *Service) updateFinding(w *Watcher, st *model.ServiceStatus) {
 }
 
 // followTrouble records since when the service has had a culprit, and what that has cost.
-func (f *findingState) followTrouble(w *Watcher, st *model.ServiceStatus, tick *counts) {
+func (s *Service) followTrouble(w *Watcher, st *model.ServiceStatus) {
+	f := &s.finding
+	tick := &s.tick
 	switch {
 	case model.AffectsCallers(st):
 		inOutage := f.published.Affected && f.published.Culprit.Kind != model.CulpritEndpoint
@@ -74,16 +88,41 @@ func (f *findingState) followTrouble(w *Watcher, st *model.ServiceStatus, tick *
 	case tick.timedOut+tick.failed > 0:
 		f.recovering = false
 	}
+	if st.Impact != model.ImpactIdle {
+		f.lastCall = w.at
+	}
 	lost := tick.calls.Failed + tick.calls.Waited
-	if st.Culprit.Kind == "" && tick.unsuccessful()+lost == 0 {
+	if st.Culprit.Kind == "" && !tick.significant(tick.unsuccessful()+lost) {
 		return
 	}
-	if w.at.Sub(f.last) > troubleGap {
+	if w.at.Sub(f.last) > troubleGap && f.published.Service == "" {
 		f.began = w.before
 		f.affected = 0
 	}
+	if f.published.Service == "" && w.at.Sub(f.began) > maxLeadTime { // Scattered failures are no beginning.
+		f.began = w.at.Add(-maxLeadTime)
+	}
 	f.last = w.at
 	f.affected += max(lost, tick.timedOut+tick.failed)
+}
+
+// isNewIncident reports whether a finding that replaces the published one has a beginning of its own: after
+// a bad pod has cost no call for some time, the whole service fails.
+func (f *findingState) isNewIncident(is *culprit.Finding, now time.Time) bool {
+	harmless := f.published.Service != "" && !f.published.Affected
+	return harmless && is.Affected && !model.SameCulprit(&is.Culprit, &f.published.Culprit) && now.Sub(f.began) > 2*maxLeadTime
+}
+
+// lingers reports whether the published finding stays although the status supports none. Calls may be rare,
+// or may fail at a rate near the threshold.
+func (f *findingState) lingers(st *model.ServiceStatus, now time.Time) bool {
+	if f.published.Service == "" {
+		return false
+	}
+	if st.Impact == model.ImpactIdle {
+		return model.IsFault(st.Cause) && now.Sub(f.lastCall) < maxCallInterval
+	}
+	return f.published.Affected && st.Calls.Failed > 0 && model.LastingFailureShare(st) >= model.KeepsFailingShare/2
 }
 
 // ticksBefore returns for how long a different finding must hold before it is published.
@@ -115,6 +154,7 @@ func (s *Service) currentFinding(st *model.ServiceStatus) culprit.Finding {
 	for _, e := range s.Endpoints() {
 		responses = append(responses, e.Causes(clock.Now())...)
 	}
+	f.NoResponse = st.Culprit.Kind != model.CulpritEndpoint && s.GetsNoResponse(clock.Now())
 	f.Admitted = culprit.AdmitsFault(responses)
 	return f
 }

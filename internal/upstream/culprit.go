@@ -37,7 +37,8 @@ func (s *Service) lastCulprit(now, maxAge time.Duration) (c model.Culprit, known
 	return found.Culprit, true
 }
 
-// RecentCulprit returns the culprit of the last Status, if that was a moment ago. It takes no lock.
+// RecentCulprit returns the culprit that the last Status has found, if that was a moment ago. It includes
+// one for failures that are too few for the status itself, and takes no lock.
 func (s *Service) RecentCulprit(now time.Duration) model.Culprit {
 	c, _ := s.lastCulprit(now, culpritFreshFor)
 	return c
@@ -59,7 +60,7 @@ func (e *Endpoint) Throttles(now time.Duration) bool {
 
 // findCulprit returns the culprit for a status. inUse has the endpoints of st.Endpoints.
 func (s *Service) findCulprit(now time.Duration, st *model.ServiceStatus, inUse []*Endpoint, failed model.FailedAttempts) model.Culprit {
-	if !model.Troubled(st) {
+	if !model.Troubled(st) && failed == (model.FailedAttempts{}) {
 		s.culprit.Store(nil)
 		return model.Culprit{}
 	}
@@ -77,14 +78,17 @@ func (s *Service) findCulprit(now time.Duration, st *model.ServiceStatus, inUse 
 		status := &st.Endpoints[i]
 		v.Serves = v.Serves || status.Cause != model.CauseUnresponsive && now-clockOf(outcomes[i].okAt) <= servesWithin
 		v.Endpoints = append(v.Endpoints, culprit.Endpoint{
-			Name: e.name, State: stateForCulprit(status, &outcomes[i], firstFailure), Spare: status.Spare,
+			Name: e.name, State: e.stateForCulprit(now, status, &outcomes[i], firstFailure, failed), Spare: status.Spare,
 			Responses: e.Causes(now), Announced: e.announcedChain(),
 			OwnPath: e.OwnPathBroken(now), OthersFail: othersFail(e.Advice()),
 		})
 	}
-	v.Spike = hasSpike(now, st, inUse)
+	v.Spike = hasSpike(now, st, inUse) || s.overloadsAsNewCaller(now, st, &v.Previous)
 	c := culprit.Find(&v)
 	s.culprit.Store(&foundCulprit{c, st.Cause, now})
+	if !model.Troubled(st) {
+		return model.Culprit{} // Too few calls are affected for the status to accuse anything.
+	}
 	return c
 }
 
@@ -103,20 +107,44 @@ func hasSpike(now time.Duration, st *model.ServiceStatus, inUse []*Endpoint) boo
 	return current && demand.IsSpike()
 }
 
-// stateForCulprit classifies an endpoint. Only its successes since firstFailure count, which is the second
-// in which its siblings began to fail.
-func stateForCulprit(st *model.EndpointStatus, r *recentOutcomes, firstFailure int64) culprit.State {
+// minFloodRPS is the lowest rate of calls with which a new caller floods a service.
+const minFloodRPS = 20
+
+// overloadsAsNewCaller reports whether the service has become overloaded just after this process began to
+// call it, and still is.
+func (s *Service) overloadsAsNewCaller(now time.Duration, st *model.ServiceStatus, previous *model.Culprit) bool {
+	calls := float64(st.Calls.Succeeded+st.Calls.Failed) + float64(st.Waiting)
+	if s.callers.newSince.Load() == 0 || !model.AffectsCallers(st) || calls < minFloodRPS*st.Window.Seconds() {
+		return false
+	}
+	if previous.Kind == model.CulpritFlood {
+		return st.Calls.Succeeded > 0
+	}
+	return s.isNewCaller(now) && st.Cause == model.CauseOverloaded
+}
+
+// stateForCulprit classifies an endpoint. firstFailure is the second in which its siblings began to fail.
+func (e *Endpoint) stateForCulprit(now time.Duration, st *model.EndpointStatus, r *recentOutcomes, firstFailure int64, failed model.FailedAttempts) culprit.State {
 	switch {
 	case model.IsFault(st.Cause), r.shares.mostFail():
 		return culprit.Faulty
 	case r.shares.significant():
 		return culprit.Affected
-	case !st.Serving || r.okAt < firstFailure:
-		return culprit.Unknown
-	case r.runs.succeededSince(firstFailure):
+	case r.runs.succeededSince(firstFailure) && st.Serving:
 		return culprit.Reliable
+	case r.okAt >= firstFailure && st.Serving:
+		return culprit.Working
+	case failed.Other == 0 && e.hasServedItsPart(now, r):
+		return culprit.Working
 	}
-	return culprit.Working
+	return culprit.Unknown
+}
+
+// hasServedItsPart reports whether the endpoint has responded to all its recent requests. In a batch it has
+// done so long before those of a hung sibling time out.
+func (e *Endpoint) hasServedItsPart(now time.Duration, r *recentOutcomes) bool {
+	recently := secondOf(now)-r.okAt < failureStreakExpiry
+	return recently && r.streak == 0 && e.LimiterState(now).InFlight == 0
 }
 
 // CauseHint returns a suffix for error messages that names the dependency to investigate, or "".

@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"slices"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -35,6 +36,9 @@ func (e *Endpoint) OwnPathBroken(now time.Duration) bool {
 
 // othersGetResponses reports whether other members have succeeded during the present streak of failures.
 func (e *Endpoint) othersGetResponses(r *recentOutcomes) bool {
+	if e.service.callers.reachedByOthers.Load() {
+		return true
+	}
 	a := e.Advice()
 	if !a.Coordinated() || othersFail(a) {
 		return false
@@ -51,6 +55,17 @@ func (e *Endpoint) othersGetResponses(r *recentOutcomes) bool {
 func othersFail(a *model.Advice) bool {
 	slow := a.SlowFrom > 0 && a.Speed.Lately > a.SlowFrom
 	return slow || a.FailingMembers > 1 || a.Eject > 0 || a.Outage.Down()
+}
+
+// GetsNoResponse reports whether no endpoint of the service responds to this process.
+func (s *Service) GetsNoResponse(now time.Duration) bool {
+	if s.SucceededWithin(now, time.Second) {
+		return false
+	}
+	return slices.ContainsFunc(s.Endpoints(), func(e *Endpoint) bool {
+		r := e.recentOutcomes()
+		return r.streak > 0 && e.getsNoResponse(now, &r)
+	})
 }
 
 // getsNoResponse reports whether several attempts in a row have got no response, at this endpoint or at

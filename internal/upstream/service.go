@@ -19,6 +19,7 @@ type Service struct {
 	watchOnly   bool                         // see SetWatchOnly
 	shadow      atomic.Uint32                // a ShadowBy
 	culprit     atomic.Pointer[foundCulprit] // of the last Status; nil if that found no trouble
+	callers     callerFacts
 	clusterSize coord.ClusterSize
 	policy      *Policy // nil without a cluster, where there are no peers to compare with
 	timing      Timing

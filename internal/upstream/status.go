@@ -54,7 +54,8 @@ func (e *Endpoint) Status(now time.Duration) model.EndpointStatus {
 	f.Breaker = e.Breaker()
 	f.Ejected = ejected.Share > 0
 	f.Fault = ejected.Fault
-	f.Recovered = f.Ejected && recent.runs.showRecovery(secondOf(now-ejected.Age))
+	f.Recovered = f.Ejected && recent.runs.showRecovery(secondOf(now), secondOf(now-ejected.Age))
+	f.TimesOut = recent.timeouts && recent.streak > 0
 	f.Streak = recent.cause(now)
 	f.FailedLately = recent.failedLately(now)
 	if f.Limiter.InFlight == 0 && !f.FailedLately { // The limiter learns of a recovery only from the next attempt.

@@ -33,12 +33,14 @@ const (
 	flagAffected = 1 << iota
 	flagTolerated
 	flagAdmitted
+	flagNoResponse
 )
 
 // The index of a value is its code, so these lists may only grow at their ends.
 var (
 	findingKinds = []model.CulpritKind{
 		"", model.CulpritService, model.CulpritDependency, model.CulpritEndpoint, model.CulpritNetworkPath, model.CulpritFlood,
+		culprit.Reaches,
 	}
 	findingCauses = []model.Cause{
 		"", model.CauseUnresponsive, model.CauseFailing, model.CauseOverloaded, model.CauseSlow, model.CauseTrafficSpike,
@@ -68,6 +70,9 @@ func encodeFinding(f *culprit.Finding) []byte {
 	}
 	if f.Admitted {
 		flags |= flagAdmitted
+	}
+	if f.NoResponse {
+		flags |= flagNoResponse
 	}
 	b := []byte{byte(max(slices.Index(findingKinds, f.Culprit.Kind), 0)), byte(max(slices.Index(findingCauses, f.Cause), 0)), flags}
 	b = append(b, binary.BigEndian.AppendUint64(nil, uint64(max(f.Since.Unix(), 0)))[3:]...)
@@ -123,6 +128,7 @@ func decodeFinding(s string) (f culprit.Finding, valid bool) {
 	f.Affected = s[2]&flagAffected != 0
 	f.Tolerated = s[2]&flagTolerated != 0
 	f.Admitted = s[2]&flagAdmitted != 0
+	f.NoResponse = s[2]&flagNoResponse != 0
 	f.Since = time.Unix(int64(binary.BigEndian.Uint64([]byte("\x00\x00\x00"+s[3:findingHeaderSize]))), 0)
 	names := decodeNames(s[findingHeaderSize:])
 	if len(names) == 0 || f.Since.Year() > maxFindingYear {

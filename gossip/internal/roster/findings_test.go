@@ -75,6 +75,9 @@ func FuzzFindings(f *testing.F) {
 					t.Errorf("the name %q", name)
 				}
 			}
+			if found.Culprit.Kind == culprit.Reaches {
+				continue
+			}
 			reports = append(reports, culprit.Report{Member: "m", Program: "p", Finding: found})
 		}
 		roots := culprit.Roots(reports)

@@ -67,7 +67,7 @@ func Find(v *Evidence) model.Culprit {
 		return v.Previous
 	case v.Previous.Kind == model.CulpritNetworkPath && v.Failed.Other == 0 && !c.othersFail: // Verdicts come only every few seconds.
 		return v.Previous
-	case c.onlyFaulty != nil && c.otherWorks:
+	case c.onlyFaulty != nil && (c.otherWorks || v.Previous.Endpoint == c.onlyFaulty.Name):
 		return model.Culprit{Kind: model.CulpritEndpoint, Endpoint: c.onlyFaulty.Name}
 	}
 	return model.Culprit{Kind: model.CulpritService}

@@ -13,6 +13,10 @@ import (
 // This file follows the members' findings from service to service, until it reaches those that no
 // other failure explains.
 
+// Reaches is the kind of a finding that names no culprit. It says that the service responds to the member,
+// after a single member of another program has said that it gets no response.
+const Reaches model.CulpritKind = "reaches"
+
 // Finding is what one member says about its calls to one service.
 type Finding struct {
 	Service string
@@ -20,9 +24,10 @@ type Finding struct {
 	Cause   model.Cause // empty if unknown
 	Since   time.Time
 
-	Affected  bool // calls fail or wait
-	Tolerated bool // the member's own requests succeed all the same
-	Admitted  bool // see AdmitsFault
+	Affected   bool // calls fail or wait
+	Tolerated  bool // the member's own requests succeed all the same
+	Admitted   bool // see AdmitsFault
+	NoResponse bool // attempts time out, or do not reach the service
 }
 
 // Path returns the called service, and those that lead from it to the culprit.
@@ -34,7 +39,7 @@ func (f *Finding) end() string { return cmp.Or(f.Culprit.Dependency(), f.Service
 // Equal reports whether two findings are the same in every detail.
 func (f *Finding) Equal(other *Finding) bool {
 	sameCulprit := f.Culprit.Kind == other.Culprit.Kind && f.Culprit.Endpoint == other.Culprit.Endpoint && slices.Equal(f.Path(), other.Path())
-	sameFlags := f.Affected == other.Affected && f.Tolerated == other.Tolerated && f.Admitted == other.Admitted
+	sameFlags := f.Affected == other.Affected && f.Tolerated == other.Tolerated && f.Admitted == other.Admitted && f.NoResponse == other.NoResponse
 	return sameCulprit && sameFlags && f.Cause == other.Cause && f.Since.Equal(other.Since)
 }
 
@@ -54,6 +59,7 @@ const (
 // Roots returns the root causes that explain the reports, at most MaxRoots. Those that affect the most
 // programs come first. The result does not depend on the order of the reports.
 func Roots(reports []Report) []model.RootCause {
+	reports = slices.DeleteFunc(slices.Clone(reports), func(r Report) bool { return r.Culprit.Kind == Reaches })
 	if len(reports) == 0 {
 		return nil
 	}

@@ -21,6 +21,7 @@ type Facts struct {
 	Ejected      bool        // outlier detection has ejected the endpoint
 	Fault        model.Fault // for this reason
 	Recovered    bool        // but its latest attempts have all succeeded
+	TimesOut     bool        // its latest attempts have timed out
 	Streak       model.Cause // what a streak of failures in the counters of the whole process suggests
 	FailedLately bool        // those counters show a failure within the last minute
 }
@@ -122,7 +123,7 @@ func cause(f *Facts, r *model.Restriction) model.Cause {
 		return model.CauseSlow
 	case f.Ejected && f.Recovered:
 		return model.CauseRecovering
-	case f.Ejected && f.Fault == model.FaultHangs:
+	case f.Ejected && (f.Fault == model.FaultHangs || f.TimesOut):
 		return model.CauseUnresponsive
 	case stalled, f.Ejected:
 		return model.CauseFailing

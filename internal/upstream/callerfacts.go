@@ -1,0 +1,50 @@
+package upstream
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// callerFacts is what is known about this process as a caller of a service. It only helps to find the culprit.
+type callerFacts struct {
+	forRequest, inBackground atomic.Bool  // such a call has had a failed or rejected attempt
+	reachedByOthers          atomic.Bool  // see SetReachedByOthers
+	newSince                 atomic.Int64 // see SetNewCaller; 0 if it has not been called
+}
+
+// NoteTroubledCall records whether a call whose attempt has failed or was rejected is made for an incoming request.
+func (s *Service) NoteTroubledCall(forRequest bool) {
+	kind := &s.callers.inBackground
+	if forRequest {
+		kind = &s.callers.forRequest
+	}
+	if !kind.Load() {
+		kind.Store(true)
+	}
+}
+
+// OnlyInBackground reports whether there have been such calls, and none of them was made for a request.
+func (s *Service) OnlyInBackground() bool {
+	return s.callers.inBackground.Load() && !s.callers.forRequest.Load()
+}
+
+// SetReachedByOthers records whether members of other programs say that the service responds to them.
+func (s *Service) SetReachedByOthers(reached bool) { s.callers.reachedByOthers.Store(reached) }
+
+// SetNewCaller records that this process has just begun to call a service that others have been using
+// without a problem.
+func (s *Service) SetNewCaller(now time.Duration) { s.callers.newSince.Store(int64(now)) }
+
+// newCallerFor is for how long after that an overload is put down to this process.
+const newCallerFor = 15 * time.Second
+
+func (s *Service) isNewCaller(now time.Duration) bool {
+	since := time.Duration(s.callers.newSince.Load())
+	return since != 0 && now-since < newCallerFor
+}
+
+// SucceededWithin reports whether an attempt at any endpoint has succeeded within about the last d.
+func (s *Service) SucceededWithin(now, d time.Duration) bool {
+	return slices.ContainsFunc(s.Endpoints(), func(e *Endpoint) bool { return now-clockOf(e.recentOutcomes().okAt) <= d })
+}
