@@ -59,7 +59,7 @@ func sendLoad(ctx context.Context, apps []*application, requests []request, leng
 			calls.Go(func() {
 				ctx, cancel := context.WithDeadline(ctx, arrival.Add(deadline))
 				defer cancel()
-				err := remote(apps[i].frontends[n%podCount[frontend]])(ctx, r.method, r.key)
+				err := remote(apps[i].frontends[n%len(apps[i].frontends)])(ctx, r.method, r.key)
 				outcomes[i][n] = outcome{r, time.Since(arrival), err}
 			})
 		}

@@ -5,8 +5,10 @@
 //
 //	go run ./tiers [-fault all] [-client all] [-reps 5] [-seed 1] [-logs DIR]
 //	go run ./tiers -cost
+//	go run ./tiers -root-cause
 //
-// With -cost, it measures the CPU of healthy callers instead. README.md describes the method.
+// With -cost, it measures the CPU of healthy callers instead. With -root-cause, it checks which culprit
+// the members of a cluster name. README.md describes the methods.
 package main
 
 import (
@@ -35,6 +37,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	tools, err := findTools()
 	if err != nil {
 		return err
+	}
+	if o.rootCause.enabled {
+		return checkRootCauses(ctx, o, tools, stdout, stderr)
 	}
 	var stores []*store
 	for range o.clients {

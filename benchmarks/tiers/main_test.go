@@ -22,8 +22,16 @@ func TestMain(m *testing.M) {
 }
 
 func TestInvalidFlags(t *testing.T) {
-	for _, arg := range []string{"-fault=x", "-client=grpc-go,x", "-reps=0", "-quota=0", "-rate=-1", "none"} {
+	for _, arg := range []string{"-fault=x", "-client=grpc-go,x", "-reps=0", "-quota=0", "-rate=-1", "none", "-fault=new-job"} {
 		if _, err := parseFlags([]string{arg}, io.Discard); err == nil {
+			t.Errorf("%s was accepted", arg)
+		}
+	}
+}
+
+func TestInvalidRootCauseFlags(t *testing.T) {
+	for _, arg := range []string{"-fault=busy-frontends", "-client=grpc-go", "-cost", "-parallel=0"} {
+		if _, err := parseFlags([]string{"-root-cause", arg}, io.Discard); err == nil {
 			t.Errorf("%s was accepted", arg)
 		}
 	}
@@ -54,6 +62,23 @@ func TestSmoke(t *testing.T) {
 	}
 	if _, err := syscall.Wait4(-1, nil, syscall.WNOHANG, nil); err != syscall.ECHILD {
 		t.Errorf("a child process remains: wait4 returned %v", err)
+	}
+}
+
+// TestRootCauseSmoke checks that every scenario runs. It does not judge what the members say.
+func TestRootCauseSmoke(t *testing.T) {
+	testenv.SlowOnly(t, "it starts PostgreSQL, Redis and dozens of processes")
+	var table strings.Builder
+	if err := run(t.Context(), []string{"-root-cause", "-reps=1", "-warmup=500ms", "-length=2s"}, &table, t.Output()); err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range scenarios {
+		if !strings.Contains(table.String(), "| "+s.name+" |") {
+			t.Errorf("%s has no row:\n%s", s, &table)
+		}
+	}
+	if strings.Contains(table.String(), " of 0 |") {
+		t.Errorf("a trial has no requests, or no member has responded:\n%s", &table)
 	}
 }
 

@@ -30,12 +30,18 @@ type podConfig struct {
 	// Only -cost sets these.
 	Protocol protocol
 	Procs    int
+
+	// Only -root-cause sets these.
+	Program, IP string
+	Provider    string // its address; empty if the leaves do not call it
+	Unguarded   bool   // as in scenario
 }
 
 // podStatus is what a pod prints when it is ready.
 type podStatus struct {
 	Addr, GossipAddr string
-	Backends         []int // IDs of the PostgreSQL processes that serve a leaf
+	InternalAddr     string // of the console, with -root-cause
+	Backends         []int  // IDs of the PostgreSQL processes that serve a leaf
 }
 
 // servePod runs a pod until the harness kills it.
@@ -46,6 +52,9 @@ func servePod(ctx context.Context, config string, stdout, stderr io.Writer) erro
 	}
 	if p.Protocol != "" {
 		return serveCostPod(ctx, p, stdout, slog.New(slog.NewTextHandler(stderr, nil)))
+	}
+	if p.Program != "" {
+		return serveMemberPod(ctx, p, stdout, slog.New(slog.NewTextHandler(stderr, nil)))
 	}
 	chosen, err := choose(clients, p.Client)
 	if err != nil {

@@ -1,0 +1,72 @@
+//go:build linux
+
+package main
+
+import (
+	"slices"
+	"time"
+)
+
+// A scenario is a fault of -root-cause, with the right answer.
+type scenario struct {
+	fault
+	culprit   string // a service, a pod or the job; empty if nothing is wrong
+	throttles bool   // the leaves call the provider for each request, and the fault lowers its limit
+	unguarded bool   // the leaves call the database without a group, so no member can name it
+	job       jobKind
+}
+
+// jobKind says whether a batch job floods the leaves.
+type jobKind int
+
+const (
+	noJob      jobKind = iota
+	newJob             // its process starts with the fault
+	runningJob         // it has had little traffic during the warm-up
+)
+
+const (
+	scenarioLength = 20 * time.Second
+	scenarioWarmup = 25 * time.Second // the limiter needs 20 s to learn the usual request rate
+	aftermath      = 15 * time.Second // for which the members are watched after the fault
+
+	providerName = "provider"
+	jobName      = "job"
+)
+
+var scenarios = []scenario{
+	{fault: prolonged("none")},
+	{fault: prolonged("stopped-leaf", func(f *fault) { f.pause = scenarioLength }), culprit: leaf.podName(0)},
+	{fault: prolonged("starved-middle"), culprit: middle.podName(0)},
+	{fault: prolonged("overloaded-leaf", allowForMember), culprit: leaf.String()},
+	{fault: prolonged("busy-middle"), culprit: middle.String()},
+	{fault: prolonged("cold-cache", halveQuota), culprit: database.String()},
+	{fault: prolonged("cold-cache", named("cold-cache-unguarded"), halveQuota), culprit: leaf.String(), unguarded: true},
+	{fault: prolonged("database-pause", func(f *fault) { f.pauses = 6 }), culprit: database.String()},
+	{
+		fault:   prolonged("database-pause", named("database-hang"), func(f *fault) { f.pause, f.pauses = scenarioLength, 1 }),
+		culprit: database.String(),
+	},
+	{fault: prolonged("none", named("provider-429")), culprit: providerName, throttles: true},
+	{fault: prolonged("overloaded-leaf", named("new-job"), allowForMember, atUsualLoad), culprit: jobName, job: newJob},
+	{fault: prolonged("overloaded-leaf", named("running-job"), allowForMember, atUsualLoad), culprit: jobName, job: runningJob},
+}
+
+// prolonged returns one of the faults with the length of a scenario, and with further changes.
+func prolonged(name string, changes ...func(*fault)) fault {
+	f := faults[slices.IndexFunc(faults, func(f fault) bool { return f.name == name })]
+	f.length = scenarioLength
+	for _, change := range changes {
+		change(&f)
+	}
+	return f
+}
+
+func named(name string) func(*fault) { return func(f *fault) { f.name = name } }
+func atUsualLoad(f *fault)           { f.load = 1 }
+
+// halveQuota keeps the database from filling the cache long before the end of a scenario.
+func halveQuota(f *fault) { f.quota /= 2 }
+
+// allowForMember adds what quotaFor leaves out for the leaves, which are members only in scenarios.
+func allowForMember(f *fault) { f.quota += memberAllowance }
