@@ -34,14 +34,16 @@ const (
 	jobName      = "job"
 )
 
+// Most quotas are lower than in faults. With those, members can lose no request, and the cache is
+// full again long before the end.
 var scenarios = []scenario{
 	{fault: prolonged("none")},
 	{fault: prolonged("stopped-leaf", func(f *fault) { f.pause = scenarioLength }), culprit: leaf.podName(0)},
-	{fault: prolonged("starved-middle"), culprit: middle.podName(0)},
-	{fault: prolonged("overloaded-leaf", allowForMember), culprit: leaf.String()},
-	{fault: prolonged("busy-middle"), culprit: middle.String()},
-	{fault: prolonged("cold-cache", halveQuota), culprit: database.String()},
-	{fault: prolonged("cold-cache", named("cold-cache-unguarded"), halveQuota), culprit: leaf.String(), unguarded: true},
+	{fault: prolonged("starved-middle", scaleQuota(0.4)), culprit: middle.podName(0)},
+	{fault: prolonged("overloaded-leaf", scaleQuota(0.6), allowForMember), culprit: leaf.String()},
+	{fault: prolonged("busy-middle", scaleQuota(0.6)), culprit: middle.String()},
+	{fault: prolonged("cold-cache", scaleQuota(0.5)), culprit: database.String()},
+	{fault: prolonged("cold-cache", named("cold-cache-unguarded"), scaleQuota(0.5)), culprit: leaf.String(), unguarded: true},
 	{fault: prolonged("database-pause", func(f *fault) { f.pauses = 6 }), culprit: database.String()},
 	{
 		fault:   prolonged("database-pause", named("database-hang"), func(f *fault) { f.pause, f.pauses = scenarioLength, 1 }),
@@ -65,8 +67,7 @@ func prolonged(name string, changes ...func(*fault)) fault {
 func named(name string) func(*fault) { return func(f *fault) { f.name = name } }
 func atUsualLoad(f *fault)           { f.load = 1 }
 
-// halveQuota keeps the database from filling the cache long before the end of a scenario.
-func halveQuota(f *fault) { f.quota /= 2 }
+func scaleQuota(factor float64) func(*fault) { return func(f *fault) { f.quota *= factor } }
 
 // allowForMember adds what quotaFor leaves out for the leaves, which are members only in scenarios.
 func allowForMember(f *fault) { f.quota += memberAllowance }
