@@ -95,11 +95,11 @@ func runScenario(ctx context.Context, o options, tools tools, s scenario, seed u
 	}
 
 	random := rand.New(rand.NewPCG(seed, 0))
-	send := func(factor float64, length time.Duration) []outcome {
-		requests := drawRequests(random, o.rate*factor, s.writeRatio, length)
-		return sendLoad(ctx, []*application{&d.application}, requests, length, s.deadline)[0]
+	apps := []*application{&d.application}
+	sendUsualLoad := func(length time.Duration) {
+		sendLoad(ctx, apps, drawRequests(random, o.rate, s.writeRatio, length), length, s.deadline)
 	}
-	send(1, o.warmup)
+	sendUsualLoad(o.warmup)
 
 	r := &record{scenario: s, began: time.Now()}
 	fmt.Fprintf(progress, "%s, seed %d begins at %s; a console is at http://%s%s\n",
@@ -113,11 +113,11 @@ func runScenario(ctx context.Context, o options, tools tools, s scenario, seed u
 	// The aftermath must not wait for the last requests, or the traffic would have a gap.
 	var during sync.WaitGroup
 	requests := drawRequests(random, o.rate*s.load, s.writeRatio, s.length)
-	during.Go(func() { r.outcomes = sendLoad(ctx, []*application{&d.application}, requests, s.length, s.deadline)[0] })
+	during.Go(func() { r.outcomes = sendLoad(ctx, apps, requests, s.length, s.deadline)[0] })
 	sleep(ctx, s.length)
 	errAlive := d.checkAlive()
 	end()
-	send(1, min(aftermath, s.length))
+	sendUsualLoad(min(aftermath, s.length))
 	during.Wait()
 	stopWatching()
 	d.asking.Wait()

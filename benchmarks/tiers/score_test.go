@@ -49,8 +49,8 @@ func TestSuspectOfLine(t *testing.T) {
 
 func TestPrintRootCauses(t *testing.T) {
 	began := time.Unix(0, 0)
-	accuse := func(second time.Duration, service string) sample {
-		return sample{began.Add(second * time.Second), view{
+	accuse := func(second int, service string) sample {
+		return sample{began.Add(time.Duration(second) * time.Second), view{
 			RootCauses: []gossip.RootCause{{Kind: failover.CulpritService, Service: service, Says: "look at " + service}},
 			Statuses:   []failover.Status{{Service: service, Culprit: failover.Culprit{Kind: failover.CulpritService}}},
 		}}
