@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
-	"github.com/murmuration-go/murmuration/internal/attempts/middleware"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/causechain"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
+	"github.com/murmuration-go/murmuration/internal/model/dependence"
 )
 
 // This file publishes in the member's metadata what it has found about its failing calls. Every member
@@ -63,8 +63,8 @@ func (d *driver) announceFindings(now time.Duration) {
 // tolerates reports whether the requests of this process do not depend on its failing calls to a service.
 func (d *driver) tolerates(now time.Duration, service string) bool {
 	s := d.used.Get(service)
-	inBackground := s != nil && s.svc.OnlyInBackground() && middleware.ServesInternally()
-	return inBackground || middleware.Tolerates(now, service)
+	inBackground := s != nil && s.svc.OnlyInBackground() && dependence.Process.Serves()
+	return inBackground || dependence.Process.Tolerates(now, service)
 }
 
 // mayAnnounce reports whether it is this member's turn to begin. The replicas of a program begin in waves

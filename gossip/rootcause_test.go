@@ -4,12 +4,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 func (r *rootCauses) of(members ...roster.Member) []RootCause {
@@ -19,7 +19,7 @@ func (r *rootCauses) of(members ...roster.Member) []RootCause {
 }
 
 func TestRootCausesBesideEarlierReleases(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var r rootCauses
 		began := time.Now()
 		old := roster.Member{Name: "orders-1", Meta: roster.Meta{Program: "orders", Below: "stock db"}}

@@ -29,6 +29,9 @@ const (
 	// logUnattributedAfterTicks replaces logAfterTicks if a downstream dependency may be
 	// responsible but has not been named yet.
 	logUnattributedAfterTicks = 7
+	// logSilentAfterTicks replaces both for an internal service that has not responded. If it waits for a
+	// dependency, it names that only when the first deadlines pass.
+	logSilentAfterTicks = 16
 	// logEjectionAfterTicks is how long pods must be ejected before that is logged, if no calls
 	// fail. It is long because a pod that restarts is soon back.
 	logEjectionAfterTicks = 60
@@ -216,6 +219,10 @@ func (s *Service) worthLogging(w *Watcher, is *diagnosis) bool {
 	least := logAfterTicks
 	if len(is.culprit.Chain) == 0 && (is.downstream() || s.recent.timedOut > 0 || is.cause == model.CauseUnresponsive) {
 		least = logUnattributedAfterTicks
+	}
+	silent := is.cause == model.CauseUnresponsive || is.cause == model.CauseSlow
+	if silent && is.culprit.Kind == model.CulpritService && s.MayNameDependencies() {
+		least = logSilentAfterTicks
 	}
 	affectsCallers := s.sum.manyAffected() || s.spilled
 	if affectsCallers && s.ticks >= least {

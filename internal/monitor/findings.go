@@ -144,6 +144,8 @@ func (s *Service) currentFinding(st *model.ServiceStatus) culprit.Finding {
 	switch {
 	case st.Culprit.Kind == "", st.Impact == model.ImpactIdle:
 		return culprit.Finding{}
+	case st.SchedulingDelay > 0 && st.Culprit.Kind == model.CulpritEndpoint && st.Cause != model.CauseFailing:
+		return culprit.Finding{} // A process that is short of CPU has timeouts at any pod by chance.
 	case affected && !hangs && s.finding.affected < minAffectedCalls:
 		return culprit.Finding{}
 	case !affected && (s.finding.recovering || !model.IsFault(st.Cause)):

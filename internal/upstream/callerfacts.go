@@ -9,20 +9,27 @@ import (
 // callerFacts is what is known about this process as a caller of a service. It only helps to find the culprit.
 type callerFacts struct {
 	forRequest, inBackground atomic.Bool  // such a call has had a failed or rejected attempt
+	internal                 atomic.Bool  // such an attempt was for one of the program's own services
 	reachedByOthers          atomic.Bool  // see SetReachedByOthers
 	newSince                 atomic.Int64 // see SetNewCaller; 0 if it has not been called
 }
 
-// NoteTroubledCall records whether a call whose attempt has failed or was rejected is made for an incoming request.
-func (s *Service) NoteTroubledCall(forRequest bool) {
-	kind := &s.callers.inBackground
-	if forRequest {
-		kind = &s.callers.forRequest
+// NoteTroubledCall records a call whose attempt has failed or was rejected: whether it is made for an
+// incoming request, and whether its endpoint is one of the program's own.
+func (s *Service) NoteTroubledCall(forRequest, internal bool) {
+	raise := func(flag *atomic.Bool, is bool) {
+		if is && !flag.Load() {
+			flag.Store(true)
+		}
 	}
-	if !kind.Load() {
-		kind.Store(true)
-	}
+	raise(&s.callers.forRequest, forRequest)
+	raise(&s.callers.inBackground, !forRequest)
+	raise(&s.callers.internal, internal)
 }
+
+// MayNameDependencies reports whether the service is one of the program's own, whose failed responses
+// can have a cause chain.
+func (s *Service) MayNameDependencies() bool { return s.callers.internal.Load() }
 
 // OnlyInBackground reports whether there have been such calls, and none of them was made for a request.
 func (s *Service) OnlyInBackground() bool {

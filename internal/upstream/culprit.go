@@ -83,7 +83,7 @@ func (s *Service) findCulprit(now time.Duration, st *model.ServiceStatus, inUse 
 			OwnPath: e.OwnPathBroken(now), OthersFail: othersFail(e.Advice()),
 		})
 	}
-	v.Spike = hasSpike(now, st, inUse) || s.overloadsAsNewCaller(now, st, &v.Previous)
+	v.Spike = s.hasSpike(now, st, inUse) || s.overloadsAsNewCaller(now, st, &v.Previous)
 	c := culprit.Find(&v)
 	s.culprit.Store(&foundCulprit{c, st.Cause, now})
 	if !model.Troubled(st) {
@@ -93,7 +93,7 @@ func (s *Service) findCulprit(now time.Duration, st *model.ServiceStatus, inUse 
 }
 
 // hasSpike returns culprit.Evidence.Spike.
-func hasSpike(now time.Duration, st *model.ServiceStatus, inUse []*Endpoint) bool {
+func (s *Service) hasSpike(now time.Duration, st *model.ServiceStatus, inUse []*Endpoint) bool {
 	strained := model.AffectsCallers(st) || st.Cause == model.CauseTrafficSpike || st.Cause == model.CauseOverloaded
 	if !strained {
 		return false
@@ -103,6 +103,9 @@ func hasSpike(now time.Duration, st *model.ServiceStatus, inUse []*Endpoint) boo
 	for _, e := range inUse {
 		demand.Add(e.limiter)
 		current = current || e.LimiterState(now).Spike
+	}
+	if s.callers.forRequest.Load() { // It may only pass on a peak of its clients' traffic.
+		return current && demand.IsLargeSpike()
 	}
 	return current && demand.IsSpike()
 }

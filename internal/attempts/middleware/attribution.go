@@ -10,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/procpause"
 	"github.com/murmuration-go/murmuration/internal/model/causechain"
+	"github.com/murmuration-go/murmuration/internal/model/dependence"
 )
 
 // End ends the request of ctx and attributes its failure. downstream reports whether the request
@@ -30,12 +31,12 @@ func End(ctx context.Context, failed bool) (downstream bool, cause string) {
 	paused := false
 	now := clock.Now()
 	for _, c := range calls {
-		failureRate, optional := dependencies.record(now, failureKind{c.Service, c.Final, c.NameOnly}, failed)
+		failureRate, optional := dependence.Process.Record(now, dependence.Kind{Service: c.Service, Final: c.Final, NameOnly: c.NameOnly}, failed)
 		if failed && !optional {
-			if failureRate > blameThreshold && !c.NameOnly {
+			if failureRate > dependence.BlameThreshold && !c.NameOnly {
 				downstream = true
 			}
-			if failureRate >= namingThreshold && mayName(now, &c) {
+			if failureRate >= dependence.NamingThreshold && mayName(now, &c) {
 				causes = addCause(causes, &c)
 			}
 		}
@@ -55,7 +56,7 @@ func mayName(now time.Duration, c *attempts.Failure) bool {
 	if procpause.RunQueueDelay(now) > 0 {
 		return false // The call may have run out of time in this process.
 	}
-	return !Tolerates(now, c.Service)
+	return !dependence.Process.Tolerates(now, c.Service)
 }
 
 // addCause names a service at most once.

@@ -11,6 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/procpause"
 	"github.com/murmuration-go/murmuration/internal/model/causechain"
+	"github.com/murmuration-go/murmuration/internal/model/dependence"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -45,7 +46,7 @@ func TestAttribution(t *testing.T) {
 			of(ctx).Succeeded("stock")
 		}, true, true},
 	} {
-		dependencies = dependencyTracker{}
+		dependence.Process = dependence.Tracker{}
 		ctx, _ := request(t)
 		tc.calls(ctx)
 		if below, _ := End(ctx, tc.fails); below != tc.below {
@@ -62,7 +63,7 @@ func TestAttribution(t *testing.T) {
 // dependency no longer counts as optional.
 func TestOptionalDependency(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		dependencies = dependencyTracker{}
+		dependence.Process = dependence.Tracker{}
 		blamed := func(requests int, fails bool) (n int) {
 			for range requests {
 				ctx, _ := request(t)
@@ -82,7 +83,7 @@ func TestOptionalDependency(t *testing.T) {
 		if n := blamed(1000, true); n > 0 {
 			t.Errorf("%d of 1,000 errors are said to lie below", n)
 		}
-		time.Sleep(optionalFor)
+		time.Sleep(dependence.OptionalFor)
 		if n := blamed(10, true); n != 10 {
 			t.Errorf("%d of 10 are in the end", n)
 		}
@@ -92,7 +93,7 @@ func TestOptionalDependency(t *testing.T) {
 // TestPartlyRequiredDependency has six of ten requests fail without payments. The dependency is
 // blamed although the others succeed.
 func TestPartlyRequiredDependency(t *testing.T) {
-	dependencies = dependencyTracker{}
+	dependence.Process = dependence.Tracker{}
 	random := rand.New(rand.NewPCG(1, 2))
 	failed, excused := 0, 0
 	for range 10000 {
@@ -110,7 +111,7 @@ func TestPartlyRequiredDependency(t *testing.T) {
 // TestCancelledRequests checks that a handler which returns because its client has gone does not
 // count as having succeeded without payments.
 func TestCancelledRequests(t *testing.T) {
-	dependencies = dependencyTracker{}
+	dependence.Process = dependence.Tracker{}
 	for range 100 {
 		ctx, r := request(t)
 		fails(ctx, "payments")
@@ -158,7 +159,7 @@ func TestCallsAfterTheEnd(t *testing.T) {
 
 // Calls for one request may be concurrent.
 func TestConcurrentCalls(t *testing.T) {
-	dependencies = dependencyTracker{}
+	dependence.Process = dependence.Tracker{}
 	ctx, _ := request(t)
 	var calls sync.WaitGroup
 	for i := range 8 {
@@ -176,16 +177,6 @@ func TestConcurrentCalls(t *testing.T) {
 	calls.Wait()
 	if below, word := End(ctx, true); !below || word != "d" {
 		t.Errorf("the fault is below: %v, %q", below, word)
-	}
-}
-
-func TestTrackedServicesAreBounded(t *testing.T) {
-	var n dependencyTracker
-	for i := range 3 * maxTracked {
-		n.record(0, failureKind{service: string(rune(0x4e00 + i))}, true)
-	}
-	if len(n.stats) > maxTracked {
-		t.Errorf("it remembers %d", len(n.stats))
 	}
 }
 
@@ -224,7 +215,7 @@ func whatAnAnswerSays(t *testing.T) {
 		{name: "refused much later", calls: []attempts.Failure{refused}, held: timeout, ago: 11 * time.Second, want: "payments"},
 		{name: "answered while this process was held up", calls: []attempts.Failure{payments}, held: timeout, want: "payments"},
 	} {
-		dependencies = dependencyTracker{}
+		dependence.Process = dependence.Tracker{}
 		if tc.held > 0 {
 			procpause.RecordDelay(clock.Now()-tc.ago, tc.held)
 			procpause.RecordDelay(clock.Now()-tc.ago, tc.held/2)
@@ -253,7 +244,7 @@ func whatAnAnswerSays(t *testing.T) {
 // TestNamesOnlyRequiredDependencies checks that a response does not name a service without which
 // every second request succeeds.
 func TestNamesOnlyRequiredDependencies(t *testing.T) {
-	dependencies = dependencyTracker{}
+	dependence.Process = dependence.Tracker{}
 	named := 0
 	for i := range 100 {
 		ctx, _ := request(t)

@@ -8,12 +8,12 @@ import (
 	"context"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/internal/model/dependence"
 )
 
 // Serve returns the context for serving a request. values are the counts of previous attempts that
@@ -23,19 +23,11 @@ func Serve(ctx context.Context, values ...string) context.Context {
 	return attempts.Serve(ctx, readPrevious(values...), true)
 }
 
-var servesInternally atomic.Bool
-
-// ServesInternally reports whether this process has served a request with ServeInternal. A call that it
-// makes outside of any request is then background work, which delays no client.
-func ServesInternally() bool { return servesInternally.Load() }
-
 // ServeInternal is Serve for a server that only the program's own services can reach. Their counts
 // are trusted, so the request keeps its retries, and its calls are charged to the budget like calls
 // within a retry.
 func ServeInternal(ctx context.Context, values ...string) context.Context {
-	if !servesInternally.Load() {
-		servesInternally.Store(true)
-	}
+	dependence.Process.NoteRequest()
 	return attempts.Serve(ctx, readPrevious(values...), false)
 }
 

@@ -47,11 +47,15 @@ const (
 	Faulty                // most fail, or calls avoid it
 )
 
+// minOwnFailures is how many failed attempts without a cause chain make a former victim the culprit.
+const minOwnFailures = 3
+
 // Find returns the culprit. The first rule that applies decides.
 func Find(v *Evidence) model.Culprit {
 	c := takeCensus(v)
 	chain, downstream := dependency(v, &c)
 	noAttemptFailed := v.Failed == model.FailedAttempts{}
+	tooFewToTell := v.Failed.TimedOut+v.Failed.Other+v.Failed.Throttled < minOwnFailures
 	switch {
 	case c.ownPath:
 		return model.Culprit{Kind: model.CulpritNetworkPath}
@@ -63,7 +67,7 @@ func Find(v *Evidence) model.Culprit {
 		return model.Culprit{Kind: model.CulpritDependency, Chain: chain}
 	case noAttemptFailed && c.unwell == 0: // The calls have had too little time, or have waited for a quota.
 		return model.Culprit{}
-	case noAttemptFailed && v.Previous.Kind == model.CulpritDependency: // Calls avoid the endpoints that could show more.
+	case tooFewToTell && v.Previous.Kind == model.CulpritDependency: // The outage ends, or calls avoid the endpoints.
 		return v.Previous
 	case v.Previous.Kind == model.CulpritNetworkPath && v.Failed.Other == 0 && !c.othersFail: // Verdicts come only every few seconds.
 		return v.Previous

@@ -86,6 +86,7 @@ func TestFind(t *testing.T) {
 		{"nor responses that admit the fault", seen(timeouts, announcing("db", faulty(says("", 5)))), itself},
 		{"nor the timeouts of most other pods", seen(timeouts, announcing("db", faulty()), pod("b", Faulty), pod("c", Faulty)), itself},
 		{"an open breaker keeps the dependency", after(behind("db"), seen(noneFailed, faulty())), behind("db")},
+		{"so does a stray timeout", after(behind("db"), seen(model.FailedAttempts{TimedOut: 1}, faulty())), behind("db")},
 		{"new errors do not", after(behind("db"), seen(errorsOnly, faulty())), itself},
 
 		{"one pod fails", seen(errorsOnly, faulty(), pod("b", Working)), endpoint("a")},
