@@ -11,6 +11,7 @@ type callerFacts struct {
 	forRequest, inBackground atomic.Bool  // such a call has had a failed or rejected attempt
 	internal                 atomic.Bool  // such an attempt was for one of the program's own services
 	reachedByOthers          atomic.Bool  // see SetReachedByOthers
+	spikeAt                  atomic.Int64 // see hasSpike
 	newSince                 atomic.Int64 // see SetNewCaller; 0 if it has not been called
 }
 

@@ -92,22 +92,28 @@ func (s *Service) findCulprit(now time.Duration, st *model.ServiceStatus, inUse 
 	return c
 }
 
-// hasSpike returns culprit.Evidence.Spike.
+// spikeMemory is for how long a spike counts after the rate has last been one. A rate near the threshold
+// crosses it all the time.
+const spikeMemory = 5 * time.Second
+
+// hasSpike reports whether this process sends several times its usual traffic to a strained service.
 func (s *Service) hasSpike(now time.Duration, st *model.ServiceStatus, inUse []*Endpoint) bool {
 	strained := model.AffectsCallers(st) || st.Cause == model.CauseTrafficSpike || st.Cause == model.CauseOverloaded
-	if !strained {
+	if !strained || st.Impact == model.ImpactIdle {
 		return false
 	}
 	var demand limiter.Demand // of all endpoints, because traffic may only have moved between them
-	current := false
 	for _, e := range inUse {
 		demand.Add(e.limiter)
-		current = current || e.LimiterState(now).Spike
 	}
+	isSpike := demand.IsSpike()
 	if s.callers.forRequest.Load() { // It may only pass on a peak of its clients' traffic.
-		return current && demand.IsLargeSpike()
+		isSpike = demand.IsLargeSpike()
 	}
-	return current && demand.IsSpike()
+	if isSpike {
+		s.callers.spikeAt.Store(int64(now))
+	}
+	return now-time.Duration(s.callers.spikeAt.Load()) < spikeMemory
 }
 
 // minFloodRPS is the lowest rate of calls with which a new caller floods a service.

@@ -148,20 +148,25 @@ func (r *runs) succeededSince(second int64) bool {
 	return r.successes == recoveredAfter && r.since > second
 }
 
-// quietRecoverySeconds is the time without a failure after which one success shows a recovery.
+// quietRecoverySeconds is the time without a failure after which one success shows the recovery of an
+// endpoint that was down.
 const quietRecoverySeconds = 15
 
 // showRecovery reports whether an endpoint that was ejected in the second ejectedAt serves its calls again.
 // It gets few probes, so a long run of failures followed by a few successes counts too: a flaky endpoint is
 // just as unlikely to have that.
-func (r *runs) showRecovery(second, ejectedAt int64) bool {
+func (r *runs) showRecovery(second, ejectedAt int64, timedOut bool) bool {
 	if r.successes == 0 {
 		return false
 	}
 	if r.since < ejectedAt {
 		return false // The cluster can eject an endpoint before this process has seen it fail.
 	}
-	return r.failures+r.successes >= recoveredAfter || second-r.failedAt >= quietRecoverySeconds
+	if r.failures+r.successes >= recoveredAfter {
+		return true
+	}
+	wasDown := r.failures >= failureStreak || timedOut // A few requests suffice to eject a hung endpoint.
+	return wasDown && second-r.failedAt >= quietRecoverySeconds
 }
 
 // failureShares weighs the attempts at an endpoint since it began to fail. Older ones weigh less.

@@ -54,7 +54,7 @@ func (e *Endpoint) Status(now time.Duration) model.EndpointStatus {
 	f.Breaker = e.Breaker()
 	f.Ejected = ejected.Share > 0
 	f.Fault = ejected.Fault
-	f.Recovered = f.Ejected && recent.runs.showRecovery(secondOf(now), secondOf(now-ejected.Age))
+	f.Recovered = f.Ejected && recent.runs.showRecovery(secondOf(now), secondOf(now-ejected.Age), recent.timeouts)
 	f.TimesOut = recent.timeouts && recent.streak > 0
 	f.Streak = recent.cause(now)
 	f.FailedLately = recent.failedLately(now)
