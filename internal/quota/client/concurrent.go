@@ -28,8 +28,17 @@ func (m *Member) waitForSlot(now time.Duration, cost, extra float64) time.Durati
 	if m.inFlight+min(cost, m.limit.Count) <= m.slots(now)+1e-9 {
 		return 0
 	}
-	if m.live > 1 && !m.urgent && now-m.lastAt > minUrgentInterval/2 {
-		m.urgent = m.want(now)+extra > m.acknowledged
+	want := m.want(now) + extra
+	if m.live < 2 || want <= m.acknowledged {
+		return quota.Tick // There is nothing to ask for.
 	}
-	return quota.Tick
+	untilAsk := m.lastAt + minUrgentInterval/2 - now
+	if untilAsk <= 0 {
+		m.urgent = true
+		return quota.Tick
+	}
+	if m.last.Urgent && want <= m.last.Want {
+		return quota.Tick // It has just asked, and the responses will wake the call.
+	}
+	return untilAsk
 }
