@@ -36,6 +36,11 @@
 // If Limit.Per is 0, the limit applies to in-flight calls; see concurrent.go. A call keeps its slot
 // until Settle sets its cost to 0. A standalone member enforces the limit exactly.
 //
+// # Cost
+//
+// An aggregator's tick visits each member, and sorts them at most. Between ticks its work for one
+// report does not grow with the fleet; see amortize.go.
+//
 // # Invariants
 //
 //  1. No single aggregator decides anything, because a member follows the second largest of three

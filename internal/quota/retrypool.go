@@ -66,6 +66,7 @@ type RetryPool struct {
 	minCapacity float64 // the median of the members' Capacity
 	limit       float64 // the median of their limits per second; 0 means none
 	credit      float64 // tokens that limit allows to be added now
+	grants      grants
 
 	lent, spent, denied average
 	at, refusedAt       time.Duration
@@ -83,6 +84,7 @@ type borrower struct {
 
 	allowance float64
 	grantedAt time.Duration
+	counted   float64 // its part of grants.total
 	level     float64
 	sentAt    time.Duration
 }
@@ -126,6 +128,7 @@ func (p *RetryPool) Report(now time.Duration, member string, life, seq uint64, r
 		}
 	}
 	if b == nil || life != b.life || r.Retries.Lent < b.retries.Lent {
+		p.grants.cancel(b)
 		// The member's totals start here.
 		b = &borrower{name: member, retries: r.Retries, reportedAt: now, sentAt: now - idleRefresh, grantedAt: now - LongAgo}
 		p.members.Set(b)
@@ -146,6 +149,7 @@ func (p *RetryPool) Report(now time.Duration, member string, life, seq uint64, r
 	b.life = life
 	b.seq = seq
 	b.reportedAt = now
+	p.grants.recount(now, b)
 	if !p.begun {
 		p.electSettings(now)
 		p.tokens = p.capacity(now)
@@ -204,11 +208,8 @@ func (p *RetryPool) collect(dst []float64, of func(*borrower) float64) []float64
 
 // free returns the tokens that no member has been given.
 func (p *RetryPool) free(now time.Duration) float64 {
-	free := p.tokens
-	for _, b := range p.members.All() {
-		free -= b.granted(now)
-	}
-	return free
+	p.grants.expire(now)
+	return p.tokens - p.grants.total
 }
 
 // Allocate responds to an urgent report. It grants the tokens that the member's retries wait for,
@@ -226,7 +227,7 @@ func (p *RetryPool) Allocate(now time.Duration, member string) (Allocation, bool
 	if grant < b.retries.Waiting {
 		p.refusedAt = now
 	}
-	b.allowance, b.grantedAt = b.retries.Borrowed+grant, now
+	p.grants.add(now, b, grant)
 	return p.allocation(now, b), true
 }
 
@@ -243,6 +244,7 @@ func (p *RetryPool) allocation(now time.Duration, b *borrower) Allocation {
 // for each member that needs its level or the fleet's statistics.
 func (p *RetryPool) Tick(now time.Duration, send func(member string, a Allocation)) {
 	p.members.DropFunc(func(b *borrower) bool { return now-b.reportedAt > callerExpiry+GoneAfter })
+	p.grants.recountAll(now, p.members.All())
 	p.electSettings(now)
 	want := func(b *borrower) float64 {
 		if now-b.reportedAt > OverdueAfter || b.want < minLeasedWant {

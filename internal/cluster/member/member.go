@@ -27,7 +27,8 @@ type Member struct {
 	seq         uint64
 
 	roster   *Roster
-	replicas int // members on the roster that run the same program
+	replicas int                  // members on the roster that run the same program
+	rankings map[subject][]string // see aggregatorsOf
 
 	services container.SortedTable[*service]
 	used     int
@@ -173,6 +174,7 @@ func (n *Member) Listen(l Listener) {
 // not a copy.
 func (n *Member) SetMembers(r *Roster) {
 	n.roster = r
+	n.rankings = nil
 	n.replicas = r.replicas(n.self)
 	if n.listener != nil {
 		n.listener.Met(r)

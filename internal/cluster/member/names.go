@@ -62,7 +62,7 @@ func pickVictim[N any](now time.Duration, by string, names []N, heard func(name 
 func (n *Member) serviceFor(now time.Duration, name, by, aggregatorName string, otherwise Drop) *service {
 	s := n.services.Get(name)
 	if s == nil {
-		if !slices.Contains(n.roster.Top(name), aggregatorName) {
+		if !slices.Contains(n.aggregatorsOf(serviceSubject, name), aggregatorName) {
 			n.stats.Drop(otherwise)
 			return nil
 		}

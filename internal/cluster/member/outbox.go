@@ -61,13 +61,11 @@ func (n *Member) queueRow(now time.Duration, s *service, row *wire.ReportRow) {
 func (n *Member) flushReports(now time.Duration, quotas []wire.QuotaRow) {
 	m := &n.reports
 	for _, row := range quotas {
-		var aggregators []string
+		kind := quotaSubject
 		if isBudget(&row) {
-			aggregators = n.roster.BudgetAggregators(row.Name)
-		} else {
-			_, _, aggregators = n.roster.Sharers(row.Name)
+			kind = budgetSubject
 		}
-		for _, aggregatorName := range aggregators {
+		for _, aggregatorName := range n.aggregatorsOf(kind, row.Name) {
 			l := m.to(aggregatorName)
 			l.quotas = append(l.quotas, row)
 		}

@@ -61,7 +61,7 @@ func (n *Member) Ask(now time.Duration, quotas ...wire.QuotaRow) *Output {
 // the urgent ones.
 func (n *Member) receiveQuotas(now time.Duration, from wire.Origin, rows []wire.QuotaRow) {
 	var responses []wire.LevelRow
-	var places []*quotaState
+	var reported []*quotaState
 	for i := range rows {
 		row := &rows[i]
 		if isBudget(row) {
@@ -75,18 +75,18 @@ func (n *Member) receiveQuotas(now time.Duration, from wire.Origin, rows []wire.
 			continue
 		}
 		p.agg.Report(now, from.Member, from.Incarnation, from.Seq, row.Report)
+		if row.Held {
+			reported = append(reported, p)
+		}
 		if !row.Urgent {
 			continue
 		}
 		if a, ok := p.agg.Allocate(now, from.Member); ok {
 			responses = append(responses, wire.LevelRow{Name: p.name, Allocation: a})
 		}
-		if row.Held { // other members may be waiting for a slot that is now free
-			places = append(places, p)
-		}
 	}
 	n.sendLevels(from.Member, responses)
-	n.sendQuotaChanges(now, places)
+	n.sendQuotaChanges(now, reported, (*quota.Aggregator).Reassign) // others may be waiting for a free slot
 }
 
 // quotaFor returns the state of a quota that a member reports about. It returns nil if this member
@@ -94,8 +94,7 @@ func (n *Member) receiveQuotas(now time.Duration, from wire.Origin, rows []wire.
 func (n *Member) quotaFor(now time.Duration, name, by string) *quotaState {
 	p := n.quotas.Get(name)
 	if p == nil {
-		live, missing, aggregators := n.roster.Sharers(name)
-		if !slices.Contains(aggregators, n.self) {
+		if !slices.Contains(n.aggregatorsOf(quotaSubject, name), n.self) {
 			n.stats.Drop(DropNotMine)
 			return nil
 		}
@@ -108,7 +107,7 @@ func (n *Member) quotaFor(now time.Duration, name, by string) *quotaState {
 			n.quotas.Drop(victim.name)
 		}
 		p = &quotaState{name: name, agg: quota.NewAggregator(now)}
-		p.agg.SetMembership(live, missing, n.roster.Has)
+		p.agg.SetMembership(len(n.roster.sharers), n.roster.Missing, n.roster.Has)
 		n.quotas.Set(p)
 	}
 	p.mentions.Record(now, by)
@@ -119,15 +118,21 @@ func (n *Member) quotaFor(now time.Duration, name, by string) *quotaState {
 // changes.
 func (n *Member) stepQuotas(now time.Duration) {
 	n.quotas.DropFunc(func(p *quotaState) bool { return now-p.mentions.At >= mentionExpiry })
-	n.sendQuotaChanges(now, n.quotas.All())
+	n.sendQuotaChanges(now, n.quotas.All(), (*quota.Aggregator).Tick)
 	n.shareBudgets(now)
 }
 
+// quotaStep is the Aggregator method that produces changed levels: Tick or Reassign.
+type quotaStep func(*quota.Aggregator, time.Duration, func(member string, a quota.Allocation))
+
 // sendQuotaChanges advances the given quotas and sends the changed levels to their members.
-func (n *Member) sendQuotaChanges(now time.Duration, pools []*quotaState) {
+func (n *Member) sendQuotaChanges(now time.Duration, pools []*quotaState, step quotaStep) {
+	if len(pools) == 0 {
+		return
+	}
 	var post outbox[wire.LevelRow]
 	for _, p := range pools {
-		p.agg.Tick(now, func(member string, a quota.Allocation) { post.add(member, wire.LevelRow{Name: p.name, Allocation: a}) })
+		step(p.agg, now, func(member string, a quota.Allocation) { post.add(member, wire.LevelRow{Name: p.name, Allocation: a}) })
 	}
 	for _, member := range post.order {
 		n.sendLevels(member, post.rows[member])

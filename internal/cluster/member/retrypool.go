@@ -55,7 +55,7 @@ func (n *Member) receiveBudget(now time.Duration, from wire.Origin, row *wire.Qu
 	key := n.roster.Program(from.Member) + " " + row.Name // program names contain no space
 	p := n.retryPools.Get(key)
 	if p == nil {
-		if !slices.Contains(n.roster.BudgetAggregators(row.Name), n.self) {
+		if !slices.Contains(n.aggregatorsOf(budgetSubject, row.Name), n.self) {
 			n.stats.Drop(DropNotMine)
 			return quota.Allocation{}, false
 		}
