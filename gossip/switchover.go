@@ -90,6 +90,17 @@ func (c *cluster) announceSwitchovers(links []*switchoverLink) bool {
 	return true
 }
 
+// recordLeft keeps the next setMembers from taking members that have left for lost.
+func (s *switchovers) recordLeft(names []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.links {
+		for _, name := range names {
+			delete(l.known, name)
+		}
+	}
+}
+
 // setMembers updates the peers of all groups.
 func (s *switchovers) setMembers(now time.Duration, live []roster.Member) {
 	s.mu.Lock()

@@ -2,12 +2,30 @@ package roster
 
 import (
 	"net/netip"
-	"regexp"
+	"strings"
 )
 
-// randomSuffix matches the suffix that makes a member's name unique to one process start. The rest
-// is the name of its host or pod.
-var randomSuffix = regexp.MustCompile("-[0-9a-f]{16}$")
+// suffixDigits is the number of hexadecimal digits that make a member's name unique to one process
+// start.
+const suffixDigits = 16
+
+// hostNameOf returns a member's name without its random suffix, which is the name of its host or pod.
+func hostNameOf(member string) string {
+	hyphen := len(member) - suffixDigits - 1
+	if hyphen < 0 || member[hyphen] != '-' {
+		return member
+	}
+	if strings.Trim(member[hyphen+1:], "0123456789abcdef") != "" {
+		return member
+	}
+	return member[:hyphen]
+}
+
+// host is the result of At for an IP address. It is zero if several members have that address.
+type host struct {
+	member string
+	name   string // empty if another member's host has the same one
+}
 
 // At returns the member that has the same IP address as an endpoint, and the name of its host or
 // pod. It returns zero values unless there is exactly one such member, and no name if another
@@ -17,29 +35,32 @@ func (r *Roster) At(endpoint string) (m Member, hostName string) {
 	if err != nil {
 		return Member{}, ""
 	}
-	host := func(p *peer) netip.Addr {
-		is, _ := netip.ParseAddrPort(p.Addr)
-		return is.Addr()
-	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, p := range r.live {
-		if host(&p) != at.Addr().Unmap() {
+	if r.hosts == nil {
+		r.hosts = indexHosts(r.live)
+	}
+	h := r.hosts[at.Addr().Unmap()]
+	return r.live[h.member].Member, h.name
+}
+
+func indexHosts(live map[string]peer) map[netip.Addr]host {
+	named := make(map[string]int, len(live)) // members by host name
+	for name := range live {
+		named[hostNameOf(name)]++
+	}
+	hosts := make(map[netip.Addr]host, len(live))
+	for name, p := range live {
+		at, _ := netip.ParseAddrPort(p.Addr)
+		if _, shared := hosts[at.Addr()]; shared {
+			hosts[at.Addr()] = host{}
 			continue
 		}
-		if m.Name != "" {
-			return Member{}, ""
+		h := host{member: name}
+		if hostName := hostNameOf(name); named[hostName] == 1 {
+			h.name = hostName
 		}
-		m = p.Member
+		hosts[at.Addr()] = h
 	}
-	if m.Name == "" {
-		return Member{}, ""
-	}
-	hostName = randomSuffix.ReplaceAllString(m.Name, "")
-	for _, p := range r.live {
-		if p.Name != m.Name && randomSuffix.ReplaceAllString(p.Name, "") == hostName {
-			return m, ""
-		}
-	}
-	return m, hostName
+	return hosts
 }

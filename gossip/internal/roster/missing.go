@@ -1,9 +1,6 @@
 package roster
 
-import (
-	"maps"
-	"time"
-)
+import "time"
 
 const (
 	missingFor = 5 * time.Minute // how long a dead member counts as missing
@@ -25,15 +22,9 @@ const (
 // receives a packet from them. It is most likely one of their replacements, so they do not count as
 // missing.
 type losses struct {
-	dead      map[string]death
+	dead      deaths
 	met       time.Duration   // when this member first met another one; 0 if never
 	newcomers []time.Duration // arrival times of new members that have not replaced one yet
-}
-
-// death records when a member was declared dead, and its address.
-type death struct {
-	at   time.Duration
-	addr string
 }
 
 // firstContact records that there is another member. This member counts as a newcomer itself,
@@ -47,13 +38,14 @@ func (l *losses) firstContact(now time.Duration) {
 
 // joins records a live member that was not on the list.
 func (l *losses) joins(now time.Duration, name, addr string) {
-	had := len(l.dead)
-	maps.DeleteFunc(l.dead, func(n string, d death) bool { return n == name || d.addr == addr })
-	if len(l.dead) < had || l.met == 0 || now-l.met < discoveryPeriod {
+	had := l.dead.len()
+	l.dead.remove(name)
+	l.dead.removeAt(addr)
+	if l.dead.len() < had || l.met == 0 || now-l.met < discoveryPeriod {
 		return
 	}
-	if oldest, ok := l.oldest(); ok {
-		delete(l.dead, oldest)
+	if oldest, ok := l.dead.oldest(); ok {
+		l.dead.remove(oldest.name)
 		return
 	}
 	l.forget(now)
@@ -78,25 +70,19 @@ func (l *losses) dies(now time.Duration, name, addr string, contacted bool) {
 	if !contacted && now-l.met < replacesFor {
 		return
 	}
-	if !l.leaves(now) && len(l.dead) < MaxLive {
-		l.dead[name] = death{now, addr}
+	if !l.leaves(now) && l.dead.len() < MaxLive {
+		l.dead.add(death{name, addr, now})
 	}
 }
 
 func (l *losses) missing(now time.Duration) int {
-	maps.DeleteFunc(l.dead, func(_ string, d death) bool { return now-d.at >= missingFor })
-	return len(l.dead)
-}
-
-func (l *losses) oldest() (name string, ok bool) {
-	for n, d := range l.dead {
-		oldestAt := l.dead[name].at
-		older := d.at < oldestAt || d.at == oldestAt && n < name
-		if !ok || older {
-			name, ok = n, true
+	for {
+		oldest, ok := l.dead.oldest()
+		if !ok || now-oldest.at < missingFor {
+			return l.dead.len()
 		}
+		l.dead.remove(oldest.name)
 	}
-	return name, ok
 }
 
 // forget drops newcomers that arrived too long ago to replace a member.

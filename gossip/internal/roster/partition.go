@@ -33,7 +33,7 @@ func (r *Roster) recordArrival(name string) {
 	now := clock.Now()
 	m := &r.healing
 	_, known := r.live[name]
-	_, dead := r.losses.dead[name]
+	dead := r.losses.dead.has(name)
 	if known || !dead && now-m.startedAt < startupPeriod {
 		return
 	}
@@ -59,9 +59,16 @@ func (r *Roster) IsHealing(now time.Duration) bool {
 // may come back within this time without knowing that it was.
 const deathMemory = 24 * time.Hour
 
+// sweepInterval is the shortest time between two searches for expired deaths. A search for each
+// death would make the loss of a zone cost the square of its size.
+const sweepInterval = time.Minute
+
 // recordDeath records that the member at an address was declared dead. The caller holds the lock.
 func (r *Roster) recordDeath(now time.Duration, at netip.AddrPort) {
-	maps.DeleteFunc(r.declaredDead, func(_ netip.AddrPort, since time.Duration) bool { return now-since >= deathMemory })
+	if now-r.sweptAt >= sweepInterval {
+		r.sweptAt = now
+		maps.DeleteFunc(r.declaredDead, func(_ netip.AddrPort, since time.Duration) bool { return now-since >= deathMemory })
+	}
 	if len(r.declaredDead) < MaxLive {
 		r.declaredDead[at] = now
 	}

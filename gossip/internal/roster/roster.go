@@ -6,6 +6,7 @@ package roster
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -52,12 +53,22 @@ type Roster struct {
 	live         map[string]peer
 	addrs        map[netip.AddrPort]int // number of live members at each address
 	losses       losses
+	left         []string // see TakeLeft
 	healing      healing
 	declaredDead map[netip.AddrPort]time.Duration // when the member at an address was declared dead
+	sweptAt      time.Duration                    // when expired entries were last removed from declaredDead
 	frozen       bool                             // this member has left, so it ignores all others
 	contacted    func(netip.AddrPort) bool
 
 	holders holders
+
+	// version counts the changes of who is a member, and of what samePlace compares.
+	version uint64
+
+	// These are derived from live when they are needed, and are nil while they are out of date.
+	names    []string // sorted
+	snapshot []Member // in the same order
+	hosts    map[netip.Addr]host
 }
 
 // New returns the roster of the member self.
@@ -65,7 +76,7 @@ func New(self string) *Roster {
 	return &Roster{
 		self: self, Changed: syncutil.NewSignal(), Healing: syncutil.NewSignal(),
 		healing: healing{startedAt: clock.Now()},
-		live:    map[string]peer{}, addrs: map[netip.AddrPort]int{}, losses: losses{dead: map[string]death{}}, declaredDead: map[netip.AddrPort]time.Duration{},
+		live:    map[string]peer{}, addrs: map[netip.AddrPort]int{}, declaredDead: map[netip.AddrPort]time.Duration{},
 	}
 }
 
@@ -115,6 +126,9 @@ func (r *Roster) put(n *memberlist.Node) {
 	}
 	r.recordArrival(m.Name)
 	p, known := r.live[m.Name]
+	if !known || !samePlace(&p.Member, &m) {
+		r.advance()
+	}
 	r.drop(m.Name)
 	// If the address is in use, the new member simply replaces the one there.
 	if !known && !m.Self && r.addrs[addr] == 0 {
@@ -130,6 +144,19 @@ func (r *Roster) put(n *memberlist.Node) {
 	r.touch()
 }
 
+// samePlace reports whether two states of a member agree in its address, its program and what it
+// can aggregate.
+func samePlace(a, b *Member) bool {
+	return a.Addr == b.Addr && a.Program == b.Program && a.Shares == b.Shares && a.Pools == b.Pools
+}
+
+// advance begins a new version. The caller holds the lock.
+func (r *Roster) advance() {
+	r.version++
+	r.names = nil
+	r.hosts = nil
+}
+
 // NotifyLeave removes a member that has left or died. This member always stays on its own list.
 //
 // memberlist does not say whether the member left or died, because it does not set Node.State here.
@@ -142,15 +169,27 @@ func (r *Roster) NotifyLeave(n *memberlist.Node) {
 	}
 	m, known := r.live[n.Name]
 	r.drop(n.Name)
+	r.advance()
 	switch {
 	case !known:
 	case m.Leaving:
 		r.losses.leaves(clock.Now())
+		r.left = append(r.left, m.Name)
 	case r.addrs[AddrOf(n)] == 0:
 		r.recordDeath(clock.Now(), AddrOf(n))
 		r.losses.dies(clock.Now(), m.Name, m.Addr, r.contacted == nil || r.contacted(AddrOf(n)))
 	}
 	r.touch()
+}
+
+// TakeLeft returns the members that have left since the last call, as opposed to those that died. A
+// reader of snapshots may never see that they were leaving.
+func (r *Roster) TakeLeft() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	left := r.left
+	r.left = nil
+	return left
 }
 
 // SetContactCheck sets the function that reports whether a packet has ever arrived from the address
@@ -185,6 +224,7 @@ func (r *Roster) drop(name string) {
 }
 
 func (r *Roster) touch() {
+	r.snapshot = nil
 	r.count.Store(int64(len(r.live)))
 	r.unknownKeys.Store(int64(len(r.holders.unknown)))
 	if len(r.live) > 1 {
@@ -214,6 +254,7 @@ func (r *Roster) forget() {
 			r.drop(name)
 		}
 	}
+	r.advance()
 	r.touch()
 }
 
@@ -224,16 +265,29 @@ func (r *Roster) Has(a netip.AddrPort) bool {
 	return r.addrs[a] > 0
 }
 
-// Members returns the live members, sorted by name.
+// Members returns the live members, sorted by name. All callers share the slice, so none may
+// modify it.
 func (r *Roster) Members() []Member {
-	r.mu.Lock()
-	all := make([]Member, 0, len(r.live))
-	for _, p := range r.live {
-		all = append(all, p.Member)
-	}
-	r.mu.Unlock()
-	slices.SortFunc(all, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
+	all, _ := r.Snapshot()
 	return all
+}
+
+// Snapshot is like Members, and also returns a version. While that is the same, so are the members'
+// names, addresses and programs, and what they can aggregate.
+func (r *Roster) Snapshot() (all []Member, version uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.names == nil {
+		r.names = slices.AppendSeq(make([]string, 0, len(r.live)), maps.Keys(r.live))
+		slices.Sort(r.names)
+	}
+	if r.snapshot == nil {
+		r.snapshot = make([]Member, len(r.names))
+		for i, name := range r.names {
+			r.snapshot[i] = r.live[name].Member
+		}
+	}
+	return r.snapshot, r.version
 }
 
 // Len returns the number of live members, including this one.

@@ -54,10 +54,8 @@ func UnrelatedPrograms(members []Member, program, own string) (unrelated []strin
 		return nil
 	}
 	marks := map[string]string{program: own} // by program
-	for _, m := range members {
-		if !m.Self && !strings.HasSuffix(marks[m.Program], m.Uses) { // most replicas of a program have the same marks
-			marks[m.Program] += m.Uses
-		}
+	for name, all := range marksByProgram(members) {
+		marks[name] += string(all)
 	}
 	with := map[string][]string{} // programs by mark
 	for name, all := range marks {
@@ -86,11 +84,29 @@ func UnrelatedPrograms(members []Member, program, own string) (unrelated []strin
 			related[m.Program] = true
 		}
 	}
-	for _, m := range members {
-		if !m.Self && !related[m.Program] {
-			unrelated = append(unrelated, m.Program)
+	for name := range marks {
+		if !related[name] {
+			unrelated = append(unrelated, name)
 		}
 	}
 	slices.Sort(unrelated)
-	return slices.Compact(unrelated)
+	return unrelated
+}
+
+// marksByProgram returns the marks that the other members publish. Most replicas of a program have
+// the same ones, and these are listed once.
+func marksByProgram(members []Member) map[string][]byte {
+	type variant struct{ program, uses string }
+	seen := map[variant]bool{}
+	marks := map[string][]byte{}
+	for i := range members {
+		m := &members[i]
+		v := variant{m.Program, m.Uses}
+		if m.Self || m.Uses == "" || seen[v] {
+			continue
+		}
+		seen[v] = true
+		marks[m.Program] = append(marks[m.Program], m.Uses...)
+	}
+	return marks
 }
