@@ -131,6 +131,15 @@ func failingServiceReport(r *wire.Report, members, from, round int) {
 	r.Rows[0].Totals = model.Totals{Demand: uint64(round), FailFast: uint64(round)}
 }
 
+// reportOnEverything is about a service, its retry budget and a quota.
+func reportOnEverything(r *wire.Report, members, from, round int) {
+	var rate wire.Report
+	rateReport(&rate, members, from, round)
+	healthyServiceReport(r, members, from, round)
+	urgentBudgetReport(r, members, from, round)
+	r.Quotas = append(r.Quotas, rate.Quotas...)
+}
+
 func forEachFleetSize(b *testing.B, name string, run func(b *testing.B, f *reporters)) {
 	for _, members := range []int{30, 300, 1000, 4096} {
 		b.Run(fmt.Sprint(name, "/", members), func(b *testing.B) {
@@ -166,15 +175,31 @@ func BenchmarkFleetReport(b *testing.B) {
 	}
 }
 
-// BenchmarkFleetFirstReport measures the work for a member's first report on a quota, as in a mass
-// join. It should not grow with the fleet.
+// BenchmarkFleetFirstReport measures the work for a member's first report, as in a mass join. It
+// should not grow with the fleet.
 func BenchmarkFleetFirstReport(b *testing.B) {
-	forEachFleetSize(b, "rate", func(b *testing.B, f *reporters) {
+	forEachFleetSize(b, "everything", func(b *testing.B, f *reporters) {
 		for b.Loop() {
 			if f.sent%len(f.others) == 0 {
 				f.restart()
 			}
-			f.report(rateReport)
+			f.report(reportOnEverything)
+		}
+	})
+}
+
+// BenchmarkFleetDeparture measures an aggregator's tick after half of the members have gone. It
+// should grow at most in proportion to the fleet.
+func BenchmarkFleetDeparture(b *testing.B) {
+	forEachFleetSize(b, "everything", func(b *testing.B, f *reporters) {
+		rest := member.NewRoster(slices.Concat(f.others[:len(f.others)/2], []string{f.self}))
+		for b.Loop() {
+			b.StopTimer()
+			f.restart()
+			f.warmUp(reportOnEverything)
+			b.StartTimer()
+			f.node.SetMembers(rest)
+			f.node.Tick(f.now, nil, 255)
 		}
 	})
 }
