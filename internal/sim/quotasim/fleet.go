@@ -128,10 +128,8 @@ func (m *member) report(r quota.Report) {
 				if a, ok := s.quota.Allocate(f.w.now, name); ok {
 					f.sendReply(s, name, a)
 				}
-				if r.Held { // as package member does it
-					s.quota.Tick(f.w.now, func(to string, a quota.Allocation) { f.sendReply(s, to, a) })
-				}
 			}
+			s.quota.Reassign(f.w.now, func(to string, a quota.Allocation) { f.sendReply(s, to, a) })
 		})
 	}
 }
