@@ -4,8 +4,8 @@
 // Real members gossip with encryption over the virtual network, which delays each packet by 0.2 to
 // 2.2 ms and loses 1 % of them. A fleet goes through three phases:
 //
-//  1. The members start at even intervals over 10 s, and make no calls until all know each other.
-//     The seeds of each are up to 64 members that have started earlier.
+//  1. The members start at even intervals over 10 s, and make no calls until the gossip about
+//     that has ended. The seeds of each are up to 64 members that have started earlier.
 //  2. Each member calls the same healthy service twice a second.
 //  3. The service's only server returns 503.
 //

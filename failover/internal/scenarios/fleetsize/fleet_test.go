@@ -87,8 +87,8 @@ func seedsAmong(replicas []*replica) (seeds []string) {
 	return slices.Clone(seeds[:min(len(seeds), gossip.MaxSeeds)])
 }
 
-// join starts the member. Its goroutines inherit its address as a profile label, except for those of
-// memberlist, which package gossip labels with the member's name.
+// join starts the member and its group. The member's goroutines inherit its address as a profile
+// label, except for those of memberlist, which package gossip labels with the member's name.
 func (r *replica) join(ctx context.Context, virtual *nettest.Virtual, seeds []string) (err error) {
 	config := gossip.Config{
 		Cluster: "shop", Program: "checkout", Bind: r.addr, Seeds: seeds, Logger: discard,
@@ -98,7 +98,13 @@ func (r *replica) join(ctx context.Context, virtual *nettest.Virtual, seeds []st
 	pprof.Do(network.With(ctx, r.meter.Over(virtual.Open)), pprof.Labels("replica", r.addr), func(ctx context.Context) {
 		r.member, err = gossip.Join(ctx, config)
 	})
+	if err != nil {
+		return err
+	}
 	r.name = r.member.Health().Name
+	r.group, err = failover.New(service, failover.Config{
+		Cluster: r.member, Endpoints: []failover.Endpoint{{URL: "http://payments"}}, Logger: discard,
+	})
 	return err
 }
 
@@ -116,13 +122,6 @@ func (f *fleet) markAggregators() {
 // startCalls makes each replica call the server until the test ends.
 func (f *fleet) startCalls() {
 	for _, r := range f.replicas {
-		var err error
-		r.group, err = failover.New(service, failover.Config{
-			Cluster: r.member, Endpoints: []failover.Endpoint{{URL: "http://payments"}}, Logger: discard,
-		})
-		if err != nil {
-			f.t.Fatal(err)
-		}
 		transport := failoverhttp.NewTransport(r.group, &f.server)
 		f.calls.Go(func() {
 			for f.t.Context().Err() == nil {
@@ -160,6 +159,29 @@ func (f *fleet) await(what string, met func(*replica) bool) {
 		time.Sleep(pollInterval)
 		waiting = slices.DeleteFunc(waiting, met)
 	}
+}
+
+// awaitQuiet waits until the gossip about the members' starts has ended.
+func (f *fleet) awaitQuiet() {
+	const maxIdleRate = 4 // packets a second from a member; memberlist's probes need 2, and gossip 40
+	began := time.Now()
+	for {
+		before := f.packetsSent()
+		time.Sleep(time.Second)
+		if f.packetsSent()-before <= uint64(maxIdleRate*len(f.replicas)) {
+			return
+		}
+		if time.Since(began) > maxWait {
+			f.t.Fatalf("%d idle members still gossip after %v", len(f.replicas), maxWait)
+		}
+	}
+}
+
+func (f *fleet) packetsSent() (total uint64) {
+	for _, r := range f.replicas {
+		total += r.meter.Sent().Packets
+	}
+	return total
 }
 
 // close closes all members at once, so that none has to notice that the others are gone.

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	settlePeriod = 10 * time.Second // after the join, for its last broadcasts
-	warmUpPeriod = 5 * time.Second  // from the first calls, in which the aggregators build their state
+	usesDelay    = 6 * time.Second  // within which a new member announces the services that it uses
+	warmUpPeriod = 2 * time.Second  // from the first calls, in which the aggregators build their state
 	onsetPeriod  = 10 * time.Second // from the fault; the server's load is given separately for it
 	probePeriod  = 30 * time.Second // after the onset
 )
@@ -20,6 +20,7 @@ type result struct {
 	size                    int
 	join, steady, outage    usage
 	joinTime                time.Duration // from the last start until all members know each other
+	quietTime               time.Duration // from the last start until the gossip about the starts has ended
 	verdictTime             time.Duration // from the fault until all members have the shared breaker open
 	onsetRequests           float64
 	probesPerSecond         float64
@@ -65,7 +66,9 @@ func measure(t *testing.T, p *profiler, size int, steady time.Duration) result {
 		f.await("the complete membership", func(r *replica) bool { return r.known.Load() == int64(size) })
 		r.joinTime = time.Since(lastStart)
 		f.markAggregators()
-		time.Sleep(settlePeriod)
+		time.Sleep(time.Until(lastStart.Add(usesDelay)))
+		f.awaitQuiet()
+		r.quietTime = time.Since(lastStart)
 	})
 
 	aggregatorBytes := retainedByAggregators(func() {

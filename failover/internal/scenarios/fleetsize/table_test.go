@@ -33,6 +33,7 @@ func table(results []result) string {
 	}
 	row("additional CPU for each report", "%.1f µs", func(r result) float64 { return 1e6 * r.steady.cpuPerReport() })
 	row("mass join: from the last start until all know each other", "%.1f s", func(r result) float64 { return r.joinTime.Seconds() })
+	row("until its gossip has ended", "%.0f s", func(r result) float64 { return r.quietTime.Seconds() })
 	row("CPU time of each member", "%.0f ms", func(r result) float64 { return 1e3 * r.join.ordinary.cpuSeconds })
 	row("503: from the fault until all have the verdict", "%.2f s", func(r result) float64 { return r.verdictTime.Seconds() })
 	row(fmt.Sprintf("requests in the first %.0f s", onsetPeriod.Seconds()), "%.0f", func(r result) float64 { return r.onsetRequests })
