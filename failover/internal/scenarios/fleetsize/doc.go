@@ -10,7 +10,7 @@
 //  3. The service's only server returns 503.
 //
 // TestFleetSizes prints a table, and checks the targets that depend only on virtual time. Its
-// default fleets are tiny. The stage fleetsize of .ci/soak runs this:
+// default fleet is tiny. The stage fleetsize of .ci/soak runs this:
 //
 //	go test ./failover/internal/scenarios/fleetsize -v -timeout 0 -members 30,300,1000 -steady 3m
 //

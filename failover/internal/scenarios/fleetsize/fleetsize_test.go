@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	members  = flag.String("members", "8,16", "the sizes of the fleets, separated by commas")
+	members  = flag.String("members", "12", "the sizes of the fleets, separated by commas")
 	steady   = flag.Duration("steady", 10*time.Second, "the healthy phase of the largest fleet; 1,000 members exchange their state every 3m")
 	profiles = flag.String("profiles", "", "an existing folder for the CPU profile of each phase")
 )
