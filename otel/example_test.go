@@ -156,6 +156,7 @@ func ExampleTelemetry_Gossip() {
 		return
 	}
 	defer cluster.Close()
+	defer cluster.Leave(context.Background()) // or the others take the shutdown for a crash
 
 	printMetrics(reader, "murmuration.cluster.member.")
 	// Output:

@@ -7,6 +7,8 @@ import (
 	"log"
 	"net/http"
 	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
@@ -34,7 +36,15 @@ func main() {
 		log.Fatal(err)
 	}
 	client := &http.Client{Transport: failoverhttp.NewTransport(payments, nil).Only("payments")}
+
+	defer cluster.Close()
+	defer cluster.Leave(context.Background()) // or the others take the shutdown for a crash
+	running, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
 	for range time.Tick(time.Second) {
+		if running.Err() != nil {
+			return
+		}
 		resp, err := client.Get("http://payments/") // the group replaces the host
 		if err == nil {
 			resp.Body.Close()

@@ -6,7 +6,9 @@ import (
 	"log"
 	"net/http"
 	"os"
+	"os/signal"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
@@ -49,7 +51,15 @@ func main() {
 			}
 		}()
 	}
+
+	defer cluster.Close()
+	defer cluster.Leave(context.Background()) // or the others take the shutdown for a crash
+	running, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
 	for range time.Tick(time.Second) {
+		if running.Err() != nil {
+			return
+		}
 		log.Printf("replica at %s: %v", cluster.Addr(), requests.Explain())
 	}
 }

@@ -8,7 +8,9 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"os/signal"
 	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -41,7 +43,15 @@ func main() {
 			}
 		}()
 	}
+
+	defer cluster.Close()
+	defer cluster.Leave(context.Background()) // or the others take the shutdown for a crash
+	running, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
 	for range time.Tick(time.Second) {
+		if running.Err() != nil {
+			return
+		}
 		log.Printf("replica at %s: %v", cluster.Addr(), tokens.Explain())
 	}
 }
