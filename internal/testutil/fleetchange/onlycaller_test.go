@@ -1,0 +1,76 @@
+package fleetchange
+
+import (
+	"testing"
+	"time"
+)
+
+// A handover is a service that one replica calls alone, as a leader does, while its route to the
+// first pod breaks. Then a healthy replica takes over.
+type handover struct {
+	pods  []string
+	fault faultKind
+}
+
+type handoverResult struct {
+	first, next tally
+	ejections   int // times that the next caller was found to have ejected a pod
+}
+
+func (h handover) run(t *testing.T, l layout) *handoverResult {
+	const (
+		breaks    = 6 * time.Second
+		takesOver = 18 * time.Second
+		ends      = 24 * time.Second
+	)
+	r := new(handoverResult)
+	inFleet(t, 1, l, func(f *fleet) {
+		f.failFast = true // Waiting would hide that a call is refused.
+		for _, pod := range h.pods {
+			f.serve(pod, 50, 50*time.Millisecond)
+		}
+		next := f.startHealthy(3)[0]
+		first := f.start(routeFaults{h.pods[0]: {{h.fault, breaks, time.Hour}}})
+		f.begin()
+		f.send(traffic{id: 1, rate: 20, to: takesOver, callers: always(first), tally: &r.first})
+		f.send(traffic{id: 2, rate: 4, from: takesOver, to: ends, callers: always(next), tally: &r.next})
+		for at := breaks; at < ends; at += 250 * time.Millisecond {
+			time.Sleep(at - f.now())
+			for _, e := range next.group.Explain().Endpoints {
+				if e.Avoided.Share > 0 {
+					r.ejections++
+				}
+			}
+		}
+	})
+	return r
+}
+
+func TestNextCallerInheritsNoThrottling(t *testing.T) {
+	r := handover{pods: []string{"a"}, fault: dropped}.run(t, cluster)
+	if r.first.failed == 0 {
+		t.Fatal("the broken route has had no effect")
+	}
+	if r.next.failed > 0 {
+		t.Errorf("the next caller: %v", &r.next)
+	}
+}
+
+func TestNextCallerInheritsNoEjection(t *testing.T) {
+	for _, kind := range []faultKind{dropped, refused, unavailable} {
+		t.Run(string(kind), func(t *testing.T) {
+			h := handover{pods: []string{"a", "b", "c", "d"}, fault: kind}
+			got, alone := h.run(t, cluster), h.run(t, separate)
+			t.Logf("the only caller in a cluster: %v; without one: %v", &got.first, &alone.first)
+			if got.ejections > 0 {
+				t.Errorf("the next caller had ejected a pod in %d samples", got.ejections)
+			}
+			if got.next.failed > 0 {
+				t.Errorf("the next caller: %v", &got.next)
+			}
+			if got.first.losesMoreThan(&alone.first) {
+				t.Error("the only caller loses more calls in a cluster")
+			}
+		})
+	}
+}
