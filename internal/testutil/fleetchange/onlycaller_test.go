@@ -74,3 +74,24 @@ func TestNextCallerInheritsNoEjection(t *testing.T) {
 		})
 	}
 }
+
+// An only caller's own successes must not count as those of peers, which would make it slower to
+// notice an overload.
+func TestQuietOnlyCallerInAnOverload(t *testing.T) {
+	overload := fault{halfSpeed, 15 * time.Second, 30 * time.Second}
+	var got, alone tally
+	for l, calls := range map[layout]*tally{cluster: &got, separate: &alone} {
+		for seed := range uint64(3) {
+			inFleet(t, seed+1, l, func(f *fleet) {
+				f.serve("a", 2.8, 350*time.Millisecond, overload)
+				caller := f.startHealthy(3)[0]
+				f.begin()
+				f.send(traffic{id: 1, rate: 1.8, to: time.Minute, callers: always(caller), tally: calls, countedFrom: overload.begins})
+			})
+		}
+	}
+	t.Logf("in a cluster: %v; without one: %v", &got, &alone)
+	if got.percentFailed() > alone.percentFailed()+6 {
+		t.Error("the only caller loses more calls in a cluster")
+	}
+}
