@@ -33,16 +33,16 @@ type programState struct {
 
 // hasOnlyCaller reports whether no endpoint has several reporters. One endpoint does not show that, because
 // few members probe it while it is ejected.
-func (c *programState) hasOnlyCaller() bool {
-	return !slices.ContainsFunc(c.endpoints.All(), func(d *endpointState) bool { return d.row.Reporters > 1 })
+func (s *programState) hasOnlyCaller() bool {
+	return !slices.ContainsFunc(s.endpoints.All(), func(d *endpointState) bool { return d.row.Reporters > 1 })
 }
 
 // leaveToOnlyCaller lets an only caller judge the endpoints as it would without a cluster. The next caller
 // then inherits no ejection. Members of earlier releases would take a latency up to SlowFrom for normal,
 // and expect the aggregators to throttle them in an overload.
-func (c *programState) leaveToOnlyCaller() {
-	c.tiers = nil
-	for _, d := range c.endpoints.All() {
+func (s *programState) leaveToOnlyCaller() {
+	s.tiers = nil
+	for _, d := range s.endpoints.All() {
 		d.row.SlowFrom = 0
 	}
 }
