@@ -45,7 +45,10 @@ func TestEvidenceIsTheDecision(t *testing.T) {
 			return
 		}
 		same := func(row wire.VerdictRow) bool {
-			return row.Phi == a.AdmitRatio && a.AdmitRatio < model.AdmitAll || row.Mode == a.Mode && a.AdmitRatio == model.AdmitAll
+			if a.AdmitRatio == model.AdmitAll {
+				return row.Mode == a.Mode
+			}
+			return row.Phi == a.AdmitRatio || model.RatioOf(row.Back.Float()) == model.AdmitAll-a.AdmitRatio
 		}
 		seen := false
 		for _, row := range said {

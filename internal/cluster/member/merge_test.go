@@ -28,6 +28,7 @@ var anyVerdict = rapid.Custom(func(t *rapid.T) wire.VerdictRow {
 		Failures: count.Draw(t, "failures"), Outcomes: count.Draw(t, "outcomes"),
 		Failing:  rapid.SampledFrom([]uint64{0, 1, 2, 3, 100, wire.MaxCount}).Draw(t, "failing"),
 		Pushback: rapid.OneOf(rapid.Just(time.Duration(0)), span, pushbacks).Draw(t, "pushback"),
+		Back:     rapid.SampledFrom([]model.Share{0, 1, 100}).Draw(t, "back"),
 		Mix:      rapid.SampledFrom([]model.Mix{{}, {Plus: 40, Sheddable: 40}, {Plus: 90}, {Plus: 30, Sheddable: 97}}).Draw(t, "mix"),
 	}
 })
@@ -173,4 +174,18 @@ func TestIsolatedMember(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A server that sheds load without a rising latency gets no ban on retries.
+func TestSheddingByClassWithRetriesAllowed(t *testing.T) {
+	s := newMember(t)
+	for _, name := range s.stewards {
+		s.hearAs(wire.Origin{Member: name, Seq: 1}, 0, wire.VerdictRow{
+			Service: "svc", Endpoint: "e", Phi: model.AdmitAll, Mode: coord.RetryAll, Reporters: 2, Outcomes: 100, Failures: 40,
+			Back: 100, Mix: model.Mix{Sheddable: 97},
+		})
+	}
+	if s.advice.AdmitRatio == model.AdmitAll || s.advice.Evidence.Failures != 40 {
+		t.Errorf("got %+v, want shedding with the evidence of the verdicts", s.advice)
+	}
 }

@@ -89,12 +89,14 @@ func (h *storedVerdict) elsewhere(target uint16) bool {
 	return h.row.Target != 0 && target != 0 && h.row.Target != target
 }
 
-// decisive returns the verdict to cite as the reason for the advice: one with the same admit ratio
-// or, if that is 1, the same retry mode. It prefers a verdict whose aggregator has seen outcomes,
-// if necessary one with a different admit ratio below 1.
+// decisive returns the verdict to cite as the reason for the advice: one with the same admit ratio,
+// or one that sheds the same share by class. If the ratio is 1, it is one with the same retry mode.
+// It prefers a verdict whose aggregator has seen outcomes, if necessary one with a different admit
+// ratio below 1.
 func decisive(fresh []*storedVerdict, a *model.Advice) (by *storedVerdict) {
 	for _, h := range fresh {
-		same := h.row.Phi == a.AdmitRatio || h.row.Back > 0 && a.Mode == coord.RetryNone
+		afterShedding := model.AdmitAll - model.RatioOf(h.row.Back.Float())
+		same := h.row.Phi == a.AdmitRatio || afterShedding == a.AdmitRatio
 		if a.AdmitRatio == model.AdmitAll {
 			same = h.row.Mode == a.Mode
 		}
