@@ -23,28 +23,13 @@ type programState struct {
 	callers   container.SortedTable[*caller]
 	callOrder []*caller               // the same callers, in the order of their first report
 	tiers     []*rebalance.Rebalancer // sets of siblings, with their ejections; see detectOutliers
+	history   callerHistory
 
 	policy  uint32 // the majority's policy hash; 0 if no replica has reported one
 	drifted uint16 // replicas with another policy
 	recount bool   // policy and drifted may be out of date
 
 	peersRefreshedAt time.Duration // when the peer aggregators last got a refresh
-}
-
-// hasOnlyCaller reports whether no endpoint has several reporters. One endpoint does not show that, because
-// few members probe it while it is ejected.
-func (s *programState) hasOnlyCaller() bool {
-	return !slices.ContainsFunc(s.endpoints.All(), func(d *endpointState) bool { return d.row.Reporters > 1 })
-}
-
-// leaveToOnlyCaller lets an only caller judge the endpoints as it would without a cluster. The next caller
-// then inherits no ejection. Members of earlier releases would take a latency up to SlowFrom for normal,
-// and expect the aggregators to throttle them in an overload.
-func (s *programState) leaveToOnlyCaller() {
-	s.tiers = nil
-	for _, d := range s.endpoints.All() {
-		d.row.SlowFrom = 0
-	}
 }
 
 // find returns the position of a program in s.programs.

@@ -95,3 +95,27 @@ func TestQuietOnlyCallerInAnOverload(t *testing.T) {
 		t.Error("the only caller loses more calls in a cluster")
 	}
 }
+
+// A fleet whose calls pause is no only caller, so it must not have to find a hanging pod again.
+func TestFleetKeepsItsEjectionThroughAPause(t *testing.T) {
+	const (
+		period = 30 * time.Second
+		active = 10 * time.Second
+	)
+	var got tally
+	inFleet(t, 1, cluster, func(f *fleet) {
+		f.serve("a", 200, 50*time.Millisecond, fault{hang, 0, time.Hour})
+		f.serve("b", 200, 50*time.Millisecond)
+		f.serve("c", 200, 50*time.Millisecond)
+		callers := f.startHealthy(6)
+		f.begin()
+		for i := range uint64(6) {
+			from := time.Duration(i) * period
+			f.send(traffic{id: i, rate: 6, from: from, to: from + active, callers: always(callers...), tally: &got, countedFrom: 2 * period})
+		}
+	})
+	t.Log(&got)
+	if got.percentFailed() > 2.5 {
+		t.Error("the fleet loses calls at a pod that it had ejected")
+	}
+}
