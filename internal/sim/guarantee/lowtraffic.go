@@ -46,6 +46,9 @@ func (c *Checker) checkLowTraffic(w *sim.World, m *sim.Member, p place) {
 	if n := x.last(shortTicks); n >= highTrafficCalls {
 		c.check(w, "G3", a.Advisory, "%s applies admit ratio %.4f although it has made %d calls in the last %d ticks", m.Name, a.AdmitRatio.Float(), n, shortTicks)
 	}
+	if a.FleetSize == 1 { // An only caller follows its own limits.
+		return
+	}
 	n := x.last(longTicks)
 	c.check(w, "G3", n >= lowTrafficCalls || !a.Advisory || a.AdmitRatio == model.AdmitAll, "%s does not apply admit ratio %.4f although it has made only %d calls in the last %d ticks", m.Name, a.AdmitRatio.Float(), n, longTicks)
 }
