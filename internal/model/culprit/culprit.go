@@ -91,7 +91,7 @@ type census struct {
 	// These are about the other endpoints than onlyFaulty. A sibling is one that the process prefers just as much.
 	otherWorks, siblingIsReliable, otherNamesDependency bool
 
-	ownPath    bool // most unwell endpoints fail only for this process, or some do and none fails for others
+	ownPath    bool // most unwell endpoints fail only for this process
 	othersFail bool
 }
 
@@ -111,8 +111,7 @@ func takeCensus(v *Evidence) (c census) {
 			c.onlyFaulty = e
 		}
 	}
-	mostFailOnlyHere := 2*ownPaths >= c.unwell
-	c.ownPath = ownPaths > 0 && (mostFailOnlyHere || !c.othersFail)
+	c.ownPath = ownPaths > 0 && 2*ownPaths >= c.unwell
 	if c.unwell != 1 || c.onlyFaulty == nil {
 		c.onlyFaulty = nil
 		return c

@@ -100,8 +100,7 @@ func TestFind(t *testing.T) {
 		{"the primary fails by itself", seen(errorsOnly, faulty(), spare(pod("b", Working))), endpoint("a")},
 
 		{"other members reach it", seen(timeouts, cutOff(pod("a", Unknown)), pod("b", Faulty)), ownPath},
-		{"the others reach one pod, and have not tried the rest", seen(timeouts, cutOff(faulty()), pod("b", Faulty), pod("c", Faulty)), ownPath},
-		{"the others reach one pod, and fail at the rest", seen(timeouts, cutOff(faulty()), failsForAll(pod("b", Faulty)), failsForAll(pod("c", Faulty))), itself},
+		{"only a few of its pods", seen(timeouts, cutOff(faulty()), pod("b", Faulty), pod("c", Faulty)), itself},
 		{"the next verdict is still to come", after(ownPath, seen(timeouts, faulty())), ownPath},
 		{"the others now fail too", after(ownPath, seen(timeouts, failsForAll(faulty()))), itself},
 
