@@ -113,6 +113,7 @@ func TestWhereToLook(t *testing.T) {
 		{"each caller names another pod", []Report{from("web-1", "db", endpoint("db-1")), from("web-2", "db", endpoint("db-2")), from("web-3", "db", endpoint("db-3"))}, "db"},
 		{"victims repeat a bad pod's service", []Report{from("web-1", "stock", behind("db")), from("stock-1", "db", endpoint("db-2"))}, "db-2"},
 		{"a bad pod is the member that is cut off", []Report{from("web-1", "stock", endpoint("10.0.0.1:80")), from("inventory-1", "db", ownPath)}, "inventory-1"},
+		{"another caller complains of the service too", []Report{from("web-1", "db", ownPath), from("web-2", "db", itself)}, "db"},
 		{"only a bad pod has named the dependency", []Report{from("web-1", "stock", behind("db")), from("web-2", "stock", endpoint("stock-2"))}, "stock-2"},
 	} {
 		var got []string
