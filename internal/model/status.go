@@ -199,7 +199,8 @@ const (
 	// recentFailuresPeriod is the time that ServiceStatus.RecentFailures covers.
 	recentFailuresPeriod = 30 * time.Second
 
-	// Calls keep failing if KeepsFailingShare of them have failed in that time, and at least minLastingFailures.
+	// KeepsFailingShare is the share of the calls that must have failed in that time for the status to say
+	// that they keep failing. It also takes at least minLastingFailures.
 	KeepsFailingShare  = 0.05
 	minLastingFailures = 10
 )
