@@ -99,7 +99,7 @@ func (v *views) addSample(status failover.Status, explanation failover.Explanati
 		if !statusHasCause(explanation.Status, e.URL) {
 			noCauseIn[e.URL] = append(noCauseIn[e.URL], "Explain")
 		}
-		if !metricsHaveCause(metrics, e.URL) {
+		if !metricsHaveCause(metrics, e.URL) && !shownAsRecovering(status, metrics, e.URL) {
 			noCauseIn[e.URL] = append(noCauseIn[e.URL], "the metrics")
 		}
 	}
@@ -119,6 +119,21 @@ func metricsHaveCause(metrics *metricdata.ResourceMetrics, endpoint string) bool
 		cause, _ := point.Attributes.Value("murmuration.cause")
 		if name.AsString() == publicname.Label(serviceName, endpoint) && point.Value > 0 {
 			return cause.AsString() != ""
+		}
+	}
+	return false
+}
+
+// shownAsRecovering reports whether the status and the metrics agree that an ejected endpoint works
+// again. It is not unhealthy then, so only the gauge of the ejections has it.
+func shownAsRecovering(status failover.Status, metrics *metricdata.ResourceMetrics, endpoint string) bool {
+	inStatus := slices.ContainsFunc(status.Endpoints, func(e failover.EndpointStatus) bool {
+		return e.Name == endpoint && e.Cause == failover.CauseRecovering
+	})
+	for _, point := range seriesOf(metrics, "murmuration.endpoint.avoided") {
+		fault, _ := point.Attributes.Value("murmuration.fault")
+		if fault.AsString() == string(failover.CauseRecovering) && point.Value > 0 {
+			return inStatus
 		}
 	}
 	return false
