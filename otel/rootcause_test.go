@@ -194,8 +194,13 @@ func TestRecoveringPodIsNoFailure(t *testing.T) {
 			t.Fatal("the pod was never shown as recovering")
 		}
 		wantLines(t, caller.seriesOf("endpoint.unhealthy"))
-		if got := caller.seriesOf("endpoint.serving"); len(got) != tierReplicas {
-			t.Errorf("only %q are serving", got)
+
+		// A pod serves only if its last success is recent, and an ejected one gets few calls.
+		servesWhileRecovering := func() bool {
+			return slices.Equal(caller.seriesOf("endpoint.avoided"), recovering) && len(caller.seriesOf("endpoint.serving")) == tierReplicas
+		}
+		if !eventually(servesWhileRecovering) {
+			t.Error("the recovering pod was never shown as serving")
 		}
 	})
 }
