@@ -13,7 +13,7 @@ import (
 // providerLimit is how many requests a second the provider accepts while it throttles.
 const providerLimit = 5
 
-// A provider is another company's HTTP API. It runs in the harness, and is no member.
+// A provider is another company's HTTP API. It runs in the harness, and does not join the cluster.
 type provider struct {
 	*httptest.Server
 	throttling atomic.Bool

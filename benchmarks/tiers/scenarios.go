@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A scenario is a fault of -root-cause, with the right answer.
+// A scenario is a fault of -root-cause, with the expected culprit.
 type scenario struct {
 	fault
 	culprit   string // a service, a pod or the job; empty if nothing is wrong

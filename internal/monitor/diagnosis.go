@@ -105,7 +105,7 @@ func (s *Service) diagnoseCause() diagnosis {
 	switch {
 	case s.spilled:
 		return diagnosis{spilled: true}
-	case found.Kind == "" && s.ticks > 1: // The failed attempts have left the window of the status.
+	case found.Kind == "" && s.ticks > 1: // The failed attempts have left the rolling window of the status.
 		return s.latest
 	case s.lines > 0 && sameOrNoFault && len(found.Chain) == 0:
 		return s.diagnosis

@@ -28,7 +28,7 @@ const (
 	troubleGap = 10 * time.Second
 	// maxLeadTime is by how much the first failures can precede a finding.
 	maxLeadTime = 15 * time.Second
-	// maxCallInterval is for how long a finding outlasts the last calls in the window of the status.
+	// maxCallInterval is for how long a finding outlasts the last calls in the rolling window of the status.
 	maxCallInterval = 25 * time.Second
 )
 

@@ -96,7 +96,7 @@ func (s *Service) findCulprit(now time.Duration, st *model.ServiceStatus, inUse 
 // crosses it all the time.
 const spikeMemory = 5 * time.Second
 
-// hasSpike reports whether this process sends several times its usual traffic to a strained service.
+// hasSpike reports whether this process sends several times its usual traffic to an overloaded or failing service.
 func (s *Service) hasSpike(now time.Duration, st *model.ServiceStatus, inUse []*Endpoint) bool {
 	strained := model.AffectsCallers(st) || st.Cause == model.CauseTrafficSpike || st.Cause == model.CauseOverloaded
 	if !strained || st.Impact == model.ImpactIdle {

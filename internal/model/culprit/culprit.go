@@ -17,7 +17,7 @@ type Evidence struct {
 	Service   string
 	Failed    model.FailedAttempts
 	Endpoints []Endpoint
-	Spike     bool          // this process sends several times its usual traffic, and the service is strained
+	Spike     bool          // this process sends several times its usual traffic, and the service is overloaded or fails
 	Serves    bool          // the service still serves some requests
 	Previous  model.Culprit // the result for the evidence of a moment ago
 }

@@ -97,7 +97,7 @@ func (x *Incident) roots(reports, evidence []culprit.Report) []root {
 
 // rootOf returns the root cause that explains one of the reports in evidence, or the zero root if there
 // is none. culprit.Roots lists only a few root causes and callers, so rootOf marks no other report as
-// affected: the root cause that affects any caller is then the answer, and comes first.
+// affected: the root cause that affects any caller is then the most relevant, and comes first.
 func rootOf(r *culprit.Report, evidence []culprit.Report) root {
 	marked := slices.Clone(evidence)
 	for i := range marked {
