@@ -217,7 +217,8 @@ func spilled(st *model.ServiceStatus) bool {
 // log.
 func (s *Service) worthLogging(w *Watcher, is *diagnosis) bool {
 	least := logAfterTicks
-	if len(is.culprit.Chain) == 0 && (is.downstream() || s.recent.timedOut > 0 || is.cause == model.CauseUnresponsive) {
+	mayBeDownstream := is.downstream() || s.recent.timedOut > 0 || is.cause == model.CauseUnresponsive
+	if mayBeDownstream && len(is.culprit.Chain) == 0 {
 		least = logUnattributedAfterTicks
 	}
 	silent := is.cause == model.CauseUnresponsive || is.cause == model.CauseSlow

@@ -110,7 +110,8 @@ func (s *Service) followTrouble(w *Watcher, st *model.ServiceStatus) {
 // a bad pod has cost no call for some time, the whole service fails.
 func (f *findingState) isNewIncident(is *culprit.Finding, now time.Time) bool {
 	harmless := f.published.Service != "" && !f.published.Affected
-	return harmless && is.Affected && !model.SameCulprit(&is.Culprit, &f.published.Culprit) && now.Sub(f.began) > 2*maxLeadTime
+	becameHarmful := harmless && is.Affected
+	return becameHarmful && !model.SameCulprit(&is.Culprit, &f.published.Culprit) && now.Sub(f.began) > 2*maxLeadTime
 }
 
 // lingers reports whether the published finding stays although the status supports none. Calls may be rare,

@@ -54,7 +54,8 @@ func (e *Endpoint) othersGetResponses(r *recentOutcomes) bool {
 // cannot explain.
 func othersFail(a *model.Advice) bool {
 	slow := a.SlowFrom > 0 && a.Speed.Lately > a.SlowFrom
-	return slow || a.FailingMembers > 1 || a.Eject > 0 || a.Outage.Down()
+	avoided := a.Eject > 0 || a.Outage.Down()
+	return slow || avoided || a.FailingMembers > 1
 }
 
 // GetsNoResponse reports whether no endpoint of the service responds to this process.

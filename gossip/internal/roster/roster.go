@@ -147,7 +147,8 @@ func (r *Roster) put(n *memberlist.Node) {
 // samePlace reports whether two states of a member agree in its address, its program and what it
 // can aggregate.
 func samePlace(a, b *Member) bool {
-	return a.Addr == b.Addr && a.Program == b.Program && a.Shares == b.Shares && a.Pools == b.Pools
+	sameAbilities := a.Shares == b.Shares && a.Pools == b.Pools
+	return a.Addr == b.Addr && a.Program == b.Program && sameAbilities
 }
 
 // advance begins a new version. The caller holds the lock.

@@ -39,8 +39,10 @@ func (f *Finding) end() string { return cmp.Or(f.Culprit.Dependency(), f.Service
 // Equal reports whether two findings are the same in every detail.
 func (f *Finding) Equal(other *Finding) bool {
 	sameCulprit := f.Culprit.Kind == other.Culprit.Kind && f.Culprit.Endpoint == other.Culprit.Endpoint && slices.Equal(f.Path(), other.Path())
-	sameFlags := f.Affected == other.Affected && f.Tolerated == other.Tolerated && f.Admitted == other.Admitted && f.NoResponse == other.NoResponse
-	return sameCulprit && sameFlags && f.Cause == other.Cause && f.Since.Equal(other.Since)
+	sameEffect := f.Affected == other.Affected && f.Tolerated == other.Tolerated
+	sameEvidence := f.Admitted == other.Admitted && f.NoResponse == other.NoResponse
+	sameFault := sameCulprit && f.Cause == other.Cause && f.Since.Equal(other.Since)
+	return sameFault && sameEffect && sameEvidence
 }
 
 // Report is a finding with the member that has made it.

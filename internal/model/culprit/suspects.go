@@ -56,10 +56,11 @@ func suspectsOf(n *node) []suspect {
 	narrow := byKind[model.CulpritEndpoint] + byKind[model.CulpritNetworkPath]
 	// An overloaded service can respond to one replica and not to the other. Then both complain.
 	winsTie := narrow == general && byKind[model.CulpritNetworkPath] == 0
+	fewSpecific := len(specific) > 0 && len(specific) <= maxEndpointSuspects
 	switch {
 	case byKind[model.CulpritFlood] > 0:
 		n.suspects = []suspect{{kind: model.CulpritFlood, service: n.name}}
-	case len(specific) > 0 && len(specific) <= maxEndpointSuspects && (narrow > general || winsTie):
+	case fewSpecific && (narrow > general || winsTie):
 		n.suspects = specific
 	case byKind[model.CulpritDependency] > byKind[model.CulpritService]:
 		n.suspects = []suspect{{kind: model.CulpritDependency, service: n.name}}

@@ -58,7 +58,8 @@ func (s *Observation) restrictedBy(called bool) (who model.Source, restricted bo
 		return s.Ejection.Source, true
 	}
 	breakerRestricts := s.Breaker == "open" || s.Breaker == "half-open" && called
-	return model.SourceLocal, s.ThrottlesLocally || s.Bypassed || s.Throttles || breakerRestricts
+	processRestricts := s.ThrottlesLocally || s.Bypassed || breakerRestricts
+	return model.SourceLocal, processRestricts || s.Throttles
 }
 
 // Tracker produces the incident records of one endpoint. It observes the endpoint once per
