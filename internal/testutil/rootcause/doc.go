@@ -20,4 +20,21 @@
 // learns about optional dependencies, so a dependency is optional for all of its callers or for none.
 // The alerts are computed in Go: a change of examples/kubernetes/monitoring.yaml needs the same change in
 // alerts_test.go.
+//
+// # Results
+//
+// The first command above, whose applications have up to eight services, gave these counts. For the
+// status, the log and the alerts, a cell has the runs in which that view names the culprit, and
+// those in which it accuses something healthy even once. The last column has the members whose
+// RootCauses name the culprit after 15 s.
+//
+//	fault                                 runs   status   log     alerts   members
+//	one service, one pod or a flood       96     96, 2    96, 1   67, 0    296 of 302
+//	two faults, an optional dependency,
+//	a cycle, or a new member              60     60, 2    60, 2   60, 0    210 of 210
+//	one replica's network                 12     6, 11    6, 11   1, 5     32 of 39
+//	none                                  12     0, 0     0, 0    0, 0
+//
+// At 37 of 604 members, an entry outlasted its fault by more than 15 s. docs/root-cause.md lists the
+// cases in which the result can be wrong.
 package rootcause
