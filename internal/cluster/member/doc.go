@@ -25,9 +25,9 @@
 //  1. A verdict counts only if its author is one of the service's aggregators according to this
 //     member's own roster, and only if it is newer than that author's last one.
 //  2. Advice restricts an endpoint, and delays its retries, only as far as two aggregators agree.
-//     With fewer than two fresh verdicts nothing new is restricted. An existing restriction is kept
-//     for 10 s and then relaxed, and a pushback ends on schedule. For a member with enough traffic
-//     to find its own concurrency limit, the admit ratio is informational.
+//     With fewer than two fresh verdicts nothing new is restricted. An existing admit ratio doubles
+//     every second, and a pushback ends on schedule. For a member with enough traffic to find its
+//     own concurrency limit, the admit ratio is informational.
 //  3. A verdict that is based on a single reporter binds no other member.
 //  4. Each member relays a change once, when it first sees it.
 //  5. Aggregators know their peers' verdicts about every endpoint that is not CLOSED, whether or
