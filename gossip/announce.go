@@ -16,6 +16,10 @@ import (
 // This file publishes in the member's metadata what it has found about its failing calls. Every member
 // derives the root causes from that. The members that call this process need it too, because they may get
 // no response while it waits for a dependency.
+//
+// A member announces up to four findings, and only while calls fail or an endpoint is unhealthy. Calls
+// that no request needs do not excuse their server; see tolerates. Members of earlier releases
+// announce their failing dependency, but no cause, flood or bad pod.
 
 const (
 	// maxAnnouncers is about how many replicas of a program announce the same. In a large fleet all of

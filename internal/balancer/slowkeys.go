@@ -6,7 +6,8 @@ import (
 )
 
 // This file decides whether an endpoint is too slow to keep its affinity keys. An endpoint with
-// a cold cache is slow too, but only its keys can warm it.
+// a cold cache is slow too, but only its keys can warm it. It can lose keys as a slow one does, and
+// gets them back as its cache fills.
 
 const (
 	// An endpoint loses its keys while its recent latency is above slowFactor times its siblings'. A

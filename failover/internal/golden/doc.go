@@ -9,6 +9,10 @@
 // The result has the failed calls in a short and in a long fault, the requests at the first and at the
 // other endpoints, the mean latency, and a hash of all attempts with their times.
 //
+// The flag -attempts prints a scenario's trace, and -jitter shows whether a difference is chance. The
+// file's first line names its Go version and platform. The test is skipped elsewhere, and .ci/run
+// downloads that version.
+//
 // A result is repeatable only with one thread, without a garbage collection during the scenario, and
 // if no two timers fire at the same instant. Clusters do not meet these conditions, and are left out.
 package golden

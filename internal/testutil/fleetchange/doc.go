@@ -4,6 +4,7 @@
 // A world has an outage, a hang or an overload, and one event before, during or after it: a deploy,
 // scaling, the loss of aggregators, a partition, or an earlier fault. TestSample runs a few small
 // worlds. TestDrawn runs as many as -worlds says, and prints a row for each world and each event.
+// On average, a cluster must lose no more calls than separate replicas.
 //
 //	go test ./internal/testutil/fleetchange -v -timeout 0 -run Drawn -worlds 150 -seed 1
 //	go test ./internal/testutil/fleetchange -v -run Drawn -worlds 1 -seed 141 -timeline

@@ -2,7 +2,11 @@
 //
 // Each seed draws a program, its past, a rest of ten minutes or more, and a fault. The program then runs
 // with and without that past, and must lose about as many calls, and send the failing server about as
-// many requests. Each subtest is named after its seed. Active/passive groups are left out, because their choice is meant to last.
+// many requests. A small loss is allowed in about one of 100 pasts. Each subtest is named after its seed.
+//
+// The choice of an active/passive group, and what a quota has learned about its provider, are meant
+// to last, so the guarantee does not cover them. After a time without any calls, the first ones must
+// still probe an endpoint that was failing.
 //
 //	go test -v ./failover/internal/scenarios/history -timeout 0 -histories 300 -seed 1
 package history
