@@ -26,6 +26,10 @@ func (b *Breaker) ownPath() bool {
 	return a.HealthyAt(time.Duration(l.brokenAt.Load()))
 }
 
+// reportsOwnPath is ownPath for the diagnosis. The successes that an only caller's aggregators have seen
+// are its own. They justify an early probe, but say nothing about its network path.
+func (b *Breaker) reportsOwnPath() bool { return b.ownPath() && b.shared.Advice().ReflectsOthers() }
+
 // logChange records a state change of the local state machine in the decision log.
 func (b *Breaker) logChange(c change) {
 	phi := 1.0

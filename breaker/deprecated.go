@@ -88,7 +88,7 @@ func (b *Breaker) InTrouble() bool { return b.shared.Advice().InForce() }
 // members succeed from before it opened until after.
 //
 // Deprecated: the breaker acts on this by itself. Call Status for its state.
-func (b *Breaker) OwnPath() bool { return b.ownPath() }
+func (b *Breaker) OwnPath() bool { return b.reportsOwnPath() }
 
 // Failing returns approximately how many members have seen attempts at the endpoint fail in the
 // last 0.5 s, or 0 if that is unknown.

@@ -3,8 +3,10 @@ package breaker_test
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
@@ -39,5 +41,21 @@ func TestDeprecatedMethodsReport(t *testing.T) {
 	s := c.endpoint().Sample()
 	if s.Place != (model.Place{Zone: "eu", Spillover: true, Capacity: 50}) || s.Flow.Need != 1 || s.Totals.Demand != 1 || s.Totals.OK != 2 {
 		t.Errorf("the sample is %+v", s)
+	}
+}
+
+// The verdicts that an only caller gets show its own successes, and not those of other members.
+func TestOwnPathNeedsAnotherCaller(t *testing.T) {
+	for callers, want := range map[int]bool{1: false, 2: true} {
+		c := newAdvisor()
+		b := breaker.New("a", in(c))
+		times(row, b, errDown)
+		c.publish(model.Advice{
+			AdmitRatio: model.AdmitAll, FreshVerdicts: 3, FleetSize: callers,
+			HealthyFrom: clock.Now() - time.Hour, HealthyUntil: clock.Now() + time.Hour,
+		})
+		if got := b.OwnPath(); got != want {
+			t.Errorf("with %d callers, OwnPath returns %t", callers, got)
+		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 // keep them out of the public API.
 type machine Breaker
 
-func (m *machine) OwnPath() bool { return (*Breaker)(m).ownPath() }
+func (m *machine) OwnPath() bool { return (*Breaker)(m).reportsOwnPath() }
 func (m *machine) State() string { return (*Breaker)(m).localState().String() }
 
 // Reconfigure replaces the thresholds and timeouts of a breaker that belongs to a failover.Group, which

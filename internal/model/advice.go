@@ -216,6 +216,10 @@ func (a *Advice) Standalone() bool { return a.Advisory && !a.Coordinated() }
 // to act on this member's reports.
 func (a *Advice) Coordinated() bool { return a.FreshVerdicts >= 2 }
 
+// ReflectsOthers reports whether fresh verdicts include the attempts of other members. Those that an only
+// caller gets repeat its own reports.
+func (a *Advice) ReflectsOthers() bool { return a.Coordinated() && a.FleetSize != 1 }
+
 // Advised returns what the cluster and operators advise, whether or not this process follows it.
 func (a *Advice) Advised() *Advice {
 	if a.Shadow != nil {

@@ -40,7 +40,7 @@ func (e *Endpoint) othersGetResponses(r *recentOutcomes) bool {
 		return true
 	}
 	a := e.Advice()
-	if !a.Coordinated() || othersFail(a) {
+	if !a.ReflectsOthers() || othersFail(a) {
 		return false
 	}
 	lastFailure := clockOf(r.failedAt)
