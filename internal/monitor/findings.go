@@ -53,7 +53,7 @@ func (s *Service) updateFinding(w *Watcher, st *model.ServiceStatus) {
 	s.followTrouble(w, st)
 	is := s.currentFinding(st)
 	if is.Service == "" && f.lingers(st, w.at) {
-		is = f.published
+		is = f.lingering(st)
 	}
 	if model.SameCulprit(&is.Culprit, &f.published.Culprit) {
 		f.otherCulpritTicks = 0
@@ -126,6 +126,16 @@ func (f *findingState) lingers(st *model.ServiceStatus, now time.Time) bool {
 	return f.published.Affected && st.Calls.Failed > 0 && model.LastingFailureShare(st) >= model.KeepsFailingShare/2
 }
 
+// lingering returns the finding that stays. Even without calls, the cluster can show that other members
+// reach the service, as when this one has its cluster back after a partition.
+func (f *findingState) lingering(st *model.ServiceStatus) culprit.Finding {
+	is := f.published
+	if st.Culprit.Kind == model.CulpritNetworkPath {
+		is.Culprit = st.Culprit
+	}
+	return is
+}
+
 // ticksBefore returns for how long a different finding must hold before it is published.
 func (f *findingState) ticksBefore(is *culprit.Finding) int {
 	switch {
@@ -149,6 +159,8 @@ func (s *Service) currentFinding(st *model.ServiceStatus) culprit.Finding {
 		return culprit.Finding{} // A process that is short of CPU has timeouts at any pod by chance.
 	case affected && !hangs && s.finding.affected < minAffectedCalls:
 		return culprit.Finding{}
+	case !affected && st.Culprit.Kind == model.CulpritDependency:
+		return culprit.Finding{} // Calls succeed at other endpoints, so those reach the dependency.
 	case !affected && (s.finding.recovering || !model.IsFault(st.Cause)):
 		return culprit.Finding{}
 	}

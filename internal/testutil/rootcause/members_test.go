@@ -61,9 +61,12 @@ func (p *pod) answerAt(at time.Duration) (_ answer, asked bool) {
 }
 
 // isOutdated reports whether an entry should be gone after the recovery. That of a faulty pod may stay,
-// because an ejected pod can go without a probe for half a minute.
+// because an ejected pod can go without a probe for half a minute. So may that of a pod that was cut off:
+// while it is ejected, it makes no calls that would show its recovery.
 func (w *world) isOutdated(c gossip.RootCause) bool {
-	return c.Kind != failover.CulpritEndpoint || len(c.Affected) > 0 || w.judge(statement{text: c.Says}) != right
+	harmlessPod := c.Kind == failover.CulpritEndpoint && len(c.Affected) == 0
+	mayStay := harmlessPod || c.Kind == failover.CulpritNetworkPath
+	return !mayStay || w.judge(statement{text: c.Says}) != right
 }
 
 // checkMember returns the result of each check that applies to a pod.
