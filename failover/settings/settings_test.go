@@ -318,6 +318,7 @@ func TestManualListsEveryKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	withoutMarks := strings.ReplaceAll(string(page), `\*`, "")
 	for path, section := range map[string]any{
 		"": Settings{}, "retry.": Retry{}, "budget.": Budget{}, "breaker.": Breaker{}, "queue.": Queue{},
 		"endpoints[].": Endpoint{}, "routes.NAME.": Route{},
@@ -325,7 +326,7 @@ func TestManualListsEveryKey(t *testing.T) {
 		for i, key := range keysOf(reflect.TypeOf(section)) {
 			limits := strings.Replace(reflect.TypeOf(section).Field(i).Tag.Get("range"), ",", " to ", 1)
 			row := fmt.Sprintf("| `%s%s` | %s |", path, key, strings.Replace(limits, ",off", ", or `off`", 1))
-			if limits != "" && !strings.Contains(string(page), row) {
+			if limits != "" && !strings.Contains(withoutMarks, row) {
 				t.Errorf("docs/settings.md lacks the row %s", row)
 			}
 		}
