@@ -46,16 +46,16 @@ func TestDeprecatedMethodsReport(t *testing.T) {
 
 // The verdicts that an only caller gets show its own successes, and not those of other members.
 func TestOwnPathNeedsAnotherCaller(t *testing.T) {
-	for callers, want := range map[int]bool{1: false, 2: true} {
+	for _, own := range []bool{true, false} {
 		c := newAdvisor()
 		b := breaker.New("a", in(c))
 		times(row, b, errDown)
 		c.publish(model.Advice{
-			AdmitRatio: model.AdmitAll, FreshVerdicts: 3, FleetSize: callers,
+			AdmitRatio: model.AdmitAll, FreshVerdicts: 3, FleetSize: 1, OwnSuccesses: own,
 			HealthyFrom: clock.Now() - time.Hour, HealthyUntil: clock.Now() + time.Hour,
 		})
-		if got := b.OwnPath(); got != want {
-			t.Errorf("with %d callers, OwnPath returns %t", callers, got)
+		if got := b.OwnPath(); got == own {
+			t.Errorf("if OwnSuccesses is %t, OwnPath returns %t", own, got)
 		}
 	}
 }

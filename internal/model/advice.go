@@ -79,6 +79,10 @@ type Advice struct {
 	FreshVerdicts             int
 	HealthyUntil, HealthyFrom time.Duration
 
+	// OwnSuccesses means that a single member was calling when HealthyUntil last advanced. The successes
+	// may then have been those of this member.
+	OwnSuccesses bool `json:"-"`
+
 	// RecentlyThrottled is the last advice that throttled calls, and is kept for a while after the
 	// throttling has ended; see Degraded. It is nil if the service has no other endpoint, or if
 	// Advisory is set.
@@ -216,9 +220,13 @@ func (a *Advice) Standalone() bool { return a.Advisory && !a.Coordinated() }
 // to act on this member's reports.
 func (a *Advice) Coordinated() bool { return a.FreshVerdicts >= 2 }
 
-// ReflectsOthers reports whether fresh verdicts include the attempts of other members. Those that an only
+// ReflectsOthers reports whether HealthyUntil says anything about other members. The verdicts that an only
 // caller gets repeat its own reports.
-func (a *Advice) ReflectsOthers() bool { return a.Coordinated() && a.FleetSize != 1 }
+func (a *Advice) ReflectsOthers() bool { return a.Coordinated() && !a.OwnSuccesses }
+
+// OnlyCaller reports whether the aggregators see a single member call the endpoint. They then leave all
+// restrictions to that member.
+func (a *Advice) OnlyCaller() bool { return a.Coordinated() && a.FleetSize == 1 }
 
 // Advised returns what the cluster and operators advise, whether or not this process follows it.
 func (a *Advice) Advised() *Advice {

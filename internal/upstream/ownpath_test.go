@@ -9,12 +9,12 @@ import (
 
 // The verdicts that an only caller gets show its own successes, and not those of other members.
 func TestOnlyCallerLearnsNothingAboutOthers(t *testing.T) {
-	for callers, want := range map[int]bool{1: false, 2: true} {
+	for _, own := range []bool{true, false} {
 		e := NewService("payments").Endpoint("a")
-		e.Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, FleetSize: callers, HealthyUntil: time.Minute})
+		e.Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, FleetSize: 1, OwnSuccesses: own, HealthyUntil: time.Minute})
 		failing := recentOutcomes{streak: failureStreak, streakSince: 55 * time.Second, failedAt: secondOf(time.Minute)}
-		if got := e.othersGetResponses(&failing); got != want {
-			t.Errorf("with %d callers, othersGetResponses returns %t", callers, got)
+		if got := e.othersGetResponses(&failing); got == own {
+			t.Errorf("if OwnSuccesses is %t, othersGetResponses returns %t", own, got)
 		}
 	}
 }

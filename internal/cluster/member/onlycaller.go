@@ -7,7 +7,9 @@ import "time"
 const onlyCallerAfter = 30 * time.Second
 
 // callerHistory tells whether a single replica of a program calls a service. It considers all endpoints
-// together, because few members probe one that is ejected. A time without calls changes nothing.
+// together, because few members probe one that is ejected. Only a report of new calls changes it. A
+// replica that calls less often than every onlyCallerAfter therefore leaves a busy one the only caller for part of
+// the time.
 type callerHistory struct {
 	last    string        // the member that has reported the latest calls
 	since   time.Duration // when that member followed another one
