@@ -61,5 +61,16 @@ func (d *driver) enforce(now time.Duration, u *usedEndpoint) {
 		}
 		u.enforcer = new(override.Enforcer)
 	}
-	u.ep.Publish(u.enforcer.Enforce(now, *u.advice, overrides))
+	advice := *u.advice
+	if override.Freezes(overrides) && advice.OnlyCaller() {
+		advice.AdmitRatio = min(advice.AdmitRatio, ownAdmitRatio(now, u))
+	}
+	u.ep.Publish(u.enforcer.Enforce(now, advice, overrides))
+}
+
+// ownAdmitRatio returns the share of first attempts that the concurrency limit admits. An override suspends
+// that limit, so a freeze keeps this share in its place. It leaves room for probes, as the aggregators would.
+func ownAdmitRatio(now time.Duration, u *usedEndpoint) model.Ratio {
+	const fewest = model.AdmitAll / 32
+	return max(model.RatioOf(u.ep.LimiterState(now).AdmitRatio), fewest)
 }

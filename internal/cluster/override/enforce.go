@@ -25,9 +25,9 @@ const maxFreezeDelay = 15 * time.Second
 
 // Enforce returns the advice in force. a is the cluster's advice.
 func (x *Enforcer) Enforce(now time.Duration, a model.Advice, overrides model.Overrides) model.Advice {
-	freeze := freezes(overrides)
+	freeze := Freezes(overrides)
 	if overrides != x.overrides {
-		if !freeze || !freezes(x.overrides) {
+		if !freeze || !Freezes(x.overrides) {
 			// A freeze that follows another freeze keeps the frozen advice.
 			x.frozen = nil
 			x.since = now
@@ -68,7 +68,8 @@ func (x *Enforcer) Enforce(now time.Duration, a model.Advice, overrides model.Ov
 	return is
 }
 
-func freezes(o model.Overrides) bool { return o.Admission != nil && o.Admission.Kind == model.Freeze }
+// Freezes reports whether the override that decides admission is a freeze.
+func Freezes(o model.Overrides) bool { return o.Admission != nil && o.Admission.Kind == model.Freeze }
 
 // Reopening reports whether an override that throttled first attempts has ended and the admit ratio
 // is still ramping up.
