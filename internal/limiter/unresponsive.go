@@ -106,6 +106,9 @@ func (l *Limiter) harmlessMisses() int {
 	}
 	baseline := l.baseline.Seconds()
 	fleet := float64(l.fleetSize)
+	if l.fleetSize == 1 { // No aggregator restricts an only caller, so it is as careful as without a cluster.
+		fleet = defaultFleetSize
+	}
 	if l.rate.recent*fleet*baseline > maxIdleUtilization {
 		return 0
 	}

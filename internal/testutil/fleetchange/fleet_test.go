@@ -2,6 +2,7 @@ package fleetchange
 
 import (
 	"context"
+	"crypto/ed25519"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -24,7 +25,10 @@ func TestMain(m *testing.M) { testenv.RunCPUBound(m) }
 
 const service = "service"
 
-var discard = slog.New(slog.DiscardHandler)
+var (
+	discard     = slog.New(slog.DiscardHandler)
+	operatorKey = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+)
 
 type layout string
 
@@ -126,12 +130,26 @@ func (f *fleet) join(addr string) *gossip.Cluster {
 	f.mu.Unlock()
 	member, err := gossip.Join(network.With(f.t.Context(), f.network.open), gossip.Config{
 		Cluster: "fleet", Program: "app", Bind: addr, Seeds: seeds, AllowPlaintext: true, Logger: discard,
+		Operators: []ed25519.PublicKey{operatorKey.Public().(ed25519.PublicKey)},
 	})
 	if err != nil {
 		panic(err)
 	}
 	f.t.Cleanup(func() { _ = member.Close() })
 	return member
+}
+
+// place places an override on the service for a minute.
+func (f *fleet) place(kind gossip.OverrideKind) {
+	signed, err := gossip.SignOverride(operatorKey, "fleet", gossip.Override{
+		Kind: kind, Service: service, Author: "test", Reason: "test", Issued: time.Now(), Expires: time.Now().Add(time.Minute),
+	})
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	if _, err := f.live[0].member.PlaceOverride(signed); err != nil {
+		f.t.Fatal(err)
+	}
 }
 
 func (f *fleet) startHealthy(n int) (replicas []*replica) {

@@ -3,6 +3,8 @@ package fleetchange
 import (
 	"testing"
 	"time"
+
+	"github.com/murmuration-go/murmuration/gossip"
 )
 
 // A handover is a service that one replica calls alone, as a leader does, while its route to the
@@ -118,4 +120,78 @@ func TestFleetKeepsItsEjectionThroughAPause(t *testing.T) {
 	if got.percentFailed() > 2.5 {
 		t.Error("the fleet loses calls at a pod that it had ejected")
 	}
+}
+
+// The decision that a freeze keeps in force for an only caller is that of its concurrency limit.
+func TestFreezeKeepsAnOnlyCallerThrottled(t *testing.T) {
+	const (
+		rate   = 100
+		hangs  = 10 * time.Second
+		frozen = 20 * time.Second
+		ends   = 30 * time.Second
+	)
+	for name, failFast := range map[string]bool{"waiting": false, "fail fast": true} {
+		t.Run(name, func(t *testing.T) {
+			inFleet(t, 1, cluster, func(f *fleet) {
+				f.failFast = failFast
+				server := f.serve("a", 400, 20*time.Millisecond, fault{hang, hangs, time.Minute})
+				caller := f.startHealthy(3)[0]
+				f.begin()
+				f.send(traffic{id: 1, rate: rate, to: ends, callers: always(caller), tally: new(tally)})
+				time.Sleep(frozen)
+				f.place(gossip.Freeze)
+				time.Sleep(ends - frozen)
+				if got := server.load(frozen+time.Second, ends); got > rate/10 {
+					t.Errorf("the server that hangs gets %.1f requests a second under the freeze", got)
+				}
+			})
+		})
+	}
+}
+
+// No aggregator would restrict an only caller, so it must tolerate no more missed responses than without a cluster.
+func TestQuietOnlyCallerInAHang(t *testing.T) {
+	const (
+		hangs = time.Minute
+		ends  = 5 * time.Minute
+	)
+	load := map[layout]float64{}
+	for _, l := range []layout{cluster, separate} {
+		inFleet(t, 1, l, func(f *fleet) {
+			f.failFast = true
+			server := f.serve("a", 1000, 5*time.Millisecond, fault{hang, hangs, ends})
+			caller := f.startHealthy(3)[0]
+			f.begin()
+			f.send(traffic{id: 1, rate: 2, to: ends, callers: always(caller), tally: new(tally)})
+			time.Sleep(ends)
+			load[l] = server.load(hangs, ends)
+		})
+	}
+	t.Logf("requests a second: %v", load)
+	if load[cluster] > 1.2*load[separate] {
+		t.Error("the server that hangs gets more requests from a cluster")
+	}
+}
+
+// What the cluster has seen of the other caller still holds after that one has stopped calling.
+func TestOwnPathOutlastsTheOtherCaller(t *testing.T) {
+	const (
+		breaks     = 10 * time.Second
+		otherStops = 25 * time.Second
+		ends       = 50 * time.Second
+	)
+	inFleet(t, 1, cluster, func(f *fleet) {
+		f.serve("a", 400, 20*time.Millisecond)
+		other := f.startHealthy(2)[0]
+		cutOff := f.start(routeFaults{"a": {{refused, breaks, time.Hour}}})
+		f.begin()
+		f.send(traffic{id: 1, rate: 50, to: otherStops, callers: always(other), tally: new(tally)})
+		f.send(traffic{id: 2, rate: 5, to: ends, callers: always(cutOff), tally: new(tally)})
+		for _, at := range []time.Duration{otherStops, ends} {
+			time.Sleep(at - f.now())
+			if len(cutOff.member.Health().OwnPaths) == 0 {
+				t.Errorf("after %v, the replica that is cut off does not report its path", at)
+			}
+		}
+	})
 }
