@@ -35,9 +35,10 @@ func (l *retryLoop) nameCall(ctx context.Context, request *attempts.Request) {
 }
 
 // countLateCall lets the status know of a call that has timed out at a service that has become slow.
+// The call must have been sent.
 func (l *retryLoop) countLateCall() {
-	if l.Sent == 0 || l.lastVerdict.Outcome.Counts() || l.Last.Mark.Downstream {
-		return // There was no attempt, or it is counted already.
+	if l.lastVerdict.Outcome.Counts() || l.Last.Mark.Downstream {
+		return // Its attempt is counted already.
 	}
 	timedOut := l.Last.TimedOut || l.Last.TooSlow || errors.Is(l.Last.Err, context.DeadlineExceeded)
 	if timedOut && l.hadEnoughTime() {

@@ -20,7 +20,14 @@ import (
 // calls all hold pointers into the first one.
 type snapshot struct {
 	Config
-	calls call.Policy
+	calls          call.Policy
+	waitsByDefault bool // calls.WaitsByDefault, which every attempt needs
+}
+
+// setCalls sets the policy of the calls, and what is derived from it.
+func (c *snapshot) setCalls(p call.Policy) {
+	c.calls = p
+	c.waitsByDefault = p.WaitsByDefault()
 }
 
 // current returns the configuration that is in force.
@@ -240,7 +247,7 @@ func identical(a, b reflect.Value) bool {
 // install puts a configuration in force for a group or a route, and passes it on to the breakers
 // and the wait queue. The caller holds g.mu.
 func (g *Group) install(c *snapshot) {
-	c.calls = g.callPolicy(&c.Config)
+	c.setCalls(g.callPolicy(&c.Config))
 	if was := g.live.Swap(c); cmp.Or(c.Retry.AttemptTimeout, maxDuration) > cmp.Or(was.Retry.AttemptTimeout, maxDuration) {
 		// What timed out before may now succeed.
 		for _, t := range g.table.Load().targets {

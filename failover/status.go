@@ -144,7 +144,9 @@ func (l *retryLoop) countFailure(ctx context.Context, err error) {
 	if l.lastVerdict.Expected && ended == nil {
 		return // The program has marked the error as neutral.
 	}
-	l.countLateCall()
+	if l.Sent > 0 {
+		l.countLateCall()
+	}
 	l.group.shared.CallFailed(l.Sent > 0)
 	l.group.notifyFailed(ctx, err)
 }

@@ -113,7 +113,9 @@ func MarkOwnDeadline(ctx context.Context) { Of(ctx).serving.ownDeadline = true }
 // SetClientTimeout records how much time the client has given the request of ctx, which must be a
 // result of Serve that is not in use yet.
 func SetClientTimeout(ctx context.Context, timeout time.Duration) {
-	Of(ctx).serving.timeoutMillis = uint32(min(max(timeout.Milliseconds(), 0), math.MaxUint32))
+	if s, ok := ctx.(*serving); ok {
+		s.timeoutMillis = uint32(min(max(timeout.Milliseconds(), 0), math.MaxUint32))
+	}
 }
 
 // RequestAge returns for how long the incoming request has been served. That follows from its client's

@@ -90,14 +90,12 @@ func (s *Settings) FullWait(t *attempts.Terms) bool {
 	return s.Basis(t.Attempts) <= ByMaxWait && !impatient(t)
 }
 
-// WaitsByDefault reports whether a call with the given Terms has the full wait, and the program has set
-// no limit on waiting.
-func (s *Settings) WaitsByDefault(t *attempts.Terms) bool {
-	if s.MaxWait != 0 || s.MaxCalls != 0 {
-		return false
-	}
-	return s.FullWait(t)
-}
+// WaitsByDefault reports whether calls have the full wait, and the program has set no limit on waiting.
+// A single call can still give that up; see ForgoesWait.
+func (s *Settings) WaitsByDefault() bool { return s.Basis(0) == ByDefault && s.MaxCalls == 0 }
+
+// ForgoesWait reports whether the Terms of a call shorten the default wait.
+func ForgoesWait(t *attempts.Terms) bool { return t.Attempts != 0 || impatient(t) }
 
 func impatient(t *attempts.Terms) bool { return t.FailFast || t.Sheddable() }
 
