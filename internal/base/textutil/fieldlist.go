@@ -2,6 +2,7 @@ package textutil
 
 import (
 	"iter"
+	"net/textproto"
 	"strings"
 )
 
@@ -14,7 +15,7 @@ func Elements(values []string) iter.Seq[string] {
 			for rest != "" {
 				var element string
 				element, rest, _ = strings.Cut(rest, ",")
-				element = strings.Trim(element, " \t")
+				element = textproto.TrimString(element)
 				if element != "" && !yield(element) {
 					return
 				}
