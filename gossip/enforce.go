@@ -63,14 +63,11 @@ func (d *driver) enforce(now time.Duration, u *usedEndpoint) {
 	}
 	advice := *u.advice
 	if override.Freezes(overrides) && advice.OnlyCaller() {
-		advice.AdmitRatio = min(advice.AdmitRatio, ownAdmitRatio(now, u))
+		// An override suspends the concurrency limit, so a freeze keeps the share that it has let through.
+		advice.AdmitRatio = min(advice.AdmitRatio, max(u.ep.SentRatio(now), minFrozenRatio))
 	}
 	u.ep.Publish(u.enforcer.Enforce(now, advice, overrides))
 }
 
-// ownAdmitRatio returns the share of first attempts that the concurrency limit admits. An override suspends
-// that limit, so a freeze keeps this share in its place. It leaves room for probes, as the aggregators would.
-func ownAdmitRatio(now time.Duration, u *usedEndpoint) model.Ratio {
-	const fewest = model.AdmitAll / 32
-	return max(model.RatioOf(u.ep.LimiterState(now).AdmitRatio), fewest)
-}
+// minFrozenRatio leaves room for probes, as the admit ratio of the aggregators would.
+const minFrozenRatio = model.AdmitAll / 32

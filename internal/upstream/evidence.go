@@ -61,3 +61,17 @@ func (e *Endpoint) LocalEvidence() model.Evidence {
 	}
 	return v
 }
+
+// SentRatio returns the share of recent calls that the concurrency limit has let through, at once or
+// after a wait. The limiter's own admit ratio would count a call that has only been delayed as refused.
+func (e *Endpoint) SentRatio(now time.Duration) model.Ratio {
+	if e.LimiterState(now).AdmitRatio == 1 {
+		return model.AdmitAll
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	is, was := &e.history.latest, &e.history.snapshots[1]
+	ended := is.ok - was.ok + is.failSlow - was.failSlow + is.failFast - was.failFast
+	calls := max(is.demand-was.demand, 1)
+	return model.RatioOf(float64(ended) / float64(calls))
+}

@@ -149,6 +149,26 @@ func TestFreezeKeepsAnOnlyCallerThrottled(t *testing.T) {
 	}
 }
 
+// While the backlog of an overload drains, the concurrency limit delays calls but sends them all.
+func TestFreezeKeepsNoThrottlingThatHasEnded(t *testing.T) {
+	overload := fault{halfSpeed, 10 * time.Second, 8 * time.Second}
+	frozen := overload.ends() + time.Second
+	var got tally
+	for seed := range uint64(3) {
+		inFleet(t, seed+1, cluster, func(f *fleet) {
+			f.serve("a", 70, 50*time.Millisecond, overload)
+			caller := f.startHealthy(3)[0]
+			f.begin()
+			f.send(traffic{id: 1, rate: 50, to: 40 * time.Second, callers: always(caller), tally: &got, countedFrom: frozen})
+			time.Sleep(frozen)
+			f.place(gossip.Freeze)
+		})
+	}
+	if got.percentFailed() > 20 {
+		t.Errorf("under the freeze, %v", &got)
+	}
+}
+
 // No aggregator would restrict an only caller, so it must tolerate no more missed responses than without a cluster.
 func TestQuietOnlyCallerInAHang(t *testing.T) {
 	const (
