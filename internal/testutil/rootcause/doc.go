@@ -10,7 +10,7 @@
 // TestSample runs a few small worlds. TestTargets runs as many of each kind as -worlds says, with
 // separate processes and in a cluster. It prints two tables, and checks the shares in goals_test.go.
 //
-//	go test ./internal/testutil/rootcause -v -timeout 0 -run Targets -worlds 6 -seed 1000
+//	go test ./internal/testutil/rootcause -v -timeout 0 -run Targets -worlds 12 -seed 272965168
 //	go test ./internal/testutil/rootcause -v -timeout 0 -run Targets -worlds 6 -services 12 -pods 5 -rate 60
 //	go test ./internal/testutil/rootcause -v -run Targets -worlds 1 -seed 4 -kinds cycle -only cluster -transcripts
 //
@@ -29,12 +29,15 @@
 // RootCauses name the culprit after 15 s.
 //
 //	fault                                 runs   status   log     alerts   members
-//	one service, one pod or a flood       96     96, 2    96, 1   67, 0    296 of 302
+//	one service, one pod or a flood       192    190, 3   192, 2  138, 1   619 of 640
 //	two faults, an optional dependency,
-//	a cycle, or a new member              60     60, 2    60, 2   60, 0    210 of 210
-//	one replica's network                 12     6, 11    6, 11   1, 5     32 of 39
-//	none                                  12     0, 0     0, 0    0, 0
+//	a cycle, or a new member              120    120, 0   120, 2  112, 1   403 of 407
+//	one replica's network                 24     19, 22   20, 22  0, 4     50 of 61
+//	none                                  24     0, 0     0, 0    0, 0
 //
-// At 37 of 604 members, an entry outlasted its fault by more than 15 s. docs/root-cause.md lists the
+// That run misses two goals. One alert names a healthy dependency of an overloaded service. And in two
+// worlds, a replica that is also cut off from the gossip makes the members accuse its dependencies.
+//
+// At 3 of 1,198 members, an entry outlasted its fault by more than 15 s. docs/root-cause.md lists the
 // cases in which the result can be wrong.
 package rootcause
