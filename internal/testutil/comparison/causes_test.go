@@ -124,15 +124,18 @@ func metricsHaveCause(metrics *metricdata.ResourceMetrics, endpoint string) bool
 	return false
 }
 
+// causeRecovering is failover.CauseRecovering. TestRelease compiles this file with a release that lacks that name.
+const causeRecovering = "recovering"
+
 // shownAsRecovering reports whether the status and the metrics agree that an ejected endpoint works
 // again. It is not unhealthy then, so only the gauge of the ejections has it.
 func shownAsRecovering(status failover.Status, metrics *metricdata.ResourceMetrics, endpoint string) bool {
 	inStatus := slices.ContainsFunc(status.Endpoints, func(e failover.EndpointStatus) bool {
-		return e.Name == endpoint && e.Cause == failover.CauseRecovering
+		return e.Name == endpoint && e.Cause == causeRecovering
 	})
 	for _, point := range seriesOf(metrics, "murmuration.endpoint.avoided") {
 		fault, _ := point.Attributes.Value("murmuration.fault")
-		if fault.AsString() == string(failover.CauseRecovering) && point.Value > 0 {
+		if fault.AsString() == causeRecovering && point.Value > 0 {
 			return inStatus
 		}
 	}
