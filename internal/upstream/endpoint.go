@@ -13,32 +13,33 @@ import (
 // advice that it follows. All methods are safe for concurrent use. A nil Endpoint stands for "no
 // cluster"; its methods count nothing and restrict nothing.
 type Endpoint struct {
-	service   *Service
-	name      string
-	advice    atomic.Pointer[model.Advice]
-	timeout   atomic.Int64 // last attempt timeout in ns
-	untimed   atomic.Bool  // timeout is derived from a deadline, or is the default
-	implicit  atomic.Bool  // stands for a service without breakers; see Service.Attempted
-	longLived atomic.Int32 // long-lived attempts in flight; see Attempt.LongLived
-	pushed    atomic.Int64 // see PushedBack
-	users     atomic.Pointer[[]*User]
-	byClass   atomic.Pointer[classCounters]
-	tallied   atomic.Pointer[tally]        // nil until there is something to count
-	causes    atomic.Pointer[causeCounter] // nil until a failed response names a cause
-	limiter   *limiter.Limiter             // the adaptive concurrency limit
+	service *Service
+	name    string
+	advice  atomic.Pointer[model.Advice]
+	timeout atomic.Int64 // last attempt timeout in ns
+	pushed  atomic.Int64 // see PushedBack
+	users   atomic.Pointer[[]*User]
+	byClass atomic.Pointer[classCounters]
+	tallied atomic.Pointer[tally]        // nil until there is something to count
+	causes  atomic.Pointer[causeCounter] // nil until a failed response names a cause
+	limiter *limiter.Limiter             // the adaptive concurrency limit
 	// first holds the counters of the first tag. The advice of that tag has no Counts, so that
 	// endpoints can share one Advice value.
 	first *counters
 
+	untimed   atomic.Bool  // timeout is derived from a deadline, or is the default
+	implicit  atomic.Bool  // stands for a service without breakers; see Service.Attempted
+	longLived atomic.Int32 // long-lived attempts in flight; see Attempt.LongLived
+
 	mu      sync.Mutex // guards the fields below, publishing and changes of users
+	unused  bool       // all users have left
+	ended   bool       // the endpoint is forgotten; later advice is ignored
 	sums    sums
 	tagged  model.TagCounts // the part of the sums that belongs to the present tag
 	overrun overrunCounter
 	history localHistory
 	logged  *model.Advice // the advice as of the last logged decision; see skipLog
 	recent  recentOutcomes
-	unused  bool // all users have left
-	ended   bool // the endpoint is forgotten; later advice is ignored
 }
 
 func newEndpoint(s *Service, name string) *Endpoint {

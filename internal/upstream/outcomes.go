@@ -109,12 +109,12 @@ func (e *Endpoint) recentOutcomes() recentOutcomes {
 // runs follows the latest run of successes at an endpoint, and the run of failures before it.
 type runs struct {
 	failures, successes uint8 // up to recoveredAfter each
+	inBlock             uint8 // successes in the current block
 	failedAt            int64 // the second of the last failure
 
 	// since is the second in which the last complete block of successes began, or else the run did.
 	// A block has recoveredAfter of them.
 	since, blockSince int64
-	inBlock           uint8
 }
 
 func (r *runs) add(second int64, ok, failed uint64) {

@@ -15,7 +15,8 @@ import (
 // about them. It is safe for concurrent use.
 type Service struct {
 	name        string
-	burns       atomic.Uint64                // how often advice has emptied the retry budget
+	burns       atomic.Uint32                // how often advice has emptied the retry budget
+	abandoned   atomic.Bool                  // see Abandoned
 	watchOnly   bool                         // see SetWatchOnly
 	shadow      atomic.Uint32                // a ShadowBy
 	culprit     atomic.Pointer[foundCulprit] // of the last Status; nil if that found no trouble
@@ -25,7 +26,6 @@ type Service struct {
 	timing      Timing
 	log         Log
 	calls       callCounter
-	abandoned   atomic.Bool // see Abandoned
 
 	implicit atomic.Pointer[implicitEndpoint] // nil unless ReportAttempts was called
 
@@ -151,4 +151,4 @@ func (s *Service) Attached(key any) any {
 }
 
 // Burns returns how often advice has asked for the retry budget to be emptied.
-func (s *Service) Burns() uint64 { return s.burns.Load() }
+func (s *Service) Burns() uint64 { return uint64(s.burns.Load()) }

@@ -71,6 +71,7 @@ func (n *Member) serviceFor(now time.Duration, name, by, aggregatorName string, 
 			return nil
 		}
 		s = n.add(name)
+		delete(n.rankings, subject{serviceSubject, name}) // The service keeps its aggregators itself.
 		n.soleMentions[by]++
 	} else if !slices.Contains(s.aggregators, aggregatorName) {
 		n.stats.Drop(otherwise)
