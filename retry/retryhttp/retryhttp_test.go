@@ -177,7 +177,7 @@ func TestHandlerAllocations(t *testing.T) {
 
 // No value fails a request, and what is not a number counts as none.
 func FuzzPreviousAttempts(f *testing.F) {
-	for _, v := range []string{"", "0", "1", "10", "11", "-1", "00000000000000000003", "18446744073709551617", "1e3", "2 ", "1,2", "\x00", "١"} {
+	for _, v := range []string{"", "0", "1", "10", "11", "-1", "00000000000000000003", "18446744073709551617", "1e3", "2 ", "1\n", "1,2", "\x00", "١"} {
 		f.Add(v, "1")
 	}
 	f.Fuzz(func(t *testing.T, a, b string) {

@@ -2,7 +2,6 @@ package textutil
 
 import (
 	"iter"
-	"net/textproto"
 	"strings"
 )
 
@@ -15,7 +14,7 @@ func Elements(values []string) iter.Seq[string] {
 			for rest != "" {
 				var element string
 				element, rest, _ = strings.Cut(rest, ",")
-				element = textproto.TrimString(element)
+				element = trimSpace(element)
 				if element != "" && !yield(element) {
 					return
 				}
@@ -23,6 +22,20 @@ func Elements(values []string) iter.Seq[string] {
 		}
 	}
 }
+
+// trimSpace removes the spaces and tabs around s. It is faster than strings.Trim, which builds a
+// set from its cutset in each call.
+func trimSpace(s string) string {
+	for s != "" && isSpace(s[0]) {
+		s = s[1:]
+	}
+	for s != "" && isSpace(s[len(s)-1]) {
+		s = s[:len(s)-1]
+	}
+	return s
+}
+
+func isSpace(b byte) bool { return b == ' ' || b == '\t' }
 
 // HasElement reports whether a word, in upper or lower case, is among the Elements of the values.
 func HasElement(values []string, word string) bool {

@@ -13,6 +13,7 @@ func TestElements(t *testing.T) {
 		{[]string{"no", "later"}, []string{"no", "later"}},
 		{[]string{"no, later"}, []string{"no", "later"}},
 		{[]string{"no,later", "\ta b ,"}, []string{"no", "later", "a b"}},
+		{[]string{" 1\n "}, []string{"1\n"}},
 	} {
 		if got := slices.Collect(Elements(tc.values)); !slices.Equal(got, tc.want) {
 			t.Errorf("%q has the elements %q, want %q", tc.values, got, tc.want)
