@@ -235,12 +235,14 @@ func TestTranslated(t *testing.T) {
 }
 
 // In whatever form an endpoint redirects to itself, a Client gets to the same place as if it had
-// called the endpoint directly.
+// called the endpoint directly. The parameters in the endpoint's own URL do not count, because the
+// transport adds them to each of its requests.
 func FuzzTranslated(f *testing.F) {
 	f.Add("http://e/v1", "/a/b", "../c?x=1")
 	f.Add("https://e", "/", "http://e//other/%2F")
 	f.Add("http://e/v%2F", "/a", "/v%2F/./b")
 	f.Add("http://e", "/a", "http:/.//other")
+	f.Add("http://e?key=1", "/a", "b?x=1")
 	f.Fuzz(func(t *testing.T, base, path, ref string) {
 		x := &exchange{t: new(Transport), req: &http.Request{URL: &url.URL{Scheme: "http", Host: "caller", Path: "/" + path}}}
 		e := failover.Endpoint{URL: base}
@@ -263,6 +265,12 @@ func FuzzTranslated(f *testing.F) {
 				t.Errorf("%q from %q becomes %q, which is elsewhere", ref, sent, got)
 			}
 			next, _, _ = direct(x.t, &http.Request{URL: next}, &e)
+		}
+		if query := parseBase(base).query; query != "" {
+			for _, u := range []*url.URL{next, want} {
+				query.addTo(u)
+				u.ForceQuery = false
+			}
 		}
 		if next.RequestURI() != want.RequestURI() || !sameHost(next, want.Scheme, want.Host) && !(stays && sent.Scheme == "https") {
 			t.Errorf("%q from %q becomes %q and leads to %q, want %q", ref, sent, got, next, want)
