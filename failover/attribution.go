@@ -47,17 +47,33 @@ func (l *retryLoop) countLateCall() {
 }
 
 func (l *retryLoop) ranOutOfTime(ctx context.Context) bool {
-	return ctx.Err() != nil || l.Latest().TimedOut || l.Last.TooSlow
+	if l.Latest().TimedOut || l.Last.TooSlow {
+		return true
+	}
+	return ctx.Err() != nil || l.atDeadline(ctx)
 }
 
-// minEnoughTime is the least time that is enough for a call of which the caller's timeout is unknown.
+// atDeadline reports whether a server that knows the call's deadline would have given up by now. It is
+// told the timeout less a margin, and over HTTP in whole milliseconds.
+func (l *retryLoop) atDeadline(ctx context.Context) bool {
+	deadline, limited := ctx.Deadline()
+	if !limited || l.firstSent == 0 {
+		return false
+	}
+	left := time.Until(deadline)
+	timeout := left + clock.Now() - l.firstSent
+	return left <= attempts.Margin(timeout)+time.Millisecond
+}
+
+// minEnoughTime is the least time that is enough for a call if the caller's timeout or the service's
+// latency is unknown.
 const minEnoughTime = 100 * time.Millisecond
 
 // hadEnoughTime reports whether the service has used up the time of a call, which had not gone elsewhere before.
 func (l *retryLoop) hadEnoughTime() bool {
 	now := clock.Now()
 	took := now - min(cmp.Or(l.firstSent, now), cmp.Or(l.Since, now))
-	if l.at != nil && took <= l.at.Evidence.Latency() {
+	if l.at != nil && took <= cmp.Or(l.at.Evidence.Latency(), minEnoughTime) {
 		return false // Most responses would not have come in that time.
 	}
 	if age, known := l.Terms.RequestAge(); known {

@@ -198,6 +198,7 @@ func TestCauseChain(t *testing.T) {
 		slow     time.Duration // processing time of orders itself
 		want     string        // the service that may be named; "" for none
 		mostly   bool          // by nearly all errors
+		rounded  bool          // the result depends on how each protocol rounds a timeout
 	}{
 		{fault: "refuse", payments: func(context.Context) error { return errBug }, want: "payments", mostly: true},
 		{fault: "hang", payments: takes(time.Hour), want: "payments", mostly: true},
@@ -209,12 +210,12 @@ func TestCauseChain(t *testing.T) {
 		{fault: "its own slowness", slow: 2 * second},
 		{fault: "a service that it can do without", stock: func(context.Context) error { return errBug }},
 		{fault: "the same and its own bug", stock: func(context.Context) error { return errBug }, own: func(n int) error { return []error{nil, nil, errBug}[n%3] }, want: "stock"},
-		{fault: "an impatient gateway", timeouts: [3]time.Duration{4 * time.Millisecond, second / 2, second / 4}},
+		{fault: "an impatient gateway", timeouts: [3]time.Duration{4 * time.Millisecond, second / 2, second / 4}, rounded: true},
 	} {
 		for column, p := range [][3]string{{"HTTP", "HTTP", "HTTP"}, {"gRPC", "gRPC", "gRPC"}, {"HTTP", "gRPC", "HTTP"}, {"gRPC", "HTTP", "gRPC"}} {
 			run++
 			t.Run(tc.fault+" over "+strings.Join(p[:], ", "), func(t *testing.T) {
-				testenv.Sample(t, column == row%4) // each fault once, and the protocols in turn
+				testenv.Sample(t, tc.rounded || column == row%4) // each fault once, and the protocols in turn
 				virtualtime.Test(t, func(t *testing.T) {
 					var broken atomic.Bool
 					var n atomic.Int64
