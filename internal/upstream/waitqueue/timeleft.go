@@ -73,7 +73,16 @@ func (q *Core) checkRanOut(now time.Duration, c *Call) {
 		return
 	}
 	q.timeouts = max(q.timeouts, shortTimeouts)
+	if q.justRespondedWithin(now, time.Duration(had)) {
+		return // The server is not slower. This request has hung.
+	}
 	q.suspected = max(q.suspected, min(time.Duration(ranOutFactor*had), c.fullTime()))
+}
+
+// justRespondedWithin reports whether an attempt has recently succeeded, and responses take less than
+// half of the given time.
+func (h *health) justRespondedWithin(now, d time.Duration) bool {
+	return now-h.lastSuccess < probeLease && h.hasHalved(d)
 }
 
 // reviseSuspected applies a success to the suspected latency. spansOutage says that the attempt began

@@ -31,6 +31,11 @@ func TestSuspectedLatency(t *testing.T) {
 		{"not if its caller has left early", func(r *rig, c *Call) { sendLate(r, c); r.Done(r.now+sec/2, c) }, 0},
 		{"not if it had all of its time", func(r *rig, c *Call) { r.timeOut(c, 5*sec) }, 0},
 		{"not if it had a whole AttemptTimeout", func(r *rig, c *Call) { sendLate(r, c); c.request.Timeout = sec; r.Done(r.now+sec, c) }, 0},
+		{"not if another call has just had a fast response", func(r *rig, c *Call) {
+			sendLate(r, c)
+			r.succeed(nil, usual)
+			r.Done(r.now+950*ms, c)
+		}, 0},
 		{"a slow success lowers it a little", func(r *rig, c *Call) { r.timeOut(c, 2*sec); r.now += sec; r.succeed(nil, 2200*ms) }, 2950 * ms},
 		{"a fast one ends it", func(r *rig, c *Call) { r.timeOut(c, 2*sec); r.succeed(nil, sec) }, 0},
 		{"the first response after fast failures", func(r *rig, _ *Call) { r.outage(sec); r.now += 2 * sec; r.succeed(nil, 2*sec) }, 2 * sec},
