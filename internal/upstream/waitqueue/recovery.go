@@ -48,7 +48,7 @@ func (q *Core) endOutage(now time.Duration) {
 	q.upSince = now
 	q.expected = 0
 	q.fastest = math.MaxInt64
-	q.returned = lowestMean{}
+	q.returned = lowestMean{last: q.median}
 	q.downtime = max(min(now-q.downSince+q.carried, q.outageLimit()-minOutageWait), 0)
 	for _, l := range []*lane{&q.main, &q.backoff} {
 		if len(l.calls) == 0 {
