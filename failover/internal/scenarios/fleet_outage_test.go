@@ -28,8 +28,9 @@ import (
 // server that fails.
 
 const (
-	fleetRate   = 60 // calls a second of all replicas together
-	fleetWarmUp = 10 * time.Second
+	fleetRate    = 60 // calls a second of all replicas together
+	fleetWarmUp  = 10 * time.Second
+	fleetLatency = 30 * time.Millisecond
 )
 
 var errServer = errors.New("server error")
@@ -101,7 +102,7 @@ func (l *fleetLoad) call(g *failover.Group) {
 		if sent++; sent > 1 {
 			l.retries.Add(1)
 		}
-		time.Sleep(30 * time.Millisecond)
+		time.Sleep(fleetLatency)
 		if f := l.fault.Load(); f != nil {
 			return (*f)(ctx)
 		}
@@ -144,15 +145,39 @@ func fleetSizes() []int {
 	return testenv.Size([]int{3}, []int{3, 16})
 }
 
+// hangOnNewConnection is a hang as the HTTP transport reports it if no stale connection can be the cause.
+func hangOnNewConnection(ctx context.Context) error {
+	<-ctx.Done()
+	return attempts.Mark{Stalled: true}.On(ctx.Err())
+}
+
 func TestFleetSharesOutage(t *testing.T) {
-	for name, fault := range serverFaults {
+	const (
+		maxProbeRate = 4.5
+		// A member bypasses the shared breaker while its timeouts may come from stale connections, and its
+		// own recent calls suggest a nearly idle endpoint. With two calls a second, they do so by chance. The
+		// limiters of a fleet tolerate 2 s of work in that case, and outageLoad.probeRate covers 15 s.
+		maxBypassRate = float64(2*time.Second/fleetLatency) / 15
+	)
+	outages := map[string]struct {
+		fault   func(context.Context) error
+		maxRate float64
+	}{
+		"error":                   {serverFaults["error"], maxProbeRate},
+		"permanent":               {serverFaults["permanent"], maxProbeRate},
+		"503":                     {serverFaults["503"], maxProbeRate},
+		"refused":                 {serverFaults["refused"], maxProbeRate},
+		"hang on new connections": {hangOnNewConnection, maxProbeRate},
+		"hang":                    {serverFaults["hang"], maxProbeRate + maxBypassRate},
+	}
+	for name, o := range outages {
 		for _, n := range fleetSizes() {
 			t.Run(fmt.Sprint(name, "/", n), func(t *testing.T) {
 				inVirtualFleet(t, n, func(t testing.TB, members []*gossip.Cluster) {
-					got := newFleetLoad(t, members, failover.Config{}).outage(fault)
+					got := newFleetLoad(t, members, failover.Config{}).outage(o.fault)
 					t.Logf("%+v", got)
-					if got.first5s > 120 || got.probeRate > 4.5 || got.retries > 50 || got.recovery > 2*time.Second {
-						t.Errorf("got %+v, want at most 120 requests, then 4.5 a second, 50 retries, and recovery in 2 s", got)
+					if got.first5s > 120 || got.probeRate > o.maxRate || got.retries > 50 || got.recovery > 2*time.Second {
+						t.Errorf("got %+v, want at most 120 requests, then %.1f a second, 50 retries, and recovery in 2 s", got, o.maxRate)
 					}
 				})
 			})
