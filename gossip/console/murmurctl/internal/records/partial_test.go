@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
 )
@@ -45,7 +46,13 @@ func recordLine(t *testing.T, r gossip.Incident, text bool, padding int) string 
 	if text {
 		h = slog.NewTextHandler(&b, nil)
 	}
-	slog.New(h).With("padding", strings.Repeat("x", padding)).LogAttrs(t.Context(), slog.LevelInfo, "gossip: record of an incident of an endpoint", r.Attrs()...)
+	// The time is fixed because JSON omits its trailing zeros, and tests need lines of the same length.
+	entry := slog.NewRecord(time.Date(2026, 12, 15, 14, 3, 51, 123456789, time.UTC), slog.LevelInfo, "gossip: record of an incident of an endpoint", 0)
+	entry.AddAttrs(slog.String("padding", strings.Repeat("x", padding)))
+	entry.AddAttrs(r.Attrs()...)
+	if err := h.Handle(t.Context(), entry); err != nil {
+		t.Fatal(err)
+	}
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
