@@ -53,8 +53,7 @@ func (l *retryLoop) ranOutOfTime(ctx context.Context) bool {
 	return ctx.Err() != nil || l.atDeadline(ctx)
 }
 
-// atDeadline reports whether a server that knows the call's deadline would have given up by now. It is
-// told the timeout less a margin, and over HTTP in whole milliseconds.
+// atDeadline reports whether a server that knows the call's deadline would have given up by now.
 func (l *retryLoop) atDeadline(ctx context.Context) bool {
 	deadline, limited := ctx.Deadline()
 	if !limited || l.firstSent == 0 {
@@ -62,7 +61,7 @@ func (l *retryLoop) atDeadline(ctx context.Context) bool {
 	}
 	left := time.Until(deadline)
 	timeout := left + clock.Now() - l.firstSent
-	return left <= attempts.Margin(timeout)+time.Millisecond
+	return attempts.WithinMargin(left, timeout)
 }
 
 // minEnoughTime is the least time that is enough for a call if the caller's timeout or the service's

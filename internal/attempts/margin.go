@@ -11,6 +11,10 @@ const assumedChainLength = 5
 // lost.
 func Margin(d time.Duration) time.Duration { return min(max(d, 0)/20, 50*time.Millisecond) }
 
+// WithinMargin reports whether a server that was told the timeout would have given up when so much of it
+// is left. It is told the timeout less the Margin, and over HTTP in whole milliseconds.
+func WithinMargin(left, timeout time.Duration) bool { return left <= Margin(timeout)+time.Millisecond }
+
 // Margins returns how much of a call's time can be left after a server has given up at its own deadline.
 // took is the duration of the attempt. Each server in a chain leaves a Margin, and one more allows for
 // took being shorter than the timeouts from which the servers have computed theirs.

@@ -29,7 +29,7 @@ func (c *libraryClient) recordLatency(record *evidence.Record, took time.Duratio
 func (c *libraryClient) judgeUntimed(a *Attempt, e *model.AttemptResult, took time.Duration) {
 	now, left, record := c.now(), c.timeLeft(a), &c.records[a.Endpoint]
 	cancelled := e.CallerLeft && left > 0
-	e.CallerLeft = e.CallerLeft || left <= attempts.Margin(left+took)+time.Millisecond
+	e.CallerLeft = e.CallerLeft || attempts.WithinMargin(left, left+took)
 	if !e.CallerLeft {
 		return
 	}

@@ -50,8 +50,7 @@ func (e *Ending) inspectCaller(ctx context.Context, t *attempts.Terms) {
 	until, limited := ctx.Deadline()
 	if limited && !e.CallerGone {
 		left := time.Until(until)
-		// Deadlines are propagated in whole milliseconds.
-		e.CallerGone = left <= attempts.Margin(left+e.Took)+time.Millisecond
+		e.CallerGone = attempts.WithinMargin(left, left+e.Took)
 	}
 	if !e.CallerGone {
 		return
