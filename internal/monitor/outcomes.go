@@ -21,7 +21,7 @@ type outcomes struct {
 }
 
 // reading is a snapshot of an endpoint's cumulative counters, which may wrap around.
-type reading struct{ ok, timedOut, failed, unsent, downstream uint32 }
+type reading struct{ ok, timedOut, failed, unsent, downstream, late uint32 }
 
 type attempts struct{ ok, unsuccessful uint32 }
 
@@ -32,7 +32,7 @@ func (e *Endpoint) read() counts {
 	tally := e.Tally()
 	downstream := e.DownstreamFailures()
 	unsent := tally.Refused + tally.ByBreaker - min(tally.Diverted, tally.Refused)
-	is := reading{uint32(t.OK), uint32(t.FailSlow), uint32(t.FailFast + downstream), uint32(unsent), uint32(downstream)}
+	is := reading{uint32(t.OK), uint32(t.FailSlow), uint32(t.FailFast + downstream), uint32(unsent), uint32(downstream), uint32(e.LateCalls())}
 	was := n.was
 	if !n.known {
 		was = is
@@ -42,7 +42,7 @@ func (e *Endpoint) read() counts {
 	// A call is counted as refused before it is counted as diverted, so unsent may decrease.
 	more := func(is, was uint32) uint64 { return uint64(max(int32(is-was), 0)) }
 	return counts{ok: more(is.ok, was.ok), timedOut: more(is.timedOut, was.timedOut), failed: more(is.failed, was.failed),
-		unsent: more(is.unsent, was.unsent), downstream: more(is.downstream, was.downstream)}
+		unsent: more(is.unsent, was.unsent), downstream: more(is.downstream, was.downstream), late: more(is.late, was.late)}
 }
 
 // recordTick records the attempts of one tick. It returns the sum over the last podRecentTicks
@@ -106,7 +106,7 @@ func (w *Watcher) observe(now time.Duration, e *Endpoint) {
 	if d != (counts{ok: d.ok}) {
 		s.ensureProblem().tick.add(d)
 	}
-	if d.timedOut+d.failed > d.downstream {
+	if d.timedOut+d.failed+d.late > d.downstream {
 		s.unlogged.attemptFailed(e.Name())
 	}
 	if n.left {

@@ -15,6 +15,7 @@ import (
 type counts struct {
 	ok, timedOut, failed, unsent uint64 // attempts that succeeded, timed out, failed otherwise, or were rejected
 	downstream                   uint64 // of failed, those that failed because of a downstream dependency
+	late                         uint64 // attempts that count as none of these; see upstream.Endpoint.RecordLateCall
 	calls                        model.CallCounts
 }
 
@@ -24,6 +25,7 @@ func (c *counts) add(d counts) {
 	c.failed += d.failed
 	c.unsent += d.unsent
 	c.downstream += d.downstream
+	c.late += d.late
 	c.calls.Add(d.calls)
 }
 

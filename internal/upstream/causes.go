@@ -109,7 +109,8 @@ func (e *Endpoint) RecordLateCall() {
 	}
 }
 
-func (e *Endpoint) lateCalls() uint64 {
+// LateCalls returns the total of RecordLateCall.
+func (e *Endpoint) LateCalls() uint64 {
 	if n := e.causeCounts(); n != nil {
 		return n.late.Load()
 	}

@@ -66,7 +66,7 @@ func (e *Endpoint) countOutcomes(now time.Duration) {
 	downstream := grown(&r.excused, e.DownstreamFailures()) // failures of a downstream dependency are not part of a streak
 	failed += downstream
 	throttled := grown(&r.throttled, e.throttledResponses())
-	late := grown(&r.late, e.lateCalls())
+	late := grown(&r.late, e.LateCalls())
 	r.runs.add(secondOf(now), ok, timedOut+failed)
 	r.shares.add(secondOf(now), ok, timedOut+failed+throttled+late)
 	if !c.exact.Load() && !e.implicit.Load() {
