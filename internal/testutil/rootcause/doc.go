@@ -29,15 +29,18 @@
 // RootCauses name the culprit after 15 s.
 //
 //	fault                                 runs   status   log     alerts   members
-//	one service, one pod or a flood       192    190, 3   192, 2  138, 1   619 of 640
+//	one service, one pod or a flood       192    190, 1   192, 0  139, 0   614 of 640
 //	two faults, an optional dependency,
-//	a cycle, or a new member              120    120, 0   120, 2  112, 1   403 of 407
-//	one replica's network                 24     19, 22   20, 22  0, 4     50 of 61
+//	a cycle, or a new member              120    120, 2   120, 4  112, 0   407 of 407
+//	one replica's network                 24     19, 23   19, 21  0, 4     55 of 61
 //	none                                  24     0, 0     0, 0    0, 0
 //
-// That run misses two goals. One alert names a healthy dependency of an overloaded service. And in two
-// worlds, a replica that is also cut off from the gossip makes the members accuse its dependencies.
+// That run meets all goals, but the library misses two of them in other runs of the same seed:
 //
-// At 3 of 1,198 members, an entry outlasted its fault by more than 15 s. docs/root-cause.md lists the
+//   - A replica that is also cut off from the gossip can only be named by its callers, as a bad pod. They
+//     often avoid it before enough calls have failed for an entry, and the count then falls to 50 of 61.
+//   - Rarely, one alert names a healthy dependency of an overloaded service.
+//
+// At 11 of 1,198 members, an entry outlasted its fault by more than 15 s. docs/root-cause.md lists the
 // cases in which the result can be wrong.
 package rootcause
