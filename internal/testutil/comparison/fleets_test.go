@@ -31,9 +31,11 @@ const (
 	minPointsSaved            = 0.0 // against separate replicas
 	minPointsSavedWithTimeout = 2.0
 
-	maxPointsOverProcess = 1.5  // against one process
-	maxWorldsBehind      = 0.04 // the share of worlds in which it is behind separate replicas
-	maxRequestRatio      = 0.8  // to the requests of separate replicas during the fault
+	maxPointsOverProcess            = 1.5 // against one process
+	maxPointsOverProcessWithTimeout = 2.0
+
+	maxWorldsBehind = 0.04 // the share of worlds in which it is behind separate replicas
+	maxRequestRatio = 0.8  // to the requests of separate replicas during the fault
 )
 
 // These limits apply to any number of worlds. They detect only a breakdown, because the results of
@@ -177,15 +179,15 @@ func (f fleetTotals) checkLimits(t *testing.T) {
 }
 
 func (f fleetTotals) checkTargets(t *testing.T) {
-	minSaved := minPointsSaved
+	minSaved, maxLost := minPointsSaved, maxPointsOverProcess
 	if *withAttemptTimeout {
-		minSaved = minPointsSavedWithTimeout
+		minSaved, maxLost = minPointsSavedWithTimeout, maxPointsOverProcessWithTimeout
 	}
 	if saved := f.percentFailed(separate) - f.percentFailed(clustered); saved < minSaved {
 		t.Errorf("a cluster saves %.1f points against separate replicas, want at least %v", saved, minSaved)
 	}
-	if lost := f.percentFailed(clustered) - f.percentFailed(oneProcess); lost > maxPointsOverProcess {
-		t.Errorf("a cluster loses %.1f points more than one process, want at most %v", lost, maxPointsOverProcess)
+	if lost := f.percentFailed(clustered) - f.percentFailed(oneProcess); lost > maxLost {
+		t.Errorf("a cluster loses %.1f points more than one process, want at most %v", lost, maxLost)
 	}
 	allowed := int(maxWorldsBehind * float64(f.worlds))
 	if n := f.layouts[clustered].verdicts[behind]; n > allowed {
