@@ -94,6 +94,7 @@ func (c *cluster) changeAddress(ctx context.Context, to netip.AddrPort, chosen s
 	from := c.advertisedAddr()
 	_ = old.Leave(time.Second) // on error, peers just take longer to notice
 	c.addr.Store(&to)
+	c.feed.Close()
 	c.roster.Forget()
 	err := c.createMemberlist()
 	if err == nil {
@@ -114,6 +115,7 @@ func (c *cluster) changeAddress(ctx context.Context, to netip.AddrPort, chosen s
 }
 
 func (c *cluster) createMemberlist() (err error) {
+	c.feed = c.roster.NewFeed()
 	labelled(c.name, func() {
 		var ml *memberlist.Memberlist
 		if ml, err = memberlist.Create(c.memberlistConfig()); err == nil {

@@ -3,6 +3,7 @@ package gossip
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"net/netip"
 	"os"
@@ -12,8 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestMove checks that the other members learn a member's new address at once.
@@ -52,6 +55,41 @@ func testMove(t testing.TB) {
 		t.Error(err)
 	}
 	all[0].waitMembers(t, 2)
+}
+
+// TestMoveEndsSuspicion changes a member's address after an outage of its network, while it
+// suspects its peer. The peer is alive, and must stay on the member's list when the suspicion
+// times out.
+func TestMoveEndsSuspicion(t *testing.T) {
+	nettest.SkipUnderRace(t)
+	// The shortest outage may cause no suspicion, and in the longest one it may time out.
+	for outage := time.Second; outage <= 6*time.Second; outage += time.Second {
+		t.Run(outage.String(), func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
+				f := launch(t, 1, 1)
+				moved, err := joinOpen(network.With(t.Context(), f.net.Open), Config{
+					Cluster: "test", Bind: "0.0.0.0:7961", Advertise: "10.0.0.2", AllowPlaintext: true,
+					Seeds: []string{f.members[0].Addr()}, Logger: slog.New(slog.DiscardHandler),
+				})
+				if err != nil {
+					t.Fatal(err)
+				}
+				f.members = append(f.members, moved)
+				f.until(t, "complete lists", time.Minute, f.complete(2))
+
+				f.net.Split(f.members[0].Addr())
+				time.Sleep(outage)
+				f.net.Split()
+				moved.changeAddress(t.Context(), netip.MustParseAddrPort("10.0.0.3:7961"), "by the test")
+
+				time.Sleep(time.Minute) // longer than any suspicion timeout in a cluster of two
+				if got := len(moved.Members()); got != 2 {
+					t.Fatalf("the member that has moved lists %d members, want itself and its peer", got)
+				}
+				f.until(t, "complete lists again", time.Minute, f.complete(2))
+			})
+		})
+	}
 }
 
 // inNetwork runs the calling test in a process with a network of its own. It returns a function there that runs the command ip, and nil in

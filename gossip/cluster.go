@@ -92,6 +92,7 @@ type cluster struct {
 	transport    *transport.Transport
 	bridge       *memberlistlog.Bridge
 	roster       *roster.Roster
+	feed         *roster.Feed // passes the events of ml to roster; guarded by nodeLock
 	keys         *keychain.Keychain
 	delegate     *delegate
 	overrides    *overrideSet

@@ -237,7 +237,7 @@ func (c *cluster) memberlistConfig() *memberlist.Config {
 	m.AdvertiseAddr = c.advertisedAddr().Addr().String()
 	m.AdvertisePort = int(c.advertisedAddr().Port())
 	m.Delegate = c.delegate
-	m.Events = c.roster
+	m.Events = c.feed
 	m.Alive = c.roster
 	m.Ping = pings{&c.clocks, &c.transport.Paths}
 	m.DelegateProtocolMin = 1
