@@ -94,7 +94,7 @@ func (c *cluster) changeAddress(ctx context.Context, to netip.AddrPort, chosen s
 	from := c.advertisedAddr()
 	_ = old.Leave(time.Second) // on error, peers just take longer to notice
 	c.addr.Store(&to)
-	c.feed.Close()
+	c.feed.Close() // first, or the old instance could add a member after Forget
 	c.roster.Forget()
 	err := c.createMemberlist()
 	if err == nil {

@@ -9,7 +9,8 @@ import (
 // Feed passes the events of one memberlist instance to a roster, until it is closed.
 //
 // An instance's suspicion timers still fire after its Shutdown. Without Close, an instance that has
-// been replaced could remove a member that its successor holds as alive, and so never reports again.
+// been replaced could remove a live member. Its successor would never add that member again,
+// because it has seen no change.
 type Feed struct {
 	mu     sync.Mutex // held during an event, so that Close waits for it
 	roster *Roster
