@@ -34,15 +34,28 @@ func (l *retryLoop) nameCall(ctx context.Context, request *attempts.Request) {
 	}
 }
 
+// longestAttempt is the failed attempt that has used most of a call's time.
+type longestAttempt struct {
+	at   *target
+	took time.Duration
+}
+
+func (a *longestAttempt) add(at *target, took time.Duration) {
+	if took >= a.took {
+		*a = longestAttempt{at, took}
+	}
+}
+
 // countLateCall lets the status know of a call that has timed out at a service that has become slow.
-// The call must have been sent.
+// It counts at the endpoint of the longest attempt, because a retry may have had too little time
+// left. The call must have been sent.
 func (l *retryLoop) countLateCall() {
 	if l.lastVerdict.Outcome.Counts() || l.Last.Mark.Downstream {
 		return // Its attempt is counted already.
 	}
 	timedOut := l.Last.TimedOut || l.Last.TooSlow || errors.Is(l.Last.Err, context.DeadlineExceeded)
 	if timedOut && l.hadEnoughTime() {
-		l.failedAt.Shared.RecordLateCall()
+		l.longest.at.Shared.RecordLateCall()
 	}
 }
 

@@ -24,7 +24,7 @@ type unloggedCalls struct {
 	since    time.Time
 	lastLine time.Time // when failures were last logged
 
-	failedAt      string // the endpoint of the first attempt that has failed since then, by its own fault
+	failedAt      string // the endpoint of the first attempt that has failed or was late since then, unless a dependency was at fault
 	failedAtOther bool   // an attempt at another one has too
 }
 

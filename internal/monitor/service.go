@@ -15,7 +15,7 @@ import (
 type counts struct {
 	ok, timedOut, failed, unsent uint64 // attempts that succeeded, timed out, failed otherwise, or were rejected
 	downstream                   uint64 // of failed, those that failed because of a downstream dependency
-	late                         uint64 // attempts that count as none of these; see upstream.Endpoint.RecordLateCall
+	late                         uint64 // calls that ran out of time without counting as a timeout; see upstream.Endpoint.RecordLateCall
 	calls                        model.CallCounts
 }
 

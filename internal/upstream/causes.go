@@ -109,7 +109,7 @@ func (e *Endpoint) RecordLateCall() {
 	}
 }
 
-// LateCalls returns the total of RecordLateCall.
+// LateCalls returns how many late calls were recorded.
 func (e *Endpoint) LateCalls() uint64 {
 	if n := e.causeCounts(); n != nil {
 		return n.late.Load()
