@@ -36,13 +36,15 @@ func (l *retryLoop) nameCall(ctx context.Context, request *attempts.Request) {
 
 // longestAttempt is the failed attempt that has used most of a call's time.
 type longestAttempt struct {
-	at   *target
-	took time.Duration
+	at         *target
+	took       time.Duration
+	downstream bool // it failed because of a dependency of the server
 }
 
-func (a *longestAttempt) add(at *target, took time.Duration) {
-	if took >= a.took {
-		*a = longestAttempt{at, took}
+// add keeps the longer of a and b.
+func (a *longestAttempt) add(b longestAttempt) {
+	if b.took >= a.took {
+		*a = b
 	}
 }
 
@@ -52,6 +54,9 @@ func (a *longestAttempt) add(at *target, took time.Duration) {
 func (l *retryLoop) countLateCall() {
 	if l.lastVerdict.Outcome.Counts() || l.Last.Mark.Downstream {
 		return // Its attempt is counted already.
+	}
+	if l.longest.downstream {
+		return // No endpoint is at fault.
 	}
 	timedOut := l.Last.TimedOut || l.Last.TooSlow || errors.Is(l.Last.Err, context.DeadlineExceeded)
 	if timedOut && l.hadEnoughTime() {

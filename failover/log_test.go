@@ -12,6 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
@@ -150,45 +151,58 @@ func TestFailureOfALongCallIsLogged(t *testing.T) {
 	})
 }
 
-// TestLogNamesThePodThatUsedUpTheDeadline lets one attempt fail so late that its retry at a healthy
-// pod runs out of time.
+// failLate makes one call, among healthy ones, whose first attempt returns failure so late that its
+// retry at another pod runs out of time. It returns the pod of the first attempt.
+func (w *witness) failLate(t *testing.T, failure error) (pod string) {
+	const deadline, failsAfter = time.Second, 650 * time.Millisecond
+	const usualLatency, retryLatency = 200 * time.Millisecond, 400 * time.Millisecond
+	g := grouptest.New(t, failover.Config{
+		Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b"}, {Name: "c"}},
+		Retry:     retry.Policy{MaxDelay: time.Millisecond}, // leaves time for the retry
+		Logger:    slog.New(slog.NewTextHandler(w, nil)),
+	})
+	call := func(fn func(context.Context, failover.Endpoint) error) error {
+		ctx, cancel := context.WithTimeout(t.Context(), deadline)
+		defer cancel()
+		return g.Do(ctx, fn)
+	}
+	callHealthyPods := func() {
+		for range 300 {
+			if err := call(func(ctx context.Context, _ failover.Endpoint) error { return testbed.Sleep(ctx, usualLatency) }); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+
+	callHealthyPods()
+	var tried []string
+	err := call(func(ctx context.Context, e failover.Endpoint) error {
+		tried = append(tried, e.Name)
+		if len(tried) > 1 {
+			return testbed.Sleep(ctx, retryLatency)
+		}
+		time.Sleep(failsAfter)
+		return failure
+	})
+	if !errors.Is(err, context.DeadlineExceeded) || len(tried) != 2 {
+		t.Fatalf("the call has tried %v and returned %v, want two pods and a timeout", tried, err)
+	}
+	callHealthyPods()
+	return tried[0]
+}
+
 func TestLogNamesThePodThatUsedUpTheDeadline(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		const deadline, failsAfter = time.Second, 650 * time.Millisecond
-		const usualLatency, retryLatency = 200 * time.Millisecond, 400 * time.Millisecond
 		var w witness
-		g := grouptest.New(t, failover.Config{
-			Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b"}, {Name: "c"}},
-			Retry:     retry.Policy{MaxDelay: time.Millisecond}, // leaves time for the retry
-			Logger:    slog.New(slog.NewTextHandler(&w, nil)),
-		})
-		call := func(fn func(context.Context, failover.Endpoint) error) error {
-			ctx, cancel := context.WithTimeout(t.Context(), deadline)
-			defer cancel()
-			return g.Do(ctx, fn)
-		}
-		callHealthyPods := func() {
-			for range 300 {
-				if err := call(func(ctx context.Context, _ failover.Endpoint) error { return testbed.Sleep(ctx, usualLatency) }); err != nil {
-					t.Fatal(err)
-				}
-			}
-		}
+		pod := w.failLate(t, errors.New("connection reset"))
+		w.says(t, 1, `calls failed; attempts have failed only at `+pod+`"`)
+	})
+}
 
-		callHealthyPods()
-		var tried []string
-		err := call(func(ctx context.Context, e failover.Endpoint) error {
-			tried = append(tried, e.Name)
-			if len(tried) > 1 {
-				return testbed.Sleep(ctx, retryLatency)
-			}
-			time.Sleep(failsAfter)
-			return errors.New("connection reset")
-		})
-		if !errors.Is(err, context.DeadlineExceeded) || len(tried) != 2 {
-			t.Fatalf("the call has tried %v and returned %v, want two pods and a timeout", tried, err)
-		}
-		callHealthyPods()
-		w.says(t, 1, `attempts have failed only at `+tried[0]+`"`)
+func TestLogNamesNoPodIfADependencyUsedUpTheDeadline(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		var w witness
+		w.failLate(t, attempts.Mark{NoFault: true, Downstream: true}.On(errors.New("the database has failed")))
+		w.says(t, 1, `calls failed"`)
 	})
 }
