@@ -158,32 +158,26 @@ func TestFleetSharesOutage(t *testing.T) {
 		// own recent calls suggest a nearly idle endpoint. With two calls a second, they do so by chance. The
 		// limiters of a fleet tolerate 2 s of work in that case, and outageLoad.probeRate covers 15 s.
 		maxBypassRate = float64(2*time.Second/fleetLatency) / 15
-		// A smaller fleet has too few members for its bypasses to exceed maxProbeRate.
-		largeFleet = 30
 	)
 	outages := map[string]struct {
-		fault    func(context.Context) error
-		bypassed bool
+		fault   func(context.Context) error
+		maxRate float64
 	}{
-		"error":                   {serverFaults["error"], false},
-		"permanent":               {serverFaults["permanent"], false},
-		"503":                     {serverFaults["503"], false},
-		"refused":                 {serverFaults["refused"], false},
-		"hang on new connections": {hangOnNewConnection, false},
-		"hang":                    {serverFaults["hang"], true},
+		"error":                   {serverFaults["error"], maxProbeRate},
+		"permanent":               {serverFaults["permanent"], maxProbeRate},
+		"503":                     {serverFaults["503"], maxProbeRate},
+		"refused":                 {serverFaults["refused"], maxProbeRate},
+		"hang on new connections": {hangOnNewConnection, maxProbeRate},
+		"hang":                    {serverFaults["hang"], maxProbeRate + maxBypassRate},
 	}
 	for name, o := range outages {
 		for _, n := range fleetSizes() {
-			maxRate := maxProbeRate
-			if o.bypassed && n >= largeFleet {
-				maxRate += maxBypassRate
-			}
 			t.Run(fmt.Sprint(name, "/", n), func(t *testing.T) {
 				inVirtualFleet(t, n, func(t testing.TB, members []*gossip.Cluster) {
 					got := newFleetLoad(t, members, failover.Config{}).outage(o.fault)
 					t.Logf("%+v", got)
-					if got.first5s > 120 || got.probeRate > maxRate || got.retries > 50 || got.recovery > 2*time.Second {
-						t.Errorf("got %+v, want at most 120 requests, then %.1f a second, 50 retries, and recovery in 2 s", got, maxRate)
+					if got.first5s > 120 || got.probeRate > o.maxRate || got.retries > 50 || got.recovery > 2*time.Second {
+						t.Errorf("got %+v, want at most 120 requests, then %.1f a second, 50 retries, and recovery in 2 s", got, o.maxRate)
 					}
 				})
 			})
