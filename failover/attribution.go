@@ -21,6 +21,8 @@ func (l *retryLoop) nameCall(ctx context.Context, request *attempts.Request) {
 	var named bool
 	switch {
 	case errors.Is(ctx.Err(), context.Canceled):
+	case l.serverHadTooLittleTime(ctx):
+		request.Doubt(l.group.service)
 	case l.ranOutOfTime(ctx):
 		named = l.hadEnoughTime()
 	case r.Rejected: // It stands for the earlier failures.
@@ -80,6 +82,21 @@ func (l *retryLoop) atDeadline(ctx context.Context) bool {
 	left := time.Until(deadline)
 	timeout := left + clock.Now() - l.firstSent
 	return attempts.WithinMargin(left, timeout)
+}
+
+// serverHadTooLittleTime reports whether a server that blames a dependency has only passed on a short deadline
+// to it. Such a server names no dependency, and responds in the last quarter of the call's time.
+func (l *retryLoop) serverHadTooLittleTime(ctx context.Context) bool {
+	if mark := &l.Last.Mark; !mark.Downstream || mark.Cause != "" {
+		return false
+	}
+	deadline, limited := ctx.Deadline()
+	if !limited {
+		return false
+	}
+	left := time.Until(deadline)
+	timeout := left + clock.Now() - l.firstSent
+	return left <= timeout/4 && !l.hadEnoughTime()
 }
 
 // minEnoughTime is the least time that is enough for a call if the caller's timeout or the service's

@@ -11,6 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
 	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -24,11 +25,18 @@ type middleTier struct {
 
 	mu            sync.Mutex
 	work, latency time.Duration
-	status        int // of the dependency
+	status        int // of the dependency; with 500, that blames a dependency of its own
+}
+
+// blameDependency returns the response of a server whose own call has failed. It may name the called service.
+func blameDependency(r *http.Request, because ...string) *http.Response {
+	header := http.Header{httpheader.Fault: {httpheader.Below}, httpheader.Because: because}
+	return &http.Response{StatusCode: http.StatusInternalServerError, Header: header, Body: http.NoBody, Request: r}
 }
 
 func newMiddleTier(t *testing.T, dependency string) *middleTier {
-	g, err := failover.New(dependency, failover.Config{Endpoints: []failover.Endpoint{{URL: "http://dependency"}}, Logger: grouptest.Quick().Logger})
+	endpoints := []failover.Endpoint{{URL: "http://dependency", Internal: true}}
+	g, err := failover.New(dependency, failover.Config{Endpoints: endpoints, Logger: grouptest.Quick().Logger})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,6 +46,9 @@ func newMiddleTier(t *testing.T, dependency string) *middleTier {
 		_, latency, status := m.state()
 		if err := testbed.Sleep(r.Context(), latency); err != nil {
 			return nil, err
+		}
+		if status == http.StatusInternalServerError {
+			return blameDependency(r), nil
 		}
 		return &http.Response{StatusCode: status, Header: http.Header{}, Body: http.NoBody, Request: r}, nil
 	}))}
@@ -106,6 +117,37 @@ func TestAServerNamesTheCallThatHasMadeItsRequestFail(t *testing.T) {
 			}
 			if st := m.group.Status(); st.Culprit.Kind != tc.culprit {
 				t.Errorf("a dependency that %s: the status is %+v", tc.name, st)
+			}
+		})
+	}
+}
+
+// A dependency that has too little time passes that on to its own calls, and then blames those.
+func TestAServerDoesNotPassOnTheBlameOfADependencyThatHadTooLittleTime(t *testing.T) {
+	const ms = time.Millisecond
+	for _, tc := range []struct {
+		name          string
+		work, latency time.Duration
+		named         bool
+	}{
+		{"had-too-little-time", 960 * ms, 38 * ms, false},
+		{"had-even-less-time", 985 * ms, 12 * ms, false}, // Each server in a chain rounds the timeout down.
+		{"has-failed-late", 800 * ms, 5 * ms, true},
+		{"has-used-up-the-time", 0, 950 * ms, true},
+		{"has-failed-at-once", 0, 5 * ms, true},
+	} {
+		virtualtime.Test(t, func(t *testing.T) {
+			m := newMiddleTier(t, tc.name)
+			for range 100 {
+				m.serve(t.Context())
+			}
+			m.set(tc.work, tc.latency, http.StatusInternalServerError)
+			w := m.serve(t.Context())
+			if named := len(retryhttp.ReadBecause(w.Header())) > 0; named != tc.named {
+				t.Errorf("a dependency that %s: the response is %d with %v", tc.name, w.Code, w.Header())
+			}
+			if !retryhttp.FaultBelow(w.Header()) {
+				t.Errorf("a dependency that %s does not excuse the server: the response has %v", tc.name, w.Header())
 			}
 		})
 	}

@@ -108,6 +108,24 @@ func (r *Request) NameCall(service, cause string) {
 	r.Failed(Failure{Service: service, Cause: cause, Final: true, NameOnly: true})
 }
 
+// Doubt keeps the latest failed attempt at a service out of the cause chain, because the service may be
+// healthy. The attempt still excuses the server.
+func (r *Request) Doubt(service string) {
+	if r == nil {
+		return
+	}
+	failed := r.failed.Load()
+	if failed == nil {
+		return
+	}
+	for _, c := range *failed {
+		if c.sameKind(&Failure{Service: service}) {
+			c.Uncertain = true
+			r.Failed(c)
+		}
+	}
+}
+
 // ResponseBroke records that a response from a service failed after it had begun. cause is the
 // cause chain that the service sent, if any.
 func (r *Request) ResponseBroke(service, cause string) {
