@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -151,4 +152,66 @@ func TestAServerDoesNotPassOnTheBlameOfADependencyThatHadTooLittleTime(t *testin
 			}
 		})
 	}
+}
+
+// twoPods calls a service with the pods a and b, each of which can fail because of its dependency db.
+type twoPods struct {
+	t      *testing.T
+	group  *failover.Group
+	client *http.Client
+
+	aFails, bFails atomic.Bool
+}
+
+func newTwoPods(t *testing.T) *twoPods {
+	endpoints := []failover.Endpoint{{Name: "a", URL: "http://a", Internal: true}, {Name: "b", URL: "http://b", Internal: true}}
+	g, err := failover.New("orders", failover.Config{Endpoints: endpoints, Logger: grouptest.Quick().Logger})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = g.Close() })
+	p := &twoPods{t: t, group: g}
+	fails := map[string]*atomic.Bool{"a": &p.aFails, "b": &p.bFails}
+	p.client = &http.Client{Transport: failoverhttp.NewTransport(g, calltest.Transport(func(r *http.Request) (*http.Response, error) {
+		time.Sleep(10 * time.Millisecond)
+		if fails[r.URL.Host].Load() {
+			return blameDependency(r, "db"), nil
+		}
+		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: http.NoBody, Request: r}, nil
+	}))}
+	return p
+}
+
+// wants makes calls for some time, and then checks the kind of the culprit.
+func (p *twoPods) wants(after time.Duration, kind failover.CulpritKind) {
+	p.t.Helper()
+	for end := time.Now().Add(after); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+		_ = testbed.Get(p.t.Context(), p.client, "http://orders/")
+	}
+	if st := p.group.Status(); st.Culprit.Kind != kind {
+		p.t.Errorf("the culprit is %+v, want the kind %q; the summary is %q", st.Culprit, kind, st.Summary)
+	}
+}
+
+func TestAPodThatAloneBlamesADependencyIsTheCulprit(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		p := newTwoPods(t)
+		p.wants(5*time.Second, "")
+		p.aFails.Store(true)
+		p.wants(8*time.Second, failover.CulpritEndpoint)
+	})
+}
+
+// An overloaded dependency can serve one pod and reject the other for a while.
+func TestTheRecoveryOfOnePodDoesNotClearTheDependencyAtOnce(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		p := newTwoPods(t)
+		p.wants(5*time.Second, "")
+		p.aFails.Store(true)
+		p.bFails.Store(true)
+		p.wants(5*time.Second, failover.CulpritDependency)
+		p.bFails.Store(false)
+		p.wants(15*time.Second, failover.CulpritDependency)
+		p.wants(time.Minute, failover.CulpritEndpoint) // It takes a failed probe.
+	})
 }

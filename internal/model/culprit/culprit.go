@@ -42,7 +42,7 @@ type State uint8
 const (
 	Unknown  State = iota // it has had no recent attempt
 	Working               // attempts succeed, although other endpoints may have begun to fail
-	Reliable              // many have succeeded in a row since then
+	Reliable              // many have succeeded in a row since then, and none has failed recently
 	Affected              // a significant share fails, such as all attempts of one route
 	Faulty                // most fail, or calls avoid it
 )
@@ -63,12 +63,14 @@ func Find(v *Evidence) model.Culprit {
 		return model.Culprit{Kind: model.CulpritFlood}
 	case downstream && c.siblingsReachDependencies(&v.Previous):
 		return model.Culprit{Kind: model.CulpritEndpoint, Endpoint: c.onlyFaulty.Name}
-	case downstream:
+	case len(chain) > 0:
 		return model.Culprit{Kind: model.CulpritDependency, Chain: chain}
 	case noAttemptFailed && c.unwell == 0: // The calls have had too little time, or have waited for a quota.
 		return model.Culprit{}
 	case tooFewToTell && v.Previous.Kind == model.CulpritDependency: // The outage ends, or calls avoid the endpoints.
 		return v.Previous
+	case downstream:
+		return model.Culprit{Kind: model.CulpritDependency}
 	case v.Previous.Kind == model.CulpritNetworkPath && v.Failed.Other == 0 && !c.othersFail: // Verdicts come only every few seconds.
 		return v.Previous
 	case c.onlyFaulty != nil && (c.otherWorks || v.Previous.Endpoint == c.onlyFaulty.Name):

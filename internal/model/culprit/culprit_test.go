@@ -87,6 +87,7 @@ func TestFind(t *testing.T) {
 		{"nor the timeouts of most other pods", seen(timeouts, announcing("db", faulty()), pod("b", Faulty), pod("c", Faulty)), itself},
 		{"an open breaker keeps the dependency", after(behind("db"), seen(noneFailed, faulty())), behind("db")},
 		{"so does a stray timeout", after(behind("db"), seen(model.FailedAttempts{TimedOut: 1}, faulty())), behind("db")},
+		{"and a single response that blames it", after(behind("db"), seen(model.FailedAttempts{Other: 1, Downstream: 1}, faulty(says("db", 1)))), behind("db")},
 		{"new errors do not", after(behind("db"), seen(errorsOnly, faulty())), itself},
 
 		{"one pod fails", seen(errorsOnly, faulty(), pod("b", Working)), endpoint("a")},
