@@ -26,12 +26,20 @@ func (e *Endpoint) OwnPathBroken(now time.Duration) bool {
 	if e == nil {
 		return false
 	}
+	if e.namesDependency(now) {
+		return false // It responds, even if the local breaker has opened.
+	}
 	if own := lastReported(e, (*User).breaker); own != nil && (*own).OwnPath() {
 		return true
 	}
 	// The local breaker stays closed if few attempts are sent, or if each takes long to time out.
 	r := e.recentOutcomes()
 	return r.streak > 0 && e.othersGetResponses(&r) && e.getsNoResponse(now, &r)
+}
+
+// namesDependency reports whether a recent response of the endpoint has named a dependency that fails.
+func (e *Endpoint) namesDependency(now time.Duration) bool {
+	return slices.ContainsFunc(e.Causes(now), func(b model.Blame) bool { return len(b.Services) > 0 })
 }
 
 // othersGetResponses reports whether other members have succeeded during the present streak of failures.
