@@ -96,7 +96,14 @@ func (l *retryLoop) serverHadTooLittleTime(ctx context.Context) bool {
 	}
 	left := time.Until(deadline)
 	timeout := left + clock.Now() - l.firstSent
-	return left <= timeout/4 && !l.hadEnoughTime()
+	if left > timeout/4 {
+		return false
+	}
+	if timeout > 2*l.failedAt.Evidence.Latency() {
+		return false // A healthy server would have responded in that time.
+	}
+	age, known := l.Terms.RequestAge()
+	return known && age > 2*timeout // The request has used most of its time elsewhere.
 }
 
 // minEnoughTime is the least time that is enough for a call if the caller's timeout or the service's

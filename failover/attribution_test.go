@@ -128,17 +128,19 @@ func TestAServerDoesNotPassOnTheBlameOfADependencyThatHadTooLittleTime(t *testin
 	const ms = time.Millisecond
 	for _, tc := range []struct {
 		name          string
+		usualLatency  time.Duration
 		work, latency time.Duration
 		named         bool
 	}{
-		{"had-too-little-time", 960 * ms, 38 * ms, false},
-		{"had-even-less-time", 985 * ms, 12 * ms, false}, // Each server in a chain rounds the timeout down.
-		{"has-failed-late", 800 * ms, 5 * ms, true},
-		{"has-used-up-the-time", 0, 950 * ms, true},
-		{"has-failed-at-once", 0, 5 * ms, true},
+		{"had-too-little-time", 50 * ms, 960 * ms, 38 * ms, false},
+		{"had-even-less-time", 50 * ms, 985 * ms, 12 * ms, false}, // Each server in a chain rounds the timeout down.
+		{"has-failed-at-once", 50 * ms, 960 * ms, 5 * ms, true},
+		{"had-little-but-enough-time", 5 * ms, 920 * ms, 75 * ms, true},
+		{"had-all-the-time", 850 * ms, 0, 800 * ms, true},
 	} {
 		virtualtime.Test(t, func(t *testing.T) {
 			m := newMiddleTier(t, tc.name)
+			m.set(0, tc.usualLatency, http.StatusOK)
 			for range 100 {
 				m.serve(t.Context())
 			}

@@ -23,6 +23,8 @@ type causeCounter struct {
 	all    map[string]uint64 // cumulative, by encoded chain
 	recent []causeBucket     // the newest last
 
+	namedAt time.Duration // of the last response that has named a dependency; 0 if none has
+
 	excused   atomic.Uint64            // see RecordDownstreamFailure
 	throttled atomic.Uint64            // see RecordThrottled
 	late      atomic.Uint64            // see RecordLateCall
@@ -60,6 +62,9 @@ func (e *Endpoint) RecordCause(now time.Duration, chain string) {
 		n.all = map[string]uint64{}
 	}
 	n.all[chain]++
+	if chain != causechain.Own {
+		n.namedAt = now
+	}
 	for i := range slices.Backward(n.recent) {
 		if s := &n.recent[i]; s.chain == chain && s.at <= now && now-s.at < time.Second {
 			s.count++
@@ -67,6 +72,17 @@ func (e *Endpoint) RecordCause(now time.Duration, chain string) {
 		}
 	}
 	n.recent = append(slices.DeleteFunc(n.recent, func(s causeBucket) bool { return now-s.at >= causePeriod }), causeBucket{chain, now, 1})
+}
+
+// namedDependencyWithin reports whether a response has named a dependency in the given period.
+func (e *Endpoint) namedDependencyWithin(now, period time.Duration) bool {
+	n := e.causeCounts()
+	if n == nil {
+		return false
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.namedAt != 0 && now-n.namedAt < period
 }
 
 // RecordDownstreamFailure counts a failed response that was caused by a downstream dependency and

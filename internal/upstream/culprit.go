@@ -132,6 +132,10 @@ func (s *Service) overloadsAsNewCaller(now time.Duration, st *model.ServiceStatu
 	return s.isNewCaller(now) && st.Cause == model.CauseOverloaded
 }
 
+// sharedOutageMemory is for how long the successes of an endpoint do not clear a dependency that it has
+// named too. An overloaded dependency can serve some of its callers, and reject the rest.
+const sharedOutageMemory = 20 * time.Second
+
 // stateForCulprit classifies an endpoint. firstFailure is the second in which its siblings began to fail.
 func (e *Endpoint) stateForCulprit(now time.Duration, st *model.EndpointStatus, r *recentOutcomes, firstFailure int64, failed model.FailedAttempts) culprit.State {
 	switch {
@@ -139,7 +143,7 @@ func (e *Endpoint) stateForCulprit(now time.Duration, st *model.EndpointStatus, 
 		return culprit.Faulty
 	case r.shares.significant():
 		return culprit.Affected
-	case r.runs.succeededSince(firstFailure) && st.Serving && !r.sharedOutage(now, firstFailure):
+	case r.runs.succeededSince(firstFailure) && st.Serving && !e.namedDependencyWithin(now, sharedOutageMemory):
 		return culprit.Reliable
 	case r.okAt >= firstFailure && st.Serving:
 		return culprit.Working
@@ -147,15 +151,6 @@ func (e *Endpoint) stateForCulprit(now time.Duration, st *model.EndpointStatus, 
 		return culprit.Working
 	}
 	return culprit.Unknown
-}
-
-// sharedOutageSeconds is for how long a failure shows that an endpoint has shared the outage of its siblings.
-const sharedOutageSeconds = 20
-
-// sharedOutage reports whether the endpoint has recently failed too, after its siblings began to. Its successes
-// then do not clear their dependency, because an overloaded one can serve some of its callers and reject the rest.
-func (r *recentOutcomes) sharedOutage(now time.Duration, firstFailure int64) bool {
-	return r.runs.failedAt >= max(firstFailure, secondOf(now)-sharedOutageSeconds)
 }
 
 // hasServedItsPart reports whether the endpoint has responded to all its recent requests. In a batch it has

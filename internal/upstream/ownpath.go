@@ -26,8 +26,8 @@ func (e *Endpoint) OwnPathBroken(now time.Duration) bool {
 	if e == nil {
 		return false
 	}
-	if e.namesDependency(now) {
-		return false // It responds, even if the local breaker has opened.
+	if e.announcedChain() != nil && e.namedDependencyWithin(now, causePeriod) {
+		return false // The server and its responses agree that a dependency fails, which can open the local breaker.
 	}
 	if own := lastReported(e, (*User).breaker); own != nil && (*own).OwnPath() {
 		return true
@@ -35,11 +35,6 @@ func (e *Endpoint) OwnPathBroken(now time.Duration) bool {
 	// The local breaker stays closed if few attempts are sent, or if each takes long to time out.
 	r := e.recentOutcomes()
 	return r.streak > 0 && e.othersGetResponses(&r) && e.getsNoResponse(now, &r)
-}
-
-// namesDependency reports whether a recent response of the endpoint has named a dependency that fails.
-func (e *Endpoint) namesDependency(now time.Duration) bool {
-	return slices.ContainsFunc(e.Causes(now), func(b model.Blame) bool { return len(b.Services) > 0 })
 }
 
 // othersGetResponses reports whether other members have succeeded during the present streak of failures.

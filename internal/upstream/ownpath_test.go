@@ -20,12 +20,16 @@ func TestOnlyCallerLearnsNothingAboutOthers(t *testing.T) {
 }
 
 // An overloaded dependency can fail the requests of one member, and serve those of the others.
-func TestAnEndpointThatNamesADependencyIsReached(t *testing.T) {
+func TestAFailingDependencyIsNoBrokenPath(t *testing.T) {
 	e := NewService("payments").Endpoint("a")
 	e.Join(state("open"))
 	e.RecordCause(time.Minute, "ledger")
+	if !e.OwnPathBroken(time.Minute) {
+		t.Error("a single response hides a broken network path")
+	}
+	e.SetAnnouncedChain([]string{"ledger"})
 	if e.OwnPathBroken(time.Minute) {
-		t.Error("the network path counts as broken just after a response")
+		t.Error("the network path counts as broken, although the server and its response name a dependency")
 	}
 	if !e.OwnPathBroken(time.Minute + causePeriod) {
 		t.Error("an old response hides a broken network path")

@@ -42,7 +42,7 @@ type State uint8
 const (
 	Unknown  State = iota // it has had no recent attempt
 	Working               // attempts succeed, although other endpoints may have begun to fail
-	Reliable              // many have succeeded in a row since then, and none has failed recently
+	Reliable              // many have succeeded in a row since then, and no recent response has named a dependency
 	Affected              // a significant share fails, such as all attempts of one route
 	Faulty                // most fail, or calls avoid it
 )
