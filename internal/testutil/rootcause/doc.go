@@ -14,7 +14,9 @@
 //	go test ./internal/testutil/rootcause -v -timeout 0 -run Targets -worlds 6 -services 12 -pods 5 -rate 60
 //	go test ./internal/testutil/rootcause -v -run Targets -worlds 1 -seed 4 -kinds cycle -only cluster -transcripts
 //
-// A seed fixes a world, but not the order of goroutines, so the counts vary a little.
+// A seed fixes a world, but not the order of goroutines, so the counts vary from run to run. The library
+// is near several of its targets, and most runs miss one. TestTargets logs each miss, and fails only if
+// that is too large for sampling error; see sampling_test.go. More worlds make the limits tighter.
 //
 // All pods share one process, so none is ever short of CPU. They also share what the server middleware
 // learns about optional dependencies, so a dependency is optional for all of its callers or for none.
@@ -29,18 +31,22 @@
 // RootCauses name the culprit after 15 s.
 //
 //	fault                                 runs   status   log     alerts   members
-//	one service, one pod or a flood       192    190, 1   192, 0  139, 0   614 of 640
+//	one service, one pod or a flood       192    190, 2   192, 1  141, 0   614 of 640
 //	two faults, an optional dependency,
-//	a cycle, or a new member              120    120, 2   120, 4  112, 0   407 of 407
-//	one replica's network                 24     19, 23   19, 21  0, 4     55 of 61
+//	a cycle, or a new member              120    120, 2   120, 1  111, 2   407 of 407
+//	one replica's network                 24     19, 23   19, 22  0, 4     55 of 61
 //	none                                  24     0, 0     0, 0    0, 0
 //
-// That run meets all goals, but the library misses two of them in other runs of the same seed:
+// The first row varied as follows in 20 repetitions, of which ten had that seed and ten had drawn ones:
 //
-//   - A replica that is also cut off from the gossip can only be named by its callers, as a bad pod. They
-//     often avoid it before enough calls have failed for an entry, and the count then falls to 50 of 61.
-//   - Rarely, one alert names a healthy dependency of an overloaded service.
+//	                                        range        target
+//	runs in which the status accuses        0 to 4       at most 6
+//	in which the log does                   0 to 6       at most 6
+//	in which the alerts do                  0 to 2       0
+//	members that name the culprit           95 to 99 %   at least 95.3 %
 //
-// At 11 of 1,198 members, an entry outlasted its fault by more than 15 s. docs/root-cause.md lists the
-// cases in which the result can be wrong.
+// The alerts accused something healthy in 4 of those 3,840 runs of a world. A replica that is also cut off
+// from the gossip can only be named by its callers, as a bad pod. They often avoid it before enough calls
+// have failed for an entry. At up to 6 % of all members, an entry outlasted its fault by more than 15 s.
+// docs/root-cause.md lists the cases in which the result can be wrong.
 package rootcause

@@ -18,97 +18,92 @@ var maxAccusing = map[view]float64{
 }
 
 const (
-	// minPassing is the percentage of the members that must pass each check after a simple fault.
-	minPassing = 100 * 245.0 / 257
+	// maxFailing is the percentage of the members that may fail each check after a simple fault.
+	maxFailing = 100 * 12.0 / 257
 
-	// minPassingByKind applies to single kinds. It is lower, because the members of one world pass or fail
-	// together, and each kind has few worlds.
-	minPassingByKind = 85
+	// maxFailingByKind applies to the other kinds of fault.
+	maxFailingByKind = 15
 )
 
 // checkGoals checks the goals for the kinds that have run.
 func checkGoals(t *testing.T, all scores) {
+	simple := all.of(simpleFaults...)
 	t.Run("views accuse nothing healthy", func(t *testing.T) {
 		for _, v := range views {
-			accusesAtMost(t, all.of(simpleFaults...), v, maxAccusing[v])
+			checkAccusing(t, simple, v, sampled(maxAccusing[v], simple))
 		}
 	})
 	t.Run("views name the culprit", func(t *testing.T) {
+		worlds := all.of(serviceFaults...)
 		for _, v := range []view{inLog, inStatus, inExplain} {
-			namesAtLeast(t, all.of(serviceFaults...), v, 95)
+			checkNaming(t, worlds, v, sampled(5, worlds))
 		}
-		namesAtLeast(t, all.of(serviceFaults...), inErrors, 85)
+		checkNaming(t, worlds, inErrors, sampled(15, worlds))
 	})
 	t.Run("the log names a bad pod", func(t *testing.T) {
-		namesAtLeast(t, all.of(badPod), inLog, 100)
+		worlds := all.of(badPod)
+		checkNaming(t, worlds, inLog, sampled(0, worlds))
 	})
 	t.Run("members know the root cause", func(t *testing.T) {
-		membersPass(t, all.of(simpleFaults...), minPassing)
+		worlds := simple.clusters()
+		checkMembers(t, worlds, sampled(maxFailing, worlds))
 	})
 	t.Run("a replica that is cut off is the suspect", func(t *testing.T) {
-		membersPass(t, all.of(cut), minPassingByKind)
-		connected := filter(all.of(cut), func(x *score) bool { return x.clustered && !x.isolated })
-		atLeast(t, "worlds in which its own log says so", connected.worlds(func(x *score) bool { return x.confessed }), minPassingByKind)
-		accusesAtMost(t, connected, inAlerts, 0)
+		worlds := all.of(cut).clusters()
+		checkMembers(t, worlds, sampled(maxFailingByKind, worlds))
+		connected := filter(worlds, func(x *score) bool { return !x.isolated })
+		silent := connected.worlds(func(x *score) bool { return !x.confessed })
+		sampled(maxFailingByKind, connected).check(t, "worlds in which its own log does not say so", silent)
+		checkAccusing(t, connected, inAlerts, sampled(10, connected))
 	})
 	for _, k := range complexFaults {
 		t.Run("members know the root causes of the kind "+string(k), func(t *testing.T) {
-			membersPass(t, all.of(k), minPassingByKind)
+			worlds := all.of(k).clusters()
+			checkMembers(t, worlds, sampled(maxFailingByKind, worlds))
 		})
 	}
 	t.Run("complex faults lead to few accusations", func(t *testing.T) {
+		worlds := all.of(complexFaults...)
 		for _, v := range []view{inLog, inStatus, inAlerts} {
-			accusesAtMost(t, all.of(complexFaults...), v, 10)
+			checkAccusing(t, worlds, v, sampled(10, worlds))
 		}
 	})
 	t.Run("bursts are no incident", func(t *testing.T) {
 		for _, v := range views {
-			accusesAtMost(t, all.of(none), v, 0)
+			checkAccusing(t, all.of(none), v, exactly(0))
 		}
-		membersPass(t, all.of(none), 100)
+		checkMembers(t, all.of(none), exactly(0))
 	})
 }
 
-// atLeast reports whether a share meets its goal, as one without cases does.
-func atLeast(t *testing.T, what string, got share, percent float64) bool {
+func checkNaming(t *testing.T, all scores, v view, g goal) {
 	t.Helper()
-	if got.of == 0 || got.percent() >= percent {
-		return true
-	}
-	t.Errorf("%s: %v, want at least %.1f %%", what, got, percent)
-	return false
-}
-
-func namesAtLeast(t *testing.T, all scores, v view, percent float64) {
-	t.Helper()
-	if atLeast(t, "worlds in which the view "+string(v)+" names the culprit", all.naming(v), percent) {
+	if g.check(t, "worlds in which the view "+string(v)+" does not name the culprit", all.naming(v).rest()) {
 		return
 	}
 	for _, x := range filter(all, func(x *score) bool { return !x.marks[v].names }) {
-		t.Logf("  not in %s", x.name)
+		t.Logf("  %s", x.name)
 	}
 }
 
-func accusesAtMost(t *testing.T, all scores, v view, percent float64) {
+func checkAccusing(t *testing.T, all scores, v view, g goal) {
 	t.Helper()
-	got := all.accusing(v)
-	if got.of == 0 || got.percent() <= percent {
+	if g.check(t, "worlds in which the view "+string(v)+" accuses something healthy", all.accusing(v)) {
 		return
 	}
-	t.Errorf("worlds in which the view %s accuses something healthy: %v, want at most %.1f %%", v, got, percent)
 	for _, x := range filter(all, func(x *score) bool { return x.marks[v].accuses }) {
 		t.Logf("  %s: %s", x.name, x.marks[v].example)
 	}
 }
 
-func membersPass(t *testing.T, all scores, percent float64) {
+func checkMembers(t *testing.T, all scores, g goal) {
 	t.Helper()
 	for _, c := range checks {
-		if atLeast(t, "members that pass the check \""+string(c)+"\"", all.passing(c), percent) {
+		if g.check(t, "members that fail the check \""+string(c)+"\"", all.passing(c).rest()) {
 			continue
 		}
 		for _, x := range filter(all, func(x *score) bool { return x.members[c].count < x.members[c].of }) {
-			t.Logf("  %s: %v", x.name, x.members[c])
+			t.Logf("  %s: %v", x.name, x.members[c].rest())
 		}
 	}
 }

@@ -43,13 +43,13 @@ func TestSample(t *testing.T) {
 			w := p.run(t)
 			result := scores{w.score()}
 			if p.kind != none {
-				namesAtLeast(t, result, inStatus, 100)
+				checkNaming(t, result, inStatus, exactly(0))
 			}
 			if p.clustered && result.passing(hasNoOther).of == 0 {
 				t.Error("no member was asked")
 			}
-			accusesAtMost(t, result, inAlerts, 0)
-			membersPass(t, result, 50)
+			checkAccusing(t, result, inAlerts, exactly(0))
+			checkMembers(t, result, exactly(50))
 			if t.Failed() || *transcripts {
 				fmt.Println(w.transcript())
 			}

@@ -27,6 +27,9 @@ func (s *share) add(has bool) {
 	}
 }
 
+// rest returns the share of the other cases.
+func (s share) rest() share { return share{s.of - s.count, s.of} }
+
 func (s share) percent() float64 { return 100 * float64(s.count) / float64(s.of) }
 
 func (s share) String() string {
@@ -102,6 +105,8 @@ type scores []*score
 func (all scores) of(kinds ...kind) scores {
 	return filter(all, func(x *score) bool { return slices.Contains(kinds, x.kind) })
 }
+
+func (all scores) clusters() scores { return filter(all, func(x *score) bool { return x.clustered }) }
 
 // worlds returns the share of the worlds that have a property.
 func (all scores) worlds(has func(*score) bool) (s share) {

@@ -19,7 +19,7 @@ func (all scores) tables() string {
 		all.of(k).writeViews(to, string(k))
 	}
 	filter(all, func(x *score) bool { return !x.clustered }).writeViews(to, "separate")
-	filter(all, func(x *score) bool { return x.clustered }).writeViews(to, "cluster")
+	all.clusters().writeViews(to, "cluster")
 	writeRow(to, "median delay\t\t", views, all.medianDelay)
 	to.Flush()
 
