@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
@@ -46,8 +47,25 @@ func asHTTP(status string) int {
 	return http.StatusBadRequest
 }
 
+// probeGrace replaces drainGrace for a probe. If the status of another call comes too late, it is
+// only counted later. A probe would already have closed the circuit breaker.
+const probeGrace = 250 * time.Millisecond
+
+// statusGrace returns how long the attempt waits for the first message or the trailer. A probe leaves
+// most of its time to the caller, because an idle stream sends neither.
+func (a *attempt) statusGrace() time.Duration {
+	if !attempts.IsProbe(a.loop, a.ctx) {
+		return drainGrace
+	}
+	deadline, limited := a.loop.Deadline()
+	if !limited {
+		return probeGrace
+	}
+	return max(min(time.Until(deadline)/4, probeGrace), drainGrace)
+}
+
 // statusOfGRPC returns the grpc-status of a response. It returns "" if the body has a message, or
-// if nothing arrives within drainGrace, as on an idle stream. If such a call fails later, the
+// if nothing arrives within statusGrace, as on an idle stream. If such a call fails later, the
 // failure is reported to the group then.
 func (a *attempt) statusOfGRPC(resp *http.Response) string {
 	if status := resp.Header.Get(grpcStatus); status != "" || resp.Body == http.NoBody {
@@ -56,7 +74,7 @@ func (a *attempt) statusOfGRPC(resp *http.Response) string {
 	b := &grpcBody{ReadCloser: resp.Body, trailer: &resp.Trailer, frames: newFrameParser(resp.Header.Get("Content-Type")), peeked: make(chan struct{})}
 	resp.Body = b
 	go b.peek()
-	peeked := await(b.peeked, drainGrace)
+	peeked := await(b.peeked, a.statusGrace())
 	if peeked && b.peekedTrailer() {
 		return b.status()
 	}
