@@ -73,15 +73,21 @@ func (l *retryLoop) ranOutOfTime(ctx context.Context) bool {
 	return ctx.Err() != nil || l.atDeadline(ctx)
 }
 
-// atDeadline reports whether a server that knows the call's deadline would have given up by now.
-func (l *retryLoop) atDeadline(ctx context.Context) bool {
+// timeLeft returns the time until the call's deadline, and how long that was when the call was first sent.
+// known is false if the call has no deadline, or has not been sent.
+func (l *retryLoop) timeLeft(ctx context.Context) (left, timeout time.Duration, known bool) {
 	deadline, limited := ctx.Deadline()
 	if !limited || l.firstSent == 0 {
-		return false
+		return 0, 0, false
 	}
-	left := time.Until(deadline)
-	timeout := left + clock.Now() - l.firstSent
-	return attempts.WithinMargin(left, timeout)
+	left = time.Until(deadline)
+	return left, left + clock.Now() - l.firstSent, true
+}
+
+// atDeadline reports whether a server that knows the call's deadline would have given up by now.
+func (l *retryLoop) atDeadline(ctx context.Context) bool {
+	left, timeout, known := l.timeLeft(ctx)
+	return known && attempts.WithinMargin(left, timeout)
 }
 
 // serverHadTooLittleTime reports whether a server that blames a dependency has only passed on a short deadline
@@ -90,13 +96,8 @@ func (l *retryLoop) serverHadTooLittleTime(ctx context.Context) bool {
 	if mark := &l.Last.Mark; !mark.Downstream || mark.Cause != "" {
 		return false
 	}
-	deadline, limited := ctx.Deadline()
-	if !limited {
-		return false
-	}
-	left := time.Until(deadline)
-	timeout := left + clock.Now() - l.firstSent
-	if left > timeout/4 {
+	left, timeout, known := l.timeLeft(ctx)
+	if !known || left > timeout/4 {
 		return false
 	}
 	if timeout > 2*l.failedAt.Evidence.Latency() {

@@ -84,6 +84,14 @@ func (m *middleTier) serve(ctx context.Context) *httptest.ResponseRecorder {
 	return w
 }
 
+// warmUp lets the server learn the usual latency of its dependency.
+func (m *middleTier) warmUp(ctx context.Context, latency time.Duration) {
+	m.set(0, latency, http.StatusOK)
+	for range 100 {
+		m.serve(ctx)
+	}
+}
+
 func TestAServerNamesTheCallThatHasMadeItsRequestFail(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tc := range []struct {
@@ -101,10 +109,7 @@ func TestAServerNamesTheCallThatHasMadeItsRequestFail(t *testing.T) {
 	} {
 		virtualtime.Test(t, func(t *testing.T) {
 			m := newMiddleTier(t, tc.name)
-			m.set(0, tc.usualLatency, http.StatusOK)
-			for range 100 {
-				m.serve(t.Context())
-			}
+			m.warmUp(t.Context(), tc.usualLatency)
 			m.set(tc.work, tc.latency, tc.status)
 			w := m.serve(t.Context())
 			if named := len(retryhttp.ReadBecause(w.Header())) > 0; w.Code == http.StatusOK || named != tc.named {
@@ -140,10 +145,7 @@ func TestAServerDoesNotPassOnTheBlameOfADependencyThatHadTooLittleTime(t *testin
 	} {
 		virtualtime.Test(t, func(t *testing.T) {
 			m := newMiddleTier(t, tc.name)
-			m.set(0, tc.usualLatency, http.StatusOK)
-			for range 100 {
-				m.serve(t.Context())
-			}
+			m.warmUp(t.Context(), tc.usualLatency)
 			m.set(tc.work, tc.latency, http.StatusInternalServerError)
 			w := m.serve(t.Context())
 			if named := len(retryhttp.ReadBecause(w.Header())) > 0; named != tc.named {
