@@ -19,6 +19,9 @@ const (
 	servesWithin = 3 * time.Second
 	// culpritMemory is how long a result counts as culprit.Evidence.Previous.
 	culpritMemory = 15 * time.Second
+	// sharedOutageMemory is for how long the successes of an endpoint do not clear a dependency that it has
+	// named too. An overloaded dependency can serve some of its callers, and reject the rest.
+	sharedOutageMemory = 20 * time.Second
 )
 
 // foundCulprit is a result of culprit.Find, with its time.
@@ -79,7 +82,7 @@ func (s *Service) findCulprit(now time.Duration, st *model.ServiceStatus, inUse 
 		v.Serves = v.Serves || status.Cause != model.CauseUnresponsive && now-clockOf(outcomes[i].okAt) <= servesWithin
 		v.Endpoints = append(v.Endpoints, culprit.Endpoint{
 			Name: e.name, State: e.stateForCulprit(now, status, &outcomes[i], firstFailure, failed), Spare: status.Spare,
-			Responses: e.Causes(now), Announced: e.announcedChain(),
+			Responses: e.Causes(now), NamedDependency: e.namedDependencyWithin(now, sharedOutageMemory), Announced: e.announcedChain(),
 			OwnPath: e.OwnPathBroken(now), OthersFail: othersFail(e.Advice()),
 		})
 	}
@@ -132,10 +135,6 @@ func (s *Service) overloadsAsNewCaller(now time.Duration, st *model.ServiceStatu
 	return s.isNewCaller(now) && st.Cause == model.CauseOverloaded
 }
 
-// sharedOutageMemory is for how long the successes of an endpoint do not clear a dependency that it has
-// named too. An overloaded dependency can serve some of its callers, and reject the rest.
-const sharedOutageMemory = 20 * time.Second
-
 // stateForCulprit classifies an endpoint. firstFailure is the second in which its siblings began to fail.
 func (e *Endpoint) stateForCulprit(now time.Duration, st *model.EndpointStatus, r *recentOutcomes, firstFailure int64, failed model.FailedAttempts) culprit.State {
 	switch {
@@ -143,7 +142,7 @@ func (e *Endpoint) stateForCulprit(now time.Duration, st *model.EndpointStatus, 
 		return culprit.Faulty
 	case r.shares.significant():
 		return culprit.Affected
-	case r.runs.succeededSince(firstFailure) && st.Serving && !e.namedDependencyWithin(now, sharedOutageMemory):
+	case r.runs.succeededSince(firstFailure) && st.Serving:
 		return culprit.Reliable
 	case r.okAt >= firstFailure && st.Serving:
 		return culprit.Working

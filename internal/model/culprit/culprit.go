@@ -28,8 +28,9 @@ type Endpoint struct {
 	State State
 	Spare bool // the process prefers other endpoints
 
-	Responses []model.Blame // the cause chains in its failed responses
-	Announced []string      // the cause chain that its own process publishes by gossip
+	Responses       []model.Blame // the cause chains in its failed responses
+	NamedDependency bool          // a response has recently named a dependency; this outlasts Responses
+	Announced       []string      // the cause chain that its own process publishes by gossip
 
 	OwnPath    bool // other members reach it, but this one does not
 	OthersFail bool // the cluster has seen the attempts of other members fail there too
@@ -42,7 +43,7 @@ type State uint8
 const (
 	Unknown  State = iota // it has had no recent attempt
 	Working               // attempts succeed, although other endpoints may have begun to fail
-	Reliable              // many have succeeded in a row since then, and no recent response has named a dependency
+	Reliable              // many have succeeded in a row since then
 	Affected              // a significant share fails, such as all attempts of one route
 	Faulty                // most fail, or calls avoid it
 )
@@ -125,7 +126,7 @@ func takeCensus(v *Evidence) (c census) {
 		}
 		c.otherWorks = c.otherWorks || e.State >= Working
 		c.siblingIsReliable = c.siblingIsReliable || e.State == Reliable && e.Spare == c.onlyFaulty.Spare
-		c.otherNamesDependency = c.otherNamesDependency || slices.ContainsFunc(e.Responses, func(b model.Blame) bool { return len(b.Services) > 0 })
+		c.otherNamesDependency = c.otherNamesDependency || e.NamedDependency
 	}
 	return c
 }

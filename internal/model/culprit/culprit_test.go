@@ -2,6 +2,7 @@ package culprit
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,7 +14,8 @@ func says(chain string, n uint64) model.Blame {
 }
 
 func pod(name string, state State, responses ...model.Blame) Endpoint {
-	return Endpoint{Name: name, State: state, Responses: responses}
+	named := slices.ContainsFunc(responses, func(b model.Blame) bool { return len(b.Services) > 0 })
+	return Endpoint{Name: name, State: state, Responses: responses, NamedDependency: named}
 }
 
 func announcing(chain string, e Endpoint) Endpoint {
