@@ -47,6 +47,25 @@ func asHTTP(status string) int {
 	return http.StatusBadRequest
 }
 
+// withGRPCBody returns resp, or a copy with a grpcBody if the result of a call is still to come. net/http
+// writes the trailer of resp when a read reaches the end of the body. That can happen in the background,
+// while the transport or the caller is looking at the copy.
+func withGRPCBody(resp *http.Response) *http.Response {
+	if resp.StatusCode != http.StatusOK || !hasGRPCStatus(resp) {
+		return resp
+	}
+	if resp.Header.Get(grpcStatus) != "" || resp.Body == http.NoBody {
+		return resp
+	}
+	b := &grpcBody{
+		ReadCloser: resp.Body, source: resp, copied: *resp,
+		frames: newFrameParser(resp.Header.Get("Content-Type")), peeked: make(chan struct{}),
+	}
+	b.copied.Trailer = resp.Trailer.Clone()
+	b.copied.Body = b
+	return &b.copied
+}
+
 // probeGrace replaces drainGrace for a probe. If the status of another call comes too late, it is
 // only counted later. A probe would already have closed the circuit breaker.
 const probeGrace = 250 * time.Millisecond
@@ -64,18 +83,18 @@ func (a *attempt) statusGrace() time.Duration {
 	return max(min(time.Until(deadline)/4, probeGrace), drainGrace)
 }
 
-// statusOfGRPC returns the grpc-status of a response. It returns "" if the body has a message, or
-// if nothing arrives within statusGrace, as on an idle stream. If such a call fails later, the
-// failure is reported to the group then.
+// statusOfGRPC returns the grpc-status of a result of withGRPCBody. It returns "" if the body has a
+// message, or if nothing arrives within statusGrace, as on an idle stream. If such a call fails later,
+// the failure is reported to the group then.
 func (a *attempt) statusOfGRPC(resp *http.Response) string {
-	if status := resp.Header.Get(grpcStatus); status != "" || resp.Body == http.NoBody {
-		return status
+	b, inBody := resp.Body.(*grpcBody)
+	if !inBody {
+		return resp.Header.Get(grpcStatus)
 	}
-	b := &grpcBody{ReadCloser: resp.Body, trailer: &resp.Trailer, frames: newFrameParser(resp.Header.Get("Content-Type")), peeked: make(chan struct{})}
-	resp.Body = b
 	go b.peek()
 	peeked := await(b.peeked, a.statusGrace())
 	if peeked && b.peekedTrailer() {
+		copyTrailer(resp, b.source)
 		return b.status()
 	}
 	x, endpoint := a.exchange, a.endpoint
@@ -92,9 +111,10 @@ func (a *attempt) statusOfGRPC(resp *http.Response) string {
 // grpcBody is the body of a response whose trailer has the result of the call.
 type grpcBody struct {
 	io.ReadCloser
-	trailer *http.Header
-	frames  *frameParser // nil unless the trailer is part of the body
-	failed  func(error)  // is called if the call fails; nil once the result is known
+	source *http.Response // the response of the base
+	copied http.Response  // the response for the caller
+	frames *frameParser   // nil unless the trailer is part of the body
+	failed func(error)    // is called if the call fails; nil once the result is known
 
 	peeked chan struct{} // closed when peek has set ahead and err; nil once Read has consumed them
 	ahead  []byte
@@ -140,7 +160,7 @@ func (b *grpcBody) status() string {
 	if b.frames != nil {
 		return b.frames.status()
 	}
-	return b.trailer.Get(grpcStatus)
+	return b.source.Trailer.Get(grpcStatus)
 }
 
 // hasExpired reports whether a stream with frames has delivered messages until its time was up, which is
@@ -164,7 +184,8 @@ func (b *grpcBody) Read(p []byte) (n int, err error) {
 		}
 	}
 	if err == io.EOF {
-		delete(*b.trailer, httpheader.Because) // see takeCauseChain
+		copyTrailer(&b.copied, b.source)
+		delete(b.copied.Trailer, httpheader.Because) // see takeCauseChain
 	}
 	if err == io.EOF && b.failed != nil {
 		if status := b.status(); isFailure(asHTTP(status)) && !b.hasExpired(status) {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
@@ -47,6 +48,37 @@ func TestGRPCStatus(t *testing.T) {
 				t.Errorf("got %d, %q, trailer %v", code, body, resp.Trailer)
 			}
 			s.Want(t, tc.want...)
+		})
+	}
+}
+
+// The transport goes on reading a silent response in the background. A caller such as
+// httputil.ReverseProxy looks at the trailer before it reads the body, so that must not change.
+func TestALateGRPCTrailerAppearsOnlyWhenTheCallerReadsIt(t *testing.T) {
+	for name, declared := range map[string]bool{"declared": true, "undeclared": false} {
+		inBubble(t, name, func(t *testing.T) {
+			base := pipeServer(t, func(_ int, w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("Content-Type", "application/grpc+proto")
+				if declared {
+					w.Header().Set("Trailer", "Grpc-Status")
+				}
+				_ = http.NewResponseController(w).Flush()
+				time.Sleep(time.Second)
+				w.Header().Set(http.TrailerPrefix+"Grpc-Status", "14")
+			})
+			s := newSetup(t, failover.Config{}, base, "http://a")
+			resp, err := s.client.Post("http://svc/", "application/grpc+proto", http.NoBody)
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2 * time.Second)
+			if status := resp.Trailer.Get("Grpc-Status"); status != "" {
+				t.Errorf("the status %s was written to the caller's response in the background", status)
+			}
+			if read(t, resp, nil); resp.Trailer.Get("Grpc-Status") != "14" {
+				t.Errorf("the trailer is %v", resp.Trailer)
+			}
+			s.Want(t, success, failure)
 		})
 	}
 }

@@ -34,7 +34,7 @@ func (a *attempt) prefetch(resp *http.Response) *http.Response {
 	// looking at the response at that time, so it gets a copy.
 	copied := *resp
 	copied.Trailer = resp.Trailer.Clone()
-	b := &prefetchedBody{source: resp, trailer: &copied.Trailer, filling: true, filled: make(chan struct{})}
+	b := &prefetchedBody{source: resp, copied: &copied, filling: true, filled: make(chan struct{})}
 	// The extra byte finds the end of a body that is exactly at the limit.
 	b.buf = bodyBuffer{budget: &prefetchMemory, allowance: prefetchAllowanceBytes, limit: limit + 1}
 	b.closeBy = time.Now().Add(orDefault(a.t.DrainTimeout, defaultDrainTimeout))
@@ -53,8 +53,8 @@ func (a *attempt) prefetch(resp *http.Response) *http.Response {
 // prefetchedBody is a response body whose beginning is buffered in the background. Read returns
 // data as it arrives, and continues with the source after the buffered part, so nothing is lost.
 type prefetchedBody struct {
-	source  *http.Response
-	trailer *http.Header // receives the source's trailer when Read reaches the end
+	source *http.Response
+	copied *http.Response // receives the source's trailer when Read reaches the end
 
 	filled  chan struct{} // closed when fill has returned
 	closeBy time.Time     // until when a read by fill may delay the closing of the source
@@ -105,14 +105,19 @@ func (b *prefetchedBody) Read(p []byte) (int, error) {
 	if !buffered {
 		n, err = b.source.Body.Read(p)
 	}
-	switch {
-	case err != io.EOF:
-	case *b.trailer == nil:
-		*b.trailer = b.source.Trailer
-	default:
-		maps.Copy(*b.trailer, b.source.Trailer)
+	if err == io.EOF {
+		copyTrailer(b.copied, b.source)
 	}
 	return n, err
+}
+
+// copyTrailer adds the trailer of source, whose body has been read, to a copy of that response.
+func copyTrailer(copied, source *http.Response) {
+	if copied.Trailer == nil {
+		copied.Trailer = source.Trailer
+		return
+	}
+	maps.Copy(copied.Trailer, source.Trailer)
 }
 
 // readBuffered returns buffered data or the source's error. buffered is false if the rest of the

@@ -377,7 +377,10 @@ func TestTrailerOfAGRPCResponse(t *testing.T) {
 		result := func(body *source, status string) (all []any) {
 			c, log := configOf("http://a.test")
 			a := attemptOf(t, func(a *attempt) { a.group = groupWith(t, "svc", c) })
-			resp := &http.Response{Header: headerOf("Content-Type", "application/grpc"), Body: body, Trailer: headerOf(grpcStatus, status, httpheader.Because, "db")}
+			resp := withGRPCBody(&http.Response{
+				StatusCode: http.StatusOK, Header: headerOf("Content-Type", "application/grpc"),
+				Body: body, Trailer: headerOf(grpcStatus, status, httpheader.Because, "db"),
+			})
 			all = list(a.statusOfGRPC(resp))
 			resp.Body.Read(nil)
 			io.ReadAll(resp.Body)
