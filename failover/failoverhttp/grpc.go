@@ -66,46 +66,67 @@ func withGRPCBody(resp *http.Response) *http.Response {
 	return &b.copied
 }
 
-// probeGrace replaces drainGrace for a probe. If the status of another call comes too late, it is
-// only counted later. A probe would already have closed the circuit breaker.
-const probeGrace = 250 * time.Millisecond
+// maxTrailerWait replaces drainGrace for one call after a call has failed with only a trailer. Silence then
+// suggests another such failure, and not an idle stream. If that counted as a success first, it would
+// interrupt the run of failures that opens the circuit breaker, or close the breaker as its probe.
+const maxTrailerWait = 500 * time.Millisecond
 
-// statusGrace returns how long the attempt waits for the first message or the trailer. A probe leaves
-// most of its time to the caller, because an idle stream sends neither.
-func (a *attempt) statusGrace() time.Duration {
-	if !attempts.IsProbe(a.loop, a.ctx) {
-		return drainGrace
+// extraTrailerWait returns how much longer than drainGrace the attempt waits for the first message or the
+// trailer. It leaves most of its time to the caller, because an idle stream sends neither.
+func (a *attempt) extraTrailerWait() time.Duration {
+	failed := &a.health.failedInTrailer
+	if !failed.Load() || !failed.Swap(false) { // Load spares most requests the write.
+		return 0
 	}
-	deadline, limited := a.loop.Deadline()
-	if !limited {
-		return probeGrace
+	wait := maxTrailerWait
+	if deadline, limited := a.loop.Deadline(); limited {
+		wait = min(wait, time.Until(deadline)/4)
 	}
-	return max(min(time.Until(deadline)/4, probeGrace), drainGrace)
+	return max(wait-drainGrace, 0)
 }
 
 // statusOfGRPC returns the grpc-status of a result of withGRPCBody. It returns "" if the body has a
-// message, or if nothing arrives within statusGrace, as on an idle stream. If such a call fails later,
-// the failure is reported to the group then.
-func (a *attempt) statusOfGRPC(resp *http.Response) string {
+// message, or if nothing arrives in time, as on an idle stream. If such a call fails later, the
+// failure is reported to the group then.
+//
+// late says that the status is a failure that came after drainGrace. The server may have worked on the
+// call in that time, so it must not be repeated.
+func (a *attempt) statusOfGRPC(resp *http.Response) (status string, late bool) {
 	b, inBody := resp.Body.(*grpcBody)
 	if !inBody {
-		return resp.Header.Get(grpcStatus)
+		return resp.Header.Get(grpcStatus), false
 	}
+	extraWait := a.extraTrailerWait()
 	go b.peek()
-	peeked := await(b.peeked, a.statusGrace())
-	if peeked && b.peekedTrailer() {
-		copyTrailer(resp, b.source)
-		return b.status()
+	status = b.awaitStatus(drainGrace)
+	if status == "" && extraWait > 0 {
+		status = b.awaitStatus(extraWait)
+		late = true
 	}
-	x, endpoint := a.exchange, a.endpoint
+	switch {
+	case isFailure(asHTTP(status)):
+		a.health.failedInTrailer.Store(true)
+	case status == "", late:
+		a.reportLaterFailure(b)
+		return "", false
+	}
+	copyTrailer(resp, b.source)
+	return status, late
+}
+
+// reportLaterFailure makes b tell the group if the caller reads a failure from it.
+func (a *attempt) reportLaterFailure(b *grpcBody) {
+	x, endpoint, health := a.exchange, a.endpoint, a.health
 	began := clock.Now()
 	b.failed = func(err error) {
-		if clock.Now()-began >= evidence.RoutineCutAfter { // Earlier statuses count one by one.
+		switch {
+		case clock.Now()-began >= evidence.RoutineCutAfter: // Earlier statuses count one by one.
 			err = attempts.Mark{LostConnAt: began, Watch: true}.On(err)
+		case b.peekedTrailer():
+			health.failedInTrailer.Store(true)
 		}
 		x.reportBrokenBody(endpoint, err)
 	}
-	return ""
 }
 
 // grpcBody is the body of a response whose trailer has the result of the call.
@@ -136,6 +157,14 @@ func (b *grpcBody) peek() {
 		n, b.err = b.read(part)
 		b.ahead = append(b.ahead, part[:n]...)
 	}
+}
+
+// awaitStatus returns the grpc-status if peek finds it within a time and before any message, or "".
+func (b *grpcBody) awaitStatus(within time.Duration) string {
+	if await(b.peeked, within) && b.peekedTrailer() {
+		return b.status()
+	}
+	return ""
 }
 
 // peekedTrailer reports whether peek has found the call's result before any message. After a message

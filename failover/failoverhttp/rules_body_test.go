@@ -381,7 +381,8 @@ func TestTrailerOfAGRPCResponse(t *testing.T) {
 				StatusCode: http.StatusOK, Header: headerOf("Content-Type", "application/grpc"),
 				Body: body, Trailer: headerOf(grpcStatus, status, httpheader.Because, "db"),
 			})
-			all = list(a.statusOfGRPC(resp))
+			seen, _ := a.statusOfGRPC(resp)
+			all = list(seen)
 			resp.Body.Read(nil)
 			io.ReadAll(resp.Body)
 			io.ReadAll(resp.Body)
@@ -400,7 +401,7 @@ func TestTrailerOfAGRPCResponse(t *testing.T) {
 			{"after a message it is reported once", result(&source{text: "m"}, "4"), list("", "reported", "")},
 			{"a late one is like a cut", result(&source{delay: 4*sec + drainGrace}, "14"), list("", "reported", "Watch LostConnAt")},
 			{"a client error is not reported", result(&source{text: "m"}, "5"), list("")},
-			{"a response without a body has none", attemptOf(t).statusOfGRPC(responseOf(200)), ""},
+			{"a response without a body has none", list(attemptOf(t).statusOfGRPC(responseOf(200))), list("", false)},
 			{"Connect has its code in an object", list(inConnect(`{"error":{"code":"canceled"}}`), inConnect(`["error",{"code":"internal"}]`)), list("1", "")},
 			{"it must be the error's", list(inConnect(`{"error":{},"code":"internal"}`), inConnect(`{"a":x,"error":{"code":"internal"}}`)), list("", "")},
 			{"it must not be empty", inConnect(`{"error":{"code":""}}`), ""},

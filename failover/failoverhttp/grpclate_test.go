@@ -15,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
+	"github.com/murmuration-go/murmuration/retry"
 )
 
 // unavailableServer is a gRPC-Web server that sends its headers at once, and UNAVAILABLE after a delay.
@@ -37,7 +38,7 @@ func newUnavailableServer(t *testing.T, attemptTimeout time.Duration) *unavailab
 	})
 	g, err := failover.New("svc", failover.Config{
 		Endpoints: []failover.Endpoint{{URL: "http://a"}},
-		Breaker:   breaker.Config{AttemptTimeout: attemptTimeout},
+		Retry:     retry.Policy{AttemptTimeout: attemptTimeout},
 		Logger:    slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
@@ -97,9 +98,9 @@ func TestALateGRPCStatusFailsAProbe(t *testing.T) {
 func TestAnIdleGRPCStreamIsASuccessfulProbe(t *testing.T) {
 	const ms = time.Millisecond
 	for name, tc := range map[string]struct{ attemptTimeout, deadline, wantDelay time.Duration }{
-		"a long deadline":        {0, time.Hour, 250 * ms},
+		"a long deadline":        {0, time.Hour, 500 * ms},
 		"a short deadline":       {0, 200 * ms, 50 * ms},
-		"a short AttemptTimeout": {100 * ms, time.Hour, 250 * ms}, // It ends when the response begins.
+		"a short AttemptTimeout": {100 * ms, time.Hour, 25 * ms},
 		"hardly any time":        {0, 40 * ms, 20 * ms},
 	} {
 		inBubble(t, name, func(t *testing.T) {
@@ -118,6 +119,79 @@ func TestAnIdleGRPCStreamIsASuccessfulProbe(t *testing.T) {
 				}
 				_ = resp.Body.Close()
 				cancel()
+			}
+		})
+	}
+}
+
+// Only a failure that waiting could have caught is a reason to delay the next idle stream.
+func TestWhichGRPCResultsMakeTheNextCallWait(t *testing.T) {
+	const ms = time.Millisecond
+	trailer := func(status string) string { return web(0x80, "grpc-status: "+status+"\r\n") }
+	for name, tc := range map[string]struct {
+		header, body     string
+		delay, wantDelay time.Duration
+	}{
+		"a failure in the trailer":   {"", trailer("14"), 0, 500 * ms},
+		"one that comes late":        {"", trailer("14"), 100 * ms, 500 * ms},
+		"the cut of an idle stream":  {"", trailer("14"), time.Minute, 20 * ms},
+		"a failure after a message":  {"", web(0, "reply") + trailer("14"), 100 * ms, 20 * ms},
+		"a failure in the header":    {"14", "", 0, 20 * ms},
+		"an error of the caller":     {"", trailer("5"), 0, 20 * ms},
+		"a stream that has no event": {"", trailer("0"), 0, 20 * ms},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			base := pipeServer(t, func(n int, w http.ResponseWriter, r *http.Request) {
+				w.Header().Set("Content-Type", "application/grpc-web+proto")
+				if n > 1 {
+					_ = http.NewResponseController(w).Flush()
+					<-r.Context().Done()
+					return
+				}
+				w.Header().Set("Grpc-Status", tc.header)
+				_ = http.NewResponseController(w).Flush()
+				time.Sleep(tc.delay)
+				_, _ = io.WriteString(w, tc.body)
+			})
+			s := newSetup(t, failover.Config{}, base, "http://a")
+			read2(s.client.Post("http://svc/", "application/grpc-web+proto", http.NoBody))(t)
+			for i, want := range []time.Duration{tc.wantDelay, 20 * ms} {
+				start := time.Now()
+				resp, err := s.client.Post("http://svc/", "application/grpc-web+proto", http.NoBody)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if took := time.Since(start); took != want {
+					t.Errorf("stream %d has begun after %v, want %v", i, took, want)
+				}
+				_ = resp.Body.Close()
+			}
+		})
+	}
+}
+
+// The server has had time to work on such a call.
+func TestALateGRPCStatusCausesNoRetry(t *testing.T) {
+	for _, status := range []string{"14", "8", "2"} {
+		inBubble(t, status, func(t *testing.T) {
+			var requests atomic.Int64
+			base := pipeServer(t, func(_ int, w http.ResponseWriter, _ *http.Request) {
+				requests.Add(1)
+				w.Header().Set("Content-Type", "application/grpc")
+				_ = http.NewResponseController(w).Flush()
+				time.Sleep(100 * time.Millisecond)
+				w.Header().Set(http.TrailerPrefix+"Grpc-Status", status)
+			})
+			s := newSetup(t, failover.Config{}, base, "http://a")
+			s.transport.ResendStatus = func(int) bool { return true }
+			for range 5 {
+				resp, err := s.client.Post("http://svc/", "application/grpc", http.NoBody)
+				if read(t, resp, err); resp.Trailer.Get("Grpc-Status") != status {
+					t.Errorf("the trailer is %v", resp.Trailer)
+				}
+			}
+			if n := requests.Load(); n != 5 {
+				t.Errorf("5 calls have sent %d requests", n)
 			}
 		})
 	}
