@@ -21,9 +21,7 @@ const (
 type causeCounter struct {
 	mu     sync.Mutex
 	all    map[string]uint64 // cumulative, by encoded chain
-	recent []causeBucket     // the newest last
-
-	namedAt time.Duration // of the last response that has named a dependency; 0 if none has
+	recent []causeBucket     // those of the last sharedOutageMemory, the newest last
 
 	excused   atomic.Uint64            // see RecordDownstreamFailure
 	throttled atomic.Uint64            // see RecordThrottled
@@ -62,27 +60,31 @@ func (e *Endpoint) RecordCause(now time.Duration, chain string) {
 		n.all = map[string]uint64{}
 	}
 	n.all[chain]++
-	if chain != causechain.Own {
-		n.namedAt = now
-	}
 	for i := range slices.Backward(n.recent) {
 		if s := &n.recent[i]; s.chain == chain && s.at <= now && now-s.at < time.Second {
 			s.count++
 			return
 		}
 	}
-	n.recent = append(slices.DeleteFunc(n.recent, func(s causeBucket) bool { return now-s.at >= causePeriod }), causeBucket{chain, now, 1})
+	n.recent = append(slices.DeleteFunc(n.recent, func(s causeBucket) bool { return now-s.at >= sharedOutageMemory }), causeBucket{chain, now, 1})
 }
 
-// namedDependencyWithin reports whether a response has named a dependency in the given period.
-func (e *Endpoint) namedDependencyWithin(now, period time.Duration) bool {
+// namedWithin returns the services that responses have named in the given period, which must not exceed
+// sharedOutageMemory.
+func (e *Endpoint) namedWithin(now, period time.Duration) (services []string) {
 	n := e.causeCounts()
 	if n == nil {
-		return false
+		return nil
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.namedAt != 0 && now-n.namedAt < period
+	for _, s := range n.recent {
+		if now-s.at < period {
+			services = append(services, causechain.Services(s.chain)...)
+		}
+	}
+	slices.Sort(services)
+	return slices.Compact(services)
 }
 
 // RecordDownstreamFailure counts a failed response that was caused by a downstream dependency and

@@ -82,7 +82,7 @@ func (s *Service) findCulprit(now time.Duration, st *model.ServiceStatus, inUse 
 		v.Serves = v.Serves || status.Cause != model.CauseUnresponsive && now-clockOf(outcomes[i].okAt) <= servesWithin
 		v.Endpoints = append(v.Endpoints, culprit.Endpoint{
 			Name: e.name, State: e.stateForCulprit(now, status, &outcomes[i], firstFailure, failed), Spare: status.Spare,
-			Responses: e.Causes(now), NamedDependency: e.namedDependencyWithin(now, sharedOutageMemory), Announced: e.announcedChain(),
+			Responses: e.Causes(now), Named: e.namedWithin(now, sharedOutageMemory), Announced: e.announcedChain(),
 			OwnPath: e.OwnPathBroken(now), OthersFail: othersFail(e.Advice()),
 		})
 	}

@@ -26,7 +26,7 @@ func (e *Endpoint) OwnPathBroken(now time.Duration) bool {
 	if e == nil {
 		return false
 	}
-	if e.announcedChain() != nil && e.namedDependencyWithin(now, causePeriod) {
+	if e.announcedChain() != nil && len(e.namedWithin(now, causePeriod)) > 0 {
 		return false // The server and its responses agree that a dependency fails, which can open the local breaker.
 	}
 	if own := lastReported(e, (*User).breaker); own != nil && (*own).OwnPath() {

@@ -28,9 +28,9 @@ type Endpoint struct {
 	State State
 	Spare bool // the process prefers other endpoints
 
-	Responses       []model.Blame // the cause chains in its failed responses
-	NamedDependency bool          // a response has recently named a dependency; this outlasts Responses
-	Announced       []string      // the cause chain that its own process publishes by gossip
+	Responses []model.Blame // the cause chains in its failed responses
+	Named     []string      // the services that those have named, over a longer time
+	Announced []string      // the cause chain that its own process publishes by gossip
 
 	OwnPath    bool // other members reach it, but this one does not
 	OthersFail bool // the cluster has seen the attempts of other members fail there too
@@ -57,12 +57,13 @@ func Find(v *Evidence) model.Culprit {
 	chain, downstream := dependency(v, &c)
 	noAttemptFailed := v.Failed == model.FailedAttempts{}
 	tooFewToTell := v.Failed.TimedOut+v.Failed.Other+v.Failed.Throttled < minOwnFailures
+	failsAfterOutage := v.Previous.Kind == model.CulpritDependency && !noAttemptFailed
 	switch {
 	case c.ownPath:
 		return model.Culprit{Kind: model.CulpritNetworkPath}
 	case floods(v): // A flooded service can overload its dependencies, or leave them no time.
 		return model.Culprit{Kind: model.CulpritFlood}
-	case downstream && c.siblingsReachDependencies(&v.Previous):
+	case (downstream || failsAfterOutage) && c.siblingsReachDependencies(&v.Previous):
 		return model.Culprit{Kind: model.CulpritEndpoint, Endpoint: c.onlyFaulty.Name}
 	case len(chain) > 0:
 		return model.Culprit{Kind: model.CulpritDependency, Chain: chain}
@@ -92,7 +93,7 @@ type census struct {
 	onlyFaulty *Endpoint // set if it is Faulty, and no other endpoint is unwell
 
 	// These are about the other endpoints than onlyFaulty. A sibling is one that the process prefers just as much.
-	otherWorks, siblingIsReliable, otherNamesDependency bool
+	otherWorks, siblingIsReliable, otherSharesDependency bool
 
 	ownPath    bool // most unwell endpoints fail only for this process
 	othersFail bool
@@ -126,15 +127,20 @@ func takeCensus(v *Evidence) (c census) {
 		}
 		c.otherWorks = c.otherWorks || e.State >= Working
 		c.siblingIsReliable = c.siblingIsReliable || e.State == Reliable && e.Spare == c.onlyFaulty.Spare
-		c.otherNamesDependency = c.otherNamesDependency || e.NamedDependency
+		c.otherSharesDependency = c.otherSharesDependency || shareDependency(e, c.onlyFaulty)
 	}
 	return c
 }
 
-// siblingsReachDependencies reports whether only one endpoint has trouble with the dependency that it names.
+// shareDependency reports whether the responses of two endpoints have named the same service.
+func shareDependency(a, b *Endpoint) bool {
+	return slices.ContainsFunc(a.Named, func(service string) bool { return slices.Contains(b.Named, service) })
+}
+
+// siblingsReachDependencies reports whether only one endpoint has trouble with the suspected dependency.
 func (c *census) siblingsReachDependencies(previous *model.Culprit) bool {
 	switch {
-	case c.onlyFaulty == nil, c.otherNamesDependency:
+	case c.onlyFaulty == nil, c.otherSharesDependency:
 		return false
 	case len(c.onlyFaulty.Announced) > 0: // A member that finds its own network path broken announces none.
 		return false

@@ -2,7 +2,6 @@ package culprit
 
 import (
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
@@ -14,8 +13,11 @@ func says(chain string, n uint64) model.Blame {
 }
 
 func pod(name string, state State, responses ...model.Blame) Endpoint {
-	named := slices.ContainsFunc(responses, func(b model.Blame) bool { return len(b.Services) > 0 })
-	return Endpoint{Name: name, State: state, Responses: responses, NamedDependency: named}
+	e := Endpoint{Name: name, State: state, Responses: responses}
+	for _, b := range responses {
+		e.Named = append(e.Named, b.Services...)
+	}
+	return e
 }
 
 func announcing(chain string, e Endpoint) Endpoint {
@@ -99,6 +101,10 @@ func TestFind(t *testing.T) {
 		{"its sibling has had few attempts", seen(excused, faulty(says("db", 10)), pod("b", Working)), behind("db")},
 		{"unless the pod is known to be bad", after(endpoint("a"), seen(excused, faulty(says("db", 10)), pod("b", Working))), endpoint("a")},
 		{"its sibling has named one too", seen(excused, faulty(says("db", 10)), pod("b", Reliable, says("db", 1))), behind("db")},
+		{"or one on the way to it", seen(excused, faulty(says("stock db", 10)), pod("b", Reliable, says("stock", 1))), behind("stock db")},
+		{"its sibling has named another one", seen(excused, faulty(says("db", 10)), pod("b", Reliable, says("mail", 1))), endpoint("a")},
+		{"its probe fails after an outage", after(behind("db"), seen(model.FailedAttempts{TimedOut: 1}, faulty(), pod("b", Reliable))), endpoint("a")},
+		{"it has had no probe since", after(behind("db"), seen(noneFailed, faulty(), pod("b", Reliable))), behind("db")},
 		{"a standby has its own dependencies", seen(excused, faulty(says("db", 10)), spare(pod("b", Reliable))), behind("db")},
 		{"the primary fails by itself", seen(errorsOnly, faulty(), spare(pod("b", Working))), endpoint("a")},
 
