@@ -28,11 +28,9 @@ type connHealth struct {
 	// clears it, and so does a response on a new connection.
 	dialFailed atomic.Bool
 
-	// failedInTrailer makes the next gRPC response wait longer for its trailer, which clears it.
-	failedInTrailer atomic.Bool
-
-	streak timeoutStreak
-	check  checkHistory
+	trailerWait trailerWait
+	streak      timeoutStreak
+	check       checkHistory
 }
 
 // timeoutStreak counts consecutive requests that have ended by their callers' deadlines. A response

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
@@ -66,25 +65,6 @@ func withGRPCBody(resp *http.Response) *http.Response {
 	return &b.copied
 }
 
-// maxTrailerWait replaces drainGrace for one call after a call has failed with only a trailer. Silence then
-// suggests another such failure, and not an idle stream. If that counted as a success first, it would
-// interrupt the run of failures that opens the circuit breaker, or close the breaker as its probe.
-const maxTrailerWait = 500 * time.Millisecond
-
-// extraTrailerWait returns how much longer than drainGrace the attempt waits for the first message or the
-// trailer. It leaves most of its time to the caller, because an idle stream sends neither.
-func (a *attempt) extraTrailerWait() time.Duration {
-	failed := &a.health.failedInTrailer
-	if !failed.Load() || !failed.Swap(false) { // Load spares most requests the write.
-		return 0
-	}
-	wait := maxTrailerWait
-	if deadline, limited := a.loop.Deadline(); limited {
-		wait = min(wait, time.Until(deadline)/4)
-	}
-	return max(wait-drainGrace, 0)
-}
-
 // statusOfGRPC returns the grpc-status of a result of withGRPCBody. It returns "" if the body has a
 // message, or if nothing arrives in time, as on an idle stream. If such a call fails later, the
 // failure is reported to the group then.
@@ -96,22 +76,36 @@ func (a *attempt) statusOfGRPC(resp *http.Response) (status string, late bool) {
 	if !inBody {
 		return resp.Header.Get(grpcStatus), false
 	}
-	extraWait := a.extraTrailerWait()
 	go b.peek()
-	status = b.awaitStatus(drainGrace)
-	if status == "" && extraWait > 0 {
-		status = b.awaitStatus(extraWait)
+	if await(b.peeked, drainGrace) {
+		status = b.peekedStatus()
+	} else {
+		status = a.awaitFailure(b)
 		late = true
 	}
-	switch {
-	case isFailure(asHTTP(status)):
-		a.health.failedInTrailer.Store(true)
-	case status == "", late:
+	if status == "" {
 		a.reportLaterFailure(b)
 		return "", false
 	}
+	if isFailure(asHTTP(status)) {
+		a.health.trailerWait.recordFailure()
+	}
 	copyTrailer(resp, b.source)
 	return status, late
+}
+
+// awaitFailure returns the grpc-status of a silent response if that turns out to be a failure, or "".
+func (a *attempt) awaitFailure(b *grpcBody) string {
+	wait := a.health.trailerWait.take(a.loop)
+	if wait == 0 || !await(b.peeked, wait) {
+		return ""
+	}
+	status := b.peekedStatus()
+	if !isFailure(asHTTP(status)) {
+		return ""
+	}
+	a.health.trailerWait.giveBack()
+	return status
 }
 
 // reportLaterFailure makes b tell the group if the caller reads a failure from it.
@@ -123,7 +117,7 @@ func (a *attempt) reportLaterFailure(b *grpcBody) {
 		case clock.Now()-began >= evidence.RoutineCutAfter: // Earlier statuses count one by one.
 			err = attempts.Mark{LostConnAt: began, Watch: true}.On(err)
 		case b.peekedTrailer():
-			health.failedInTrailer.Store(true)
+			health.trailerWait.recordFailure()
 		}
 		x.reportBrokenBody(endpoint, err)
 	}
@@ -159,12 +153,12 @@ func (b *grpcBody) peek() {
 	}
 }
 
-// awaitStatus returns the grpc-status if peek finds it within a time and before any message, or "".
-func (b *grpcBody) awaitStatus(within time.Duration) string {
-	if await(b.peeked, within) && b.peekedTrailer() {
-		return b.status()
+// peekedStatus returns the grpc-status if peek has found it before any message, or "".
+func (b *grpcBody) peekedStatus() string {
+	if !b.peekedTrailer() {
+		return ""
 	}
-	return ""
+	return b.status()
 }
 
 // peekedTrailer reports whether peek has found the call's result before any message. After a message

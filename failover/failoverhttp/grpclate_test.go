@@ -15,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -99,9 +100,8 @@ func TestAnIdleGRPCStreamIsASuccessfulProbe(t *testing.T) {
 	const ms = time.Millisecond
 	for name, tc := range map[string]struct{ attemptTimeout, deadline, wantDelay time.Duration }{
 		"a long deadline":        {0, time.Hour, 500 * ms},
-		"a short deadline":       {0, 200 * ms, 50 * ms},
-		"a short AttemptTimeout": {100 * ms, time.Hour, 25 * ms},
-		"hardly any time":        {0, 40 * ms, 20 * ms},
+		"a short deadline":       {0, 220 * ms, 70 * ms},
+		"a short AttemptTimeout": {100 * ms, time.Hour, 40 * ms},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			s := newUnavailableServer(t, tc.attemptTimeout)
@@ -195,4 +195,35 @@ func TestALateGRPCStatusCausesNoRetry(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A server that sheds load refuses some calls at once, and sends the headers of the others early.
+func TestFailuresDelayOnlyOneIdleGRPCStream(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		base := pipeServer(t, func(n int, w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "application/grpc-web+proto")
+			if n%2 == 1 {
+				_, _ = io.WriteString(w, web(0x80, "grpc-status: 14\r\n"))
+				return
+			}
+			_ = http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+		})
+		s := newSetup(t, failover.Config{}, base, "http://a")
+		delayed := 0
+		for range 20 {
+			start := time.Now()
+			resp, err := s.client.Post("http://svc/", "application/grpc-web+proto", http.NoBody)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if time.Since(start) > 20*time.Millisecond {
+				delayed++
+			}
+			_ = resp.Body.Close()
+		}
+		if delayed != 1 {
+			t.Errorf("%d calls were delayed, want 1", delayed)
+		}
+	})
 }

@@ -1,0 +1,52 @@
+package failoverhttp
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+// A gRPC response that is silent for drainGrace counts as a success, because it may be an idle stream. But
+// a failure in the trailer can be just as late if the server, the network or this process is busy. That
+// success then interrupts the run of failures that opens the circuit breaker, or closes it as its probe.
+
+// maxTrailerWait is how long a silent response is awaited in total if it is likely to be a failure.
+const maxTrailerWait = 500 * time.Millisecond
+
+// trailerWait decides whether a silent response of an endpoint is awaited for longer than drainGrace. That
+// begins when a call has failed with only a trailer, applies to one call at a time, and ends for good with
+// the first wait that finds no failure. If it delayed many successes, the failures would seem to dominate.
+type trailerWait struct {
+	state atomic.Int32
+}
+
+// The states of a trailerWait.
+const (
+	trailerWaitNotNeeded = iota
+	trailerWaitAvailable
+	trailerWaitTaken
+)
+
+// recordFailure records that a call has failed with only a trailer.
+func (w *trailerWait) recordFailure() {
+	w.state.CompareAndSwap(trailerWaitNotNeeded, trailerWaitAvailable)
+}
+
+// take returns how much longer an attempt with the given context may wait, or 0. It leaves most of the
+// attempt's time to the caller.
+func (w *trailerWait) take(ctx context.Context) time.Duration {
+	wait := maxTrailerWait - drainGrace
+	if deadline, limited := ctx.Deadline(); limited {
+		wait = min(wait, time.Until(deadline)/4)
+	}
+	if wait <= 0 {
+		return 0
+	}
+	if !w.state.CompareAndSwap(trailerWaitAvailable, trailerWaitTaken) {
+		return 0
+	}
+	return wait
+}
+
+// giveBack is called by an attempt whose wait has found a failure.
+func (w *trailerWait) giveBack() { w.state.Store(trailerWaitAvailable) }
