@@ -127,14 +127,17 @@ func takeCensus(v *Evidence) (c census) {
 		}
 		c.otherWorks = c.otherWorks || e.State >= Working
 		c.siblingIsReliable = c.siblingIsReliable || e.State == Reliable && e.Spare == c.onlyFaulty.Spare
-		c.otherSharesDependency = c.otherSharesDependency || shareDependency(e, c.onlyFaulty)
+		c.otherSharesDependency = c.otherSharesDependency || mayShareDependency(e, c.onlyFaulty)
 	}
 	return c
 }
 
-// shareDependency reports whether the responses of two endpoints have named the same service.
-func shareDependency(a, b *Endpoint) bool {
-	return slices.ContainsFunc(a.Named, func(service string) bool { return slices.Contains(b.Named, service) })
+// mayShareDependency reports whether a sibling has named a dependency that may explain the faulty endpoint too.
+func mayShareDependency(sibling, faulty *Endpoint) bool {
+	if len(faulty.Named) == 0 { // A server that waits for its dependency sends no response.
+		return len(sibling.Named) > 0
+	}
+	return slices.ContainsFunc(sibling.Named, func(service string) bool { return slices.Contains(faulty.Named, service) })
 }
 
 // siblingsReachDependencies reports whether only one endpoint has trouble with the suspected dependency.

@@ -103,6 +103,7 @@ func TestFind(t *testing.T) {
 		{"its sibling has named one too", seen(excused, faulty(says("db", 10)), pod("b", Reliable, says("db", 1))), behind("db")},
 		{"or one on the way to it", seen(excused, faulty(says("stock db", 10)), pod("b", Reliable, says("stock", 1))), behind("stock db")},
 		{"its sibling has named another one", seen(excused, faulty(says("db", 10)), pod("b", Reliable, says("mail", 1))), endpoint("a")},
+		{"it may be waiting for the same one", seen(timeouts, faulty(), pod("b", Reliable, says("db", 2))), behind("db")},
 		{"its probe fails after an outage", after(behind("db"), seen(model.FailedAttempts{TimedOut: 1}, faulty(), pod("b", Reliable))), endpoint("a")},
 		{"it has had no probe since", after(behind("db"), seen(noneFailed, faulty(), pod("b", Reliable))), behind("db")},
 		{"a standby has its own dependencies", seen(excused, faulty(says("db", 10)), spare(pod("b", Reliable))), behind("db")},
