@@ -83,12 +83,15 @@ func (a *attempt) statusOfGRPC(resp *http.Response) (status string, late bool) {
 		status = a.awaitFailure(b)
 		late = true
 	}
+	switch {
+	case isFailure(asHTTP(status)):
+		a.health.trailerWait.recordFailure()
+	case !late:
+		a.health.trailerWait.recordSuccess()
+	}
 	if status == "" {
 		a.reportLaterFailure(b)
 		return "", false
-	}
-	if isFailure(asHTTP(status)) {
-		a.health.trailerWait.recordFailure()
 	}
 	copyTrailer(resp, b.source)
 	return status, late

@@ -227,3 +227,29 @@ func TestFailuresDelayOnlyOneIdleGRPCStream(t *testing.T) {
 		}
 	})
 }
+
+// In a partial outage, a late failure keeps counting as a broken response.
+func TestAPromptGRPCSuccessSuspendsTheLongerWait(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		trailer := web(0x80, "grpc-status: 14\r\n")
+		base := pipeServer(t, func(n int, w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/grpc-web+proto")
+			if n == 2 {
+				_, _ = io.WriteString(w, web(0, "reply"))
+				return
+			}
+			_ = http.NewResponseController(w).Flush()
+			time.Sleep(100 * time.Millisecond)
+			_, _ = io.WriteString(w, trailer)
+		})
+		s := newSetup(t, failover.Config{}, base, "http://a")
+		for i, want := range []time.Duration{20 * time.Millisecond, 0, 20 * time.Millisecond, 100 * time.Millisecond} {
+			start := time.Now()
+			resp, err := s.client.Post("http://svc/", "application/grpc-web+proto", http.NoBody)
+			if took := time.Since(start); took != want {
+				t.Errorf("call %d has returned after %v, want %v", i, took, want)
+			}
+			read(t, resp, err)
+		}
+	})
+}

@@ -14,8 +14,8 @@ import (
 const maxTrailerWait = 500 * time.Millisecond
 
 // trailerWait decides whether a silent response of an endpoint is awaited for longer than drainGrace. That
-// begins when a call has failed with only a trailer, applies to one call at a time, and ends for good with
-// the first wait that finds no failure. If it delayed many successes, the failures would seem to dominate.
+// applies to one call at a time, while calls fail with only a trailer. It ends for good with the first wait
+// that finds no failure: if it delayed many successes, the failures would seem to dominate.
 type trailerWait struct {
 	state atomic.Int32
 }
@@ -30,6 +30,13 @@ const (
 // recordFailure records that a call has failed with only a trailer.
 func (w *trailerWait) recordFailure() {
 	w.state.CompareAndSwap(trailerWaitNotNeeded, trailerWaitAvailable)
+}
+
+// recordSuccess records a response that was neither silent nor such a failure.
+func (w *trailerWait) recordSuccess() {
+	if w.state.Load() == trailerWaitAvailable { // Load spares most calls the write.
+		w.state.CompareAndSwap(trailerWaitAvailable, trailerWaitNotNeeded)
+	}
 }
 
 // take returns how much longer an attempt with the given context may wait, or 0. It leaves most of the
