@@ -46,13 +46,19 @@ func asHTTP(status string) int {
 	return http.StatusBadRequest
 }
 
-// withGRPCBody returns resp, or a copy with a grpcBody if the result of a call is still to come. net/http
+// detectGRPC sets a.grpc, and returns the response that takes the place of resp.
+func (a *attempt) detectGRPC(resp *http.Response) *http.Response {
+	a.grpc = resp.StatusCode == http.StatusOK && hasGRPCStatus(resp)
+	if !a.grpc {
+		return resp
+	}
+	return withGRPCBody(resp)
+}
+
+// withGRPCBody returns a gRPC response, or a copy with a grpcBody if its result is still to come. net/http
 // writes the trailer of resp when a read reaches the end of the body. That can happen in the background,
 // while the transport or the caller is looking at the copy.
 func withGRPCBody(resp *http.Response) *http.Response {
-	if resp.StatusCode != http.StatusOK || !hasGRPCStatus(resp) {
-		return resp
-	}
 	if resp.Header.Get(grpcStatus) != "" || resp.Body == http.NoBody {
 		return resp
 	}

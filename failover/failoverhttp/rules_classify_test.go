@@ -54,7 +54,8 @@ func TestHowAResponseIsClassified(t *testing.T) {
 			return marksOf(attemptOf(t, changes...).classifyResponse(responseOf(code), nil, false, false))
 		}
 		withHeader := func(internal bool, resp *http.Response, changes ...attemptChange) string {
-			return marksOf(attemptOf(t, changes...).classifyResponse(resp, nil, internal, true))
+			a := attemptOf(t, changes...)
+			return marksOf(a.classifyResponse(a.detectGRPC(resp), nil, internal, true))
 		}
 		all := func(int) bool { return true }
 		failStatus := func(a *attempt) { a.t.FailStatus = all }
@@ -134,7 +135,8 @@ func TestHowAResponseIsClassified(t *testing.T) {
 func TestDetailsOfAClassifiedResponse(t *testing.T) {
 	checkRules(t, func(t *testing.T) []rule {
 		classified := func(resp *http.Response, changes ...attemptChange) error {
-			return attemptOf(t, changes...).classifyResponse(resp, nil, true, true)
+			a := attemptOf(t, changes...)
+			return a.classifyResponse(a.detectGRPC(resp), nil, true, true)
 		}
 		pause := func(code int, changes ...attemptChange) time.Duration {
 			for err := classified(responseOf(code, "Retry-After", "2"), changes...); err != nil; err = errors.Unwrap(err) {
