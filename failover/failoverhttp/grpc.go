@@ -103,7 +103,7 @@ func (a *attempt) statusOfGRPC(resp *http.Response) (status string, late bool) {
 	return status, late
 }
 
-// awaitFailure returns the grpc-status of a silent response if that turns out to be a failure, or "".
+// awaitFailure returns the grpc-status of an idle response if that turns out to be a failure, or "".
 func (a *attempt) awaitFailure(b *grpcBody) string {
 	wait := a.health.trailerWait.take(a.loop)
 	if wait == 0 || !await(b.peeked, wait) {
@@ -119,7 +119,9 @@ func (a *attempt) awaitFailure(b *grpcBody) string {
 
 // reportLaterFailure makes b tell the group if the caller reads a failure from it.
 func (a *attempt) reportLaterFailure(b *grpcBody) {
-	x, endpoint, health := a.exchange, a.endpoint, a.health
+	x := a.exchange
+	endpoint := a.endpoint
+	health := a.health
 	began := clock.Now()
 	b.failed = func(err error) {
 		switch {

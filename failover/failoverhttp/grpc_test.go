@@ -52,7 +52,7 @@ func TestGRPCStatus(t *testing.T) {
 	}
 }
 
-// The transport goes on reading a silent response in the background. A caller such as
+// The transport goes on reading an idle response in the background. A caller such as
 // httputil.ReverseProxy looks at the trailer before it reads the body, so that must not change.
 func TestALateGRPCTrailerAppearsOnlyWhenTheCallerReadsIt(t *testing.T) {
 	for name, declared := range map[string]bool{"declared": true, "undeclared": false} {

@@ -6,14 +6,15 @@ import (
 	"time"
 )
 
-// A gRPC response that is silent for drainGrace counts as a success, because it may be an idle stream. But
-// a failure in the trailer can be just as late if the server, the network or this process is busy. That
-// success then interrupts the run of failures that opens the circuit breaker, or closes it as its probe.
+// A gRPC response is idle if neither a message nor the trailer follows its headers within drainGrace. It
+// then counts as a success, because it may be a stream without events. But a failure in the trailer can be
+// just as late if the server, the network or this process is busy. That success then interrupts the run of
+// failures that opens the circuit breaker, or closes the breaker as its probe.
 
-// maxTrailerWait is how long a silent response is awaited in total if it is likely to be a failure.
+// maxTrailerWait is how long an idle response is awaited in total if it is likely to be a failure.
 const maxTrailerWait = 500 * time.Millisecond
 
-// trailerWait decides whether a silent response of an endpoint is awaited for longer than drainGrace. That
+// trailerWait decides whether an idle response of an endpoint is awaited for longer than drainGrace. That
 // applies to one call at a time, while calls fail with only a trailer. It ends for good with the first wait
 // that finds no failure: if it delayed many successes, the failures would seem to dominate.
 type trailerWait struct {
@@ -32,7 +33,7 @@ func (w *trailerWait) recordFailure() {
 	w.state.CompareAndSwap(trailerWaitNotNeeded, trailerWaitAvailable)
 }
 
-// recordSuccess records a response that was neither silent nor such a failure.
+// recordSuccess records a response that was neither idle nor such a failure.
 func (w *trailerWait) recordSuccess() {
 	if w.state.Load() == trailerWaitAvailable { // Load spares most calls the write.
 		w.state.CompareAndSwap(trailerWaitAvailable, trailerWaitNotNeeded)
