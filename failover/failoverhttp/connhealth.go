@@ -28,9 +28,8 @@ type connHealth struct {
 	// clears it, and so does a response on a new connection.
 	dialFailed atomic.Bool
 
-	trailerWait trailerWait
-	streak      timeoutStreak
-	check       checkHistory
+	streak timeoutStreak
+	check  checkHistory
 }
 
 // timeoutStreak counts consecutive requests that have ended by their callers' deadlines. A response

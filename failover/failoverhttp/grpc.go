@@ -72,66 +72,28 @@ func withGRPCBody(resp *http.Response) *http.Response {
 }
 
 // statusOfGRPC returns the grpc-status of a result of withGRPCBody. It returns "" if the body has a
-// message, or if nothing arrives in time, as on an idle stream. If such a call fails later, the
+// message, or if nothing arrives within drainGrace, as on an idle stream. If such a call fails later, the
 // failure is reported to the group then.
-//
-// late says that the status is a failure that came after drainGrace. The server may have worked on the
-// call in that time, so it must not be repeated.
-func (a *attempt) statusOfGRPC(resp *http.Response) (status string, late bool) {
+func (a *attempt) statusOfGRPC(resp *http.Response) string {
 	b, inBody := resp.Body.(*grpcBody)
 	if !inBody {
-		return resp.Header.Get(grpcStatus), false
+		return resp.Header.Get(grpcStatus)
 	}
 	go b.peek()
-	if await(b.peeked, drainGrace) {
-		status = b.peekedStatus()
-	} else {
-		status = a.awaitFailure(b)
-		late = true
+	peeked := await(b.peeked, drainGrace)
+	if peeked && b.peekedTrailer() {
+		copyTrailer(resp, b.source)
+		return b.status()
 	}
-	switch {
-	case isFailure(asHTTP(status)):
-		a.health.trailerWait.recordFailure()
-	case !late:
-		a.health.trailerWait.recordSuccess()
-	}
-	if status == "" {
-		a.reportLaterFailure(b)
-		return "", false
-	}
-	copyTrailer(resp, b.source)
-	return status, late
-}
-
-// awaitFailure returns the grpc-status of an idle response if that turns out to be a failure, or "".
-func (a *attempt) awaitFailure(b *grpcBody) string {
-	wait := a.health.trailerWait.take(a.loop)
-	if wait == 0 || !await(b.peeked, wait) {
-		return ""
-	}
-	status := b.peekedStatus()
-	if !isFailure(asHTTP(status)) {
-		return ""
-	}
-	a.health.trailerWait.giveBack()
-	return status
-}
-
-// reportLaterFailure makes b tell the group if the caller reads a failure from it.
-func (a *attempt) reportLaterFailure(b *grpcBody) {
-	x := a.exchange
-	endpoint := a.endpoint
-	health := a.health
+	x, endpoint := a.exchange, a.endpoint
 	began := clock.Now()
 	b.failed = func(err error) {
-		switch {
-		case clock.Now()-began >= evidence.RoutineCutAfter: // Earlier statuses count one by one.
+		if clock.Now()-began >= evidence.RoutineCutAfter { // Earlier statuses count one by one.
 			err = attempts.Mark{LostConnAt: began, Watch: true}.On(err)
-		case b.peekedTrailer():
-			health.trailerWait.recordFailure()
 		}
 		x.reportBrokenBody(endpoint, err)
 	}
+	return ""
 }
 
 // grpcBody is the body of a response whose trailer has the result of the call.
@@ -162,14 +124,6 @@ func (b *grpcBody) peek() {
 		n, b.err = b.read(part)
 		b.ahead = append(b.ahead, part[:n]...)
 	}
-}
-
-// peekedStatus returns the grpc-status if peek has found it before any message, or "".
-func (b *grpcBody) peekedStatus() string {
-	if !b.peekedTrailer() {
-		return ""
-	}
-	return b.status()
 }
 
 // peekedTrailer reports whether peek has found the call's result before any message. After a message

@@ -4,11 +4,13 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // TestGRPCStatus checks that gRPC responses are classified by their grpc-status, in the header or
@@ -81,4 +83,57 @@ func TestALateGRPCTrailerAppearsOnlyWhenTheCallerReadsIt(t *testing.T) {
 			s.Want(t, success, failure)
 		})
 	}
+}
+
+// The server has had time to work on such a call.
+func TestALateGRPCStatusCausesNoRetry(t *testing.T) {
+	for _, status := range []string{"14", "8", "2"} {
+		inBubble(t, status, func(t *testing.T) {
+			var requests atomic.Int64
+			base := pipeServer(t, func(_ int, w http.ResponseWriter, _ *http.Request) {
+				requests.Add(1)
+				w.Header().Set("Content-Type", "application/grpc")
+				_ = http.NewResponseController(w).Flush()
+				time.Sleep(100 * time.Millisecond)
+				w.Header().Set(http.TrailerPrefix+"Grpc-Status", status)
+			})
+			s := newSetup(t, failover.Config{}, base, "http://a")
+			s.transport.ResendStatus = func(int) bool { return true }
+			for range 5 {
+				resp, err := s.client.Post("http://svc/", "application/grpc", http.NoBody)
+				if read(t, resp, err); resp.Trailer.Get("Grpc-Status") != status {
+					t.Errorf("the trailer is %v", resp.Trailer)
+				}
+			}
+			if n := requests.Load(); n != 5 {
+				t.Errorf("5 calls have sent %d requests", n)
+			}
+		})
+	}
+}
+
+// A longer wait for the status would also delay the calls that wait for this one as their probe.
+func TestAnIdleGRPCStreamBeginsPromptlyAfterAFailedTrailer(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		base := pipeServer(t, func(n int, w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "application/grpc-web+proto")
+			if n == 1 {
+				_, _ = io.WriteString(w, web(0x80, "grpc-status: 14\r\n"))
+				return
+			}
+			_ = http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+		})
+		s := newSetup(t, failover.Config{}, base, "http://a")
+		read2(s.client.Post("http://svc/", "application/grpc-web+proto", http.NoBody))(t)
+		start := time.Now()
+		resp, err := s.client.Post("http://svc/", "application/grpc-web+proto", http.NoBody)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		if took := time.Since(start); took != 20*time.Millisecond {
+			t.Errorf("the stream has begun after %v, want 20ms", took)
+		}
+	})
 }

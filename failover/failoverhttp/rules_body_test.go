@@ -381,8 +381,7 @@ func TestTrailerOfAGRPCResponse(t *testing.T) {
 				StatusCode: http.StatusOK, Header: headerOf("Content-Type", "application/grpc"),
 				Body: body, Trailer: headerOf(grpcStatus, status, httpheader.Because, "db"),
 			})
-			seen, _ := a.statusOfGRPC(resp)
-			all = list(seen)
+			all = list(a.statusOfGRPC(resp))
 			resp.Body.Read(nil)
 			io.ReadAll(resp.Body)
 			io.ReadAll(resp.Body)
@@ -401,7 +400,7 @@ func TestTrailerOfAGRPCResponse(t *testing.T) {
 			{"after a message it is reported once", result(&source{text: "m"}, "4"), list("", "reported", "")},
 			{"a late one is like a cut", result(&source{delay: 4*sec + drainGrace}, "14"), list("", "reported", "Watch LostConnAt")},
 			{"a client error is not reported", result(&source{text: "m"}, "5"), list("")},
-			{"a response without a body has none", list(attemptOf(t).statusOfGRPC(responseOf(200))), list("", false)},
+			{"a response without a body has none", attemptOf(t).statusOfGRPC(responseOf(200)), ""},
 			{"Connect has its code in an object", list(inConnect(`{"error":{"code":"canceled"}}`), inConnect(`["error",{"code":"internal"}]`)), list("1", "")},
 			{"it must be the error's", list(inConnect(`{"error":{},"code":"internal"}`), inConnect(`{"a":x,"error":{"code":"internal"}}`)), list("", "")},
 			{"it must not be empty", inConnect(`{"error":{"code":""}}`), ""},
