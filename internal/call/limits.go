@@ -87,17 +87,12 @@ func (s *Settings) Basis(attempts int) Basis {
 
 // FullWait reports whether a call with the given Terms has the full wait; see Limits.Full.
 func (s *Settings) FullWait(t *attempts.Terms) bool {
-	return s.Basis(t.Attempts) <= ByMaxWait && !impatient(t)
+	return s.Basis(t.Attempts) <= ByMaxWait && !t.Impatient()
 }
 
 // WaitsByDefault reports whether calls have the full wait, and the program has set no limit on waiting.
-// A single call can still give that up; see ForgoesWait.
+// A single call can still give that up; see Terms.ForgoesWait.
 func (s *Settings) WaitsByDefault() bool { return s.Basis(0) == ByDefault && s.MaxCalls == 0 }
-
-// ForgoesWait reports whether the Terms of a call shorten the default wait.
-func ForgoesWait(t *attempts.Terms) bool { return t.Attempts != 0 || impatient(t) }
-
-func impatient(t *attempts.Terms) bool { return t.FailFast || t.Sheddable() }
 
 // Limits are the numbers that apply to one call. The defaults have been filled in.
 type Limits struct {
