@@ -82,7 +82,9 @@ func (a *attempt) statusOfGRPC(resp *http.Response) string {
 	go b.peek()
 	peeked := await(b.peeked, drainGrace)
 	if peeked && b.peekedTrailer() {
-		copyTrailer(resp, b.source)
+		if b.err == io.EOF {
+			b.takeTrailer()
+		}
 		return b.status()
 	}
 	x, endpoint := a.exchange, a.endpoint
@@ -103,6 +105,8 @@ type grpcBody struct {
 	copied http.Response  // the response for the caller
 	frames *frameParser   // nil unless the trailer is part of the body
 	failed func(error)    // is called if the call fails; nil once the result is known
+
+	hasTrailer bool // copied has got the trailer of source
 
 	peeked chan struct{} // closed when peek has set ahead and err; nil once Read has consumed them
 	ahead  []byte
@@ -143,6 +147,16 @@ func (b *grpcBody) read(p []byte) (int, error) {
 	return n, err
 }
 
+// takeTrailer copies the trailer of the source, which has been read to its end. It does so only once, because
+// the caller may then edit the copy.
+func (b *grpcBody) takeTrailer() {
+	if b.hasTrailer {
+		return
+	}
+	b.hasTrailer = true
+	copyTrailer(&b.copied, b.source)
+}
+
 // status returns the grpc-status in the trailer, or "".
 func (b *grpcBody) status() string {
 	if b.frames != nil {
@@ -172,7 +186,7 @@ func (b *grpcBody) Read(p []byte) (n int, err error) {
 		}
 	}
 	if err == io.EOF {
-		copyTrailer(&b.copied, b.source)
+		b.takeTrailer()
 		delete(b.copied.Trailer, httpheader.Because) // see takeCauseChain
 	}
 	if err == io.EOF && b.failed != nil {

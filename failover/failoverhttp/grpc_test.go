@@ -137,3 +137,30 @@ func TestAnIdleGRPCStreamBeginsPromptlyAfterAFailedTrailer(t *testing.T) {
 		}
 	})
 }
+
+// A proxy may edit the trailer, and drain the body afterwards.
+func TestAFurtherReadKeepsTheCallersEditsOfAGRPCTrailer(t *testing.T) {
+	for name, body := range map[string]string{"only a trailer": "", "after a message": web(0, "reply")} {
+		inBubble(t, name, func(t *testing.T) {
+			base := pipeServer(t, func(_ int, w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("Content-Type", "application/grpc")
+				w.Header().Set("Trailer", "Grpc-Status")
+				_, _ = io.WriteString(w, body)
+				w.Header().Set("Grpc-Status", "0")
+			})
+			s := newSetup(t, failover.Config{}, base, "http://a")
+			resp, err := s.client.Post("http://svc/", "application/grpc", http.NoBody)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := io.ReadAll(resp.Body); err != nil {
+				t.Fatal(err)
+			}
+			resp.Trailer.Set("Grpc-Status", "5")
+			read(t, resp, nil)
+			if status := resp.Trailer.Get("Grpc-Status"); status != "5" {
+				t.Errorf("the status is %s, want 5", status)
+			}
+		})
+	}
+}
