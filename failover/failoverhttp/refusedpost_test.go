@@ -203,6 +203,10 @@ func TestPostOutlastsAShutdown(t *testing.T) {
 }
 
 // TestBurstOfPosts sends a burst to a server whose stream limit net/http does not know yet.
+//
+// net/http can acknowledge the limit just before it writes a request that it has already admitted.
+// The server then resets that stream with PROTOCOL_ERROR, as it does for plain calls. That code does
+// not say that the request is unprocessed, so the POST must fail.
 func TestBurstOfPosts(t *testing.T) {
 	nettest.SkipUnderRace(t)
 	for _, streams := range []int{1, 10} {
@@ -215,8 +219,8 @@ func TestBurstOfPosts(t *testing.T) {
 }
 
 func burstOfPosts(t *testing.T, streams int, work time.Duration, disableKeepAlives bool) {
-	const calls = 100
-	var runs atomic.Int32
+	const calls, maxResets = 100, 10
+	var runs, resets atomic.Int32
 	l := bufconn.Listen(1 << 16)
 	srv := &http.Server{ //nolint:gosec // it has no network
 		Protocols: cleartextHTTP2(), HTTP2: &http.HTTP2Config{MaxConcurrentStreams: streams},
@@ -235,14 +239,22 @@ func burstOfPosts(t *testing.T, streams int, work time.Duration, disableKeepAliv
 	var callers sync.WaitGroup
 	for range calls {
 		callers.Go(func() {
-			if err := postWithin(t, via, 900*ms); err != nil {
+			err := postWithin(t, via, 900*ms)
+			switch {
+			case err == nil:
+			case strings.Contains(err.Error(), "PROTOCOL_ERROR; received from peer"):
+				resets.Add(1)
+			default:
 				t.Error(err)
 			}
 		})
 	}
 	callers.Wait()
-	if n := runs.Load(); n != calls {
-		t.Errorf("the handler ran %d times for %d calls", n, calls)
+	if n := resets.Load(); n > maxResets {
+		t.Errorf("the server has reset %d calls, want at most %d", n, maxResets)
+	}
+	if n, succeeded := runs.Load(), calls-resets.Load(); n != succeeded {
+		t.Errorf("the handler ran %d times for %d successful calls", n, succeeded)
 	}
 	time.Sleep(time.Second) // for dials whose requests have ended
 }
