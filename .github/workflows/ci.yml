@@ -22,7 +22,7 @@ jobs:
           fetch-depth: 0 # the compatibility checks build the released commit
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: bash .ci/run
 
@@ -35,7 +35,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
 
@@ -50,7 +50,7 @@ jobs:
           fetch-depth: 0 # the compatibility checks build the released commit
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       # The soak needs root to install packages and to create network namespaces.
       - run: sudo env "PATH=$PATH" bash .ci/soak

@@ -1,6 +1,6 @@
 module github.com/murmuration-go/murmuration/examples/connect
 
-go 1.26.0
+go 1.27.0
 
 require (
 	connectrpc.com/connect v1.21.1
@@ -10,7 +10,7 @@ require (
 
 require (
 	github.com/sony/gobreaker/v2 v2.4.0 // indirect
-	golang.org/x/time v0.9.0 // indirect
+	golang.org/x/time v0.16.0 // indirect
 )
 
 replace github.com/murmuration-go/murmuration => ../..

@@ -1,19 +1,20 @@
 module github.com/murmuration-go/murmuration/examples/providers
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/murmuration-go/murmuration v0.0.0
-	github.com/openai/openai-go/v3 v3.15.0
+	github.com/openai/openai-go/v3 v3.111.0
 )
 
 require (
+	github.com/coder/websocket v1.8.15 // indirect
 	github.com/sony/gobreaker/v2 v2.4.0 // indirect
-	github.com/tidwall/gjson v1.18.0 // indirect
+	github.com/tidwall/gjson v1.20.6 // indirect
 	github.com/tidwall/match v1.1.1 // indirect
-	github.com/tidwall/pretty v1.2.1 // indirect
+	github.com/tidwall/pretty v1.3.0 // indirect
 	github.com/tidwall/sjson v1.2.5 // indirect
-	golang.org/x/time v0.9.0 // indirect
+	golang.org/x/time v0.16.0 // indirect
 )
 
 replace github.com/murmuration-go/murmuration => ../..
