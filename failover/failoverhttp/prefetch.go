@@ -23,10 +23,10 @@ const (
 // be discarded yet, because the caller gets it if no retry follows. Without the prefetch, the span
 // would therefore include the backoff. A bare *http.Transport has no such span.
 func (a *attempt) prefetch(resp *http.Response) *http.Response {
-	limit := a.t.drainLimit()
-	if limit == 0 || a.t.DrainTimeout < 0 {
-		return resp // The program has turned draining off.
+	if a.t.drainingIsOff() {
+		return resp
 	}
+	limit := a.t.drainLimit()
 	if a.bare || resp.Body == http.NoBody || resp.ContentLength > limit {
 		return resp
 	}

@@ -124,6 +124,46 @@ func TestDrainIsBounded(t *testing.T) {
 	}
 }
 
+// net/http drains a short body after Close, which must not keep a connection that the program wants closed.
+func TestNegativeDrainSettingsCloseTheConnection(t *testing.T) {
+	for name, tc := range map[string]struct {
+		bytes   int64
+		timeout time.Duration
+		closed  int32
+	}{
+		"defaults":     {},
+		"DrainBytes":   {bytes: -1, closed: 1},
+		"DrainTimeout": {timeout: -1, closed: 1},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			var closed atomic.Int32
+			base := servePipes(t, &http.Server{
+				Handler: numbered(func(n int, w http.ResponseWriter, _ *http.Request) {
+					if n == 1 { // After a 503, the retry would use and close a connection of its own.
+						http.Error(w, "try again", http.StatusTeapot)
+					}
+				}),
+				ConnState: func(_ net.Conn, state http.ConnState) {
+					if state == http.StateClosed {
+						closed.Add(1)
+					}
+				},
+			})
+			s := newSetup(t, failover.Config{Retry: retry.Policy{BaseDelay: ms}}, base, "http://a")
+			s.transport.RetryStatus = func(code int) bool { return code == http.StatusTeapot }
+			s.transport.DrainBytes = tc.bytes
+			s.transport.DrainTimeout = tc.timeout
+			if code, _ := read2(s.client.Get("http://svc/"))(t); code != http.StatusOK {
+				t.Errorf("got %d", code)
+			}
+			synctest.Sleep(time.Second)
+			if n := closed.Load(); n != tc.closed {
+				t.Errorf("%d connections were closed, want %d", n, tc.closed)
+			}
+		})
+	}
+}
+
 // Draining a discarded response holds up the caller only for a moment, and only if the connection
 // can be used again.
 func TestDrainIsOffTheCriticalPath(t *testing.T) {
