@@ -20,8 +20,7 @@ func fields(err error) (names []string) {
 		}
 		return names
 	}
-	var e *breaker.ConfigError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*breaker.ConfigError](err); ok {
 		names = append(names, e.Field)
 	}
 	return names

@@ -39,8 +39,7 @@ func (l *discoveryLog) Write(line []byte) (int, error) {
 // or no new line if there are none.
 func (l *discoveryLog) after(t *testing.T, d time.Duration, parts ...string) {
 	t.Helper()
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if want := min(len(parts), 1); len(l.lines) != want {

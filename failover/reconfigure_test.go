@@ -152,8 +152,7 @@ func TestReconfigureKeepsWaitingCalls(t *testing.T) {
 				}
 			})
 		}
-		time.Sleep(2 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Second)
 		c.Queue.MaxCalls = 5
 		reconfigure(t, g, c)
 		if began := time.Now(); do() == nil || time.Since(began) > time.Second {

@@ -78,8 +78,7 @@ func TestSubsetsAreBalanced(t *testing.T) {
 		var before map[string]bool
 		check := func(when string, members, found int, moved float64) {
 			t.Helper()
-			time.Sleep(7 * time.Second) // until all have looked up again
-			synctest.Wait()
+			synctest.Sleep(7 * time.Second) // until all have looked up again
 			links, load, fresh := map[string]bool{}, map[string]int{}, 0
 			for i, g := range groups[:members] {
 				if n := len(used(g)); n != 24 {
@@ -143,8 +142,7 @@ func TestEndpointLeavesTheSubset(t *testing.T) {
 			})
 		}
 		f.set(100)
-		time.Sleep(7 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(7 * time.Second)
 		left := used(g)
 		if len(left) != 24 {
 			t.Errorf("one of 100 members uses %d endpoints", len(left))
@@ -158,8 +156,7 @@ func TestEndpointLeavesTheSubset(t *testing.T) {
 		under.Wait()
 
 		f.set(0) // this member has left
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if got := used(g); !slices.Equal(got, left) {
 			t.Errorf("after it has left the cluster a member uses %q, want %q", got, left)
 		}
@@ -215,8 +212,7 @@ func TestDrainOutlastsSubset(t *testing.T) {
 		g := discovered(t, r, failover.Config{Cluster: f.seat(0), DrainOver: -1})
 		after := func(found int) []string {
 			r.set(nil, pods(found)...)
-			time.Sleep(time.Minute) // until the loss of many members is accepted
-			synctest.Wait()
+			synctest.Sleep(time.Minute) // until the loss of many members is accepted
 			return used(g)
 		}
 		drained := after(100)[:12]

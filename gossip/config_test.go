@@ -96,8 +96,7 @@ func faults(err error) (all []*ConfigError) {
 		}
 		return all
 	}
-	var e *ConfigError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*ConfigError](err); ok {
 		all = append(all, e)
 	}
 	return all

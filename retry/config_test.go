@@ -19,8 +19,7 @@ func fields(err error) (names []string) {
 		}
 		return names
 	}
-	var e *retry.ConfigError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*retry.ConfigError](err); ok {
 		names = append(names, e.Field)
 	}
 	return names

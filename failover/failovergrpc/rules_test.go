@@ -103,8 +103,7 @@ func timeOf(f func()) time.Duration {
 }
 
 func pause(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 // expiredBy returns a context whose deadline has passed.

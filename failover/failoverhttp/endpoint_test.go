@@ -87,8 +87,7 @@ func TestTLSFaults(t *testing.T) {
 
 	s := newSetup(t, failover.Config{}, nil, srv.URL)
 	_, err := s.client.Get("http://svc/")
-	var unknown x509.UnknownAuthorityError
-	if !errors.As(err, &unknown) {
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); !ok {
 		t.Errorf("unknown authority: %v", err)
 	}
 	s.Want(t, failure)
@@ -102,8 +101,7 @@ func TestTLSFaults(t *testing.T) {
 
 	s = newSetup(t, failover.Config{}, srv.Client().Transport, strings.Replace(srv.URL, "127.0.0.1", "localhost", 1))
 	_, err = s.client.Get("http://svc/")
-	var name x509.HostnameError
-	if !errors.As(err, &name) {
+	if _, ok := errors.AsType[x509.HostnameError](err); !ok {
 		t.Errorf("wrong name: %v", err)
 	}
 	s.Want(t, failure)
@@ -173,8 +171,7 @@ func TestInvalidRequest(t *testing.T) {
 			c := failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}}
 			s := newSetup(t, c, nil)
 			_, err := s.client.Get(raw)
-			var ue *url.Error
-			if !errors.As(err, &ue) {
+			if _, ok := errors.AsType[*url.Error](err); !ok {
 				t.Errorf("got %v", err)
 			}
 			s.Want(t, neutral)

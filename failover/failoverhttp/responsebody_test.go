@@ -187,8 +187,7 @@ func TestDrainIsOffTheCriticalPath(t *testing.T) {
 			if len(endpoints) > 1 && took != 0 || took > 20*time.Millisecond {
 				t.Errorf("the call took %v", took)
 			}
-			time.Sleep(time.Second) // in the fake time of synctest
-			synctest.Wait()
+			synctest.Sleep(time.Second)
 			if !slices.Equal(closed, []time.Duration{failoverhttp.DefaultDrainTimeout}) {
 				t.Errorf("closed after %v", closed)
 			}

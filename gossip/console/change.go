@@ -113,12 +113,10 @@ func (h *handler) change(w http.ResponseWriter, r *http.Request) {
 			h.log.Warn("console: a request to place or revoke an override was refused", "by", author, "from", r.RemoteAddr, "error", err)
 		}
 		status := http.StatusUnprocessableEntity
-		var f *statusError
-		if errors.As(err, &f) {
+		if f, ok := errors.AsType[*statusError](err); ok {
 			status = f.status
 		}
-		var q *question
-		if errors.As(err, &q) {
+		if q, ok := errors.AsType[*question](err); ok {
 			h.respond(w, http.StatusConflict, map[string]any{"error": q.Text, "over": q.Over})
 			return
 		}

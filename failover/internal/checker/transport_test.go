@@ -49,8 +49,7 @@ func newGroup(t *testing.T, c failover.Config) *failover.Group {
 // wantProblem lets two seconds pass. One endpoint must then fail with the text, or none if it is empty.
 func wantProblem(t *testing.T, g *failover.Group, text string) {
 	t.Helper()
-	time.Sleep(2 * time.Second)
-	synctest.Wait()
+	synctest.Sleep(2 * time.Second)
 	if got := g.Explain().FailingChecks; len(got) != min(len(text), 1) || !strings.Contains(fmt.Sprint(got), text) {
 		t.Errorf("failing checks: %v, want %q", got, text)
 	}

@@ -378,8 +378,7 @@ func TestRoutesShareMaxCalls(t *testing.T) {
 		steadily(&all, 3*time.Second, func() {
 			_ = routes[calls.Add(1)%3].Do(t.Context(), func(context.Context, failover.Endpoint) error { return grouptest.ErrClosedPort })
 		})
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if n := routes[0].Explain().Waiting + routes[1].Explain().Waiting + routes[2].Explain().Waiting; n != 10 {
 			t.Errorf("%d calls wait, want 10", n)
 		}
