@@ -164,6 +164,36 @@ func TestNegativeDrainSettingsCloseTheConnection(t *testing.T) {
 	}
 }
 
+// A wrapper may use the context of its request while it closes the body, such as to return a lease.
+func TestNegativeDrainSettingsKeepAWrappersContext(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		base := pipeServer(t, func(n int, w http.ResponseWriter, _ *http.Request) {
+			if n == 1 {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+			_, _ = io.WriteString(w, "body")
+		})
+		var atClose []error
+		s := newSetup(t, failover.Config{}, stub(func(r *http.Request) (*http.Response, error) {
+			resp, err := base.RoundTrip(r)
+			if err != nil {
+				return nil, err
+			}
+			body := resp.Body
+			resp.Body = closeFunc{body, func() {
+				atClose = append(atClose, r.Context().Err())
+				_ = body.Close()
+			}}
+			return resp, nil
+		}), "http://a")
+		s.transport.DrainBytes = -1
+		read2(s.client.Get("http://svc/"))(t)
+		if !slices.Equal(atClose, []error{nil, nil}) {
+			t.Errorf("when the bodies were closed, their contexts had the errors %v", atClose)
+		}
+	})
+}
+
 // Draining a discarded response holds up the caller only for a moment, and only if the connection
 // can be used again.
 func TestDrainIsOffTheCriticalPath(t *testing.T) {
