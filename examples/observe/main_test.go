@@ -148,23 +148,13 @@ func TestFleet(t *testing.T) {
 // wantJSON checks that text is a series of JSON documents, with metrics and spans of each member.
 func wantJSON(t *testing.T, text string, members int) {
 	t.Helper()
-	type attribute struct {
-		Key   string
-		Value struct{ Value any }
-	}
-	instance := func(who []attribute) string {
-		for _, a := range who {
-			if a.Key == "service.instance.id" {
-				return a.Value.Value.(string)
-			}
-		}
-		return ""
-	}
 	metrics, spans := map[string]int{}, map[string]int{}
 	for d := json.NewDecoder(strings.NewReader(text)); ; {
 		var v struct {
-			Name         string
-			Resource     []attribute
+			Name     string
+			Resource struct {
+				Instance string `json:"service.instance.id"`
+			}
 			ScopeMetrics []any
 		}
 		if err := d.Decode(&v); err == io.EOF {
@@ -173,9 +163,9 @@ func wantJSON(t *testing.T, text string, members int) {
 			t.Fatal(err)
 		}
 		if v.Name != "" {
-			spans[instance(v.Resource)]++
+			spans[v.Resource.Instance]++
 		} else if len(v.ScopeMetrics) > 0 {
-			metrics[instance(v.Resource)]++
+			metrics[v.Resource.Instance]++
 		}
 	}
 	if len(metrics) != members || len(spans) != members || metrics[""]+spans[""] > 0 {
