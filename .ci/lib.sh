@@ -57,9 +57,9 @@ wait_for_background() {
 	return "$status"
 }
 
-# race_test ARG... runs go test with the race detector. In Go 1.26 the detector itself can crash
-# when two timers in a synctest bubble fire at once (golang/go#78156). After such a crash, the
-# packages that have not passed are run once more.
+# race_test ARG... runs go test with the race detector. The detector itself has crashed when two
+# timers in a synctest bubble fired at once (golang/go#78156), and no fix is confirmed. After such a
+# crash, the packages that have not passed are run once more.
 race_test() {
 	local log status=0
 	log=$(mktemp)

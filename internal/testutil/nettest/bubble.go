@@ -24,8 +24,8 @@ import (
 )
 
 // manyTimersCrash reports whether a bubble with many timers can crash the test binary. The race
-// detector of Go 1.26 can crash when two timers of a bubble fire at once (golang/go#78156). Once
-// that is fixed, setting this to false runs the affected tests under the race detector.
+// detector has crashed when two timers of a bubble fired at once (golang/go#78156). Once a fix
+// is confirmed, setting this to false runs the affected tests under the race detector.
 const manyTimersCrash = testenv.RaceDetector
 
 // SkipUnderRace skips a test that has many timers in virtual time if the race detector is on.
