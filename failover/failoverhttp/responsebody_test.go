@@ -130,10 +130,13 @@ func TestNegativeDrainSettingsCloseTheConnection(t *testing.T) {
 		bytes   int64
 		timeout time.Duration
 		closed  int32
+
+		attemptTimeout time.Duration
 	}{
-		"defaults":     {},
-		"DrainBytes":   {bytes: -1, closed: 1},
-		"DrainTimeout": {timeout: -1, closed: 1},
+		"defaults":       {},
+		"DrainBytes":     {bytes: -1, closed: 1},
+		"DrainTimeout":   {timeout: -1, closed: 1},
+		"AttemptTimeout": {bytes: -1, closed: 1, attemptTimeout: time.Minute},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			var closed atomic.Int32
@@ -149,7 +152,7 @@ func TestNegativeDrainSettingsCloseTheConnection(t *testing.T) {
 					}
 				},
 			})
-			s := newSetup(t, failover.Config{Retry: retry.Policy{BaseDelay: ms}}, base, "http://a")
+			s := newSetup(t, failover.Config{Retry: retry.Policy{BaseDelay: ms, AttemptTimeout: tc.attemptTimeout}}, base, "http://a")
 			s.transport.RetryStatus = func(code int) bool { return code == http.StatusTeapot }
 			s.transport.DrainBytes = tc.bytes
 			s.transport.DrainTimeout = tc.timeout
