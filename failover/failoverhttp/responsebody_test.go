@@ -131,12 +131,13 @@ func TestNegativeDrainSettingsCloseTheConnection(t *testing.T) {
 		timeout time.Duration
 		closed  int32
 
-		attemptTimeout time.Duration
+		attemptTimeout, stallTimeout time.Duration
 	}{
 		"defaults":       {},
 		"DrainBytes":     {bytes: -1, closed: 1},
 		"DrainTimeout":   {timeout: -1, closed: 1},
 		"AttemptTimeout": {bytes: -1, closed: 1, attemptTimeout: time.Minute},
+		"StallTimeout":   {bytes: -1, closed: 1, stallTimeout: time.Minute},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			var closed atomic.Int32
@@ -156,6 +157,7 @@ func TestNegativeDrainSettingsCloseTheConnection(t *testing.T) {
 			s.transport.RetryStatus = func(code int) bool { return code == http.StatusTeapot }
 			s.transport.DrainBytes = tc.bytes
 			s.transport.DrainTimeout = tc.timeout
+			s.transport.StallTimeout = tc.stallTimeout
 			if code, _ := read2(s.client.Get("http://svc/"))(t); code != http.StatusOK {
 				t.Errorf("got %d", code)
 			}
@@ -169,30 +171,70 @@ func TestNegativeDrainSettingsCloseTheConnection(t *testing.T) {
 
 // A wrapper may use the context of its request while it closes the body, such as to return a lease.
 func TestNegativeDrainSettingsKeepAWrappersContext(t *testing.T) {
+	for name, install := range map[string]func(http.RoundTripper) http.RoundTripper{
+		"as the base": func(wrapper http.RoundTripper) http.RoundTripper { return wrapper },
+		"as a registered protocol": func(wrapper http.RoundTripper) http.RoundTripper {
+			base := &http.Transport{}
+			base.RegisterProtocol("http", wrapper)
+			return base
+		},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			base := pipeServer(t, func(n int, w http.ResponseWriter, _ *http.Request) {
+				if n == 1 {
+					w.WriteHeader(http.StatusServiceUnavailable)
+				}
+				_, _ = io.WriteString(w, "body")
+			})
+			var atClose []error
+			s := newSetup(t, failover.Config{}, install(stub(func(r *http.Request) (*http.Response, error) {
+				resp, err := base.RoundTrip(r)
+				if err != nil {
+					return nil, err
+				}
+				body := resp.Body
+				resp.Body = closeFunc{body, func() {
+					atClose = append(atClose, r.Context().Err())
+					_ = body.Close()
+				}}
+				return resp, nil
+			})), "http://a")
+			s.transport.DrainBytes = -1
+			read2(s.client.Get("http://svc/"))(t)
+			if !slices.Equal(atClose, []error{nil, nil}) {
+				t.Errorf("when the bodies were closed, their contexts had the errors %v", atClose)
+			}
+		})
+	}
+}
+
+// RetryResponse may wrap the body with a Close method that reads the rest, such as to log it.
+func TestNegativeDrainSettingsLetAWrappedBodyBeRead(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		base := pipeServer(t, func(n int, w http.ResponseWriter, _ *http.Request) {
 			if n == 1 {
 				w.WriteHeader(http.StatusServiceUnavailable)
+				_ = http.NewResponseController(w).Flush()
+				time.Sleep(100 * ms)
+				_, _ = io.WriteString(w, "details")
 			}
-			_, _ = io.WriteString(w, "body")
 		})
-		var atClose []error
-		s := newSetup(t, failover.Config{}, stub(func(r *http.Request) (*http.Response, error) {
-			resp, err := base.RoundTrip(r)
-			if err != nil {
-				return nil, err
-			}
+		s := newSetup(t, failover.Config{Retry: retry.Policy{BaseDelay: ms}}, base, "http://a")
+		s.transport.DrainBytes = -1
+		var logged strings.Builder
+		s.transport.RetryResponse = func(resp *http.Response) bool {
 			body := resp.Body
 			resp.Body = closeFunc{body, func() {
-				atClose = append(atClose, r.Context().Err())
+				_, _ = io.Copy(&logged, body)
 				_ = body.Close()
 			}}
-			return resp, nil
-		}), "http://a")
-		s.transport.DrainBytes = -1
-		read2(s.client.Get("http://svc/"))(t)
-		if !slices.Equal(atClose, []error{nil, nil}) {
-			t.Errorf("when the bodies were closed, their contexts had the errors %v", atClose)
+			return resp.StatusCode == http.StatusServiceUnavailable
+		}
+		if code, _ := read2(s.client.Get("http://svc/"))(t); code != http.StatusOK {
+			t.Errorf("got %d", code)
+		}
+		if got := logged.String(); got != "details" {
+			t.Errorf("the wrapper read %q, want the whole body", got)
 		}
 	})
 }
