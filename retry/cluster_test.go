@@ -99,8 +99,7 @@ func failOnce(ctx context.Context, policy retry.Policy) (began []time.Time, err 
 
 func TestSharedOutageStopsRetriesOfDo(t *testing.T) {
 	inBudgetFleet(t, 1, func(t testing.TB, f *budgetFleet) {
-		// A Budget learns of an outage only once it has been used, because its first attempt
-		// creates the endpoint.
+		// Verdicts expire after 5 s, and only a member that reports is sure to get fresh ones.
 		succeedOnce(t, f.idle[0])
 		down := func() error { return errFleetServer }
 		f.run(3*time.Second, down)
@@ -138,8 +137,8 @@ func TestDoSharesRetryAfter(t *testing.T) {
 }
 
 // Members that have never called the service learn of a pause only by gossip, unless they are among
-// the three aggregators. Gossip is probabilistic and sometimes misses a member, so the test allows
-// two misses.
+// the three aggregators. Gossip is probabilistic and misses a member in under 1 % of the runs, so
+// the test allows two misses. Without gossip, at least five members would miss the pause.
 func TestRetryAfterIsGossipedToIdleMembers(t *testing.T) {
 	const idle, allowedMisses = 8, 2
 	inBudgetFleet(t, idle, func(t testing.TB, f *budgetFleet) {
