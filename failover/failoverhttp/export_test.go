@@ -17,10 +17,8 @@ func StatusInBody(contentType string, parts ...[]byte) string {
 	return f.status()
 }
 
-// WaitMemory returns how many bytes of the budgets for bodies are in use.
-func WaitMemory() (requests, responses int64) {
-	return requestMemory.used.Load(), prefetchMemory.used.Load() + responseMemory.used.Load()
-}
+// WaitMemory returns how many bytes of the budgets for responses are in use.
+func WaitMemory() int64 { return prefetchMemory.used.Load() + responseMemory.used.Load() }
 
 // ShortenGRPCTimeout returns what a Grpc-Timeout means before and after elapsed has been deducted.
 func ShortenGRPCTimeout(value string, elapsed time.Duration) (before, after time.Duration) {

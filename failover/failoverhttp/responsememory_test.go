@@ -36,8 +36,15 @@ func callsBeyondBothBudgets() int64 {
 func wantBudgetFull(t *testing.T) {
 	t.Helper()
 	synctest.Wait()
-	if _, used := failoverhttp.WaitMemory(); used > memoryBound || used < memoryBound-1<<20 {
+	if used := failoverhttp.WaitMemory(); used > memoryBound || used < memoryBound-1<<20 {
 		t.Errorf("%d bytes are charged for responses, want nearly %d", used, memoryBound)
+	}
+}
+
+func wantNoWaitMemory(t *testing.T) {
+	t.Helper()
+	if used := failoverhttp.WaitMemory(); used != 0 {
+		t.Errorf("%d bytes are still charged for responses", used)
 	}
 }
 

@@ -136,57 +136,37 @@ func TestClockOfAnUpload(t *testing.T) {
 	})
 }
 
-func TestReadAheadOfAWaitingCall(t *testing.T) {
+func TestStreamOfACallThatHasWaited(t *testing.T) {
 	checkRules(t, func(t *testing.T) []rule {
 		type step = func(*streamedBody)
 		inHandler := context.WithValue(t.Context(), http.ServerContextKey, new(http.Server))
-		body := func(s *source, steps ...step) *streamedBody {
-			b := &streamedBody{req: getOf("http://svc/").WithContext(inHandler), source: s}
-			t.Cleanup(func() { b.Close() })
-			return with(b, steps...)
+		body := func(steps ...step) *streamedBody {
+			return with(&streamedBody{req: getOf("http://svc/").WithContext(inHandler), source: &source{text: "body"}}, steps...)
 		}
-		waitsFor := func(d time.Duration) step {
-			return func(b *streamedBody) { b.BeginWait(); time.Sleep(d); synctest.Wait() }
-		}
-		wait := waitsFor(readAheadDelay)
-		ahead := func(steps ...step) int64 {
-			s := &source{text: "body"}
-			body(s, steps...)
-			return s.read.Load()
-		}
-		request := func(change func(*http.Request)) step { return func(b *streamedBody) { change(b.req) } }
+		wait := func(b *streamedBody) { b.BeginWait(); time.Sleep(sec) }
+		innerWait := func(b *streamedBody) { (&streamedBody{source: &requestBody{inner: b}}).BeginWait() }
 		within := func(ctx context.Context) step { return func(b *streamedBody) { b.req = b.req.WithContext(ctx) } }
-		length := func(n int64) step { return request(func(r *http.Request) { r.ContentLength = n }) }
-		stop := func(b *streamedBody) { b.stop() }
-		withheld := func(b *streamedBody, n int) time.Duration { return timeOf(func() { b.Read(make([]byte, n)) }) }
-		expect := request(func(r *http.Request) { r.Header.Set("Expect", "100-continue") })
+		sized := func(b *streamedBody) { b.req.ContentLength = 4 }
+		overHTTP2 := func(b *streamedBody) { b.req.ProtoMajor = 2 }
+		withheld := func(steps ...step) time.Duration {
+			b := body(steps...)
+			return timeOf(func() { io.ReadAll(b) })
+		}
+		first := body(sized, wait)
 		leaving, leave := context.WithCancel(inHandler)
-		left := body(&source{text: "body"}, within(leaving), wait)
+		left := body(within(leaving), sized, wait)
 		leave()
-		long := strings.Repeat("x", maxReadAheadBytes+100)
-		lentBy := func(b *streamedBody) { (&streamedBody{source: &requestBody{inner: b}}).BeginWait(); time.Sleep(sec) }
 		return []rule{
-			{"it begins after 100 ms", list(ahead(waitsFor(readAheadDelay-1)), ahead(wait)), list(0, 4)},
-			{"it does not begin after a stop", list(ahead(stop, wait), ahead(waitsFor(ms), stop, wait)), list(0, 0)},
-			{"a second wait keeps the data", contentOf(body(&source{text: "body"}, wait, wait)), list("body", nil)},
-			{"an inner transport's wait begins it", ahead(lentBy), 4},
-			{"HTTP/2 needs none", ahead(request(func(r *http.Request) { r.ProtoMajor = 2 }), wait), 0},
-			{"nor does a call outside a handler", ahead(within(t.Context()), wait), 0},
-			{"nor one that is detached from it", ahead(within(context.WithoutCancel(inHandler)), wait), 0},
-			{"Expect forbids it", ahead(expect, wait), 0},
-			{"so does a trailer", ahead(request(func(r *http.Request) { r.Trailer = http.Header{} }), wait), 0},
-			{"so does a long body", list(ahead(length(maxReadAheadBytes), wait), ahead(length(maxReadAheadBytes+1), wait)), list(4, 0)},
-			{"it reads one byte beyond the length", ahead(length(2), wait), 3},
-			{"the rest of a long body follows", contentOf(body(&source{text: long}, wait))[0] == long, true},
-			{"the data may be read in parts", contentOf(iotest.OneByteReader(body(&source{text: "body"}, wait))), list("body", nil)},
-			{"an error follows the data", contentOf(body(&source{text: "body", err: errBroken}, wait)), list("body", errBroken)},
-			{"a pending read is awaited", contentOf(body(&source{text: "body", delay: sec}, wait)), list("body", nil)},
-			{"an empty read does not wait for it", withheld(body(&source{delay: sec}, wait), 0), "0s"},
-			{"the end is withheld", withheld(body(&source{text: "body"}, wait), 9), disconnectGrace},
-			{"that counts from the read", withheld(body(&source{text: "body"}, waitsFor(sec)), 9), "0s"},
-			{"earlier parts are not", withheld(body(&source{text: "body"}, wait), 1), "0s"},
-			{"the last byte of a known length is", withheld(body(&source{text: "body"}, expect, length(4), wait), 9), disconnectGrace},
-			{"nothing is sent for a client that has left", contentOf(left), list("", context.Canceled)},
+			{"the wait does not read it", body(wait).source.(*source).read.Load(), 0},
+			{"it arrives whole", contentOf(iotest.OneByteReader(body(sized, wait))), list("body", nil)},
+			{"its end is withheld once", list(withheld(wait), withheld(sized, wait)), list(disconnectGrace, disconnectGrace)},
+			{"earlier parts are not", timeOf(func() { first.Read(make([]byte, 3)) }), "0s"},
+			{"an inner transport's wait counts too", withheld(innerWait), disconnectGrace},
+			{"without a wait nothing is withheld", withheld(), "0s"},
+			{"nor is it with HTTP/2", withheld(overHTTP2, wait), "0s"},
+			{"nor outside a handler", withheld(within(t.Context()), wait), "0s"},
+			{"nor in a call that is detached from it", withheld(within(context.WithoutCancel(inHandler)), wait), "0s"},
+			{"the last part is not sent for a client that has left", contentOf(left), list("", context.Canceled)},
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package failoverhttp_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +10,6 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/iotest"
@@ -21,14 +20,14 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
+	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
 // restartingBackend refuses connections for 3 s, and then records what it receives.
 type restartingBackend struct {
-	back     time.Time
-	requests atomic.Int64
-	bodies   chan string // of the requests that have arrived in full
+	back   time.Time
+	bodies chan string // of the requests that have arrived in full
 }
 
 func newRestartingBackend() *restartingBackend {
@@ -43,7 +42,6 @@ func (b *restartingBackend) RoundTrip(r *http.Request) (*http.Response, error) {
 		return refusing.RoundTrip(r)
 	}
 	defer r.Body.Close()
-	b.requests.Add(1)
 	body, err := io.ReadAll(r.Body)
 	if err == nil || int64(len(body)) == r.ContentLength {
 		b.bodies <- string(body)
@@ -81,19 +79,17 @@ func postThroughProxy(t *testing.T, via http.RoundTripper, headersAndBody string
 func TestProxyDeliversOnlyForClientsThatStay(t *testing.T) {
 	const sized, chunked = "Content-Length: %d\r\n\r\n%s", "Transfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n"
 	for name, tc := range map[string]struct {
-		format  string
-		size    int
-		nested  bool
-		aborted bool // the body cannot be read ahead, so the backend sees its beginning
+		format string
+		size   int
+		nested bool
 	}{
 		"short":             {format: sized, size: 10},
-		"at the limit":      {format: sized, size: 256 << 10},
-		"chunked":           {format: chunked, size: 256 << 10},
+		"chunked":           {format: chunked, size: 10},
 		"nested transports": {format: sized, size: 10, nested: true},
-		"long":              {format: sized, size: 500 << 10, aborted: true},
-		"long and chunked":  {format: chunked, size: 500 << 10, aborted: true},
-		"Expect":            {format: "Expect: 100-continue\r\n" + sized, size: 10, aborted: true},
-		"Trailer":           {format: "Trailer: Digest\r\n" + chunked, size: 10, aborted: true},
+		"long":              {format: sized, size: 500 << 10},
+		"long and chunked":  {format: chunked, size: 500 << 10},
+		"Expect":            {format: "Expect: 100-continue\r\n" + sized, size: 10},
+		"Trailer":           {format: "Trailer: Digest\r\n" + chunked, size: 10},
 	} {
 		body := strings.Repeat("abcdefg", tc.size/7+1)[:tc.size]
 		post := func(t *testing.T, timeout time.Duration) *restartingBackend {
@@ -108,7 +104,6 @@ func TestProxyDeliversOnlyForClientsThatStay(t *testing.T) {
 				}), "http://svc.test").transport
 			}
 			postThroughProxy(t, via, fmt.Sprintf(tc.format, tc.size, body), timeout)
-			wantNoWaitMemory(t)
 			return backend
 		}
 		inBubble(t, name+"/stays", func(t *testing.T) {
@@ -117,8 +112,8 @@ func TestProxyDeliversOnlyForClientsThatStay(t *testing.T) {
 			}
 		})
 		inBubble(t, name+"/leaves", func(t *testing.T) {
-			if b := post(t, time.Second); len(b.bodies) > 0 || (b.requests.Load() > 0) != tc.aborted {
-				t.Errorf("the backend got %d requests, %d of them in full", b.requests.Load(), len(b.bodies))
+			if b := post(t, time.Second); len(b.bodies) > 0 {
+				t.Error("the backend got the whole request")
 			}
 		})
 	}
@@ -136,17 +131,10 @@ func TestClientLeavesDuringTheWaitForAQuota(t *testing.T) {
 		for _, timeout := range []time.Duration{time.Minute, time.Second} {
 			postThroughProxy(t, s.transport, "Content-Length: 4\r\n\r\nbody", timeout)
 		}
-		if n := backend.requests.Load(); n != 1 {
-			t.Errorf("the backend got %d requests, want only the first", n)
+		if n := len(backend.bodies); n != 1 {
+			t.Errorf("the backend got %d whole requests, want only the first", n)
 		}
 	})
-}
-
-func wantNoWaitMemory(t *testing.T) {
-	t.Helper()
-	if requests, responses := failoverhttp.WaitMemory(); requests != 0 || responses != 0 {
-		t.Errorf("%d bytes are still reserved for requests, and %d for responses", requests, responses)
-	}
 }
 
 // inHandler returns a context like that of an inbound request.
@@ -165,27 +153,90 @@ func postStream(ctx context.Context, via http.RoundTripper, body io.Reader, time
 	return resp.Body.Close()
 }
 
-func TestReadAhead(t *testing.T) {
-	inBubble(t, "an attempt takes over from a pending read", func(t *testing.T) {
+// A handler may use the body in another way if its call fails, for example to spool an upload.
+func TestUnsentCallLeavesItsBodyUnread(t *testing.T) {
+	hedged := retry.Policy{Hedge: &retry.Hedge{Delay: 10 * ms}}
+	for name, transport := range map[string]func(*testing.T, http.RoundTripper) http.RoundTripper{
+		"a group": func(t *testing.T, base http.RoundTripper) http.RoundTripper {
+			_, via := waitingClient(t, base.RoundTrip)
+			return via
+		},
+		"a group with hedges": func(t *testing.T, base http.RoundTripper) http.RoundTripper {
+			return newSetup(t, failover.Config{Retry: hedged}, base, "http://a", "http://b").transport
+		},
+		"PerHost": func(t *testing.T, base http.RoundTripper) http.RoundTripper {
+			p, err := failoverhttp.NewPerHost(failoverhttp.PerHostConfig{Base: base})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = p.Close() })
+			return p
+		},
+		"stacked transports": func(t *testing.T, base http.RoundTripper) http.RoundTripper {
+			_, inner := waitingClient(t, base.RoundTrip)
+			return newSetup(t, failover.Config{}, inner, "http://svc.test").transport
+		},
+		"a group with a quota": func(t *testing.T, base http.RoundTripper) http.RoundTripper {
+			l, err := quota.New("vendor", quota.Config{Limit: quota.Limit{Count: 1, Per: 500 * ms}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return newSetup(t, failover.Config{Quotas: []*quota.Limiter{l}}, base, "http://svc.test").transport
+		},
+	} {
+		for kind, newRequest := range unreadRequests {
+			inBubble(t, name+"/"+kind, func(t *testing.T) {
+				ctx, cancel := context.WithTimeout(inHandler(t), 2*time.Second)
+				defer cancel()
+				req, body := newRequest("body")
+				if _, err := transport(t, newRestartingBackend()).RoundTrip(req.WithContext(ctx)); err == nil {
+					t.Fatal("the call has succeeded")
+				}
+				if rest, err := io.ReadAll(body); string(rest) != "body" {
+					t.Errorf("the caller reads %q and the error %v, want the whole body", rest, err)
+				}
+			})
+		}
+	}
+}
+
+// unreadRequests make a request with some content, and also return the reader behind its body.
+var unreadRequests = map[string]func(content string) (*http.Request, io.Reader){
+	"a stream": func(content string) (*http.Request, io.Reader) {
+		body := io.MultiReader(strings.NewReader(content))
+		req, _ := http.NewRequest(http.MethodPost, "http://svc.test/", body)
+		return req, body
+	},
+	"a buffer": func(content string) (*http.Request, io.Reader) {
+		body := bytes.NewBufferString(content)
+		req, _ := http.NewRequest(http.MethodPut, "http://svc.test/", body)
+		return req, body
+	},
+	"a stream with a GetBody": func(content string) (*http.Request, io.Reader) {
+		body := io.MultiReader(strings.NewReader(content))
+		return putWithGetBody(body, content), body
+	},
+}
+
+func putWithGetBody(body io.Reader, content string) *http.Request {
+	req, _ := http.NewRequest(http.MethodPut, "http://svc.test/", body)
+	req.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(content)), nil }
+	return req
+}
+
+func TestStreamIsSentAfterAWait(t *testing.T) {
+	inBubble(t, "a slow body arrives intact", func(t *testing.T) {
 		backend := newRestartingBackend()
 		_, via := waitingClient(t, backend.RoundTrip)
 		body, producer := io.Pipe()
-		go fmt.Fprint(producer, "early ")
-		time.AfterFunc(6*time.Second, func() {
-			fmt.Fprint(producer, "late ")
-			fmt.Fprint(producer, "last")
+		go func() {
+			fmt.Fprint(producer, "early ")
+			time.Sleep(6 * time.Second)
+			fmt.Fprint(producer, "late")
 			_ = producer.Close()
-		})
-		if err := postStream(inHandler(t), via, body, time.Minute); err != nil || <-backend.bodies != "early late last" {
+		}()
+		if err := postStream(inHandler(t), via, body, time.Minute); err != nil || <-backend.bodies != "early late" {
 			t.Errorf("the body has not arrived intact: %v", err)
-		}
-	})
-	inBubble(t, "a pending read ends with the call", func(t *testing.T) {
-		_, via := waitingClient(t, newRestartingBackend().RoundTrip)
-		body, _ := io.Pipe()
-		began := time.Now()
-		if err := postStream(inHandler(t), via, body, time.Second); err == nil || time.Since(began) > time.Second {
-			t.Errorf("the call ends after %v with %v", time.Since(began), err)
 		}
 	})
 	inBubble(t, "a read error reaches the caller", func(t *testing.T) {
@@ -196,78 +247,4 @@ func TestReadAhead(t *testing.T) {
 		}
 		body.wantClosed(t)
 	})
-	inBubble(t, "only handlers read ahead", func(t *testing.T) {
-		_, via := waitingClient(t, newRestartingBackend().RoundTrip)
-		body := &trackedBody{Reader: strings.NewReader("body")}
-		if err := postStream(t.Context(), via, body, time.Second); err == nil || body.reads > 0 {
-			t.Errorf("the call ends after %d reads with %v", body.reads, err)
-		}
-	})
-}
-
-func TestReadAheadIsBounded(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
-		const calls = 400
-		backend, content := newRestartingBackend(), strings.Repeat("x", 200<<10)
-		_, via := waitingClient(t, backend.RoundTrip)
-		var all sync.WaitGroup
-		var read atomic.Int64
-		for range calls {
-			all.Go(func() {
-				body := io.TeeReader(strings.NewReader(content), byteCounter{&read})
-				if err := postStream(inHandler(t), via, body, time.Minute); err != nil || <-backend.bodies != content {
-					t.Errorf("the body has not arrived intact: %v", err)
-				}
-			})
-		}
-		time.AfterFunc(2*time.Second, func() {
-			if n := read.Load(); n < 32<<20 || n > 64<<20+calls*4<<10 {
-				t.Errorf("%d bytes were read ahead", n)
-			}
-		})
-		all.Wait()
-		wantNoWaitMemory(t)
-	})
-}
-
-func TestReadAheadIsFreedOnceItHasBeenSent(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
-		const size = 200_000
-		backend := newRestartingBackend()
-		_, via := waitingClient(t, backend.RoundTrip)
-		calls := manyCalls(100)
-		heapAtMost := watchHeap(t)
-		responses := make([]*http.Response, calls)
-		var all sync.WaitGroup
-		for i := range responses {
-			all.Go(func() {
-				ctx, cancel := context.WithTimeout(inHandler(t), time.Minute)
-				t.Cleanup(cancel)
-				req, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://svc.test/", blankBody(size))
-				resp, err := via.RoundTrip(req)
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				responses[i] = resp
-				<-backend.bodies
-			})
-		}
-		time.Sleep(2 * time.Second) // The calls wait, and their bodies are read ahead.
-		heapAtMost(memoryBound+calls*heapPerCall, "while the calls wait")
-		all.Wait()
-		heapAtMost(calls*heapPerCall, "while the responses are open")
-		for _, resp := range responses {
-			if resp != nil {
-				_ = resp.Body.Close()
-			}
-		}
-	})
-}
-
-type byteCounter struct{ n *atomic.Int64 }
-
-func (c byteCounter) Write(p []byte) (int, error) {
-	c.n.Add(int64(len(p)))
-	return len(p), nil
 }
