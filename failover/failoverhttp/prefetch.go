@@ -7,14 +7,9 @@ import (
 	"time"
 )
 
-const (
-	// prefetchWait is how long an attempt waits for the prefetch of a body of known length. The
-	// body of an error usually arrives with the headers, so the wait normally takes microseconds.
-	prefetchWait = 5 * time.Millisecond
-
-	// prefetchAllowanceBytes are prefetched even if prefetchMemory is exhausted. Most errors are shorter.
-	prefetchAllowanceBytes = 4 << 10
-)
+// prefetchWait is how long an attempt waits for the prefetch of a body of known length. The body of
+// an error usually arrives with the headers, so the wait normally takes microseconds.
+const prefetchWait = 5 * time.Millisecond
 
 // prefetch starts to buffer the body of a response that may be retried, and returns the response
 // to use from now on.
@@ -36,7 +31,7 @@ func (a *attempt) prefetch(resp *http.Response) *http.Response {
 	copied.Trailer = resp.Trailer.Clone()
 	b := &prefetchedBody{source: resp, copied: &copied, filling: true, filled: make(chan struct{})}
 	// The extra byte finds the end of a body that is exactly at the limit.
-	b.buf = bodyBuffer{budget: &prefetchMemory, allowance: prefetchAllowanceBytes, limit: limit + 1}
+	b.buf = bodyBuffer{budget: &prefetchMemory, allowance: allowanceBytes, limit: limit + 1}
 	b.closeBy = time.Now().Add(orDefault(a.t.DrainTimeout, defaultDrainTimeout))
 	b.changed.L = &b.mu
 	copied.Body = b

@@ -1,8 +1,11 @@
 package failoverhttp_test
 
 import (
+	"errors"
 	"io"
 	"net/http"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -76,38 +79,85 @@ func TestPrefetchesShareABound(t *testing.T) {
 	})
 }
 
-// The first DrainBytes of a waiting call's response always fit, however many calls wait.
-func TestShortResponsesOfWaitingCallsStayWhole(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
-		turn := make(chan struct{})
-		g, client := waitingClient(t, func(*http.Request) (*http.Response, error) {
-			<-turn
-			return errorPage(pageBytes), nil
+// failedWait makes calls wait together with an error page each, in the order of sizes. It calls
+// meanwhile, and ends the wait. It returns how many callers got their whole page, by its size.
+func failedWait(t *testing.T, sizes []int64, meanwhile func()) (whole map[int64]int) {
+	next := make(chan int64)
+	g, client := waitingClient(t, func(*http.Request) (*http.Response, error) { return errorPage(<-next), nil })
+	whole = map[int64]int{}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for range sizes {
+		wg.Go(func() {
+			resp, err := client.RoundTrip(request(t, http.MethodGet, "http://svc.test/", ""))
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			defer resp.Body.Close()
+			n, err := io.Copy(io.Discard, resp.Body)
+			mu.Lock()
+			defer mu.Unlock()
+			if n == resp.ContentLength && err == nil {
+				whole[n]++
+			} else if n < shortPageBytes || !errors.Is(err, io.ErrUnexpectedEOF) {
+				t.Errorf("a body of %d bytes ends after %d with %v", resp.ContentLength, n, err)
+			}
 		})
-		calls := callsBeyondBothBudgets()
-		heapAtMost := watchHeap(t)
-		var wg sync.WaitGroup
-		for range calls {
-			wg.Go(func() {
-				resp, err := client.RoundTrip(request(t, http.MethodGet, "http://svc.test/", ""))
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				defer resp.Body.Close()
-				if n, err := io.Copy(io.Discard, resp.Body); n != pageBytes || err != nil {
-					t.Errorf("a body ends after %d bytes with %v", n, err)
-				}
-			})
-		}
-		for range calls {
-			synctest.Wait()
-			turn <- struct{}{}
-		}
+	}
+	for _, size := range sizes {
 		synctest.Wait()
-		heapAtMost(memoryBound+calls*(72<<10+heapPerCall), "while the calls wait")
-		_ = g.Close()
-		wg.Wait()
+		next <- size
+	}
+	synctest.Wait()
+	meanwhile()
+	_ = g.Close()
+	wg.Wait()
+	return whole
+}
+
+// shortPageBytes is the size of the longest error page that a waiting call always keeps whole.
+const shortPageBytes = 4 << 10
+
+// A page that does not fit ends with an error. Short ones stay whole, however many calls wait.
+func TestResponsesOfWaitingCallsShareABound(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		const short = 100
+		long := callsBeyondBothBudgets()
+		sizes := append(slices.Repeat([]int64{pageBytes}, int(long)), slices.Repeat([]int64{shortPageBytes}, short)...)
+		heapAtMost := watchHeap(t)
+		whole := failedWait(t, sizes, func() {
+			wantBudgetFull(t)
+			heapAtMost(memoryBound+(long+short)*heapPerCall, "while the calls wait")
+		})
+		if whole[shortPageBytes] != short {
+			t.Errorf("%d of %d short pages are whole", whole[shortPageBytes], short)
+		}
+		if whole[pageBytes] < 1000 {
+			t.Errorf("only %d long pages are whole", whole[pageBytes])
+		}
 		wantNoWaitMemory(t)
+	})
+}
+
+// Closing a body may end its pending Read with io.EOF, which must not pass for the end of the page.
+func TestStalledPageOfAWaitingCallEndsWithAnError(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		g, client := waitingClient(t, func(*http.Request) (*http.Response, error) {
+			rest, server := io.Pipe()
+			resp := errorPage(-1)
+			resp.Body = closeFunc{io.MultiReader(strings.NewReader("begin"), rest), func() { _ = server.Close() }}
+			return resp, nil
+		})
+		client.DrainBytes = -1 // A prefetch would hide the EOF.
+		time.AfterFunc(900*ms, func() { _ = g.Close() })
+		resp, err := client.RoundTrip(request(t, http.MethodGet, "http://svc.test/", ""))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		if page, err := io.ReadAll(resp.Body); string(page) != "begin" || !errors.Is(err, io.ErrUnexpectedEOF) {
+			t.Errorf("the page is %q, and ends with %v", page, err)
+		}
 	})
 }

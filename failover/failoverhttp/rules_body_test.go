@@ -263,6 +263,7 @@ func TestResponseThatACallDoesNotReturn(t *testing.T) {
 			return list(timeOf(func() { held(s, -1, 1).discard(new(Transport), needed) }), timeOf(func() { <-s.closed }))
 		}
 		four := &Transport{DrainBytes: 4}
+		page := strings.Repeat("x", allowanceBytes)
 		kept := func(s *source, length int64) []any {
 			body := held(s, length, 1).buffered(four)
 			defer body.Close()
@@ -277,7 +278,7 @@ func TestResponseThatACallDoesNotReturn(t *testing.T) {
 		}
 		charged := func(then func(*exchange)) int64 {
 			before := responseMemory.used.Load()
-			x := &exchange{t: four, req: new(http.Request), responses: [2]heldResponse{held(&source{text: "long body"}, -1, 1)}}
+			x := &exchange{t: four, req: new(http.Request), responses: [2]heldResponse{held(&source{text: page + "rest"}, -1, 1)}}
 			x.Release()
 			then(x)
 			return responseMemory.used.Load() - before
@@ -290,7 +291,7 @@ func TestResponseThatACallDoesNotReturn(t *testing.T) {
 			{"a slow one is cut in the background", slow(false), list("0s", defaultDrainTimeout)},
 			{"an attempt that needs its connection waits briefly", slow(true), list(drainGrace, defaultDrainTimeout-drainGrace)},
 			{"a waiting call keeps a copy", kept(&source{text: "long body"}, maxCopiedBytes), list("long body", nil, 1)},
-			{"of a huge body it keeps the beginning", kept(&source{text: "long body"}, maxCopiedBytes+1), list("long ", errBodyCut, 1)},
+			{"of a huge body it keeps the beginning", kept(&source{text: page + "rest"}, maxCopiedBytes+1), list(page, errBodyCut, 1)},
 			{"so it does of a slow one", kept(&source{text: "a", delay: time.Minute}, -1), list("a", errBodyCut, 1)},
 			{"an upgraded connection stays open", list(released(false), released(true)), list(1, 0)},
 			{"the copy is refunded when the call ends", charged((*exchange).end), 0},
