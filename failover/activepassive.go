@@ -15,6 +15,13 @@ import (
 // primary database or its standby. All calls, retries and hedges go to the active entry, or to all
 // its servers if it is a DNS name. In a Cluster, all replicas switch together.
 //
+// The zero value is one-way, because the old primary of a database may return writable but stale.
+// Once a call has succeeded after a switch, the entry that was left is deposed. The fleet does not
+// return to it, even if calls fail meanwhile, until its HealthCheck has returned ErrStandby or an
+// operator prefers it. See TwoWay for entries that cannot become stale. In a Cluster, give all
+// replicas the same settings and at most 20 entries, or their messages may have no room for the
+// deposed ones.
+//
 // Entries rank by their Priority, and then by their order; zones do not matter. Replicas recognize
 // an entry by the host and path of its URL, whatever its login is, and otherwise by its name. Calls
 // wait during a switch, whatever the retry settings are, unless Queue.MaxWait is negative or Await
@@ -38,8 +45,8 @@ type ActivePassive struct {
 	// entry that is a DNS name is healthy if one of three of its servers is.
 	//
 	// Without it, the fleet fails over to the next entry untested, and never fails back by itself.
-	// The same holds while it fails at all entries although they work, unless OneWay or
-	// CheckStandbysOnly is set, or it returns ErrStandby.
+	// A two-way group does the same while the check fails at all entries although they work, unless
+	// CheckStandbysOnly is set or the check returns ErrStandby.
 	//
 	// The fields that are set in Config.HealthCheck replace this one and the next two.
 	HealthCheck func(ctx context.Context, e Endpoint) error
@@ -52,20 +59,24 @@ type ActivePassive struct {
 	// returns to it. It needs a HealthCheck. Zero means that only an operator fails back. If the entry
 	// fails again within five minutes, the next failback takes at least a minute, and twice as long
 	// after each further relapse, up to 32 minutes.
+	//
+	// It asks for the return to an entry that was left, so it implies TwoWay unless OneWay is set.
 	FailbackAfter time.Duration
 
 	// FleetSize is the number of replicas, if it is fixed. A failover or failback then needs replies
 	// from more than half of them, so at most one side of a partition switches. Zero means that no
 	// majority is needed. A starting replica makes no call until it has heard the choice from a
-	// peer, or more than half of the fleet is starting. Without OneWay it waits for at most 5 s,
+	// peer, or more than half of the fleet is starting. In a two-way group it waits for at most 5 s,
 	// and for the rest of the fleet only until a call has used half of the time to its deadline.
 	FleetSize int
 
-	// OneWay is for databases, whose old primary may return writable but stale. Once a call has
-	// succeeded after a switch, the entry that was left is deposed. The fleet does not return to it,
-	// even if calls fail meanwhile, until its HealthCheck has returned ErrStandby or an operator
-	// prefers it. Set it at all replicas. In a Cluster, list at most 20 entries, or the replicas'
-	// messages may have no room for the deposed ones.
+	// TwoWay lets the fleet return to an entry that it has left, so that no entry is deposed. Set it
+	// only if the entries cannot become stale, as with two payment providers. A switch can then be
+	// corrected, so weaker evidence causes one.
+	TwoWay bool
+
+	// OneWay states the default, and keeps it if FailbackAfter is set. The fleet then fails back only
+	// to an entry that is no longer deposed. OneWay cannot be combined with TwoWay.
 	OneWay bool
 
 	// CheckStandbysOnly is for a health check that fails at a working primary, such as one that reads
@@ -76,7 +87,7 @@ type ActivePassive struct {
 
 // ErrStandby is returned or wrapped by a health check whose endpoint follows another one, such as a
 // database in recovery. The check fails, but the endpoint is no longer deposed; see
-// ActivePassive.OneWay.
+// ActivePassive.
 var ErrStandby = errors.New("failover: the endpoint is a standby")
 
 // Active says which entry of an active/passive group is in use, since when, and why.
@@ -117,7 +128,7 @@ const (
 	BlockedNoStandby   = model.BlockedNoStandby   // the other entries are down, drained, or have just failed
 	BlockedByMajority  = model.BlockedByMajority  // see ActivePassive.FleetSize
 	BlockedByOverride  = model.BlockedByOverride  // an operator has pinned the endpoint
-	BlockedOneWay      = model.BlockedOneWay      // see ActivePassive.OneWay
+	BlockedOneWay      = model.BlockedOneWay      // only deposed entries are left; see ActivePassive.TwoWay
 	BlockedNoChoice    = model.BlockedNoChoice    // calls wait until this replica knows which server the fleet uses
 )
 
@@ -135,7 +146,12 @@ const (
 	defaultCheckTimeout  = time.Second
 )
 
+// withDefaults completes a valid p. Exactly one of OneWay and TwoWay is set in the result.
 func (p ActivePassive) withDefaults() ActivePassive {
+	if p.FailbackAfter > 0 && !p.OneWay {
+		p.TwoWay = true
+	}
+	p.OneWay = !p.TwoWay
 	p.Grace = min(cmp.Or(p.Grace, defaultGrace), maxDuration)
 	p.CheckInterval = min(cmp.Or(p.CheckInterval, defaultCheckInterval), maxDuration)
 	p.CheckTimeout = min(cmp.Or(p.CheckTimeout, defaultCheckTimeout), maxDuration/checkedServers) // checkPlan multiplies it
@@ -161,6 +177,9 @@ func (c *Config) checkActivePassive() error {
 	}
 	if p.FailbackAfter > 0 && c.healthCheck().Check == nil {
 		bad(".FailbackAfter", "needs a HealthCheck, because a passive endpoint gets no calls that could show its recovery")
+	}
+	if p.OneWay && p.TwoWay {
+		bad(".TwoWay", "contradicts OneWay; remove TwoWay if an endpoint that was left can become stale, as a database can, and otherwise remove OneWay")
 	}
 	switch {
 	case p.FleetSize < 0:

@@ -24,7 +24,8 @@ type Explanation struct {
 	BudgetEarns  float64 // tokens that the next first attempt earns; a success may earn more, see retry.BudgetConfig
 
 	// Policy is the effective policy as three lines of text: attempts, delays, and how long calls
-	// wait, with the setting that has decided that.
+	// wait, with the setting that has decided that. For an active/passive group, a fourth line says
+	// whether it is one-way.
 	Policy string
 
 	Waiting     int              // calls in the wait queue; see QueueConfig

@@ -45,8 +45,26 @@ func (c *snapshot) explainPolicy() string {
 	if l.Backoff.Min > 0 {
 		least = "at least " + clock.Format(l.Backoff.Min) + "; "
 	}
-	return fmt.Sprintf("attempts: %s, with %s\ndelays: %sup to %s at first, doubling to %s\nwaiting: %s", count, timeout, least,
+	policy := fmt.Sprintf("attempts: %s, with %s\ndelays: %sup to %s at first, doubling to %s\nwaiting: %s", count, timeout, least,
 		clock.Format(l.Backoff.Longest(1, 0)), clock.Format(l.Backoff.Longest(l.Attempts-1, 0)), waiting)
+	if c.ActivePassive != nil {
+		policy += "\nswitching: " + c.ActivePassive.explainDirection()
+	}
+	return policy
+}
+
+// explainDirection says whether the group returns to an entry that it has left, and which setting
+// has decided that.
+func (p ActivePassive) explainDirection() string {
+	switch {
+	case p.TwoWay:
+		return "two-way (TwoWay)"
+	case p.OneWay:
+		return "one-way (OneWay)"
+	case p.withDefaults().TwoWay:
+		return "two-way (FailbackAfter); set OneWay if an endpoint that was left can become stale"
+	}
+	return "one-way (the default); set TwoWay if an endpoint that was left cannot become stale"
 }
 
 // explainSlotWait says how long an unsent call may wait at the concurrency limit of a responsive endpoint.

@@ -26,7 +26,7 @@ func (s *switcher) warnOfLateCuts(t *target) {
 		return
 	}
 	s.logWarning(publicname.Of(s.group.service, t.Name) + " has cut a response of unknown length after 4 s or more, which causes no switch " +
-		"because proxies do that routinely; to leave such an endpoint, detect it with a health check, or without OneWay pass the errors to Group.Report")
+		"because proxies do that routinely; to leave such an endpoint, detect it with a health check, or in a two-way group pass the errors to Group.Report")
 }
 
 func (s *switcher) logWarning(problem string) {
@@ -45,7 +45,7 @@ func describeSwitchWarning(w switchover.Warning) string {
 			"if that check cannot pass at a primary, set ActivePassive.CheckStandbysOnly"
 	case switchover.StartedInMinority:
 		return "this replica has chosen " + w.About + " without a majority of ActivePassive.FleetSize; " +
-			"if its calls must wait for one, set ActivePassive.OneWay"
+			"if its calls must wait for one, set ActivePassive.OneWay, and not TwoWay"
 	case switchover.SeparateProgram:
 		return "member " + w.About + " runs another program with the same endpoint names but other servers, and switches separately; " +
 			"if they must switch together, give them a common URL or the same gossip.Config.Program"
@@ -53,7 +53,7 @@ func describeSwitchWarning(w switchover.Warning) string {
 		return "member " + w.About + " runs another program with the same hosts but other ports, and switches together with this one; " +
 			"if these are different servers, give the two services different names"
 	case switchover.TooManyEntries:
-		return fmt.Sprintf("the replicas' messages may have no room for the deposed entries of ActivePassive.OneWay, or for the details "+
+		return fmt.Sprintf("the replicas' messages may have no room for the deposed entries, or for the details "+
 			"of health checks; list at most %d Endpoints", switchover.MaxEntries)
 	}
 	return ""

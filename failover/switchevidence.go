@@ -22,7 +22,7 @@ import (
 // a 429 or 500 for a part of the calls, and a caller that leaves early. Such evidence may move calls to
 // another eligible endpoint, and the retry of a failed call to any endpoint. It rejects no call, and
 // overrules no health check for a first attempt. It causes a switch late or never, because a switch
-// moves the whole fleet and does not undo itself. With OneWay the evidence must be stronger still.
+// moves the whole fleet and does not undo itself. A one-way group needs stronger evidence still.
 
 // conclusiveWait is the time after which a caller that gives up is as good a witness as any.
 const conclusiveWait = 5 * time.Second
@@ -93,7 +93,7 @@ func (s *switcher) gaveUpEarly(o *outcome) bool {
 // reliesOnWrappers reports whether errors and timeouts in a wrapper can count; see switchprobe.go.
 // A health check passes through the same wrappers, and makes that unnecessary.
 func (s *switcher) reliesOnWrappers() bool {
-	return !s.config.OneWay && s.group.current().healthCheck().Check == nil
+	return s.config.TwoWay && s.group.current().healthCheck().Check == nil
 }
 
 // mayBeRoutineCut reports whether a broken response of unknown age, as from Report, must be old.
@@ -144,9 +144,10 @@ func (h hang) extended(now time.Duration, inFlight bool) hang {
 }
 
 // minHang returns how long an endpoint must be unresponsive before its in-flight attempts count. Long
-// polls look the same between two short calls, so OneWay waits for a part of the time that callers allow.
+// polls look the same between two short calls, so a one-way group waits for a part of the time that
+// callers allow.
 func (s *switcher) minHang() time.Duration {
-	if !s.config.OneWay {
+	if s.config.TwoWay {
 		return 0
 	}
 	s.mu.Lock()

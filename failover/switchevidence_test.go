@@ -421,7 +421,7 @@ func newEvidenceWorld(t *testing.T, oneWay bool, row *evidenceRow) *evidenceWorl
 	c := failover.Config{
 		Endpoints:     []failover.Endpoint{{Name: "a", URL: "http://a.test"}, {Name: "b", URL: "http://b.test"}},
 		DNS:           dns.Resolver(),
-		ActivePassive: &failover.ActivePassive{OneWay: oneWay},
+		ActivePassive: &failover.ActivePassive{TwoWay: !oneWay},
 		Hooks:         failover.Hooks{Switched: func(failover.Active) { w.switches.Add(1) }},
 		Logger:        slog.New(slog.NewTextHandler(w, nil)),
 	}

@@ -51,7 +51,7 @@ func TestOnlyAnUnhealthyStandbyBlocksASwitch(t *testing.T) {
 			go func() { _ = server.Serve(l) }()
 			t.Cleanup(server.Stop)
 			n := &memoryNetwork{listeners: map[string]*bufconn.Listener{"b": l}}
-			g := memoryGroup(t, failover.Config{HealthCheck: failovergrpc.HealthCheck(""), ActivePassive: &failover.ActivePassive{}}, "a", "b")
+			g := memoryGroup(t, failover.Config{HealthCheck: failovergrpc.HealthCheck(""), ActivePassive: &failover.ActivePassive{TwoWay: true}}, "a", "b")
 			client := testpb.NewTestServiceClient(n.conn(t, g, grpc.WithDefaultCallOptions(c.codec)))
 			for range 20 {
 				time.Sleep(time.Second)

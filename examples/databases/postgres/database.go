@@ -50,7 +50,7 @@ func open(ctx context.Context, cluster *gossip.Cluster, endpoints []failover.End
 		Endpoints:     endpoints,
 		Retry:         retry.Policy{AttemptTimeout: time.Second}, // It must exceed your slowest statement.
 		Queue:         failover.QueueConfig{MaxWait: maxOutage},
-		ActivePassive: &failover.ActivePassive{OneWay: true, HealthCheck: db.writable, CheckInterval: 500 * time.Millisecond},
+		ActivePassive: &failover.ActivePassive{HealthCheck: db.writable, CheckInterval: 500 * time.Millisecond},
 		Hooks: failover.Hooks{Switched: func(a failover.Active) {
 			slog.Info("switched", "endpoint", a.Endpoint, "reason", a.Reason)
 			db.calls[a.Previous].Reset() // Statements in flight finish before their connections close.

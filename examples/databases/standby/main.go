@@ -33,6 +33,7 @@ func run(ctx context.Context, cluster *gossip.Cluster) error {
 		Endpoints: []failover.Endpoint{{Name: "primary", URL: *primary}, {Name: "standby", URL: *standby}},
 		Retry:     retry.Policy{AttemptTimeout: time.Second}, // Without it, a hang is noticed late.
 		ActivePassive: &failover.ActivePassive{
+			TwoWay:        true, // The program only reads, and accepts an outdated value.
 			FailbackAfter: *failback,
 			HealthCheck: func(ctx context.Context, e failover.Endpoint) error {
 				return clients.get(e).Ping(ctx).Err()

@@ -444,7 +444,7 @@ func TestPartition(t *testing.T) {
 }
 
 func TestOperatorsSwitchAndPin(t *testing.T) {
-	inPairFleet(t, 3, &pairFleet{rate: 10}, func(t *testing.T, f *pairFleet) {
+	inPairFleet(t, 3, &pairFleet{rate: 10, config: failover.ActivePassive{TwoWay: true}}, func(t *testing.T, f *pairFleet) {
 		f.order(gossip.Prefer, "standby", 20*time.Second)
 		time.Sleep(time.Second)
 		f.wants("standby", 1)
@@ -519,6 +519,7 @@ func TestRoutesAndUpdatesFollowTheChoice(t *testing.T) {
 func TestActivePassiveIsValidated(t *testing.T) {
 	for want, p := range map[string]failover.ActivePassive{
 		"FailbackAfter needs a HealthCheck": {FailbackAfter: time.Minute},
+		"TwoWay contradicts OneWay; remove": {OneWay: true, TwoWay: true},
 		"Grace is 1µs":                      {Grace: 1000},
 		"without a Cluster":                 {FleetSize: 3},
 	} {

@@ -81,7 +81,7 @@ func TestBacklogIsBounded(t *testing.T) {
 			inVirtualFleet(t, replicas, func(t testing.TB, members []*gossip.Cluster) {
 				c, o := failover.Config{Retry: withTimeout}, downFor(lasts, serverFaults[fault])
 				if fault == "failover" {
-					c.Endpoints, c.ActivePassive, o = grouptest.Named("a", "b"), &failover.ActivePassive{}, downFor(time.Hour, refusesConnections)
+					c.Endpoints, c.ActivePassive, o = grouptest.Named("a", "b"), &failover.ActivePassive{TwoWay: true}, downFor(time.Hour, refusesConnections)
 				}
 				if !clustered {
 					members = make([]*gossip.Cluster, replicas)

@@ -69,7 +69,7 @@ func TestActivePassiveDisregardsABrokenCheck(t *testing.T) {
 				var current atomic.Pointer[results]
 				current.Store(&c.before)
 				check := func(_ context.Context, e failover.Endpoint) error { return (*current.Load())[e.Name] }
-				fleet := &pairFleet{rate: 5, alone: n == 1, blindChecks: true, config: failover.ActivePassive{HealthCheck: check, OneWay: c.oneWay}}
+				fleet := &pairFleet{rate: 5, alone: n == 1, blindChecks: true, config: failover.ActivePassive{HealthCheck: check, TwoWay: !c.oneWay}}
 				inPairFleet(t, n, fleet, func(_ *testing.T, f *pairFleet) {
 					current.Store(&c.after)
 					f.onlyCalls("primary", 12*time.Second)
@@ -98,7 +98,7 @@ func TestBrokenCheckIsReportedAndMovesNoQuietGroup(t *testing.T) {
 		inBubble(t, func(t *testing.T) {
 			p := new(checkedPair)
 			config := p.config()
-			config.ActivePassive = new(failover.ActivePassive)
+			config.ActivePassive = &failover.ActivePassive{TwoWay: true}
 			config.HealthCheck.Check = func(context.Context, failover.Endpoint) error { return c.result }
 			g := checkedGroup(t, config)
 			for range 3 {

@@ -52,7 +52,7 @@ func TestOneWayReturnsOnlyAfterASignal(t *testing.T) {
 }
 
 func TestCallsWaitForTheChoice(t *testing.T) {
-	inPairFleet(t, 1, &pairFleet{rate: -1, config: failover.ActivePassive{FleetSize: 3, OneWay: true}}, func(t *testing.T, f *pairFleet) {
+	inPairFleet(t, 1, &pairFleet{rate: -1, config: failover.ActivePassive{FleetSize: 3}}, func(t *testing.T, f *pairFleet) {
 		g := f.replicas[0].group
 		succeed := func(context.Context, failover.Endpoint) error { return nil }
 		if err := doWithin(t.Context(), g.Route("r"), time.Second, succeed); !retry.NotSent(err) || !errors.Is(err, context.DeadlineExceeded) {
@@ -76,7 +76,7 @@ func TestCallsWaitForTheChoice(t *testing.T) {
 
 // A fleet may start one replica at a time, each of which makes a call before the next one starts.
 func TestFirstReplicaOfAFixedFleetServes(t *testing.T) {
-	inPairFleet(t, 1, &pairFleet{rate: -1, config: failover.ActivePassive{FleetSize: 3}}, func(t *testing.T, f *pairFleet) {
+	inPairFleet(t, 1, &pairFleet{rate: -1, config: failover.ActivePassive{FleetSize: 3, TwoWay: true}}, func(t *testing.T, f *pairFleet) {
 		if err := f.replicas[0].group.Do(t.Context(), func(context.Context, failover.Endpoint) error { return nil }); err != nil {
 			t.Error(err)
 		}
@@ -103,7 +103,7 @@ func TestLongCheckIntervalDoesNotDelayAFailover(t *testing.T) {
 
 func TestSwitchWithoutASuccessIsUndone(t *testing.T) {
 	for oneWay, want := range map[bool]failover.SwitchReason{false: failover.SwitchUndone, true: failover.SwitchFailure} {
-		config := failover.ActivePassive{HealthCheck: withChecks, OneWay: oneWay}
+		config := failover.ActivePassive{HealthCheck: withChecks, TwoWay: !oneWay}
 		inPairFleet(t, 1, &pairFleet{rate: -1, alone: true, config: config}, func(t *testing.T, f *pairFleet) {
 			g := f.replicas[0].group
 			f.fail("primary", refusesConnections)
@@ -125,7 +125,7 @@ func TestSwitchWithoutASuccessIsUndone(t *testing.T) {
 
 func TestFirstReplicaOfAFixedFleetMeetsADeadline(t *testing.T) {
 	for _, deadline := range []time.Duration{50 * time.Millisecond, 3 * time.Second} {
-		config := failover.ActivePassive{FleetSize: 3, HealthCheck: withChecks}
+		config := failover.ActivePassive{FleetSize: 3, HealthCheck: withChecks, TwoWay: true}
 		inPairFleet(t, 0, &pairFleet{rate: -1, config: config}, func(t *testing.T, f *pairFleet) {
 			if err := doWithin(t.Context(), f.start().group, deadline, func(context.Context, failover.Endpoint) error { return nil }); err != nil {
 				t.Errorf("with a deadline of %v: %v", deadline, err)
@@ -219,15 +219,15 @@ func (c *hintCounter) LogAttrs(_ context.Context, _ slog.Level, text string, _ .
 }
 
 func TestPrimaryThatIsSkippedForItsCheckIsReported(t *testing.T) {
-	for oneWay, want := range map[bool]int32{false: 1, true: 0} {
+	for _, oneWay := range []bool{false, true} {
 		virtualtime.Test(t, func(t *testing.T) {
 			log := &hintCounter{Logger: slog.New(slog.DiscardHandler)}
-			mode := &failover.ActivePassive{HealthCheck: replicationLag, OneWay: oneWay}
+			mode := &failover.ActivePassive{HealthCheck: replicationLag, TwoWay: !oneWay}
 			g := grouptest.New(t, failover.Config{Endpoints: grouptest.Named("primary", "standby"), ActivePassive: mode, Logger: log})
 			defer g.Close()
 			used, err := failover.Value(t.Context(), g, func(_ context.Context, e failover.Endpoint) (string, error) { return e.Name, nil })
 			synctest.Wait()
-			if used != "standby" || log.hints.Load() != want {
+			if used != "standby" || log.hints.Load() != 1 {
 				t.Errorf("with OneWay %v, the call went to %q (%v), with %d warnings", oneWay, used, err, log.hints.Load())
 			}
 		})

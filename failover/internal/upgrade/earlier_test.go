@@ -21,7 +21,7 @@ import (
 
 // The primary of an active/passive group cuts each download of unknown length after 5 s of its 8 s.
 func TestAReportOfALateCutCausesASwitch(t *testing.T) {
-	withGroup(t, failover.Config{Endpoints: pair(), ActivePassive: &failover.ActivePassive{}}, func(t *testing.T, g *failover.Group) {
+	withGroup(t, failover.Config{Endpoints: pair(), ActivePassive: &failover.ActivePassive{TwoWay: true}}, func(t *testing.T, g *failover.Group) {
 		transport := failoverhttp.NewTransport(g, exports{})
 		atMost(t, 20, load(300, sec, time.Minute, func(ctx context.Context, _ int) error {
 			active, _ := g.Active()
@@ -76,7 +76,7 @@ func TestACorrectedCheckKeepsCallsFromASmallStandby(t *testing.T) {
 // The standby is another provider, which lacks the page of the check, so the program has removed the
 // check. It starts while the primary is down.
 func TestAStandbyWithoutACheckTakesOver(t *testing.T) {
-	withGroup(t, failover.Config{Endpoints: pair(), ActivePassive: &failover.ActivePassive{}}, func(t *testing.T, g *failover.Group) {
+	withGroup(t, failover.Config{Endpoints: pair(), ActivePassive: &failover.ActivePassive{TwoWay: true}}, func(t *testing.T, g *failover.Group) {
 		transport := failoverhttp.NewTransport(g, server(func(r *http.Request) (time.Duration, int) {
 			switch {
 			case atPrimary(r):

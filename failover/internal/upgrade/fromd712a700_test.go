@@ -164,7 +164,7 @@ func (quietWatch) Watch(_ *healthpb.HealthCheckRequest, stream healthpb.Health_W
 // The primary hangs for good. Its standby serves reads, and accepts writes once it has been promoted
 // after 3 s. One call in five is a write.
 func TestWritesReachAPromotedStandby(t *testing.T) {
-	c := failover.Config{Endpoints: pair(), ActivePassive: &failover.ActivePassive{}}
+	c := failover.Config{Endpoints: pair(), ActivePassive: &failover.ActivePassive{TwoWay: true}}
 	withGroup(t, c, func(t *testing.T, g *failover.Group) {
 		hangs := time.Now().Add(10 * sec)
 		transport := failoverhttp.NewTransport(g, server(func(r *http.Request) (time.Duration, int) {

@@ -194,7 +194,7 @@ func TestWarningAboutACheck(t *testing.T) {
 		{"an entry that served calls is named", left(Failing).switched().TakeWarnings(), []Warning{{LeftByCheck, "a"}}},
 		{"one whose calls failed is not", left(Failing).calls(failing).switched().TakeWarnings(), "[]"},
 		{"nor is a standby", left(Standby).switched().TakeWarnings(), "[]"},
-		{"nor is an entry of a one-way group", left(Failing, oneWay).switched().TakeWarnings(), "[]"},
+		{"an entry of a one-way group is named", left(Failing, oneWay).switched().TakeWarnings(), []Warning{{LeftByCheck, "a"}}},
 		{"an entry that is skipped at the start is named", newcomer(withChecks).checksGive(Failing, Passing).switched().TakeWarnings(), []Warning{{LeftByCheck, "a"}}},
 		{"a warning is returned once", left(Failing).switched().once(func(r *rig) { r.TakeWarnings() }).TakeWarnings(), "[]"},
 	})

@@ -36,7 +36,7 @@ func (m *Machine) warn(p Problem, about string) {
 // warnOfCheck reports that only its check speaks against an entry. A check that was written for
 // standbys looks exactly like one that has found a stale primary.
 func (m *Machine) warnOfCheck(entry int) {
-	if m.config.OneWay || m.checks[m.ids[entry]].result == Standby {
+	if m.checks[m.ids[entry]].result == Standby {
 		return // The program knows that its check decides which entry is the primary.
 	}
 	m.warn(LeftByCheck, m.endpoints[entry])

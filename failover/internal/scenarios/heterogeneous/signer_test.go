@@ -70,7 +70,7 @@ func TestASignerCausesASwitchOnlyIfThatHelps(t *testing.T) {
 				nettest.InVirtualTime(t, func(t testing.TB) {
 					var switches atomic.Int32
 					w := world{a: healthy, b: healthy, write: true, sign: c.sign, around: withCustomer}
-					w.config.ActivePassive = &failover.ActivePassive{OneWay: c.oneWay}
+					w.config.ActivePassive = &failover.ActivePassive{TwoWay: !c.oneWay}
 					w.config.Retry.AttemptTimeout = sec
 					w.config.Hooks.Switched = func(failover.Active) { switches.Add(1) }
 					w.run(t, protocol, []*gossip.Cluster{nil}, 300, 100*ms)

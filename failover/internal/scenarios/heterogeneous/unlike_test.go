@@ -21,7 +21,7 @@ func TestUnlikeEndpoints(t *testing.T) {
 	revoked := healthy.except(5*sec, time.Hour, always(401, 5*ms))
 	hedged := failover.Config{Retry: retry.Policy{Hedge: &retry.Hedge{Delay: 50 * ms}}}
 	timed := failover.Config{Retry: retry.Policy{AttemptTimeout: sec}}
-	passive := failover.Config{ActivePassive: &failover.ActivePassive{}}
+	passive := failover.Config{ActivePassive: &failover.ActivePassive{TwoWay: true}}
 	for name, c := range map[string]struct {
 		world
 		protocols  string

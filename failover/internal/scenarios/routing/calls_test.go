@@ -128,7 +128,7 @@ func TestTimeoutsInAWrapper(t *testing.T) {
 					return next.RoundTrip(r)
 				})
 			})
-			g := calltest.NewGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{OneWay: c.oneWay}, Retry: retry.Policy{AttemptTimeout: time.Second}})
+			g := calltest.NewGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{TwoWay: !c.oneWay}, Retry: retry.Policy{AttemptTimeout: time.Second}})
 			calltest.Failures(100, 200*ms, 5*time.Second, calltest.Request(failoverhttp.NewTransport(g, signer), "GET"))
 			calltest.WantActive(t, g, c.want)
 		})

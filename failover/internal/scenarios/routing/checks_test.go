@@ -51,7 +51,7 @@ func TestWhichRejectedChecksAllowAFailover(t *testing.T) {
 	}{"only the standby lacks the page": {404, 0, "a"}, "both lack it": {404, 3 * time.Second, "b"}, "no credentials": {403, 0, "b"}} {
 		calltest.InVirtualTime(t, name, func(t *testing.T) {
 			crash := time.Now().Add(c.upFor)
-			g := calltest.NewGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{}, HealthCheck: failoverhttp.HealthCheck("/leader")})
+			g := calltest.NewGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{TwoWay: true}, HealthCheck: failoverhttp.HealthCheck("/leader")})
 			via := failoverhttp.NewTransport(g, calltest.Respond(func(r *http.Request) int {
 				switch {
 				case r.URL.Host == "a" && time.Now().After(crash):

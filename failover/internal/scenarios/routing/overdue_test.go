@@ -86,7 +86,7 @@ func TestWhichCallsLeaveAnOverdueEndpoint(t *testing.T) {
 		"long polls":             {pause: 3 * time.Second, mark: breaker.WithLongPoll},
 		"an AttemptTimeout":      {pause: 3 * time.Second, config: failover.Config{Retry: retry.Policy{AttemptTimeout: 8 * time.Second}}},
 		"breaker thresholds":     {pause: 3 * time.Second, config: failover.Config{Breaker: breaker.Config{ConsecutiveFailures: 5}}},
-		"active/passive":         {pause: 3 * time.Second, config: failover.Config{ActivePassive: &failover.ActivePassive{}}},
+		"active/passive":         {pause: 3 * time.Second, config: failover.Config{ActivePassive: &failover.ActivePassive{TwoWay: true}}},
 	} {
 		calltest.InVirtualTime(t, name, func(t *testing.T) {
 			p := pauseFor(c.pause)

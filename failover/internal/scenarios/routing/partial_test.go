@@ -234,7 +234,7 @@ func TestLateCutsAreExplainedOnce(t *testing.T) {
 	for name, times := range map[string]int{"a": 1, "none": 0} {
 		calltest.InVirtualTime(t, "cuts at "+name, func(t *testing.T) {
 			var log warnings
-			g := log.group(t, failover.Config{ActivePassive: &failover.ActivePassive{}})
+			g := log.group(t, failover.Config{ActivePassive: &failover.ActivePassive{TwoWay: true}})
 			via := failoverhttp.NewTransport(g, streams(func(host string) bool { return host == name }))
 			calltest.Failures(20, time.Second, time.Minute, calltest.Request(via, http.MethodGet))
 			log.want(t, times, "causes no switch")
@@ -246,7 +246,7 @@ func TestAnAssumedTimeoutIsReportedOnce(t *testing.T) {
 	for name, times := range map[string]int{"no timeout": 1, "a deadline": 0} {
 		calltest.InVirtualTime(t, name, func(t *testing.T) {
 			var log warnings
-			g := log.group(t, failover.Config{ActivePassive: &failover.ActivePassive{}})
+			g := log.group(t, failover.Config{ActivePassive: &failover.ActivePassive{TwoWay: true}})
 			calltest.Failures(600, 200*ms, 10*time.Second, func(ctx context.Context) error {
 				if name == "no timeout" {
 					ctx = context.WithoutCancel(ctx)

@@ -33,7 +33,7 @@ func TestSlowAPIWithoutTimeouts(t *testing.T) {
 func TestHangWithoutTimeoutsCausesASwitch(t *testing.T) {
 	for latency, within := range map[time.Duration]time.Duration{20 * ms: 15 * time.Second, 2 * time.Second: 105 * time.Second} {
 		calltest.InVirtualTime(t, latency.String(), func(t *testing.T) {
-			g := calltest.NewGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{}})
+			g := calltest.NewGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{TwoWay: true}})
 			hangsFrom := time.Now().Add(20 * time.Second)
 			untimed, cancel := context.WithCancel(t.Context())
 			defer time.AfterFunc(20*time.Second+within+5*time.Second, cancel).Stop()

@@ -27,7 +27,7 @@ func (c *preempted) Deadline() (time.Time, bool) {
 
 func TestCallThatRacesWithASwitchMoves(t *testing.T) {
 	calltest.InVirtualTime(t, "without a timeout", func(t *testing.T) {
-		g := calltest.NewGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{}})
+		g := calltest.NewGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{TwoWay: true}})
 		hangsFrom := time.Now().Add(20 * time.Second)
 		untimed, cancel := context.WithCancel(t.Context())
 		defer time.AfterFunc(2*time.Minute, cancel).Stop()

@@ -123,7 +123,7 @@ func TestQuotaOfAnInnerEndpointIsNotChargedAbove(t *testing.T) {
 func TestIntermittentTokenServiceCausesNoSwitch(t *testing.T) {
 	for _, period := range []int64{7, 8, 9} {
 		calltest.InVirtualTime(t, fmt.Sprint("one success in ", period), func(t *testing.T) {
-			g := calltest.NewGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{}})
+			g := calltest.NewGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{TwoWay: true}})
 			server := calltest.Respond(func(*http.Request) int { return http.StatusOK })
 			faultBegins := time.Now().Add(20 * time.Second)
 			var tokens atomic.Int64
