@@ -1,16 +1,17 @@
 package failover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover/internal/discovery"
+	"github.com/murmuration-go/murmuration/failover/internal/dnslookup"
 	"github.com/murmuration-go/murmuration/failover/internal/problems"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/random"
@@ -20,13 +21,12 @@ import (
 // This file has the goroutine of a source, which runs its lookups and applies their results.
 
 // shouldStopWaiting reports whether calls should stop waiting for the first result, after a lookup
-// has failed with err.
+// has failed or found nothing.
 func (s *source) shouldStopWaiting(now time.Duration, err error) bool {
 	if len(s.known) > 0 {
 		return true
 	}
-	var e *net.DNSError
-	notFound := err == errNoEndpoints || errors.As(err, &e) && e.IsNotFound
+	notFound := err == errNoEndpoints || dnslookup.NotFound(err)
 	if notFound && !s.needsSRV {
 		return true // The configured address can be tried instead.
 	}
@@ -53,7 +53,7 @@ func (g *Group) runLookups(ctx context.Context, s *source) {
 				again = true
 				wait = g.advance(s, name)
 			case <-time.After(wait):
-				wait = g.advance(s, "")
+				wait = 0
 			}
 		}
 	}
@@ -88,8 +88,16 @@ var (
 	errOverdue          = errors.New("the lookup has not returned, although its context has expired")
 )
 
-// handleLookup applies the result of a lookup that started at began. It returns the same as
-// advance.
+// noEndpointsError describes a result without a valid endpoint. unusable is nil if it is empty.
+func noEndpointsError(unusable error) error {
+	if unusable == nil {
+		return errNoEndpoints
+	}
+	return fmt.Errorf("%w: %w", errNoValidEndpoints, unusable)
+}
+
+// handleLookup applies the result of a lookup that started at began. "No such name" is an empty
+// result, and not a failure. handleLookup returns the same as advance.
 func (g *Group) handleLookup(s *source, began time.Duration, list []Endpoint, err error) time.Duration {
 	now := clock.Now()
 	st := s.loadState()
@@ -97,43 +105,31 @@ func (g *Group) handleLookup(s *source, began time.Duration, list []Endpoint, er
 	g.mu.Lock()
 	defer closeIfSet(s.nextLookup) // Waiting calls wake up after advance has replaced the table.
 	s.nextLookup, s.lastLookup = nil, now
-	var unusable error
-	if err == nil {
-		list, unusable = s.usable(list)
-	}
-	if err == nil && len(list) == 0 {
-		err = errNoEndpoints
-		if unusable != nil {
-			err = fmt.Errorf("%w: %w", errNoValidEndpoints, unusable)
-		} else if s.pods.Authoritative {
-			// All endpoints were removed. A group needs at least one, so Config.Endpoints apply again.
-			s.pods.Clear()
-			s.known = nil
-			st.found = 0
-			st.unusable = ""
-			maps.DeleteFunc(s.drained, func(name string, _ bool) bool {
-				return !slices.ContainsFunc(s.placeholders, func(p *pod) bool { return p.Name == name })
-			})
-		}
-	}
-	if err != nil {
+	list, unusable := s.usable(list)
+	switch {
+	case err != nil && !dnslookup.NotFound(err):
 		st.fail(began, err)
 		s.pods.Failed(began, random.Float64())
-		if s.shouldStopWaiting(now, err) {
-			waiting = s.takeFirstLookup()
-		}
-	} else {
-		if st.found == 0 {
+	case err != nil || len(list) == 0:
+		err = cmp.Or(err, noEndpointsError(unusable))
+		st.found, st.unusable = 0, ""
+		st.fail(began, err)
+		s.updatePods(now, nil)
+	default:
+		if len(s.known) == 0 {
 			s.reached.Store(false) // earlier calls reached the placeholder, not a discovered server
 		}
 		if waiting = s.takeFirstLookup(); s.otherFamily && !s.reached.Load() {
 			s.firstLookup = make(chan struct{}) // for calls that cannot reach this IP family
 		}
-		st = lookupState{found: len(list), succeededAt: now, unusable: errorSummary(unusable)}
+		st = lookupState{found: len(list), everFound: true, succeededAt: now, unusable: errorSummary(unusable)}
 		if s.discardOld {
 			s.pods = discovery.Pods{}
 		}
 		s.updatePods(now, s.newPods(list))
+	}
+	if err != nil && s.shouldStopWaiting(now, err) {
+		waiting = s.takeFirstLookup()
 	}
 	s.state.Store(&st)
 	for _, p := range s.known {
@@ -191,37 +187,62 @@ func (s *source) updatePods(now time.Duration, result []*pod) {
 		}
 	}
 	s.known = next
-	maps.DeleteFunc(s.drained, func(name string, _ bool) bool { return next[name] == nil })
+}
+
+// forgetDropped forgets the pods that are no longer in use, and their drains. Once the last pod has
+// gone, the placeholders apply again.
+func (s *source) forgetDropped() {
+	maps.DeleteFunc(s.known, func(name string, _ *pod) bool { return !s.pods.Has(name) })
+	maps.DeleteFunc(s.drained, func(name string, _ bool) bool {
+		if len(s.known) > 0 {
+			return s.known[name] == nil
+		}
+		return !slices.ContainsFunc(s.placeholders, func(p *pod) bool { return p.Name == name })
+	})
 }
 
 // advance puts the endpoints found so far in use. unreachable is the name of a pod that a call
-// could not reach, or empty. advance returns how long to wait before calling it again for s, or 0
-// if the next lookup is due.
+// could not reach, or empty. advance returns the time until the next lookup, or 0 if that is due.
 func (g *Group) advance(s *source, unreachable string) time.Duration {
 	g.mu.Lock()
 	now := clock.Now()
+	// If no server of this IP family has been reached, calls wait for a lookup of the other one.
+	otherFamily := s.firstLookup != nil && s.known[unreachable] != nil && !s.reached.Load()
 	if unreachable != "" {
 		s.pods.Unreached(unreachable)
 	}
-	// If no server of this IP family has been reached, calls wait for a lookup of the other one.
-	otherFamily := s.firstLookup != nil && s.known[unreachable] != nil && !s.reached.Load()
+	s.pods.Expire(now)
+	s.forgetDropped()
+	s.kept.Store(int32(len(s.known)))
 	changed := g.refresh(now)
+	g.scheduleChange(s, now)
 	due := s.pods.NextLookup()
 	if s.nextLookup != nil {
 		due = min(due, s.lastLookup+s.maxResultAge())
-	}
-	next := due
-	if at := s.pods.NextChange(now); at != 0 {
-		next = min(next, at)
 	}
 	g.mu.Unlock()
 	if changed {
 		g.notifyWatchers()
 	}
-	if due <= now || otherFamily {
+	if otherFamily {
 		return 0
 	}
-	return max(next-now, time.Millisecond)
+	return max(due-now, 0)
+}
+
+// scheduleChange arranges a call of advance for when time alone next changes the pods. The goroutine
+// of the source cannot do that, because a lookup may block it for long. The caller holds g.mu.
+func (g *Group) scheduleChange(s *source, now time.Duration) {
+	s.cancelChange()
+	if at := s.pods.NextChange(now); at != 0 && !s.ended {
+		s.change = time.AfterFunc(at-now, func() { g.advance(s, "") })
+	}
+}
+
+func (s *source) cancelChange() {
+	if s.change != nil {
+		s.change.Stop()
+	}
 }
 
 // lookupProblem describes a failed lookup. A resolver's error may quote the token of a registry.

@@ -78,7 +78,7 @@ func TestDiscoveryLogsEachOutageOnce(t *testing.T) {
 				log.after(t, time.Minute)
 
 				r.set(nil)
-				log.after(t, 16*time.Second, discoveryFailing, "the lookup found no endpoints", "the 2 found before stay in use")
+				log.after(t, 16*time.Second, discoveryFailing, "the lookup found no endpoints", "the 2 found before are dropped within 30 s")
 				_ = g.Close()
 				log.after(t, time.Minute)
 			})
@@ -158,7 +158,7 @@ func TestAuthoritativeResolver(t *testing.T) {
 		g := grouptest.New(t, failover.Config{Endpoints: grouptest.Named("start"), Discover: failover.Authoritative(r), Logger: log.logger()})
 		defer g.Close()
 		in(t, g, 0, "a b c d e f g h")
-		r.set(nil, strings.Fields("b c d e f g h i")...) // from DNS, eight could be a sample
+		r.set(nil, strings.Fields("b c d e f g h i")...)
 		in(t, g, nextLookup, "b c d e f g h i")
 		r.set(nil, "b")
 		in(t, g, nextLookup, "b")
@@ -167,8 +167,6 @@ func TestAuthoritativeResolver(t *testing.T) {
 		r.set(grouptest.ErrDown)
 		log.after(t, time.Minute, discoveryFailing)
 		in(t, g, 0, "b")
-		r.answer(nil, []failover.Endpoint{{URL: "http://"}})
-		in(t, g, time.Minute, "b")
 		r.set(nil, "b")
 		log.after(t, nextLookup, discoveryRecovered)
 

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// errUnresolved is the error of an attempt at a DNS name whose servers have not been found yet.
-var errUnresolved = &net.OpError{Op: "dial", Err: errors.New("no lookup has found the servers behind this name yet")}
+// errUnresolved is the error of an attempt at a DNS name for which no servers are known.
+var errUnresolved = &net.OpError{Op: "dial", Err: errors.New("lookups have found no servers behind this name")}
 
 // unresolved reports whether t is a DNS name that must not be dialled directly, because its first
 // lookup is pending or because only SRV records have the ports of its servers.
@@ -31,11 +31,15 @@ func (t *target) needsNoLookup() bool { return !t.placeholder && !t.RecentlyUnre
 // waits for a better result only if it cannot reach them and no earlier call has.
 //
 // A call also waits if no endpoint has been reachable recently, because all servers may have been
-// replaced.
+// replaced. That includes a placeholder which is back in use because all pods have gone.
 func (l *retryLoop) needsLookup(t *target) bool {
 	switch {
-	case t.pod == nil, t.placeholder && t.firstLookup == nil:
+	case t.pod == nil:
 		return false
+	case l.group.table.Load().find(t.Name) == nil:
+		return true // A lookup has dropped t during the call, so awaitLookup must choose again.
+	case t.placeholder && t.firstLookup == nil:
+		return t.pod.source.loadState().everFound && t.RecentlyUnreached() && l.allUnreachable()
 	case t.placeholder && t.pod.source.isDNS():
 		return true
 	case t.firstLookup != nil && l.Latest().Unreached && !t.pod.source.reached.Load():

@@ -36,24 +36,27 @@ type source struct {
 	discardOld  bool        // the last result invalidates all earlier ones; likewise
 
 	state atomic.Pointer[lookupState] // nil before the first lookup
+	kept  atomic.Int32                // the length of known, for readers without Group.mu
 
 	// Group.mu guards the fields below.
-	placeholders []*pod        // in use until the first result
+	placeholders []*pod        // in use while no pods are known
 	firstLookup  chan struct{} // closed, then set to nil, when calls need not wait any longer
 	nextLookup   chan struct{} // closed after the next lookup; nil if no call waits for it
 	lastLookup   time.Duration // when the last lookup ended
+	change       *time.Timer   // see Group.scheduleChange; may be nil
 	ended        bool          // the source is closed
 	pods         discovery.Pods
-	known        map[string]*pod // the pods in use after the first result
+	known        map[string]*pod // the pods in use
 	drained      map[string]bool // pods that Group.Drain has drained, even outside the subset
 }
 
 // lookupState is the outcome of a source's lookups so far.
 type lookupState struct {
-	found       int           // endpoints in the last result; 0 if there was none
-	succeededAt time.Duration // when that result arrived
+	found       int           // endpoints in the last result; 0 if it was empty, or there was none
+	everFound   bool          // some result has had endpoints
+	succeededAt time.Duration // when the last such result arrived
 	unusable    string        // invalid entries of that result, and their problems
-	problem     string        // why the last lookup failed; empty if it succeeded
+	problem     string        // why the last lookup has found no endpoints; empty if it has
 	since       time.Duration // when the first of the failed lookups began
 }
 
@@ -65,7 +68,7 @@ func (st *lookupState) fail(began time.Duration, err error) {
 	st.problem = lookupProblem(err)
 }
 
-// pod is a discovered endpoint, or a placeholder that is in use until the first result.
+// pod is a discovered endpoint, or a placeholder that is in use while none is known.
 type pod struct {
 	Endpoint
 	source  *source
@@ -115,7 +118,7 @@ func (s *source) failing(service string, now time.Duration) *LookupError {
 	if st.problem == "" {
 		return nil
 	}
-	return &LookupError{Service: service, Source: s.displayName, For: now - st.since, Problem: st.problem, Found: st.found}
+	return &LookupError{Service: service, Source: s.displayName, For: now - st.since, Problem: st.problem, Found: st.found, kept: int(s.kept.Load())}
 }
 
 const (
@@ -211,6 +214,7 @@ func (s *source) start(g *Group) {
 func (s *source) close() {
 	if s != nil {
 		s.stop()
+		s.cancelChange()
 		s.reporter.remove()
 		closeIfSet(s.takeFirstLookup())
 		closeIfSet(s.nextLookup)

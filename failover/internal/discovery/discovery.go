@@ -4,21 +4,17 @@
 //
 // # Rules
 //
-//  1. A failed lookup and an empty result change nothing. Once there are pods, there always are.
+//  1. A failed lookup changes nothing. Every result counts, also an empty one, because the address
+//     of a pod that has gone may be given to another service.
 //  2. A pod that the latest result lacks is missing. A result is complete if it has as many pods
 //     as are in use, or lacks at most a third of them. Missing pods are then dropped at once.
 //  3. If more are missing, the result may be wrong. The pods stay until they have been missing for
 //     MissingGrace, or until a call to them times out or cannot connect.
-//  4. Some name servers return a different sample of the pods each time. Then a pod is dropped
-//     only after it has been missing for SampledGrace, or if a call cannot reach it. Results count
-//     as samples if they have SampleSize pods and never had more, unless they once stayed the same
-//     for StableAfter. They also do if pods return that seemed to have been replaced, until no pod
-//     is missing. A result with a single pod is never a sample.
-//  5. Slow start: a new pod begins with a tenth of its share of the calls, and has all of it after
+//  4. Slow start: a new pod begins with a tenth of its share of the calls, and has all of it after
 //     Warmup. Its share is raised if another pod would otherwise get more than 1.5 times an even
 //     share. If the result has none of the pods in use, the new ones get their full share at once.
-//  6. The order of a result is irrelevant.
-//  7. If results are authoritative, a missing pod is dropped at once, in place of rules 2 to 4.
+//  5. The order of a result is irrelevant.
+//  6. If results are authoritative, a missing pod is dropped at once, in place of rules 2 and 3.
 package discovery
 
 import (
@@ -36,13 +32,6 @@ const (
 	RetryInterval = time.Second
 	// MissingGrace is how long pods are kept when many go missing at once.
 	MissingGrace = 30 * time.Second
-	// SampleSize is the most records that Route 53 and Cloud Map return for a name.
-	SampleSize = 8
-	// StableAfter is how long results of SampleSize pods must stay the same to count as complete. A
-	// sample changes when the name server's cache expires, after a few minutes at most.
-	StableAfter = 10 * time.Minute
-	// SampledGrace is how long a missing pod is kept if results are samples.
-	SampledGrace = time.Hour
 	// Warmup is the duration of a new pod's slow start.
 	Warmup = 10 * time.Second
 	// WarmupStep is how often the shares of new pods grow.
@@ -57,7 +46,7 @@ const (
 // Pods are the pods behind one name. The zero value is ready for use. It is not safe for
 // concurrent use.
 type Pods struct {
-	// Authoritative declares that every result is complete; see rule 7.
+	// Authoritative declares that every result is complete; see rule 6.
 	Authoritative bool
 
 	all        map[string]*pod
@@ -65,12 +54,6 @@ type Pods struct {
 	wait       time.Duration // from then until the next one
 	fruitless  int           // early lookups in a row that changed nothing
 	urgent     bool          // a call has failed to reach a pod since the last lookup
-
-	maxListed int                      // the most pods in any result
-	changedAt time.Duration            // when the results last changed
-	stable    bool                     // they once stayed the same for StableAfter
-	replaced  map[string]time.Duration // when each pod was dropped that seemed to be replaced
-	rotating  bool                     // such pods have returned
 }
 
 type pod struct {
@@ -87,12 +70,8 @@ type Pod struct {
 }
 
 // Update applies the result of a lookup. random is in [0, 1), and adds jitter to the time of the
-// next lookup.
+// next lookup. After an empty result, that lookup follows as soon as after a failure.
 func (p *Pods) Update(now time.Duration, random float64, names []string) {
-	if len(names) == 0 {
-		p.Failed(now, random)
-		return
-	}
 	listed := make(map[string]bool, len(names))
 	for _, name := range names {
 		listed[name] = true
@@ -111,13 +90,8 @@ func (p *Pods) Update(now time.Duration, random float64, names []string) {
 	}
 	stay := len(p.all) - missing
 	changed = changed || stay < len(listed)
-	if changed {
-		p.changedAt = now
-	}
-	if sampled := p.sampled(now, listed); missing == 0 {
-		p.rotating = false
-	} else {
-		p.drop(now, sampled, missing, len(listed))
+	if p.complete(len(listed), missing) {
+		maps.DeleteFunc(p.all, func(_ string, q *pod) bool { return q.missing })
 	}
 	since := now
 	if stay == 0 {
@@ -125,55 +99,31 @@ func (p *Pods) Update(now time.Duration, random float64, names []string) {
 	}
 	if p.all == nil {
 		p.all = make(map[string]*pod, len(listed))
-		p.replaced = map[string]time.Duration{}
 	}
 	for name := range listed {
 		if p.all[name] == nil {
 			p.all[name] = &pod{since: since}
 		}
 	}
-	p.schedule(now, random, false, changed)
+	p.schedule(now, random, len(names) == 0, changed)
 }
 
-// sampled reports whether results are only samples, by rule 4.
-func (p *Pods) sampled(now time.Duration, listed map[string]bool) bool {
-	p.maxListed = max(p.maxListed, len(listed))
-	maps.DeleteFunc(p.replaced, func(name string, at time.Duration) bool {
-		p.rotating = p.rotating || listed[name]
-		return listed[name] || now-at >= SampledGrace
-	})
-	p.stable = (p.stable || now-p.changedAt >= StableAfter) && !p.rotating
-	if p.rotating && len(listed) > 1 {
-		return true // Pods that seemed to have been replaced have returned.
+// complete reports whether a result can be trusted although it lacks some pods (rules 2 and 6).
+func (p *Pods) complete(listed, missing int) bool {
+	if p.Authoritative {
+		return true
 	}
-	capped := len(listed) == SampleSize && p.maxListed == SampleSize
-	return capped && !p.stable
+	return listed >= len(p.all) || 3*missing <= len(p.all)
 }
 
-// drop drops the missing pods that rules 2 to 4 do not keep.
-func (p *Pods) drop(now time.Duration, sampled bool, missing, listed int) {
-	complete := listed >= len(p.all)
-	few := 3*missing <= len(p.all)
-	maps.DeleteFunc(p.all, func(name string, q *pod) bool {
-		switch {
-		case !q.missing:
-			return false
-		case p.Authoritative:
-			return true
-		case sampled:
-			return now-q.missingSince >= SampledGrace
-		case complete:
-			if listed > 1 {
-				p.replaced[name] = now
-			}
-			return true
-		}
-		return few || now-q.missingSince >= MissingGrace
-	})
+// Expire drops the pods that have been missing for MissingGrace. It needs no further result, since
+// the lookups may fail from now on.
+func (p *Pods) Expire(now time.Duration) {
+	maps.DeleteFunc(p.all, func(_ string, q *pod) bool { return q.missing && now-q.missingSince >= MissingGrace })
 }
 
-// Clear drops all pods. It keeps the schedule of lookups, including its backoff.
-func (p *Pods) Clear() { clear(p.all) }
+// Has reports whether a pod is in use.
+func (p *Pods) Has(name string) bool { return p.all[name] != nil }
 
 // Failed records a failed lookup. The next lookup is timed from began, so it follows at once if the
 // failed one took long.
@@ -261,14 +211,20 @@ func (p *Pods) NextLookup() time.Duration {
 	return p.lastLookup + p.wait
 }
 
-// NextChange returns when the shares from InUse will next change, or 0 if only a lookup can change
-// them.
+// NextChange returns when a share from InUse will next grow or Expire will next drop a pod, or 0 if
+// only a lookup can change them.
 func (p *Pods) NextChange(now time.Duration) (at time.Duration) {
+	consider := func(next time.Duration) {
+		if at == 0 || next < at {
+			at = next
+		}
+	}
 	for _, q := range p.all {
 		if age := now - q.since; age < Warmup {
-			if next := q.since + age.Truncate(WarmupStep) + WarmupStep; at == 0 || next < at {
-				at = next
-			}
+			consider(q.since + age.Truncate(WarmupStep) + WarmupStep)
+		}
+		if q.missing {
+			consider(q.missingSince + MissingGrace)
 		}
 	}
 	return at

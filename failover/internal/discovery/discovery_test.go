@@ -2,7 +2,6 @@ package discovery_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -15,9 +14,9 @@ import (
 )
 
 // TestTimelines plays lookup results and failures over time. A step is "<seconds> <event>", where
-// the event is a list of names (a result), "fails" (a failed lookup) or "!name" (a call could not
-// reach that pod). The pods then in use are written as name or name=share, with a ? after a missing
-// pod.
+// the event is a list of names (a result), "none" (an empty one), "fails" (a failed lookup) or
+// "!name" (a call could not reach that pod). The pods then in use are written as name or
+// name=share, with a ? after a missing pod.
 func TestTimelines(t *testing.T) {
 	for _, tc := range []struct{ name, steps string }{
 		{"the first answer counts at once", `
@@ -39,7 +38,19 @@ func TestTimelines(t *testing.T) {
 			5 a,b      | a b c? d?
 			20 a,b     | a b c? d?
 			34 fails   | a b c? d?
-			36 a,b     | a b`},
+			35 fails   | a b`},
+		{"an empty answer lacks all pods", `
+			0 a,b      | a b
+			5 none     | a? b?
+			6 !a       | b?
+			34 none    | b?
+			35         |
+			99 c,d     | c d`},
+		{"a name that is missing briefly loses none", `
+			0 a,b      | a b
+			5 none     | a? b?
+			30 a,b     | a b
+			99 fails   | a b`},
 		{"a pod that comes back was never away", `
 			0 a,b,c,d  | a b c d
 			5 a,b      | a b c? d?
@@ -72,38 +83,18 @@ func TestTimelines(t *testing.T) {
 		{"fewer may not be", `
 			0 a,b,c,d  | a b c d
 			5 e,f,g    | a? b? c? d? e f g`},
-		{"pods that come back were never replaced", `
+		{"pods that come back replace the others", `
 			0 a,b,c    | a b c
 			5 d,e,f    | d e f
-			10 a,b,c   | a b c d? e? f?
-			15 d,e,f   | a? b? c? d e f
-			200 a,b,c  | a b c d? e? f?
-			201 !d     | a b c e? f?
-			3799 a,b,c | a b c e? f?
-			3800 a,b,c | a b c
-			3801 a,b,c | a b c
-			3805 d,e,f | d e f`},
+			10 a,b,c   | a b c`},
 		{"a pod that was not ready for a while is no reason for doubt", `
 			0 a,b,c    | a b c
 			5 b,c,d    | b c d=0.10
 			60 a,b,c,d | a=0.10 b c d
 			80 e,f,g,h | e f g h`},
-		{"eight may be a part", `
+		{"eight pods are no exception", `
 			0 a,b,c,d,e,f,g,h  | a b c d e f g h
-			5 b,c,d,e,f,g,h,i  | a? b c d e f g h i=0.10
-			99 b,c,d,e,f,g,h,i | a? b c d e f g h i
-			100 !a             | b c d e f g h i`},
-		{"but not if it has long been the same", `
-			0 a,b,c,d,e,f,g,h   | a b c d e f g h
-			599 a,b,c,d,e,f,g,h | a b c d e f g h
-			600 a,b,c,d,e,f,g,h | a b c d e f g h
-			605 b,c,d,e,f,g,h,i | b c d e f g h i=0.10
-			610 a,b,c,d,e,f,g,h | a=0.10 b c d e f g h i?=0.55
-			660 b,c,d,e,f,g,h,j | a? b c d e f g h i? j=0.10`},
-		{"nor if there were more", `
-			0 a,b,c,d,e,f,g,h,i | a b c d e f g h i
-			5 b,c,d,e,f,g,h,i   | b c d e f g h i
-			60 1,2,3,4,5,6,7,8  | 1 2 3 4 5 6 7 8`},
+			5 b,c,d,e,f,g,h,i  | b c d e f g h i=0.10`},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var p discovery.Pods
@@ -117,11 +108,14 @@ func TestTimelines(t *testing.T) {
 				case event == "":
 				case event == "fails":
 					p.Failed(now, .5)
+				case event == "none":
+					p.Update(now, .5, nil)
 				case event[0] == '!':
 					p.Unreached(event[1:])
 				default:
 					p.Update(now, .5, strings.Split(event, ","))
 				}
+				p.Expire(now)
 				var got []string
 				for _, q := range p.InUse(now) {
 					s := q.Name
@@ -138,33 +132,6 @@ func TestTimelines(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-// TestSampledResults has a name server that returns eight of twenty pods, as Route 53 does, and
-// different ones each minute.
-func TestSampledResults(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
-	var p discovery.Pods
-	var names []string
-	most := 0
-	for s := range 3600 / 5 {
-		if s%12 == 0 {
-			names = nil
-			for _, i := range r.Perm(20)[:8] {
-				names = append(names, string(rune('a'+i)))
-			}
-		}
-		now := time.Duration(5*s) * time.Second
-		p.Update(now, .5, names)
-		n := len(p.InUse(now))
-		if n < most {
-			t.Fatalf("after %d s %d pods are in use, and there were %d", 5*s, n, most)
-		}
-		most = n
-	}
-	if most != 20 {
-		t.Errorf("%d of 20 pods are in use", most)
 	}
 }
 
@@ -202,10 +169,9 @@ func TestLookupSchedule(t *testing.T) {
 	}
 }
 
-// TestInvariants checks the rules on random histories. There are pods once there has been a result,
-// and all pods of the latest result are in use. A missing pod stays no longer than MissingGrace, or
-// SampledGrace if results may be samples, and not after a call has failed to reach it. No pod gets
-// more than 1.5 times an even share.
+// TestInvariants checks the rules on random histories. All pods of the latest result are in use. A
+// missing pod stays no longer than MissingGrace, and not after a call has failed to reach it. No pod
+// gets more than 1.5 times an even share.
 func TestInvariants(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		var p discovery.Pods
@@ -216,7 +182,6 @@ func TestInvariants(t *testing.T) {
 			now += time.Duration(rapid.IntRange(0, 8000).Draw(t, "ms")) * time.Millisecond
 			random := rapid.Float64Range(0, .999).Draw(t, "random")
 			name := rapid.Custom(func(t *rapid.T) string { return string(rune('a' + rapid.IntRange(0, 15).Draw(t, "pod"))) })
-			answered := false
 			lost := ""
 			switch rapid.IntRange(0, 3).Draw(t, "event") {
 			case 0:
@@ -225,34 +190,22 @@ func TestInvariants(t *testing.T) {
 				lost = name.Draw(t, "lost")
 				p.Unreached(lost)
 			default:
-				if names := rapid.SliceOfN(name, 0, 16).Draw(t, "names"); len(names) > 0 {
-					for _, n := range last {
-						lacked[n] = now
-					}
-					for _, n := range names {
-						delete(lacked, n)
-					}
-					last, answered = names, true
-					p.Update(now, random, names)
-				} else {
-					p.Update(now, random, nil)
+				names := rapid.SliceOfN(name, 0, 16).Draw(t, "names")
+				for _, n := range last {
+					lacked[n] = now
 				}
+				last = names
+				p.Update(now, random, names)
 			}
+			p.Expire(now)
 			use := p.InUse(now)
-			if (len(use) == 0) != (len(last) == 0) {
-				t.Fatalf("%d in use after the answer %q", len(use), last)
-			}
 			sum, most := 0., 0.
 			for _, q := range use {
 				sum, most = sum+q.Share, max(most, q.Share)
 				if q.Missing == slices.Contains(last, q.Name) {
 					t.Fatalf("%+v, and the last answer is %q", q, last)
 				}
-				most := discovery.SampledGrace
-				if len(slices.Compact(slices.Sorted(slices.Values(last)))) == 1 {
-					most = discovery.MissingGrace
-				}
-				if q.Missing && (q.Name == lost || answered && now-lacked[q.Name] >= most) {
+				if q.Missing && (q.Name == lost || now-lacked[q.Name] >= discovery.MissingGrace) {
 					t.Fatalf("%s is in use, and answers have lacked it for %v", q.Name, now-lacked[q.Name])
 				}
 				if !(q.Share > 0 && q.Share <= 1) {

@@ -15,7 +15,7 @@ const strictOnlyFor = 2 * time.Second
 //
 // But one search domain may always fail while the name is in another. So if no strict lookup has
 // succeeded after strictOnlyFor, Find returns the lenient result, which a program that dials the
-// name would get. The next strict result replaces it.
+// name would get. The next strict result replaces it, and so does a lenient "not found".
 func (n *Name) Find(ctx context.Context, r *net.Resolver, again bool) ([]Server, error) {
 	strict := &net.Resolver{PreferGo: r.PreferGo, Dial: r.Dial, StrictErrors: true}
 	if n.strictOK {
@@ -29,15 +29,19 @@ func (n *Name) Find(ctx context.Context, r *net.Resolver, again bool) ([]Server,
 	defer stopStrict()
 	lenientCtx, stopLenient := context.WithCancel(ctx)
 	defer stopLenient()
-	lenient := make(chan []Server, 1)
+	type result struct {
+		servers []Server
+		err     error
+	}
+	lenient := make(chan result, 1)
 	go func(n Name) {
-		var found []Server
+		var found result
 		select {
 		case <-lenientCtx.Done():
 		case <-time.After(time.Until(until)):
-			found, _ = n.Servers(lenientCtx, r, again)
+			found.servers, found.err = n.Servers(lenientCtx, r, again)
 		}
-		if len(found) > 0 {
+		if len(found.servers) > 0 {
 			stopStrict()
 		}
 		lenient <- found
@@ -47,9 +51,13 @@ func (n *Name) Find(ctx context.Context, r *net.Resolver, again bool) ([]Server,
 	if n.strictOK {
 		n.DiscardOld = n.DiscardOld || n.usedLenient
 	} else if failed(err) && !time.Now().Before(until) {
-		if found := <-lenient; len(found) > 0 {
+		found := <-lenient
+		if len(found.servers) > 0 {
 			n.usedLenient = true
-			return found, nil
+			return found.servers, nil
+		}
+		if n.usedLenient && NotFound(found.err) {
+			return nil, found.err
 		}
 	}
 	return list, err

@@ -55,6 +55,9 @@ func (n *Name) bySRV(ctx context.Context, r Resolver, again bool) ([]Server, err
 	_, records, err := r.LookupSRV(ctx, "", "", n.absolute)
 	records = slices.DeleteFunc(records, func(s *net.SRV) bool { return s.Port == 0 || s.Target == "." })
 	if len(records) == 0 {
+		if !failed(err) {
+			n.targets = nil // Their addresses must not come back with the name.
+		}
 		return nil, err
 	}
 	var targets []string
@@ -76,15 +79,16 @@ func (n *Name) bySRV(ctx context.Context, r Resolver, again bool) ([]Server, err
 		wg.Go(func() {
 			defer func() { <-free }()
 			four, six, err := addresses(ctx, r, target, n.family)
-			if err != nil {
+			faults[i] = err
+			if failed(err) {
 				found[i] = n.targets[target] // its last addresses, if there are any
-				faults[i] = err
 				return
 			}
 			found[i] = cachedTarget{slices.Concat(four, six), time.Now()}
 		})
 	}
 	wg.Wait()
+	hadServers := len(n.targets) > 0
 	n.targets = make(map[string]cachedTarget, len(targets))
 	var four, six []netip.Addr
 	for i, target := range targets {
@@ -95,6 +99,9 @@ func (n *Name) bySRV(ctx context.Context, r Resolver, again bool) ([]Server, err
 		four, six = append(four, a...), append(six, b...)
 	}
 	if len(four)+len(six) == 0 {
+		if hadServers {
+			return nil, nil // The answers lack them all, even if the lookup of a new target has failed.
+		}
 		return nil, errors.Join(faults...)
 	}
 	n.choose(four, six)
@@ -147,8 +154,11 @@ func addresses(ctx context.Context, r Resolver, host string, in family) (four, s
 		if !failed(err) {
 			break
 		}
-		if some, e := r.LookupNetIP(ctx, network, host); e == nil {
+		some, e := r.LookupNetIP(ctx, network, host)
+		if e == nil {
 			list, err = some, nil
+		} else if NotFound(e) && in != unknown {
+			err = e // The addresses in use have gone, whatever the other family has.
 		}
 	}
 	if err != nil {
@@ -158,11 +168,18 @@ func addresses(ctx context.Context, r Resolver, host string, in family) (four, s
 	return four, six, nil
 }
 
-// failed reports whether err is a lookup error other than "not found".
-func failed(err error) bool {
-	var e *net.DNSError
-	return err != nil && !(errors.As(err, &e) && e.IsNotFound)
+// NotFound reports whether err is the answer that a name does not exist, or has no records. The error
+// of a dial is no such answer: it concerns the server that was to be asked, such as a registry.
+func NotFound(err error) bool {
+	if _, dialled := errors.AsType[*net.OpError](err); dialled {
+		return false
+	}
+	e, ok := errors.AsType[*net.DNSError](err)
+	return ok && e.IsNotFound
 }
+
+// failed reports whether err is a lookup error other than "not found".
+func failed(err error) bool { return err != nil && !NotFound(err) }
 
 // split returns the IPv4 and the IPv6 addresses in a list, each sorted and without duplicates.
 func split(addrs []netip.Addr) (four, six []netip.Addr) {

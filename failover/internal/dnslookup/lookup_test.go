@@ -69,17 +69,18 @@ func TestForms(t *testing.T) {
 
 // fixed is a Resolver with fixed results.
 type fixed struct {
-	srv   []*net.SRV
-	addrs map[string][]string
-	fails string // the network for which lookups fail
-	asked func(host string)
+	srv    []*net.SRV
+	addrs  map[string][]string
+	fails  string // the network for which lookups fail
+	broken string // the host for which they fail
+	asked  func(host string)
 }
 
 func (f fixed) LookupNetIP(_ context.Context, network, host string) (list []netip.Addr, err error) {
 	if f.asked != nil && network == "ip" {
 		f.asked(host)
 	}
-	if f.fails != "" && (network == f.fails || network == "ip") {
+	if host == f.broken || f.fails != "" && (network == f.fails || network == "ip") {
 		return nil, &net.DNSError{Err: "server misbehaving", Name: host, IsTemporary: true}
 	}
 	for _, a := range f.addrs[host] {
@@ -210,7 +211,7 @@ func TestUnreachedFamily(t *testing.T) {
 }
 
 // TestSRV checks priorities, weights and ports, that targets are not looked up each time, and that
-// one which cannot be looked up stays where it was.
+// one whose lookup fails stays where it was, unlike one that no longer exists.
 func TestSRV(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		n, err := Parse("dnssrv+http://_http._tcp.payments/v1")
@@ -247,11 +248,40 @@ func TestSRV(t *testing.T) {
 		const all = "http://10.0.0.1:80/v1/0/0.50 http://10.0.0.2:81/v1/0/1.50 http://[2001:db8::3]:82/v1/1/1.00"
 		step(false, 3, all)
 		step(false, 0, all)
-		r.addrs["a"], r.addrs["b"] = []string{"10.0.0.0"}, nil
+		r.addrs["a"], r.broken = []string{"10.0.0.0"}, "b"
 		step(true, 3, strings.Replace(all, "10.0.0.1:", "10.0.0.0:", 1))
 		time.Sleep(targetTTL)
 		step(false, 3, strings.Replace(all, "10.0.0.1:", "10.0.0.0:", 1))
+		r.addrs["b"], r.broken = nil, ""
+		step(true, 3, "http://10.0.0.0:80/v1/0/1.00 http://[2001:db8::3]:82/v1/1/1.00")
 	})
+}
+
+// An answer that lacks the known servers counts, even if another query of the same lookup fails.
+func TestAnswerBesideAFailedQuery(t *testing.T) {
+	const srv = "dnssrv+http://_http._tcp.payments"
+	toA, toB := []*net.SRV{{Target: "a", Port: 80}}, []*net.SRV{{Target: "b", Port: 80}}
+	for name, c := range map[string]struct {
+		url   string
+		later []fixed
+	}{
+		"IPv6 queries fail":                    {"dns+http://a", []fixed{{fails: "ip6"}}},
+		"the lookup of a new target fails":     {srv, []fixed{{srv: toB, broken: "b"}}},
+		"that of a target which returns fails": {srv, []fixed{{}, {srv: toA, broken: "a"}}},
+	} {
+		n, err := Parse(c.url)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if list, err := n.Servers(t.Context(), fixed{srv: toA, addrs: map[string][]string{"a": {"10.0.0.1"}}}, true); len(list) != 1 {
+			t.Fatalf("%s: at first %v, %v", name, list, err)
+		}
+		for i, r := range c.later {
+			if list, err := n.Servers(t.Context(), r, true); len(list) > 0 || i == 0 && failed(err) {
+				t.Errorf("%s: lookup %d returns %v, %v; want no servers", name, i, list, err)
+			}
+		}
+	}
 }
 
 // TestNetResolver checks that a net.Resolver behaves as this package expects.

@@ -51,6 +51,13 @@ func (z *Zone) Set(name string, records ...any) {
 	z.records[name] = slices.Clone(records)
 }
 
+// Remove deletes a name, which then does not exist.
+func (z *Zone) Remove(name string) {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	delete(z.records, name)
+}
+
 // Fail sets whether all lookups fail.
 func (z *Zone) Fail(yes bool) {
 	z.mu.Lock()
