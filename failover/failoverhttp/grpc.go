@@ -5,10 +5,12 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/httpstack"
 	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
@@ -79,6 +81,7 @@ func (a *attempt) statusOfGRPC(resp *http.Response) string {
 	if !inBody {
 		return resp.Header.Get(grpcStatus)
 	}
+	b.peeking.Store(true)
 	go b.peek()
 	peeked := await(b.peeked, drainGrace)
 	if peeked && b.peekedTrailer() {
@@ -106,7 +109,8 @@ type grpcBody struct {
 	frames *frameParser   // nil unless the trailer is part of the body
 	failed func(error)    // is called if the call fails; nil once the result is known
 
-	hasTrailer bool // copied has got the trailer of source
+	hasTrailer bool        // copied has got the trailer of source
+	peeking    atomic.Bool // peek has begun, and not returned
 
 	peeked chan struct{} // closed when peek has set ahead and err; nil once Read has consumed them
 	ahead  []byte
@@ -117,6 +121,7 @@ type grpcBody struct {
 // peek reads until it is known whether a message or the trailer comes first.
 func (b *grpcBody) peek() {
 	defer close(b.peeked)
+	defer b.peeking.Store(false)
 	var n int
 	if b.frames == nil {
 		n, b.err = b.read(b.first[:])
@@ -196,4 +201,12 @@ func (b *grpcBody) Read(p []byte) (n int, err error) {
 		b.failed = nil
 	}
 	return n, err
+}
+
+// Close closes the body, and ends a read by peek.
+func (b *grpcBody) Close() error {
+	if b.peeking.Load() {
+		return httpstack.CloseWithoutDrain(b.source, b.ReadCloser)
+	}
+	return closeSource(&b.copied, b.source, b.ReadCloser)
 }

@@ -115,15 +115,14 @@ func TestALateGRPCStatusCausesNoRetry(t *testing.T) {
 // A longer wait for the status would also delay the calls that wait for this one as their probe.
 func TestAnIdleGRPCStreamBeginsPromptlyAfterAFailedTrailer(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		base := pipeServer(t, func(n int, w http.ResponseWriter, _ *http.Request) {
+		base := pipeServer(t, func(n int, w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "application/grpc-web+proto")
 			if n == 1 {
 				_, _ = io.WriteString(w, web(0x80, "grpc-status: 14\r\n"))
 				return
 			}
 			_ = http.NewResponseController(w).Flush()
-			time.Sleep(time.Second)
-			_, _ = io.WriteString(w, web(0x80, "grpc-status: 0\r\n"))
+			<-r.Context().Done()
 		})
 		s := newSetup(t, failover.Config{}, base, "http://a")
 		read2(s.client.Post("http://svc/", "application/grpc-web+proto", http.NoBody))(t)
@@ -132,11 +131,10 @@ func TestAnIdleGRPCStreamBeginsPromptlyAfterAFailedTrailer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		defer resp.Body.Close()
 		if took := time.Since(start); took != 20*time.Millisecond {
 			t.Errorf("the stream has begun after %v, want 20ms", took)
 		}
-		// If an HTTP/1 body is closed during a Read, net/http waits for a mutex, which stops virtual time.
-		read(t, resp, nil)
 	})
 }
 

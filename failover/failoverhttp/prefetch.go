@@ -5,6 +5,8 @@ import (
 	"maps"
 	"net/http"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/httpstack"
 )
 
 // prefetchWait is how long an attempt waits for the prefetch of a body of known length. The body of
@@ -115,6 +117,15 @@ func copyTrailer(copied, source *http.Response) {
 	maps.Copy(copied.Trailer, source.Trailer)
 }
 
+// closeSource closes the body of source on behalf of a copy of that response. It skips net/http's
+// drain if the copy is being closed without one.
+func closeSource(copied, source *http.Response, body io.Closer) error {
+	if httpstack.SkipsDrain(copied) {
+		return httpstack.CloseWithoutDrain(source, body)
+	}
+	return body.Close()
+}
+
 // readBuffered returns buffered data or the source's error. buffered is false if the rest of the
 // body must be read from the source.
 func (b *prefetchedBody) readBuffered(p []byte) (n int, buffered bool, err error) {
@@ -143,16 +154,22 @@ func (b *prefetchedBody) Close() error {
 	b.buf.free()
 	b.changed.Broadcast()
 	b.mu.Unlock()
-	wait := time.Until(b.closeBy)
-	switch {
-	case again:
+	if again {
 		return nil
-	case !reading || wait <= 0:
-		return b.source.Body.Close()
+	}
+	if !reading {
+		return closeSource(b.copied, b.source, b.source.Body)
+	}
+	wait := time.Until(b.closeBy)
+	if wait <= 0 {
+		return httpstack.CloseWithoutDrain(b.source, b.source.Body)
 	}
 	go func() {
-		await(b.filled, wait)
-		_ = b.source.Body.Close()
+		if await(b.filled, wait) {
+			_ = b.source.Body.Close()
+			return
+		}
+		_ = httpstack.CloseWithoutDrain(b.source, b.source.Body)
 	}()
 	return nil
 }

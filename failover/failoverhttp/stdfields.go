@@ -42,12 +42,6 @@ func isHTTP2Pool(t reflect.Type) bool {
 	return (strings.HasPrefix(t.PkgPath(), "net/http") || t.PkgPath() == "golang.org/x/net/http2") && strings.HasSuffix(t.Name(), "RoundTripper")
 }
 
-// isStandardBody reports whether the body of an HTTP/1 response has one of net/http's own types.
-func isStandardBody(body io.ReadCloser) bool {
-	t := reflect.TypeOf(body)
-	return t != nil && t.Kind() == reflect.Pointer && t.Elem().PkgPath() == "net/http"
-}
-
 // nopCloser is the type that io.NopCloser returns for a reader in memory. Its values are immutable.
 var (
 	nopCloser      = reflect.TypeOf(io.NopCloser(strings.NewReader("")))
