@@ -278,7 +278,7 @@ func TestCopiedResponsesAreBounded(t *testing.T) {
 				switch n, err := io.Copy(io.Discard, resp.Body); {
 				case err == nil && n == int64(len(page)):
 					whole.Add(1)
-				case !errors.Is(err, io.ErrUnexpectedEOF) || n < 64<<10:
+				case !errors.Is(err, io.ErrUnexpectedEOF) || n < shortPageBytes:
 					t.Errorf("a body ends after %d bytes with %v", n, err)
 				}
 			})
