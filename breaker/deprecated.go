@@ -68,7 +68,8 @@ const (
 //
 // Deprecated: call Do, which recognises retries under retry.Do.
 func (b *Breaker) DoAttempt(ctx context.Context, n int, fn func(context.Context) error) error {
-	return b.do(ctx, attempts.Of(ctx), n, fn)
+	t := attempts.Of(ctx)
+	return b.do(t.ShowClientDeadline(ctx), t, n, fn)
 }
 
 // FirstMode returns which retries the cluster allows for a call whose first attempt goes to this

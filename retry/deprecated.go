@@ -164,6 +164,7 @@ func (c *Call) record(ctx context.Context, err error) {
 // If err has a method NotSent() bool that returns true, the attempt was refused and never sent.
 // Next then refunds its token and ends the call.
 func (c *Call) Next(ctx context.Context, err error, to Route) bool {
+	ctx = attempts.Of(ctx).ShowClientDeadline(ctx)
 	if attempts.NotSent(err) {
 		c.Failed(ctx, err)
 		return false
@@ -184,6 +185,7 @@ func (c *Call) Next(ctx context.Context, err error, to Route) bool {
 // Outlast is for a call whose first attempt a breaker has rejected with err. It waits as Do would,
 // and reports whether the attempt should be made again.
 func (c *Call) Outlast(ctx context.Context, err error) bool {
+	ctx = attempts.Of(ctx).ShowClientDeadline(ctx)
 	if !attempts.NotSent(err) || c.Sent() > 0 {
 		return false
 	}
@@ -207,6 +209,7 @@ func (c *Call) MayDivert(ctx context.Context, err error) bool {
 // latency is how long that endpoint typically takes. If the deadline leaves less time than
 // that, or if MayDivert returns false, Divert returns false and changes nothing.
 func (c *Call) Divert(ctx context.Context, err error, latency time.Duration) bool {
+	ctx = attempts.Of(ctx).ShowClientDeadline(ctx)
 	if !c.MayDivert(ctx, err) || !call.HasTime(ctx, latency) {
 		return false
 	}
@@ -228,6 +231,7 @@ func (c *Call) Err() error { return errorOf(&c.loop) }
 // It also carries the number of the attempt for a breaker, and the number of earlier attempts for
 // the next hop (see Previous).
 func (c *Call) Context(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx = attempts.Of(ctx).ShowClientDeadline(ctx)
 	ctx, own := attempts.Of(ctx).Begin(ctx, ctx, c.Try(), c.policy.AttemptTimeout, clock.Now())
 	return ctx, own.End
 }

@@ -82,8 +82,8 @@ func Serve(ctx context.Context, n int, untrusted bool) context.Context {
 	t := s.derive(ctx)
 	s.request = cmp.Or(t.Request(), &s.own)
 	if outer := t.serving; outer != nil && outer.ownDeadline {
-		outerDeadline, _ := outer.Deadline()
-		deadline, _ := ctx.Deadline()
+		outerDeadline, _ := Deadline(outer)
+		deadline, _ := Deadline(ctx)
 		s.ownDeadline = deadline.Equal(outerDeadline)
 	}
 	t.serving = s
@@ -125,7 +125,7 @@ func (t *Terms) RequestAge() (age time.Duration, known bool) {
 	if s == nil || s.ownDeadline || s.timeoutMillis == 0 {
 		return 0, false
 	}
-	deadline, known := s.Deadline()
+	deadline, known := Deadline(s)
 	return time.Duration(s.timeoutMillis)*time.Millisecond - time.Until(deadline), known
 }
 
@@ -135,6 +135,6 @@ func (t *Terms) IsClientDeadline(until time.Time) bool {
 	if t.serving == nil || t.serving.ownDeadline {
 		return false
 	}
-	its, ok := t.serving.Deadline()
+	its, ok := Deadline(t.serving)
 	return ok && until.Equal(its)
 }

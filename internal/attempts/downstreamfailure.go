@@ -142,7 +142,7 @@ const deadlineTolerance = 50 * time.Millisecond
 // deadline passed while the read was blocked, the service is the likely cause. That is not certain,
 // so the cause chain does not name it.
 func (r *Request) ReadInterrupted(ctx context.Context, service string) {
-	if until, ok := ctx.Deadline(); ok && time.Since(until).Abs() <= deadlineTolerance {
+	if until, ok := Deadline(ctx); ok && time.Since(until).Abs() <= deadlineTolerance {
 		r.Failed(Failure{Service: service, Uncertain: true})
 	}
 }

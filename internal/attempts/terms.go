@@ -49,7 +49,8 @@ type CallOptions struct {
 	Hint         *Hint         // nil unless an earlier response suggests where the call begins
 	until        *Until
 	serving      *serving
-	renew        *atomic.Bool // see Renew; nil if no new connection is needed
+	client       *ClientDeadline // nil unless the incoming request has one
+	renew        *atomic.Bool    // see Renew; nil if no new connection is needed
 }
 
 // Pin sends the calls of one group straight to one endpoint. Its fields are a *failover.Group and a

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
@@ -55,7 +56,7 @@ func TestHandlerEndsAtTheClientTimeout(t *testing.T) {
 		{[]string{""}, 0, none},
 	} {
 		within(t, tc.allowed, func(_ http.ResponseWriter, ctx context.Context) {
-			until, ok := ctx.Deadline()
+			until, ok := attempts.Deadline(ctx)
 			if ok != (tc.want != none) || ok && time.Until(until) != tc.want {
 				t.Errorf("%q of %v: ends in %v (%v), want %v", tc.values, tc.allowed, time.Until(until), ok, tc.want)
 			}
@@ -98,7 +99,7 @@ func TestResponsesMayTakeLonger(t *testing.T) {
 			defer cancel()
 			tc.begin(w)
 			time.Sleep(time.Hour)
-			_, limited := ctx.Deadline()
+			_, limited := attempts.Deadline(ctx)
 			if lifted := ctx.Err() == nil && derived.Err() == nil && !limited; lifted != tc.lifts {
 				t.Errorf("after %s and an hour: %v, %v, a deadline: %v", name, ctx.Err(), derived.Err(), limited)
 			}
@@ -180,7 +181,7 @@ func FuzzTimeout(f *testing.F) {
 		r := httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
 		r.Header[retryhttp.Timeout] = []string{v}
 		retryhttp.Handler(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-			until, ok := r.Context().Deadline()
+			until, ok := attempts.Deadline(r.Context())
 			if !ok || until.After(allowed) {
 				t.Errorf("%q: ends at %v (%v), allowed is %v", v, until, ok, allowed)
 			}
