@@ -26,7 +26,7 @@ func TestWhoseDeadline(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
 				ctx := servedContext(t, tc.client, tc.server)
-				deadline, limited := ctx.Deadline()
+				deadline, limited := attempts.Deadline(ctx)
 				if got := attempts.Of(ctx).IsClientDeadline(deadline); !limited || got != tc.fromClient {
 					t.Errorf("has a deadline: %v; IsClientDeadline = %v, want %v", limited, got, tc.fromClient)
 				}
