@@ -17,7 +17,13 @@ import (
 
 func TestRejectionsNameTheLastError(t *testing.T) {
 	outage := &model.Advice{Outage: model.Outage{State: model.Failing}}
-	for cause, hopeless := range map[error]bool{x509.UnknownAuthorityError{}: true, attempts.Permanent(errors.New("disk full")): false} {
+	for cause, want := range map[error]struct {
+		kind     string
+		hopeless bool
+	}{
+		x509.UnknownAuthorityError{}:                                    {"x509: certificate signed by unknown authority", true},
+		attempts.Permanent(errors.New("cannot store the order of Ann")): {"an error of type *errors.errorString", false},
+	} {
 		virtualtime.Test(t, func(t *testing.T) {
 			b := breaker.New("a", breaker.Config{})
 			times(10, b, cause)
@@ -29,10 +35,10 @@ func TestRejectionsNameTheLastError(t *testing.T) {
 				"limit":  r.NoRetry,
 			} {
 				err := reject()
-				if !strings.HasSuffix(err.Error(), cause.Error()) || errors.Is(err, cause) || !attempts.NotSent(err) {
-					t.Errorf("%s: %v; want it to name the cause without matching it", name, err)
+				if !strings.HasSuffix(err.Error(), "ago): "+want.kind) || errors.Is(err, cause) || !attempts.NotSent(err) {
+					t.Errorf("%s: %v; want it to name the kind of the cause without matching it", name, err)
 				}
-				if _, refusal := attempts.DescribeRejection(err); refusal.Hopeless != hopeless {
+				if _, refusal := attempts.DescribeRejection(err); refusal.Hopeless != want.hopeless {
 					t.Errorf("%s: Hopeless is %v for %v", name, refusal.Hopeless, err)
 				}
 				if ready := attempts.With(ctx, func(t *attempts.Terms) { t.WaitForReady = true }); attempts.Classify(ready, err, false, nil).Hopeless {

@@ -1,4 +1,6 @@
-// Package redact shortens the text of an error, and removes request URLs and credentials from it.
+// Package redact shortens the text of an error, and removes request URLs and credentials from it. It is
+// for the errors of lookups and health checks. It cannot recognize personal data, so the error of a
+// call needs attempts.Result.FailureKind instead.
 package redact
 
 import (
@@ -14,7 +16,7 @@ import (
 // maxErrorText is how many bytes of an error's text are kept, and of its root cause.
 const maxErrorText = 300
 
-// Error returns one short line about err that other calls may see.
+// Error returns one short line about err for a log or a status.
 func Error(err error) string {
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err

@@ -4,13 +4,12 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/base/redact"
 )
 
 // LastError describes an endpoint's last failure to the calls that are rejected. It keeps only
-// text, because the error belongs to another call and may refer to its request or response.
+// the kind of failure, because the error belongs to another call and may quote that call's data.
 type LastError struct {
-	Text     string // empty if no attempt has failed
+	Text     string // see attempts.Result.FailureKind; empty if no attempt has failed
 	Age      time.Duration
 	Hopeless bool // waiting cannot cure it, and no attempt has succeeded since
 }
@@ -31,14 +30,14 @@ func (r *Record) LastError(now time.Duration) LastError {
 }
 
 // failureResolution is for how long a recorded failure stands for later ones of the same sort.
-// Redacting an error allocates, and thousands of attempts may fail in a second.
+// Describing an error allocates, and thousands of attempts may fail in a second.
 const failureResolution = time.Millisecond
 
 // Failed records the error of an attempt, which must not be nil.
 func (r *Record) Failed(now time.Duration, result *attempts.Result) {
 	hopeless := result.Mark.Hopeless || attempts.IsHopeless(result.Err)
 	if f := r.lastFailure.Load(); f == nil || f.hopeless != hopeless || (now-f.at).Abs() >= failureResolution {
-		r.lastFailure.Store(&failure{redact.Error(result.Err), now, hopeless})
+		r.lastFailure.Store(&failure{result.FailureKind(), now, hopeless})
 	}
 }
 
