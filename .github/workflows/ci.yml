@@ -24,6 +24,9 @@ jobs:
         with:
           go-version: "1.27"
           check-latest: true
+      - uses: actions/setup-node@v6 # for the tests of the console's scripts
+        with:
+          node-version: "26"
       - run: bash .ci/run
 
   govulncheck:
@@ -52,5 +55,8 @@ jobs:
         with:
           go-version: "1.27"
           check-latest: true
+      - uses: actions/setup-node@v6 # for the tests of the console's scripts
+        with:
+          node-version: "26"
       # The soak needs root to install packages and to create network namespaces.
       - run: sudo env "PATH=$PATH" bash .ci/soak

@@ -208,7 +208,10 @@ func inWords(t testing.TB, expression string, input any) map[string]string {
 	t.Helper()
 	node, err := exec.LookPath("node")
 	if err != nil {
-		t.Skip("the words of the page can only be tested with Node.js, which is not installed")
+		if os.Getenv("CI") != "" {
+			t.Fatal("there is no Node.js; CI must install version 26")
+		}
+		t.Skip("the words of the page can only be tested with Node.js, which is not installed; install version 26")
 	}
 	source := func(name string) string {
 		text, err := os.ReadFile(filepath.Join("web", name))
