@@ -196,7 +196,7 @@ func TestRejectedCheckDoesNotBlockAFailover(t *testing.T) {
 			})
 			g := newGroup(t, failover.Config{
 				Endpoints:   []failover.Endpoint{{Name: "a", URL: "https://down"}, {Name: "b", URL: "https://" + host}},
-				HealthCheck: failoverhttp.HealthCheck("/up"), ActivePassive: new(failover.ActivePassive),
+				HealthCheck: failoverhttp.HealthCheck("/up"), ActivePassive: &failover.ActivePassive{TwoWay: true},
 			})
 			transport := failoverhttp.NewTransport(g, addressOf(s).transport(true))
 			for range 4 {

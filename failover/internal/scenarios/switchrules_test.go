@@ -19,6 +19,22 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
+// Calls wait for a new primary that restarts, although the old one would accept them.
+func TestFleetOutwaitsARestartOfTheNewPrimary(t *testing.T) {
+	inPairFleet(t, 3, &pairFleet{rate: 5}, func(_ *testing.T, f *pairFleet) {
+		f.fail("primary", refusesConnections)
+		time.Sleep(5 * time.Second)
+		f.fail("primary", nil)
+		time.Sleep(90 * time.Second)
+		f.fail("standby", refusesConnections)
+		time.Sleep(4 * time.Second)
+		f.fail("standby", nil)
+		f.onlyCalls("standby", 10*time.Second)
+		f.wants("standby", 1)
+		f.losesNoCall()
+	})
+}
+
 func TestOneWayReturnsOnlyAfterASignal(t *testing.T) {
 	for name, signal := range map[string]func(*pairFleet){
 		"operator": func(f *pairFleet) { f.order(gossip.Prefer, "primary", time.Second) },
