@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
@@ -136,6 +137,27 @@ func TestWaitingCallFollowsTheName(t *testing.T) {
 		if _, gaveUp := errors.AsType[*failover.LookupError](err); went != newPod && !gaveUp {
 			t.Errorf("the call went to %q: %v", went, err)
 		}
+	})
+}
+
+func TestRejectionBlamesDNSForMissingSRVRecords(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		s := inDNS("dnssrv+http://_http._tcp.svc.test.", func(z *dnstest.Zone) { z.Remove("_http._tcp.svc.test.") })
+		s.list(oldPod)
+		g := grouptest.New(t, s.config)
+		defer g.Close()
+		in(t, g, time.Second, oldPod)
+		s.list("")
+		for range 100 {
+			err := callOnly(t, g, newPod)
+			if rejection, ok := err.(*breaker.OpenError); ok {
+				if !strings.Contains(rejection.Error(), "DNS lookup failed") {
+					t.Errorf("the rejection does not name the cause: %v", rejection)
+				}
+				return
+			}
+		}
+		t.Error("no call was rejected")
 	})
 }
 

@@ -2,15 +2,15 @@ package failover
 
 import (
 	"context"
-	"errors"
 	"net"
 	"slices"
 	"sync"
 	"time"
 )
 
-// errUnresolved is the error of an attempt at a DNS name for which no servers are known.
-var errUnresolved = &net.OpError{Op: "dial", Err: errors.New("lookups have found no servers behind this name")}
+// errUnresolved is the error of an attempt at a DNS name for which no servers are known. It
+// has the types of a dial that fails in DNS, so that a rejection names that kind of failure.
+var errUnresolved = &net.OpError{Op: "dial", Err: &net.DNSError{Name: "of the endpoint", Err: "no servers have been found"}}
 
 // unresolved reports whether t is a DNS name that must not be dialled directly, because its first
 // lookup is pending or because only SRV records have the ports of its servers.
@@ -36,8 +36,8 @@ func (l *retryLoop) needsLookup(t *target) bool {
 	switch {
 	case t.pod == nil:
 		return false
-	case l.group.table.Load().find(t.Name) == nil:
-		return true // A lookup has dropped t during the call, so awaitLookup must choose again.
+	case l.group.hasDropped(t):
+		return true // The call has an outdated table, which awaitLookup replaces.
 	case t.placeholder && t.firstLookup == nil:
 		return t.pod.source.loadState().everFound && t.RecentlyUnreached() && l.allUnreachable()
 	case t.placeholder && t.pod.source.isDNS():
@@ -47,6 +47,9 @@ func (l *retryLoop) needsLookup(t *target) bool {
 	}
 	return !t.placeholder && t.RecentlyUnreached() && l.allUnreachable()
 }
+
+// hasDropped reports whether t was found by a source that has since stopped using it.
+func (g *Group) hasDropped(t *target) bool { return t.pod != nil && g.table.Load().find(t.Name) == nil }
 
 // allUnreachable reports whether the latest attempt at every endpoint in use failed to reach it.
 func (r *endpointTable) allUnreachable() bool {
