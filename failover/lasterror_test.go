@@ -3,9 +3,12 @@ package failover_test
 import (
 	"context"
 	"crypto/x509"
+	"errors"
+	"fmt"
 	"net"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -17,7 +20,7 @@ import (
 
 func TestEveryErrorInAnOutageNamesTheCause(t *testing.T) {
 	for cause, longest := range map[error]time.Duration{
-		&net.OpError{Op: "dial", Err: grouptest.ErrDown}:                   5 * time.Second,
+		&net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}:                5 * time.Second,
 		&net.OpError{Op: "dial", Err: &net.AddrError{Err: "invalid port"}}: 500 * time.Millisecond,
 		x509.UnknownAuthorityError{}:                                       500 * time.Millisecond,
 	} {
@@ -31,7 +34,7 @@ func TestEveryErrorInAnOutageNamesTheCause(t *testing.T) {
 						defer cancel()
 						began := time.Now()
 						err := g.Do(ctx, func(context.Context, failover.Endpoint) error { return cause })
-						if took := time.Since(began); took > longest || !strings.Contains(err.Error(), cause.Error()) {
+						if took := time.Since(began); took > longest || !strings.Contains(err.Error(), strings.TrimPrefix(cause.Error(), "dial: ")) {
 							t.Errorf("%d endpoints that fail with %q: after %v: %v", len(endpoints), cause, took, err)
 						}
 					})
@@ -43,11 +46,38 @@ func TestEveryErrorInAnOutageNamesTheCause(t *testing.T) {
 	}
 }
 
+func TestNoCallGetsTheErrorOfAnother(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		g := grouptest.New(t, failover.Config{Endpoints: grouptest.Named("a", "b")})
+		var calls sync.WaitGroup
+		errs := make([]error, 100)
+		for i := range errs {
+			calls.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+				defer cancel()
+				own := fmt.Sprintf("<customer %d>", i)
+				errs[i] = g.Do(ctx, func(context.Context, failover.Endpoint) error { return errors.New("cannot store " + own) })
+				if others := strings.ReplaceAll(errs[i].Error(), own, ""); strings.Contains(others, "customer") {
+					t.Errorf("%s gets %v", own, errs[i])
+				}
+			})
+			time.Sleep(100 * time.Millisecond)
+		}
+		calls.Wait()
+		if !strings.Contains(errs[0].Error(), "<customer 0>") {
+			t.Errorf("the first call has lost its own error: %v", errs[0])
+		}
+		if !strings.Contains(errors.Join(errs...).Error(), "; last error (") {
+			t.Error("no call was rejected")
+		}
+	})
+}
+
 func TestBypassNamesTheCause(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		c, rejections := grouptest.Quick("a", "b"), 0
 		c.Breaker.Hooks.Refused = func(_ context.Context, err *breaker.OpenError) {
-			if rejections++; !strings.HasSuffix(err.Error(), grouptest.ErrDown.Error()) {
+			if rejections++; !strings.HasSuffix(err.Error(), fmt.Sprintf("an error of type %T", grouptest.ErrDown)) {
 				t.Error(err)
 			}
 		}
