@@ -7,8 +7,8 @@
 //	login@tcp(host:port)/database?name=value   data source names of MySQL, Oracle and others
 //	name=value;name=value                      ODBC and libpq, with semicolons, commas or spaces
 //
-// [Public] masks what is recognizably secret. It is for names, which must otherwise stay as they
-// are. [Quote] also masks what is merely unknown, and is for messages about an address.
+// Whatever is not known to be harmless is masked. [Public] does that for names, and [Quote] for
+// messages about an address.
 package address
 
 import (

@@ -1,6 +1,7 @@
 package address
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -119,17 +120,78 @@ func TestKeysAreMasked(t *testing.T) {
 func TestNamesWithoutASecretStay(t *testing.T) {
 	for _, name := range []string{
 		"", "eu", "payments@eu-west-1", "10.0.0.7:8443", "[fd00::1]:443", "shard=1;zone=a", key, "tasks/" + key,
-		"https://api.test/api/v1/", "https://api.test/OrderProcessingServiceV2Beta", "https://npm.test:8443/@scope",
-		"https://api.test/payments-7d9f8b6c5d-x2k4z", "https://api.test/deployments/gpt-4o-2024-08-06", "https://" + key + ".lb.test",
+		"https://api.test/api/v1/", "https://api.test/oauth/token", "https://api.test/2010-04-01/jsonrpc", "redis://cache.test/12",
+		"https://api.test?shard=7&api-version=2024-06-01", "default/payments-7d9f8b6c5d-x2k4z", "https://" + key + ".lb.test",
 		"dns:///payments.test:8443", "dns://10.0.0.2/" + key + ".test", "unix:///run/app@1/" + key, "unix:@abstract",
 		"postgres://app@db.test/shop?sslmode=disable", "postgres://db.test/tenant_" + key, "postgres://app:xxxxx@db.test/shop",
 		"root@tcp(db.test)/shop?allowNativePasswords=true", "root:@tcp(db.test)/shop", "mongodb://db.test/?authSource=admin",
-		"https://llm.test/Mixtral-8x7B-Instruct-v0.1", "https://soap.test/CustomerAccountManagementService", "redis://default@cache.test?auth=none",
-		"https://api.test:8443/v1?contact=ops@example.test", "jdbc:sqlserver://db:1433;applicationName=shop@eu", "db.test:3306/shop?tag=a@b", "api.test:443/users/@/me",
+		"redis://default@cache.test?auth=none",
+		"https://api.test:8443/v1?contact=ops@example.test", "jdbc:sqlserver://db:1433;applicationName=shop@eu", "db.test:3306/shop?user=ann@corp", "api.test:443/users/@/me",
 		"amqp://mq.test?routing_key=orders", "cassandra://db.test?keyspace=shop&auth=false",
 	} {
 		if got := Public(name); got != name {
 			t.Errorf("%q became %q", name, got)
+		}
+	}
+}
+
+// unknownForms have a part that may be a secret in the place of PART.
+var unknownForms = []string{
+	"https://api.test/PART", "api.test:443/v2/PART/ws", "https://api.test?appid=PART", "https://api.test?PART", "https://api.test?PART==",
+	"https://api.test/#PART", "https://api.test?host=db&PART", "https://api.test?to=ws://a.test/PART", "amqp://PART@mq.test/", "PART:pw@tcp(db)/shop",
+	"postgres://db.test/shop?user=PART", "Server=db;License=PART",
+}
+
+func TestWhatIsNotKnownToBeHarmlessIsMasked(t *testing.T) {
+	for _, form := range unknownForms {
+		for _, secret := range []string{"k7F3", "hunter2", "Sunshine", "482913", "1234-5678-9012", "qzkxwvbnmtrp"} {
+			text := strings.Replace(form, "PART", secret, 1)
+			name := Public(text)
+			if strings.Contains(name+Quote(text), secret) {
+				t.Errorf("%q has the name %q, and is quoted as %q", text, name, Quote(text))
+			}
+			if again := Public(name); again != name {
+				t.Errorf("%q became %q", name, again)
+			}
+		}
+	}
+	for _, text := range []string{"https://api.test/token/sunshine", "https://api.test?appid=sunshine", "amqp://sunshine@mq.test"} {
+		if name := Public(text); strings.Contains(name, "sunshine") {
+			t.Errorf("%q has the name %q", text, name)
+		}
+	}
+}
+
+func TestMaskedPartsTellEndpointsApart(t *testing.T) {
+	for _, form := range unknownForms {
+		a, b := strings.Replace(form, "PART", "tenant1", 1), strings.Replace(form, "PART", "tenant2", 1)
+		if Public(a) == Public(b) {
+			t.Errorf("%q and %q have the name %q", a, b, Public(a))
+		}
+	}
+}
+
+func TestFingerprintDoesNotGiveAwayAShortSecret(t *testing.T) {
+	name, candidates := Public("https://api.test?pin=4821"), 0
+	for pin := range 10000 {
+		if Public(fmt.Sprintf("https://api.test?pin=%04d", pin)) == name {
+			candidates++
+		}
+	}
+	if candidates < 500 {
+		t.Errorf("only %d numbers have the name %q", candidates, name)
+	}
+}
+
+// Stored overrides and incident records may have a name in which only the known secrets are masked.
+func TestPartlyMaskedNameLeadsToTheSameName(t *testing.T) {
+	for whole, partly := range map[string]string{
+		"app:s3cr@tcp(db)/shop?tenant=Acme":                            "app:xxxxx@tcp(db)/shop?tenant=Acme",
+		"wss://a.test/" + key + "/Acme":                                "wss://a.test/xxxxx-062e55/Acme",
+		"app:s3cr@tcp(orders.eu-west-1.db.test:3306)/shop?tenant=Acme": "app:xxxxx@tcp(orders.eu-west-1.db.test:3306)/shop?tenant=Acme",
+	} {
+		if Public(whole) != Public(partly) {
+			t.Errorf("%q has the name %q, but %q has %q", whole, Public(whole), partly, Public(partly))
 		}
 	}
 }

@@ -10,22 +10,29 @@ import (
 var (
 	// Names of options are compared in lower case and without punctuation. These are their endings.
 	passwordNames = []string{"pass", "passphrase", "passwd", "password", "pw", "pwd"}
-	keyNames      = []string{"auth", "authorization", "cookie", "credential", "credentials", "jwt", "key", "secret", "sig", "signature", "token"}
+	keyNames      = []string{"auth", "authorization", "cookie", "credential", "credentials", "jwt", "key", "passport", "secret", "sig", "signature", "token"}
 	harmlessNames = []string{"bypass", "partitionkey", "publickey", "routingkey", "shardkey", "sslkey"}
 	userNames     = []string{"login", "uid", "user", "userid", "username"}
 	serverNames   = []string{"addr", "address", "catalog", "database", "datasource", "db", "dbname", "dsn", "host", "hostname", "instance", "port", "server", "service", "socket"}
+	settingNames  = []string{
+		"application", "applicationname", "appname", "authsource", "charset", "collation", "encoding", "encrypt", "keyspace", "mode",
+		"region", "replicaset", "routingkey", "schema", "searchpath", "ssl", "timeout", "timezone", "tls", "version", "zone",
+	}
+
+	// secretSegments say that the next segment of a path is a secret.
+	secretSegments = []string{"apikey", "key", "password", "secret", "token"}
 
 	// authMethods are the values of an option "auth" that are no credential.
 	authMethods = []string{"basic", "external", "iam", "kerberos", "ldap", "none", "plain"}
 
 	// tokenSchemes take a token or a password in the place of the user name.
 	tokenSchemes = []string{"nats", "redis", "rediss", "tls"}
+	// databaseSchemes never do so.
+	databaseSchemes = []string{"clickhouse", "jdbc", "mongodb", "mysql", "postgres", "postgresql", "sqlserver"}
 	// webSchemes may do so.
 	webSchemes = []string{"http", "https", "ws", "wss"}
 	// nameSchemes have the name of a database, a host or a file as their path, and never a key.
-	nameSchemes = slices.Concat(fileSchemes, []string{
-		"amqp", "amqps", "clickhouse", "jdbc", "mongodb", "mysql", "passthrough", "postgres", "postgresql", "sqlserver", "xds",
-	})
+	nameSchemes = slices.Concat(fileSchemes, databaseSchemes, []string{"amqp", "amqps", "passthrough", "xds"})
 )
 
 // IsSecretName reports whether an option, a header or a field with this name holds a credential.
@@ -111,6 +118,42 @@ func IsPlainPath(path string) bool {
 		}
 	}
 	return true
+}
+
+const (
+	maxPlainDigits = len("20240806") // more digits than a date has may be a key in groups
+	minRandomWord  = 8               // shorter words, such as xmlrpc, may be abbreviations
+	maxConsonants  = 4               // in a row; words seldom have more, and random letters usually do
+)
+
+// isPlain reports whether a segment of a path or a user name has only words, dates and versions.
+func isPlain(text string) bool {
+	if !IsPlainPath(text) || IsKey(text) {
+		return false
+	}
+	digits := 0
+	for number := range strings.FieldsFuncSeq(text, func(r rune) bool { return !isDigit(r) }) {
+		digits += len(number)
+	}
+	return digits <= maxPlainDigits && !slices.ContainsFunc(strings.FieldsFunc(text, isPunctuation), isRandomWord)
+}
+
+func isRandomWord(word string) bool {
+	if len(word) < minRandomWord {
+		return false
+	}
+	runs := strings.FieldsFunc(word, func(r rune) bool { return strings.ContainsRune("aeiouy", r) })
+	return slices.ContainsFunc(runs, func(run string) bool { return len(run) > maxConsonants })
+}
+
+// isPlainUser reports whether a user name is plain. Azure writes user@server, and Oracle c##user.
+func isPlainUser(user string) bool {
+	return isPlain(strings.ReplaceAll(strings.ReplaceAll(user, "@", "."), "#", "."))
+}
+
+// isOptionName reports whether the text before an equals sign without a value is a name.
+func isOptionName(name string) bool {
+	return isPlain(name) || IsSecretName(name) || endsIn(name, userNames)
 }
 
 // isVariable reports whether text is a placeholder that was not expanded, such as ${HOST}.
