@@ -21,6 +21,9 @@ func (t *target) unresolved() bool {
 	return t.firstLookup != nil || t.pod.source.needsSRV
 }
 
+// hasLostPods reports whether t is a placeholder that is back in use because all pods have gone.
+func (t *target) hasLostPods() bool { return t.placeholder && t.pod.source.loadState().everFound }
+
 // needsNoLookup reports whether a first attempt can go to the discovered endpoint t without waiting
 // for a lookup.
 func (t *target) needsNoLookup() bool { return !t.placeholder && !t.RecentlyUnreached() }
@@ -31,7 +34,7 @@ func (t *target) needsNoLookup() bool { return !t.placeholder && !t.RecentlyUnre
 // waits for a better result only if it cannot reach them and no earlier call has.
 //
 // A call also waits if no endpoint has been reachable recently, because all servers may have been
-// replaced. That includes a placeholder which is back in use because all pods have gone.
+// replaced.
 func (l *retryLoop) needsLookup(t *target) bool {
 	switch {
 	case t.pod == nil:
@@ -39,7 +42,7 @@ func (l *retryLoop) needsLookup(t *target) bool {
 	case l.group.hasDropped(t):
 		return true // The call has an outdated table, which awaitLookup replaces.
 	case t.placeholder && t.firstLookup == nil:
-		return t.pod.source.loadState().everFound && t.RecentlyUnreached() && l.allUnreachable()
+		return t.hasLostPods() && t.RecentlyUnreached() && l.allUnreachable()
 	case t.placeholder && t.pod.source.isDNS():
 		return true
 	case t.firstLookup != nil && l.Latest().Unreached && !t.pod.source.reached.Load():
