@@ -47,6 +47,7 @@ var connections = []struct {
 			tb.Fatal(err)
 		}
 		tb.Cleanup(func() { _ = conn.Close() })
+		conn.Resend = func(string) bool { return true } // The calls are reads, which the others retry too.
 		return conn
 	}},
 	{"failsafe", func(tb testing.TB, target string, opts ...grpc.DialOption) grpc.ClientConnInterface {

@@ -11,8 +11,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
-
-	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 )
 
 // All tiers serve the same methods.
@@ -28,9 +26,6 @@ type dependency func(ctx context.Context, method string, key int64) error
 // remote returns the dependency behind a connection.
 func remote(conn grpc.ClientConnInterface) dependency {
 	return func(ctx context.Context, method string, key int64) error {
-		if method == writeMethod {
-			ctx = failovergrpc.WithoutResend(ctx)
-		}
 		return conn.Invoke(ctx, method, wrapperspb.Int64(key), &emptypb.Empty{})
 	}
 }

@@ -61,8 +61,7 @@ func run(w io.Writer, rate float64, phaseLength time.Duration) error {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
-	// This method is idempotent. Without Resend, a call that the server may have received before it
-	// stopped is not retried.
+	// This method only reads. Without Resend, a call that a server has received is not retried.
 	conn.Resend = func(method string) bool { return method == testpb.TestService_UnaryCall_FullMethodName }
 	client := testpb.NewTestServiceClient(conn)
 

@@ -72,7 +72,7 @@ func TestCallThatTimesOutInItsCredentials(t *testing.T) {
 					var err error
 					switch entry {
 					case "stream":
-						_, err = s.client.FullDuplexCall(ctx)
+						_, err = s.client.StreamingOutputCall(ctx, asks(1))
 					case "DialOptions":
 						_, err = connect(failovergrpc.DialOptions(s.group)...).EmptyCall(ctx, &testpb.Empty{})
 					case "interceptor":

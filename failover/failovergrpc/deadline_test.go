@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -41,7 +42,7 @@ func TestResponseJustBeforeTheDeadline(t *testing.T) {
 				return next(own, m, q, r, cc, o...)
 			})
 			s := newSetup(t, failover.Config{}, []grpc.DialOption{slow}, newServer(t, says(code, 0)).addr)
-			_, err := s.client.EmptyCall(ctx, &testpb.Empty{})
+			_, err := s.client.EmptyCall(failovergrpc.WithResend(ctx), &testpb.Empty{})
 			if code == codes.Unavailable {
 				wantCode(t, err, codes.DeadlineExceeded)
 			} else {

@@ -11,32 +11,32 @@
 //
 // # Which calls are retried
 //
-// Within the group's policy and retry budget, a unary call is retried if an attempt ended in one of
-// these ways:
+// A call that may have run is sent again only if it is repeatable. No status shows that a call has
+// not run, because a handler or a proxy may return UNAVAILABLE after the work. Within the group's
+// policy and retry budget, any call is retried:
 //
-//   - with UNAVAILABLE or DEADLINE_EXCEEDED, before any part of the request was sent, which
-//     includes an AttemptTimeout during the wait for per-RPC credentials;
-//   - because the server refused it unprocessed, as a server does that is at its stream limit or
-//     shutting down;
-//   - with UNAVAILABLE as the entire response of the server, or of a proxy in front of it. If an
-//     Internal server adds that a downstream dependency has failed, it has processed the call,
-//     which is then retried only if it is repeatable;
-//   - with UNAVAILABLE or DEADLINE_EXCEEDED in any other way, or because a proxy reset its stream,
-//     if the call is repeatable;
-//   - with RESOURCE_EXHAUSTED, if the server specified how long to wait.
+//   - after UNAVAILABLE or DEADLINE_EXCEEDED, if no part of the request was sent, which includes an
+//     AttemptTimeout during the wait for per-RPC credentials;
+//   - if the server refused it unprocessed, as a server does that is at its stream limit or
+//     shutting down.
+//
+// A repeatable call is also retried:
+//
+//   - after any other UNAVAILABLE or DEADLINE_EXCEEDED, or if a proxy reset its stream;
+//   - after RESOURCE_EXHAUSTED, if the server specified how long to wait.
 //
 // A call is repeatable if its method has an idempotency_level in its .proto file, or if
-// Conn.Resend, Options.Resend or WithResend allows it.
-//
-// A server that returns UNAVAILABLE may still have executed the call. That is rare, and most retry
-// policies for gRPC accept the risk. So does this package: use WithoutResend for calls that must
-// not be executed twice.
+// Conn.Resend, Options.Resend or WithResend allows it. The retryPolicy of a service config makes it
+// repeatable after the codes that it lists, until the server has sent headers, but allows no hedge.
+// WithoutResend overrides all of these.
 //
 // A stream may be reopened, at another endpoint if there is one, until its first message is sent or
 // its headers arrive. After that the call is committed to its endpoint. CloseSend and Context also
 // commit it. The new stream has the same metadata, and gets the first message if the old one did
 // not accept it. Generated code sends the request of a server-streaming call at once; if the call
-// is repeatable, such a stream may still be reopened until its headers arrive.
+// is repeatable, such a stream may still be reopened until its headers arrive. The handler of a
+// client-streaming or bidirectional call starts without a message, so such a call counts as sent
+// once it is open.
 //
 // gRPC's own retries are disabled, so that they do not multiply with these. Its transparent
 // retries, of calls that the server has not received or has refused, cannot be disabled. They cost
@@ -49,7 +49,7 @@
 // takes precedence. Such a call waits for gRPC's reconnect backoff, which can take longer than the
 // group's wait queue, and it also waits for a connection that cannot succeed. A message above the
 // config's size limits ends the call with RESOURCE_EXHAUSTED, without a retry. The group's policy
-// and budget replace retryPolicy, hedgingPolicy and retryThrottling.
+// and budget replace hedgingPolicy, retryThrottling, and the attempts and delays of retryPolicy.
 //
 // The config may come from a resolver or from grpc.WithDefaultServiceConfig. Calls follow a change
 // within 100 ms. If the endpoints have different configs, a call takes its timeout and waitForReady

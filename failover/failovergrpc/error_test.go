@@ -26,7 +26,7 @@ func TestNoTimeIsNoTimeout(t *testing.T) {
 	s := newSetup(t, failover.Config{}, nil, a.addr)
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
 	defer cancel()
-	_, err := s.client.EmptyCall(ctx, &testpb.Empty{})
+	_, err := s.client.EmptyCall(failovergrpc.WithResend(ctx), &testpb.Empty{})
 	var tried *retry.Error
 	if status.Code(err) != codes.ResourceExhausted || !errors.As(err, &tried) || tried.Stop == nil {
 		t.Fatalf("ended with %v", err)

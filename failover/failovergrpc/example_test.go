@@ -60,6 +60,8 @@ func ExampleNewClient() {
 		log.Fatal(err)
 	}
 	defer conn.Close()
+	// Check only reads, so it may be sent again after a server has received it.
+	conn.Resend = func(method string) bool { return method == healthpb.Health_Check_FullMethodName }
 
 	reply, err := healthpb.NewHealthClient(conn).Check(context.Background(), &healthpb.HealthCheckRequest{})
 	fmt.Println(reply.GetStatus(), err)
@@ -131,6 +133,8 @@ func ExampleConn_DialOptions() {
 		log.Fatal(err)
 	}
 	defer conn.Close()
+	// Check only reads, so it may be sent again after a server has received it.
+	conn.Resend = func(method string) bool { return method == healthpb.Health_Check_FullMethodName }
 
 	// An SDK would create this connection from the options that it is given.
 	sdk, err := grpc.NewClient(west, append(conn.DialOptions(), creds)...)

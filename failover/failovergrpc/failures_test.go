@@ -41,7 +41,7 @@ func TestProxyResponseCountsAsUnavailable(t *testing.T) {
 		go func() { _ = balancer.Serve(l) }()
 		t.Cleanup(func() { _ = balancer.Close() })
 		s := newSetup(t, failover.Config{}, nil, l.Addr().String(), newServer(t, nil).addr)
-		if _, err := s.client.EmptyCall(bounded(t), &testpb.Empty{}); err != nil {
+		if _, err := s.client.EmptyCall(resendable(t), &testpb.Empty{}); err != nil {
 			t.Errorf("HTTP %d: %v", code, err)
 		}
 	}
@@ -110,55 +110,6 @@ type mute struct{}
 func (mute) Marshal(any) ([]byte, error) { return nil, errors.New("mute") }
 func (mute) Unmarshal([]byte, any) error { return errors.New("mute") }
 func (mute) Name() string                { return "proto" }
-
-// TestExecutedOnce checks that a call that a server has processed is not treated as refused, even
-// if the server forwards the message of a downstream refusal, or sends no reply.
-func TestExecutedOnce(t *testing.T) {
-	refused := status.Error(codes.Unavailable, "stream terminated by RST_STREAM with error code: REFUSED_STREAM")
-	noReply := grpc.WithUnaryInterceptor(func(ctx context.Context, method string, args, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-		if err := next(ctx, method, args, reply, cc, opts...); err != nil {
-			return err
-		}
-		return io.EOF // as gRPC 1.75 does
-	})
-	for name, tc := range map[string]struct {
-		err  error
-		dial []grpc.DialOption
-		code codes.Code
-	}{
-		"the error of a server behind it": {refused, nil, codes.Unavailable},
-		"no reply":                        {nil, []grpc.DialOption{noReply}, codes.Internal},
-	} {
-		t.Run(name, func(t *testing.T) {
-			var worked atomic.Int64
-			work := func(context.Context, int) error { worked.Add(1); return tc.err }
-			s := newSetup(t, failover.Config{}, tc.dial, newServer(t, work).addr, newServer(t, work).addr)
-			_, err := s.client.EmptyCall(failovergrpc.WithoutResend(bounded(t)), &testpb.Empty{})
-			if wantCode(t, err, tc.code); worked.Load() != 1 {
-				t.Errorf("carried out %d times", worked.Load())
-			}
-		})
-	}
-}
-
-// TestEOFAfterTimeout checks that io.EOF is reported as a timeout if the attempt has also timed
-// out.
-func TestEOFAfterTimeout(t *testing.T) {
-	a := newServer(t, hold)
-	missed := grpc.WithUnaryInterceptor(func(ctx context.Context, method string, args, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-		err := next(ctx, method, args, reply, cc, opts...)
-		if calls, _ := a.seen(); calls == 0 { // gRPC has given up before it made a stream
-			return err
-		}
-		<-ctx.Done()
-		return io.EOF
-	})
-	c := failover.Config{Retry: retry.Policy{MaxAttempts: 1, AttemptTimeout: 20 * time.Millisecond}}
-	_, err := newSetup(t, c, []grpc.DialOption{missed}, a.addr).client.EmptyCall(bounded(t), &testpb.Empty{})
-	if wantCode(t, err, codes.DeadlineExceeded); errors.Is(err, io.EOF) {
-		t.Error(err)
-	}
-}
 
 // TestResourceExhaustedIsNeutral checks that RESOURCE_EXHAUSTED opens no breaker.
 func TestResourceExhaustedIsNeutral(t *testing.T) {

@@ -83,7 +83,7 @@ func TestClientSpans(t *testing.T) {
 				}
 				var stream grpc.ClientStream
 				if !tc.stream {
-					err = conn.Invoke(t.Context(), "/test.Service/Method", new(emptypb.Empty), new(emptypb.Empty))
+					err = conn.Invoke(failovergrpc.WithResend(t.Context()), "/test.Service/Method", new(emptypb.Empty), new(emptypb.Empty))
 				} else if stream, err = conn.NewStream(t.Context(), &grpc.StreamDesc{ServerStreams: true}, "/test.Service/Method"); err == nil {
 					err = stream.RecvMsg(new(emptypb.Empty))
 				}

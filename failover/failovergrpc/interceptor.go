@@ -27,6 +27,9 @@ import (
 // before them, or set with grpc.WithUnaryInterceptor or grpc.WithStreamInterceptor, run once for
 // each call. Disable any retries that they make, because they multiply with the group's.
 //
+// If a server sends a second reply to a unary call, the call fails, and gRPC leaves its stream open
+// until the server or the call's deadline ends it. Only a Conn can end it sooner.
+//
 // Use Options.DialOptions to choose which calls are retried, or to assign methods to routes.
 func DialOptions(g *failover.Group) []grpc.DialOption { return Options{}.DialOptions(g) }
 
@@ -58,12 +61,9 @@ func (o Options) DialOptions(g *failover.Group) []grpc.DialOption {
 }
 
 // UnaryClientInterceptor returns an interceptor that sends the unary calls of a grpc.ClientConn
-// through a group. Prefer DialOptions: the interceptor alone does not retry a call for which the
-// server returns UNAVAILABLE, unless the call is repeatable (see WithResend).
-//
-// The reason is that only the stats.Handler of DialOptions can distinguish the server's own
-// UNAVAILABLE from a connection that broke while the server was executing the call. Without the
-// handler, a call counts as sent once gRPC has created a stream for it. Calls that found no
+// through a group. Prefer DialOptions, whose stats.Handler shows how far each attempt has come.
+// Without the handler, a call counts as sent once gRPC has created a stream for it, even if the
+// server refuses that stream, and a retryPolicy makes no call repeatable. Calls that found no
 // connection are retried in either case.
 //
 // Add grpc.WithDisableRetry, or the retryPolicy of a service config applies to each attempt. The
@@ -73,8 +73,8 @@ func UnaryClientInterceptor(g *failover.Group) grpc.UnaryClientInterceptor {
 }
 
 // StreamClientInterceptor does for streams what UnaryClientInterceptor does for unary calls. Prefer
-// DialOptions. Once a message has been sent, a stream that ends with UNAVAILABLE is opened again
-// only if it is a server-streaming call that may be repeated.
+// DialOptions. Interceptors that are chained after this one see a second call of RecvMsg if a stream
+// ends without a message, which confirms that it has not failed.
 func StreamClientInterceptor(g *failover.Group) grpc.StreamClientInterceptor {
 	return newInterceptor(g, Options{}, false).stream
 }

@@ -30,28 +30,26 @@ func TestSingleTarget(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		act  func(*testing.T) *server
-		all  int // calls that arrive, with all of the options
-		bare int // with the interceptors alone
+		want int // calls that arrive
 	}{
-		{"the server says it is unavailable", func(t *testing.T) *server { return newServer(t, unavailable) }, 3, 1},
-		{"never to come back", func(t *testing.T) *server { return newServer(t, pushes(codes.Unavailable, "-1")) }, 1, 1},
-		{"come back", func(t *testing.T) *server { return newServer(t, pushes(codes.ResourceExhausted, "1")) }, 3, 3},
-		{"may have been carried out", func(t *testing.T) *server { return newServer(t, says(codes.DeadlineExceeded, 0)) }, 1, 1},
+		{"the server says it is unavailable", func(t *testing.T) *server { return newServer(t, unavailable) }, 3},
+		{"never to come back", func(t *testing.T) *server { return newServer(t, pushes(codes.Unavailable, "-1")) }, 1},
+		{"come back", func(t *testing.T) *server { return newServer(t, pushes(codes.ResourceExhausted, "1")) }, 3},
 	} {
 		for _, bare := range []bool{false, true} {
 			a := tc.act(t)
 			e := &setup{Recorder: new(outcometest.Recorder)}
 			g := e.newGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
-			opts, want := failovergrpc.DialOptions(g), tc.all
+			opts := failovergrpc.DialOptions(g)
 			if bare {
-				opts, want = []grpc.DialOption{grpc.WithUnaryInterceptor(failovergrpc.UnaryClientInterceptor(g))}, tc.bare
+				opts = []grpc.DialOption{grpc.WithUnaryInterceptor(failovergrpc.UnaryClientInterceptor(g))}
 			}
-			_, err := single(t, g, a.addr, opts...).EmptyCall(bounded(t), &testpb.Empty{})
+			_, err := single(t, g, a.addr, opts...).EmptyCall(resendable(t), &testpb.Empty{})
 			var tried *retry.Error
-			if !errors.As(err, &tried) || tried.Attempts != want {
+			if !errors.As(err, &tried) || tried.Attempts != tc.want {
 				t.Errorf("%s, bare %v: %v", tc.name, bare, err)
 			}
-			a.wants(t, want, 0)
+			a.wants(t, tc.want, 0)
 		}
 	}
 }

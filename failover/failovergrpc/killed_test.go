@@ -40,8 +40,8 @@ var killedCases = []struct {
 	{name: "ping pong before the first response", act: hold, run: killPingPong(false), want: codes.Unavailable, first: 1},
 	{name: "ping pong after it", run: killPingPong(true), want: codes.Unavailable, first: 1, messages: 1},
 	{name: "empty stream after its end", act: hold, run: killEmptyStream, want: codes.Unavailable, first: 1},
-	{name: "bidi before the first message", run: killBeforeTheFirstMessage, first: 1, second: 1, more: 1},
-	{name: "bidi while waiting for the server to begin", act: hold, run: killWaiting, first: 1, second: 1, more: 1},
+	{name: "repeatable bidi before the first message", run: killBeforeTheFirstMessage, first: 1, second: 1, more: 1},
+	{name: "repeatable bidi while waiting for the server to begin", act: hold, run: killWaiting, first: 1, second: 1, more: 1},
 }
 
 func TestEndpointKilled(t *testing.T) {
@@ -203,7 +203,7 @@ func killEmptyStream(t *testing.T, k *killing, opts ...grpc.CallOption) error {
 }
 
 func killBeforeTheFirstMessage(t *testing.T, k *killing, opts ...grpc.CallOption) error {
-	st, err := k.client.FullDuplexCall(bounded(t), opts...)
+	st, err := k.client.FullDuplexCall(resendable(t), opts...)
 	if err != nil {
 		return err
 	}
@@ -226,7 +226,7 @@ func killBeforeTheFirstMessage(t *testing.T, k *killing, opts ...grpc.CallOption
 
 // killWaiting kills the server while the application is waiting in Recv, and then sends a message.
 func killWaiting(t *testing.T, k *killing, opts ...grpc.CallOption) error {
-	st, err := k.client.FullDuplexCall(bounded(t), opts...)
+	st, err := k.client.FullDuplexCall(resendable(t), opts...)
 	if err != nil {
 		return err
 	}

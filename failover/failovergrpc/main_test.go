@@ -113,6 +113,9 @@ func bounded(tb testing.TB) context.Context {
 	return ctx
 }
 
+// resendable is like bounded, for calls that may be executed more than once.
+func resendable(tb testing.TB) context.Context { return failovergrpc.WithResend(bounded(tb)) }
+
 func wantCode(t testing.TB, err error, want codes.Code) {
 	t.Helper()
 	var e *failovergrpc.StatusError

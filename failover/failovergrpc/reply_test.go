@@ -33,7 +33,7 @@ func TestRetryWritesToTheCallersReply(t *testing.T) {
 	a := newServer(t, says(codes.Unavailable, 3))
 	s := newSetup(t, failover.Config{}, nil, a.addr)
 	got := &testpb.SimpleResponse{}
-	err := s.conn.Invoke(bounded(t), testpb.TestService_UnaryCall_FullMethodName, &testpb.SimpleRequest{}, &holder{got}, grpc.ForceCodec(holding{}))
+	err := s.conn.Invoke(resendable(t), testpb.TestService_UnaryCall_FullMethodName, &testpb.SimpleRequest{}, &holder{got}, grpc.ForceCodec(holding{}))
 	if err != nil || got.GetServerId() != a.addr {
 		t.Errorf("got %v, %v", got, err)
 	}

@@ -8,11 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/net/http2"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	testpb "google.golang.org/grpc/interop/grpc_testing"
-	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoregistry"
@@ -127,34 +124,6 @@ func TestResetStream(t *testing.T) {
 			if _, err := s.client.EmptyCall(tc.ctx, &testpb.Empty{}); err == nil || sent.Load() != tc.want {
 				t.Errorf("%v: sent %d times, want %d: %v", code, sent.Load(), tc.want, err)
 			}
-		}
-	}
-}
-
-// TestDownstreamFaultIsNotResent has a server return UNAVAILABLE because a downstream dependency
-// did. The server has executed part of the call, so only a repeatable call is retried. Only
-// internal endpoints are trusted to report that.
-func TestDownstreamFaultIsNotResent(t *testing.T) {
-	passesOn := func(ctx context.Context, _ int) error {
-		_ = grpc.SetTrailer(ctx, metadata.Pairs("murmuration-fault", "below"))
-		return status.Error(codes.Unavailable, "the stock service is down")
-	}
-	for _, tc := range []struct {
-		name     string
-		internal bool
-		ctx      context.Context
-		want     int
-	}{
-		{"internal", true, bounded(t), 1},
-		{"internal, and may be repeated", true, failovergrpc.WithResend(bounded(t)), 3},
-		{"a stranger", false, bounded(t), 3},
-	} {
-		a := newServer(t, passesOn)
-		s := newSetup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a", URL: a.addr, Internal: tc.internal}}}, nil)
-		_, err := s.client.EmptyCall(tc.ctx, &testpb.Empty{})
-		wantCode(t, err, codes.Unavailable)
-		if calls, _ := a.seen(); calls != tc.want {
-			t.Errorf("%s: carried out %d times, want %d", tc.name, calls, tc.want)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func TestHowAStatusOfTheServerIsClassified(t *testing.T) {
 			return marksOf(a.call.classify(a.Context, a, stage, err))
 		}
 		of := func(code codes.Code, changes ...attemptChange) string {
-			return at(stageUnary, failure(code), changes...)
+			return at(stageRequest, failure(code), changes...)
 		}
 		retryCode := func(retries bool) attemptChange {
 			return func(a *attempt) { a.call.retryCode = func(codes.Code) bool { return retries } }
@@ -52,7 +52,11 @@ func TestHowAStatusOfTheServerIsClassified(t *testing.T) {
 		postponed := below(pushbackKey, "-1", attempts.RetryTrailer, attempts.RetryLater)
 		withInfo := func(info *errdetails.RetryInfo) string {
 			s, _ := status.New(codes.ResourceExhausted, "").WithDetails(new(errdetails.Help), info)
-			return at(stageUnary, s.Err())
+			return at(stageRequest, s.Err(), repeatable)
+		}
+		pauseAfter := func(code codes.Code) time.Duration {
+			a := attemptIn(g, trailerOf(pushbackKey, "2000"), seen(seenSent|seenStatus))
+			return attempts.Classify(a, a.call.classify(a.Context, a, stageRequest, failure(code)), false, nil).Pause
 		}
 		const unavailable, blamed = "Unavailable +Unavailable", "Unavailable +NoFault +Downstream +Unavailable"
 		return []rule{
@@ -60,43 +64,48 @@ func TestHowAStatusOfTheServerIsClassified(t *testing.T) {
 			{"PERMISSION_DENIED is none", of(codes.PermissionDenied), "PermissionDenied neutral final"},
 			{"CANCELLED is a response", of(codes.Canceled), "Canceled neutral final"},
 			{"INTERNAL is a final failure", of(codes.Internal, repeatable), "Internal final"},
-			{"UNAVAILABLE is retried", of(codes.Unavailable), unavailable},
-			{"not with WithoutResend", of(codes.Unavailable, never), unavailable + " final"},
+			{"UNAVAILABLE is final", of(codes.Unavailable), unavailable + " final"},
+			{"unless the call is repeatable", of(codes.Unavailable, repeatable), unavailable},
+			{"an interceptor may say so", of(codes.Unavailable, seen(seenWithResend)), unavailable},
+			{"it may forbid that", of(codes.Unavailable, repeatable, seen(seenWithoutResend)), unavailable + " final"},
+			{"not with WithoutResend", of(codes.Unavailable, never, seen(seenWithResend)), unavailable + " final"},
 			{"that does not concern the opening of a stream", at(stageOpening, failure(codes.Unavailable), never), unavailable},
-			{"not in a committed stream", at(stageCommitted, failure(codes.Unavailable)), unavailable + " final"},
+			{"it does if the opening starts the handler", at(stageStarting, failure(codes.Unavailable), seen(seenOpened)), unavailable + " final"},
+			{"not in a committed stream", at(stageCommitted, failure(codes.Unavailable), repeatable), unavailable + " final"},
 			{"not after a reply", of(codes.Unavailable, repeatable, seen(seenMessage)), unavailable + " final"},
 			{"after headers only if it is repeatable", list(of(codes.Unavailable, seen(seenHeaders)), of(codes.Unavailable, seen(seenHeaders), repeatable)), list(unavailable+" final", unavailable)},
 			{"so it is with DEADLINE_EXCEEDED", list(of(codes.DeadlineExceeded), of(codes.DeadlineExceeded, repeatable)), "[DeadlineExceeded final DeadlineExceeded]"},
-			{"RESOURCE_EXHAUSTED is no fault", of(codes.ResourceExhausted), "ResourceExhausted +NoFault +Throttled final"},
-			{"pushback allows its retry", of(codes.ResourceExhausted, trailerOf(pushbackKey, "2000")), "ResourceExhausted +NoFault +Throttled after 2s"},
-			{"that may be 0", of(codes.Unavailable, internal, trailerOf(pushbackKey, "0")), unavailable},
+			{"RESOURCE_EXHAUSTED is no fault", of(codes.ResourceExhausted, repeatable), "ResourceExhausted +NoFault +Throttled final"},
+			{"pushback is a reason to retry it", of(codes.ResourceExhausted, trailerOf(pushbackKey, "2000"), repeatable), "ResourceExhausted +NoFault +Throttled after 2s"},
+			{"it makes no call repeatable", of(codes.ResourceExhausted, trailerOf(pushbackKey, "2000")), "ResourceExhausted +NoFault +Throttled final"},
+			{"the delay is kept for other calls", list(pauseAfter(codes.Unavailable), pauseAfter(codes.ResourceExhausted), pauseAfter(codes.NotFound)), "[2s 2s 0s]"},
+			{"it may be 0", of(codes.Unavailable, internal, trailerOf(pushbackKey, "0"), repeatable), unavailable},
 			{"RetryInfo is pushback", withInfo(&errdetails.RetryInfo{RetryDelay: durationpb.New(sec)}), "ResourceExhausted +NoFault +Throttled after 1s"},
 			{"it needs a delay", withInfo(new(errdetails.RetryInfo)), "ResourceExhausted +NoFault +Throttled final"},
-			{"negative pushback forbids a retry", of(codes.Unavailable, trailerOf(pushbackKey, "-1")), unavailable + " final"},
+			{"negative pushback forbids a retry", of(codes.Unavailable, trailerOf(pushbackKey, "-1"), repeatable), unavailable + " final"},
 			{"that of an internal endpoint is passed on", of(codes.Unavailable, internal, trailerOf(pushbackKey, "-1")), unavailable + " refused"},
 			{"an internal endpoint may blame a dependency", of(codes.Unavailable, internal, below()), blamed + " final"},
 			{"a repeatable call is then retried", of(codes.Unavailable, internal, below(), repeatable), blamed},
-			{"so is one with pushback", of(codes.Unavailable, internal, below(pushbackKey, "0")), blamed},
-			{"other endpoints may not", of(codes.Unavailable, below(retrygrpc.Because, "db")), unavailable},
+			{"other endpoints may not", of(codes.Unavailable, below(retrygrpc.Because, "db"), repeatable), unavailable},
 			{"it may postpone a call", of(codes.Unavailable, internal, postponed, repeatable), blamed + " +Postponed"},
 			{"a proxy may join the values", of(codes.Unavailable, internal, trailerOf(pushbackKey, "-1", faultKey, "below,below", attempts.RetryTrailer, "other, later"), repeatable), blamed + " +Postponed"},
 			{"that call must be repeatable", of(codes.Unavailable, internal, postponed), blamed + " +Postponed final"},
-			{"it keeps a positive pushback", of(codes.Unavailable, internal, below(pushbackKey, "0", attempts.RetryTrailer, attempts.RetryLater)), blamed + " +Postponed"},
+			{"it keeps a positive pushback", of(codes.Unavailable, internal, below(pushbackKey, "0", attempts.RetryTrailer, attempts.RetryLater), repeatable), blamed + " +Postponed"},
 			{"it must be able to wait", of(codes.Unavailable, internal, postponed, failFast), blamed + " refused"},
-			{"other endpoints cannot postpone it", of(codes.Unavailable, postponed), unavailable + " final"},
+			{"other endpoints cannot postpone it", of(codes.Unavailable, postponed, repeatable), unavailable + " final"},
 			{"a failure may have a cause", of(codes.Internal, internal, trailerOf(retrygrpc.Because, "db")), "Internal +Cause final"},
 			{"another status has none", of(codes.NotFound, internal, trailerOf(retrygrpc.Because, "db")), "NotFound neutral final"},
 			{"RetryCode makes a code a reason to wait", of(codes.Aborted, retryCode(true), repeatable), "Aborted +Selected neutral"},
 			{"it does not for one request's code", of(codes.Internal, retryCode(true), repeatable), "Internal"},
 			{"it makes no call repeatable", of(codes.Aborted, retryCode(true)), "Aborted neutral final"},
-			{"it may exclude a code", of(codes.Unavailable, retryCode(false)), unavailable + " final"},
+			{"it may exclude a code", of(codes.Unavailable, retryCode(false), repeatable), unavailable + " final"},
 			{"FailCode makes a failure", of(codes.Unauthenticated, failCode, repeatable), "Unauthenticated +Denied +Selected"},
 			{"it does not apply to a failure", of(codes.Internal, failCode, repeatable), "Internal final"},
-			{"a response that is too large is a local fault", at(stageUnary, status.Error(codes.ResourceExhausted, "larger than max"), seen(seenHeaders)), "ResourceExhausted +NoFault neutral final"},
+			{"a response that is too large is a local fault", at(stageRequest, status.Error(codes.ResourceExhausted, "larger than max"), seen(seenHeaders)), "ResourceExhausted +NoFault neutral final"},
 			{"a quota after headers is not", of(codes.ResourceExhausted, seen(seenHeaders)), "ResourceExhausted +NoFault +Throttled final"},
-			{"OK without a reply is a failure", at(stageUnary, io.EOF), "Internal final"},
-			{"a server may forward a refusal", at(stageUnary, status.Error(codes.Unavailable, "stream terminated by RST_STREAM with error code: REFUSED_STREAM")), unavailable},
-			{"it may forward a reset", at(stageUnary, status.Error(codes.Internal, "stream terminated by RST_STREAM"), repeatable), "Internal final"},
+			{"a server may forward a refusal", at(stageRequest, status.Error(codes.Unavailable, "stream terminated by RST_STREAM with error code: REFUSED_STREAM")), unavailable + " final"},
+			{"or the text of a call that was cut short", at(stageRequest, status.Error(codes.Unavailable, status.Convert(errCutShort).Message())), unavailable + " final"},
+			{"it may forward a reset", at(stageRequest, status.Error(codes.Internal, "stream terminated by RST_STREAM"), repeatable), "Internal final"},
 		}
 	})
 }
@@ -108,7 +117,7 @@ func TestHowAnErrorOfTheClientIsClassified(t *testing.T) {
 			a := attemptIn(up.group, changes...)
 			return marksOf(a.call.classify(a.Context, a, stage, err))
 		}
-		of := func(err error, changes ...attemptChange) string { return at(stageUnary, err, changes...) }
+		of := func(err error, changes ...attemptChange) string { return at(stageRequest, err, changes...) }
 		unavailable := func(message string) error { return status.Error(codes.Unavailable, message) }
 		lost, deadline := failure(codes.Unavailable), failure(codes.DeadlineExceeded)
 		unsent, sent := seen(0), seen(seenSent)
@@ -135,7 +144,7 @@ func TestHowAnErrorOfTheClientIsClassified(t *testing.T) {
 			{"a broken connection", of(lost, sent), "Unavailable +Unavailable final"},
 			{"without a handler a stream counts as sent", of(lost, trailerOf()), "Unavailable +Unavailable final"},
 			{"a repeatable call is retried after it", of(lost, sent, repeatable), "Unavailable +Unavailable"},
-			{"any call is after a proxy's 503", of(unavailable("unexpected HTTP status code received from server: 503"), sent), "Unavailable +Unavailable"},
+			{"a proxy's 503 may follow the work", of(unavailable("unexpected HTTP status code received from server: 503"), sent), "Unavailable +Unavailable final"},
 			{"a refused stream", of(refused, sent), unreached},
 			{"that needs the handler", of(refused, trailerOf()), "Unavailable +Unavailable final"},
 			{"it needs its code", of(status.Error(codes.Internal, "transport is closing"), sent), "Internal final"},
@@ -143,10 +152,12 @@ func TestHowAnErrorOfTheClientIsClassified(t *testing.T) {
 			{"the same text from the server", of(unavailable("the connection is draining"), seen(seenStatus)), "Unavailable +Unavailable"},
 			{"a reset", of(status.Error(codes.Internal, "stream terminated by RST_STREAM with error code: CANCEL"), sent, repeatable), "Internal"},
 			{"an end without a status", of(status.Error(codes.Internal, "server closed the stream without sending trailers"), sent, repeatable), "Internal"},
+			{"an end within a message", of(status.Error(codes.Internal, "unexpected EOF"), seen(seenSent|seenHeaders), repeatable), "Internal"},
+			{"a second reply without the handler", of(status.Error(codes.Internal, "cardinality violation: expected <EOF> for non server-streaming RPCs")), "Internal final"},
 			{"an end before the request", of(io.EOF, unsent), unreached},
 			{"one with an unknown status", of(io.EOF, seen(seenStatus), retryNothing), excused},
-			{"one after the timeout", of(io.EOF, sent, timedOut), "DeadlineExceeded final"},
-			{"io.EOF of a stream or an interceptor", list(at(stageOpening, io.EOF, sent), of(io.EOF, trailerOf())), "[Unknown final Unknown final]"},
+			{"one after the timeout", of(io.EOF, unsent, timedOut), "DeadlineExceeded +Unreached"},
+			{"io.EOF of an interceptor", list(of(io.EOF, sent), of(io.EOF, trailerOf())), "[Unknown final Unknown final]"},
 			{"a timeout that appears as a cancellation", of(failure(codes.Canceled), sent, timedOut, repeatable), "DeadlineExceeded"},
 			{"a closed client", of(failure(codes.Canceled), sent), "Canceled +NoFault neutral final"},
 			{"FailCode does not decide about it", of(failure(codes.Canceled), sent, failCode, repeatable), "Canceled +NoFault neutral final"},
@@ -187,7 +198,7 @@ func TestErrorOfACall(t *testing.T) {
 		}
 		last := func(code codes.Code, changes ...attemptChange) error {
 			a := attemptIn(g, append(changes, seen(seenSent|seenStatus))...)
-			return a.call.classify(a.Context, a, stageUnary, failure(code))
+			return a.call.classify(a.Context, a, stageRequest, failure(code))
 		}
 		tried := func(err, stop error) error { return &retry.Error{Attempts: 1, Err: err, Stop: stop} }
 		deadline, cancelled := context.DeadlineExceeded, context.Canceled
@@ -208,7 +219,7 @@ func TestErrorOfACall(t *testing.T) {
 			{"it may leave after the last attempt", of(tried(last(codes.Unavailable), nil), left), "[Unavailable a <nil>]"},
 			{"a final response at the deadline stays", of(tried(last(codes.NotFound, expired), deadline), expired), "[NotFound a <nil>]"},
 			{"it then mentions no deadline", result(tried(last(codes.NotFound, expired), deadline), expired).Unwrap().(*retry.Error).Stop == deadline, false},
-			{"a retryable one does not", of(tried(last(codes.Unavailable, expired), deadline), expired), list("DeadlineExceeded", "a", deadline)},
+			{"a retryable one does not", of(tried(last(codes.Unavailable, expired, repeatable), deadline), expired), list("DeadlineExceeded", "a", deadline)},
 			{"too little time is no deadline", list(errors.Is(tooLittleTime, deadline), errors.As(insufficientTimeError{deadline}, new(net.Error)), tooLittleTime.Timeout()), list(false, false, false)},
 			{"its other causes can be found", list(errors.Is(tooLittleTime, errBroken), errors.As(tooLittleTime, new(*net.OpError))), list(true, true)},
 			{"unrelated ones cannot", list(errors.Is(tooLittleTime, io.EOF), errors.As(tooLittleTime, new(*net.DNSError))), list(false, false)},
@@ -329,7 +340,7 @@ func TestWhatAnAttemptRecords(t *testing.T) {
 		return []rule{
 			{"the handler and WaitForReady", list(tagged(true), tagged(false)), list(seenHandler, seenHandler|seenWaits)},
 			{"each event", events(new(stats.OutHeader), new(stats.OutPayload), new(stats.InHeader), new(stats.InPayload), new(stats.InTrailer), new(stats.Begin)), seenOpened | seenSent | seenHeaders | seenMessage | seenStatus},
-			{"a transparent retry starts again", events(new(stats.OutPayload), &stats.Begin{IsTransparentRetryAttempt: true}), 0},
+			{"a transparent retry starts again", events(new(stats.OutPayload), &stats.Begin{IsTransparentRetryAttempt: true}), seenResent},
 			{"it is counted", h.transparent.Load(), 2},
 			{"a reply without a status is cleared", list(resets(wrapperspb.String("a"), 0), partial.GetValue()), list(true, "")},
 			{"other replies stay", list(resets(partial, seenStatus), resets("text", 0), resets(wrapper{partial}, 0)), list(false, false, false)},

@@ -130,6 +130,7 @@ func runStream(t *testing.T, scripts []script, settings ...streamSetting) *strea
 		if s.openErr != nil {
 			return nil, s.openErr
 		}
+		o.seen.Or(seenOpened)
 		if o.trailer = s.trailer; s.headers && !s.unseen {
 			o.seen.Or(seenHeaders)
 			o.headers <- struct{}{}
@@ -190,6 +191,9 @@ func TestWhenAStreamIsOpenedAgain(t *testing.T) {
 			{"not if it ends without a message", after(script{silent: true}, nil), "open OK released"},
 			{"after a failed opening", after(script{openErr: failure(codes.Unavailable)}, steps{sends}), "open open request OK released"},
 			{"if it dies unused", after(dies, nil), "open open OK released"},
+			{"a stream of requests has started its handler", after(dies, nil, clientStreams), "open Unavailable released"},
+			{"so it must be repeatable", after(dies, nil, clientStreams, resendable), "open open OK released"},
+			{"unless its opening has failed", after(script{openErr: failure(codes.Unavailable)}, nil, clientStreams), "open open OK released"},
 			{"a later request goes to the new one", after(dies, steps{lingers, sends, closesSend}), "open open request close OK released"},
 			{"so does one that gRPC has not sent", after(sendFails(io.EOF), steps{sends}), "open open request OK released"},
 			{"not after another error in sending", after(sendFails(errBroken), steps{sends}, resendable), "open Unavailable released"},

@@ -69,7 +69,7 @@ func checkRules(t *testing.T, rules func(*testing.T) []rule) {
 	})
 }
 
-// printable replaces metadata by plain maps, because newer versions of gRPC redact it in print.
+// printable replaces metadata by plain maps, because gRPC redacts it in print.
 func printable(value any) any {
 	switch v := value.(type) {
 	case metadata.MD:

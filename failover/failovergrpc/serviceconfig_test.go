@@ -342,8 +342,8 @@ func TestServiceConfigWaitForReadyOutlastsAttemptTimeout(t *testing.T) {
 	})
 }
 
-// The group's policy replaces the fields that configure gRPC's own retries.
-func TestServiceConfigRetryFieldsAreIgnored(t *testing.T) {
+// The group's policy decides how often a repeatable call is retried, whatever the service config says.
+func TestGroupReplacesTheRetriesOfAServiceConfig(t *testing.T) {
 	const retryPolicy = `"retryPolicy": {"maxAttempts": 5, "initialBackoff": "0.1s", "maxBackoff": "1s", "backoffMultiplier": 2, "retryableStatusCodes": ["UNAVAILABLE"]}`
 	for name, tc := range map[string]struct {
 		config string
@@ -367,7 +367,7 @@ func TestServiceConfigRetryFieldsAreIgnored(t *testing.T) {
 				if kind == plainGRPC {
 					want = tc.plain
 				}
-				err := call(t.Context(), b.client(t, kind, retry.Policy{MaxAttempts: 2}))
+				err := call(failovergrpc.WithResend(t.Context()), b.client(t, kind, retry.Policy{MaxAttempts: 2}))
 				if status.Code(err) != codes.Unavailable || attempts.Load() != want {
 					t.Errorf("%d attempts ended with %v, want %d", attempts.Load(), err, want)
 				}

@@ -194,13 +194,13 @@ func TestStreamThatIsAbandoned(t *testing.T) {
 	s.Want(t, success)
 }
 
-// If the server rejects a stream before the application has sent anything, it is opened at another
-// endpoint.
+// If the server rejects a repeatable stream before the application has sent anything, it is opened
+// at another endpoint.
 func TestStreamRejected(t *testing.T) {
 	a := newServer(t, unavailable)
 	b := newServer(t, func(ctx context.Context, _ int) error { return grpc.SendHeader(ctx, metadata.Pairs("from", "b")) })
 	s := newSetup(t, failover.Config{}, nil, a.addr, b.addr)
-	st, err := s.client.FullDuplexCall(bounded(t))
+	st, err := s.client.FullDuplexCall(resendable(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -216,7 +216,7 @@ func TestStreamRejected(t *testing.T) {
 	s.Want(t, failure, success)
 	// If no endpoint is left, RecvMsg returns the error.
 	s = newSetup(t, failover.Config{}, nil, a.addr)
-	if st, err = s.client.FullDuplexCall(bounded(t)); err != nil {
+	if st, err = s.client.FullDuplexCall(resendable(t)); err != nil {
 		t.Fatal(err)
 	}
 	if md, err := st.Header(); md != nil || err != nil {
@@ -248,7 +248,7 @@ func TestStreamThatIsBeingReplaced(t *testing.T) {
 				<-hold
 			}
 			s := newSetup(t, c, nil, a.addr, b.addr)
-			st, err := s.client.FullDuplexCall(bounded(t))
+			st, err := s.client.FullDuplexCall(resendable(t))
 			if err != nil {
 				t.Fatal(err)
 			}

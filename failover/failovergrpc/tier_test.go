@@ -20,10 +20,12 @@ const previous = "grpc-previous-rpc-attempts"
 
 // two is a setup of two endpoints, of which the first never works.
 func two(t *testing.T, internal bool, first, second *server) *setup {
-	return newSetup(t, failover.Config{Endpoints: []failover.Endpoint{
+	s := newSetup(t, failover.Config{Endpoints: []failover.Endpoint{
 		{Name: "first", URL: first.addr, Internal: internal},
 		{Name: "second", URL: second.addr, Internal: internal, Priority: 1},
 	}, Retry: retry.Policy{MaxAttempts: 2}}, nil)
+	s.conn.Resend = func(string) bool { return true }
+	return s
 }
 
 // TestPreviousAttempts checks that only internal endpoints receive the number of previous attempts,
@@ -113,7 +115,7 @@ func TestNothingMultiplies(t *testing.T) {
 	if _, err = st.Recv(); err == io.EOF {
 		t.Error("it went well")
 	}
-	a.wants(t, 4, 1)
+	a.wants(t, 6, 3)
 }
 
 // TestClass checks that only internal endpoints receive the criticality of a call or a stream, and

@@ -51,12 +51,13 @@ func TestWhatIsResent(t *testing.T) {
 		second int  // calls at the second server
 		seen   []breaker.Outcome
 	}{
-		"the server says it is unavailable":        {act: unavailable, second: 1, seen: []breaker.Outcome{failure, success}},
+		"the server says it is unavailable":        {act: unavailable, repeat: true, second: 1, seen: []breaker.Outcome{failure, success}},
+		"to a call that must not run twice":        {act: unavailable, seen: []breaker.Outcome{failure}},
 		"and never to come back":                   {act: pushes(codes.Unavailable, "-1"), repeat: true, seen: []breaker.Outcome{failure}},
-		"and how long to wait":                     {act: pushes(codes.Unavailable, "60000"), second: 1, seen: []breaker.Outcome{failure, success}},
+		"and how long to wait":                     {act: pushes(codes.Unavailable, "60000"), repeat: true, second: 1, seen: []breaker.Outcome{failure, success}},
 		"exhausted":                                {act: says(codes.ResourceExhausted, 0), repeat: true, seen: []breaker.Outcome{failure}},
-		"exhausted for a while":                    {act: soon, second: 1, seen: []breaker.Outcome{failure, success}},
-		"exhausted, with a pushback":               {act: pushes(codes.ResourceExhausted, "1"), second: 1, seen: []breaker.Outcome{failure, success}},
+		"exhausted for a while":                    {act: soon, repeat: true, second: 1, seen: []breaker.Outcome{failure, success}},
+		"exhausted, with a pushback":               {act: pushes(codes.ResourceExhausted, "1"), repeat: true, second: 1, seen: []breaker.Outcome{failure, success}},
 		"the attempt times out":                    {act: late, late: true, seen: []breaker.Outcome{failure}},
 		"the attempt times out and may":            {act: late, late: true, repeat: true, second: 1, seen: []breaker.Outcome{failure, success}},
 		"somebody's deadline is exceeded":          {act: says(codes.DeadlineExceeded, 0), seen: []breaker.Outcome{failure}},
@@ -143,7 +144,7 @@ func TestNothingWasSent(t *testing.T) {
 func TestErrors(t *testing.T) {
 	a := newServer(t, unavailable)
 	s := newSetup(t, failover.Config{Budget: retry.BudgetConfig{Burst: -1, Ratio: -1}}, nil, a.addr)
-	_, err := s.client.EmptyCall(bounded(t), &testpb.Empty{})
+	_, err := s.client.EmptyCall(resendable(t), &testpb.Empty{})
 	var tried *retry.Error
 	var e *failovergrpc.StatusError
 	if !errors.As(err, &tried) || !errors.As(err, &e) || !errors.Is(err, retry.ErrBudgetExhausted) {
@@ -181,7 +182,7 @@ func TestErrors(t *testing.T) {
 func TestGivingUpBetweenAttempts(t *testing.T) {
 	a := newServer(t, pushes(codes.Unavailable, "9000"))
 	s := newSetup(t, failover.Config{}, nil, a.addr)
-	ctx, cancel := context.WithCancel(t.Context())
+	ctx, cancel := context.WithCancel(failovergrpc.WithResend(t.Context()))
 	go func() {
 		a.await(t, 1, 0)
 		cancel()
@@ -202,7 +203,7 @@ func TestPushbackThatIsTooLong(t *testing.T) {
 	} {
 		a := newServer(t, act)
 		s := newSetup(t, failover.Config{}, nil, a.addr)
-		_, err := s.client.EmptyCall(context.Background(), &testpb.Empty{}) // which would hang
+		_, err := s.client.EmptyCall(failovergrpc.WithResend(context.Background()), &testpb.Empty{}) // which would hang
 		var tried *retry.Error
 		if status.Code(err) != codes.ResourceExhausted || status.Convert(err).Message() != "as told" || !errors.As(err, &tried) || tried.Stop == nil {
 			t.Errorf("%s: ended with %v", name, err)

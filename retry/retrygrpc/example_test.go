@@ -49,6 +49,7 @@ func Example() {
 	defer conn.Close()
 	client := grpc_health_v1.NewHealthClient(conn)
 
+	// Check only reads, so retry.Do may repeat it.
 	err = retry.Do(context.Background(), retry.Policy{BaseDelay: -1}, func(ctx context.Context) error {
 		_, err := client.Check(ctx, &grpc_health_v1.HealthCheckRequest{})
 		return err
