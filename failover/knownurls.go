@@ -7,7 +7,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/address"
 )
 
-// maxKnownURLs limits Group.knownURLs.
+// maxKnownURLs limits Group.knownURLs and Group.knownHosts.
 const maxKnownURLs = 8 * MaxEndpoints
 
 // rememberURLs adds the URLs of the entries and of the given endpoints to g.knownURLs, if they have
@@ -29,14 +29,8 @@ func (g *Group) rememberURLs(members []*member) {
 		current = append(current, u)
 		changed = changed || !slices.Contains(known, u)
 	}
-	for _, e := range g.entries {
-		if e.member != nil {
-			add(&e.Endpoint)
-			continue
-		}
-		for _, p := range e.source.placeholders {
-			add(&p.Endpoint)
-		}
+	for _, e := range g.configuredEndpoints() {
+		add(e)
 	}
 	for _, m := range members {
 		if m.pod != nil {
@@ -52,4 +46,20 @@ func (g *Group) rememberURLs(members []*member) {
 		}
 	}
 	g.knownURLs.Store(&current)
+}
+
+// configuredEndpoints returns the entries of Config.Endpoints, with each DNS name unresolved. The caller
+// holds g.mu.
+func (g *Group) configuredEndpoints() []*Endpoint {
+	var list []*Endpoint
+	for _, e := range g.entries {
+		if e.member != nil {
+			list = append(list, &e.Endpoint)
+			continue
+		}
+		for _, p := range e.source.placeholders {
+			list = append(list, &p.Endpoint)
+		}
+	}
+	return list
 }

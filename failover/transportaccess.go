@@ -86,6 +86,10 @@ func (a transportAccess) HasSeveralEndpoints() bool {
 	return len(a.group.table.Load().targets) > 1
 }
 
+func (a transportAccess) HasSeveralServers() bool {
+	return a.group.table.Load().severalServers
+}
+
 func (a transportAccess) HasEndpointBesides(excluded []string, last string) bool {
 	if last == "" || slices.Contains(excluded, last) {
 		return false
@@ -124,6 +128,10 @@ func (a transportAccess) Endpoints() []startup.Endpoint {
 
 func (a transportAccess) KnownURLs() *[]startup.Endpoint {
 	return cmp.Or(a.group.parent, a.group).knownURLs.Load()
+}
+
+func (a transportAccess) IsNamedBy(host string) bool {
+	return cmp.Or(a.group.parent, a.group).isNamedBy(host)
 }
 
 func (a transportAccess) Register(t checker.Transport) (unregister func()) {

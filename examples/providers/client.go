@@ -16,7 +16,7 @@ import (
 // newClient returns a client for the providers of a group. keys has the key of each by its host.
 func newClient(providers *failover.Group, keys map[string]string) openai.Client {
 	base := failoverhttp.Wrap(nil, func(next http.RoundTripper) http.RoundTripper { return authorizer{next, keys} })
-	t := failoverhttp.NewTransport(providers, base)
+	t := failoverhttp.NewTransport(providers, base).Only("llm")
 	t.Resend = func(*http.Request) bool { return true } // A repeated completion costs only money.
 	t.FailStatus = func(code int) bool { return code == 401 || code == 402 }
 	t.RetryResponse = func(r *http.Response) bool {

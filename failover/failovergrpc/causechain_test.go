@@ -100,7 +100,7 @@ func linkWith(t *testing.T, protocol, service string, c failover.Config, serve s
 	t.Cleanup(func() { _ = s.Close() })
 	base := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) }}
 	t.Cleanup(base.CloseIdleConnections)
-	client := &http.Client{Transport: failoverhttp.NewTransport(g, base)}
+	client := &http.Client{Transport: failoverhttp.NewTransport(g, base).AllHosts()}
 	return func(ctx context.Context) error {
 		md, _ := metadata.FromOutgoingContext(ctx)
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://any/"+strings.Join(md["path"], ""), nil)

@@ -194,7 +194,7 @@ func (s *evening) client(g *failover.Group) func(ctx context.Context, route stri
 			return err
 		}
 	}
-	client := &http.Client{Transport: failoverhttp.NewTransport(g, s)}
+	client := &http.Client{Transport: failoverhttp.NewTransport(g, s).AllHosts()}
 	return func(ctx context.Context, route string) error {
 		r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://any/"+route, nil)
 		if err != nil {

@@ -75,7 +75,7 @@ func TestDialTimeoutFailsOverForFree(t *testing.T) {
 				t.Cleanup(fresh.CloseIdleConnections)
 				s := newSetup(t, c, fresh)
 				var req *http.Request
-				if req, err = http.NewRequestWithContext(retry.WithAttemptTimeout(t.Context(), timeout), http.MethodGet, "http://payments/", http.NoBody); err != nil {
+				if req, err = http.NewRequestWithContext(retry.WithAttemptTimeout(t.Context(), timeout), http.MethodGet, "http://svc/", http.NoBody); err != nil {
 					t.Fatal(err)
 				}
 				var resp *http.Response
@@ -137,7 +137,7 @@ func TestDialLeavesTimeForAnotherPod(t *testing.T) {
 				defer s.client.CloseIdleConnections()
 				ctx, cancel := context.WithTimeout(t.Context(), tc.time)
 				defer cancel()
-				req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://payments/", http.NoBody)
+				req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://svc/", http.NoBody)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -176,7 +176,7 @@ func TestPodsThatAcceptLate(t *testing.T) {
 		s.client.Timeout = time.Second
 		well := 0
 		for range 10 {
-			if resp, err := s.client.Get("http://payments/"); err == nil {
+			if resp, err := s.client.Get("http://svc/"); err == nil {
 				_ = resp.Body.Close()
 				well++
 			}
@@ -227,7 +227,7 @@ func TestSpareConnection(t *testing.T) {
 				trace.GotConn(tc.conn)
 				return nil, tc.err
 			}), "http://a", "http://b")
-			req, err := http.NewRequestWithContext(t.Context(), tc.method, "http://payments/", http.NoBody)
+			req, err := http.NewRequestWithContext(t.Context(), tc.method, "http://svc/", http.NoBody)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -17,9 +17,9 @@
 // A request is retried after a response with status 429, 502, 503 or 504 (see
 // Transport.RetryStatus) and after a transport error, if one of these is true:
 //
-//   - Its method is GET, HEAD, OPTIONS, TRACE or QUERY, or it has an Idempotency-Key or X-Idempotency-Key
-//     header. Apart from QUERY, this is the rule of net/http.
+//   - Its method is GET, HEAD, OPTIONS, TRACE or QUERY.
 //   - It is marked by WithResend or by Transport.Resend.
+//   - It has an Idempotency-Key or X-Idempotency-Key header with a value; see below.
 //   - No part of it can have been sent.
 //   - Transport.ResendStatus says of the response's status that the server has not processed it.
 //
@@ -33,6 +33,18 @@
 // Read. If the call may be hedged, both attempts stream such a body through one buffer. Beyond
 // 4 MiB, or once the buffers of all calls in the process take 64 MiB, only the first attempt
 // continues. A file needs no buffer: both attempts read it, and only a retry calls GetBody.
+//
+// # Idempotency keys
+//
+// Only the server that has got a key knows it. So once a request that only its key makes repeatable
+// may have run, it is retried only at endpoints with the same server name: the same Host, or else the
+// same host and port in their URLs, and the same path and query. The pods of a DNS name share theirs.
+// If no such endpoint is in use any more, the call ends with its last result. Such a request is not
+// hedged.
+//
+// A 409 means that the server is still working on the key if an earlier attempt got no response or a
+// 5xx status. The call then waits in the queue and asks again, until it gets another response or its
+// wait ends. Any other 409 is final.
 //
 // # What counts against an endpoint
 //

@@ -164,7 +164,7 @@ func TestWhatIsHedged(t *testing.T) {
 		{name: "GET", method: "GET", hedged: true},
 		{name: "GET with a body", method: "GET", body: "b", hedged: true},
 		{name: "POST", method: "POST", body: "b"},
-		{name: "key", method: "POST", body: "b", change: set("Idempotency-Key"), hedged: true},
+		{name: "key", method: "POST", body: "b", change: set("Idempotency-Key")},
 		{name: "no GetBody", method: "GET", body: "b", change: func(r *http.Request) { r.GetBody = nil }},
 		{name: "marked", method: "GET", change: func(r *http.Request) { *r = *r.WithContext(retry.WithoutHedge(r.Context())) }},
 		{name: "upgrade", method: "GET", change: set("Upgrade")},

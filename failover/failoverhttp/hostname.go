@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/murmuration-go/murmuration/failover/internal/access"
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/address"
 )
 
@@ -73,8 +75,11 @@ func lookUp[V any](patterns map[origin]V, o origin) (v V, ok bool) {
 }
 
 // Only limits the Transport to requests for the given hosts, and returns it. Other requests go to
-// the base as they are, without retries. Without Only, a request for any host is sent to the
-// group's endpoints, together with its credentials.
+// the base as they are, without retries.
+//
+// Without Only or AllHosts, the Transport serves the name of the group's service and the hosts of its
+// current and former endpoints, and a request for any other host or port fails. If no endpoint has a
+// URL, it serves every request, because each goes to its own host.
 //
 // A host is the name in the URLs of your requests. Without a port it matches every port. Call Only
 // before the first request. It panics if a host is malformed, or if there is none.
@@ -93,7 +98,7 @@ func (t *Transport) Only(hosts ...string) *Transport {
 	return t
 }
 
-// serves reports whether a request for u belongs to the group.
+// serves reports whether Only leaves a request for u to the Transport.
 func (t *Transport) serves(u *url.URL) bool {
 	if t.only == nil {
 		return true
@@ -101,4 +106,29 @@ func (t *Transport) serves(u *url.URL) bool {
 	o, _ := originOf(u)
 	is, _ := lookUp(t.only, o)
 	return is
+}
+
+// AllHosts makes the Transport send every request to the group, together with its credentials and
+// whatever host it names, and returns the Transport. It is for reverse proxies, and for clients that
+// call nothing else. Call it before the first request. Only takes precedence over it.
+func (t *Transport) AllHosts() *Transport {
+	t.allHosts = true
+	return t
+}
+
+// checkHost returns an error if a request for u would reach the endpoints, although neither the program
+// nor its host says that it is meant for them. Passing it to the base would be no safer, because the
+// host may be a placeholder that happens to resolve.
+func (t *Transport) checkHost(u *url.URL) error {
+	if t.only != nil || t.allHosts || t.perHost {
+		return nil
+	}
+	if u == nil || u.Host == "" {
+		return nil // The request names no other server.
+	}
+	if access.To(t.group).IsNamedBy(u.Host) {
+		return nil
+	}
+	return &attempts.UnsentError{Err: fmt.Errorf("failoverhttp: the host %q is neither the service %q nor one of its endpoints; "+
+		"call Transport.Only with the hosts that the group serves, or AllHosts if it serves all", u.Host, t.group.Service())}
 }

@@ -126,7 +126,7 @@ func TestPods(t *testing.T) {
 			defer s.transport.CloseIdleConnections()
 			get := func(path string) {
 				t.Helper()
-				resp, err := s.client.Get("http://payments" + path)
+				resp, err := s.client.Get("http://svc" + path)
 				if code, body := read(t, resp, err); code != http.StatusOK {
 					t.Fatalf("%s: %d %s", path, code, body)
 				}
@@ -171,7 +171,7 @@ func TestHostOfOtherBases(t *testing.T) {
 	for name, well := range map[string]bool{"": false, "payments.test": true} {
 		inner := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, ServerName: name}}
 		s := newSetup(t, failover.Config{Endpoints: []failover.Endpoint{e}}, stub(inner.RoundTrip))
-		resp, err := s.client.Get("http://payments/")
+		resp, err := s.client.Get("http://svc/")
 		if well {
 			read(t, resp, err)
 			s.Want(t, success)
@@ -197,7 +197,7 @@ func TestProxyByHost(t *testing.T) {
 	}}
 	s := newSetup(t, failover.Config{Endpoints: []failover.Endpoint{{URL: srv.URL, Host: "payments.test"}}}, base)
 	defer s.transport.CloseIdleConnections()
-	resp, err := s.client.Get("http://payments/")
+	resp, err := s.client.Get("http://svc/")
 	read(t, resp, err)
 	mu.Lock()
 	defer mu.Unlock()
@@ -224,7 +224,7 @@ func TestNewConnectionsKeepHTTP2(t *testing.T) {
 	}, Retry: retry.Policy{MaxAttempts: 2}}, base)
 	defer s.transport.CloseIdleConnections()
 	for _, path := range []string{"/", "/unwell"} {
-		resp, err := s.client.Get("http://payments" + path)
+		resp, err := s.client.Get("http://svc" + path)
 		if _, body := read(t, resp, err); body != "HTTP/2.0" {
 			t.Errorf("%s was answered by %s", path, body)
 		}
@@ -259,7 +259,7 @@ func TestRollingReplacement(t *testing.T) {
 					return
 				case <-time.After(pause):
 				}
-				resp, err := s.client.Get("http://payments/")
+				resp, err := s.client.Get("http://svc/")
 				if err != nil {
 					t.Errorf("a call was lost: %v", err)
 					return

@@ -110,9 +110,9 @@ func TestRedirectToAnotherGroup(t *testing.T) {
 	b := newSetup(t, failover.Config{}, nil, guide(t, "b"))
 	both := &http.Client{Transport: stub(func(r *http.Request) (*http.Response, error) {
 		if r.URL.Host == "a" {
-			return a.transport.RoundTrip(r)
+			return a.transport.Only("a").RoundTrip(r)
 		}
-		return b.transport.RoundTrip(r)
+		return b.transport.Only("b").RoundTrip(r)
 	})}
 	if _, got := read2(both.Get("http://a/go?to=http://b/new"))(t); got != "b /new " {
 		t.Errorf("got %q", got)

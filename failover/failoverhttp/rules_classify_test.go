@@ -112,7 +112,7 @@ func TestHowAResponseIsClassified(t *testing.T) {
 			{"it does not apply to a 429", of(429, failStatus), "Throttled neutral"},
 			{"nor to a 500", of(500, failStatus), "final"},
 			{"nor to a success", of(200, failStatus, wantedBelow), "Selected neutral"},
-			{"a conflict with an unanswered attempt is retried", of(409, keyed, missed), "neutral"},
+			{"a conflict with an unanswered attempt is retried", of(409, keyed, missed), "SameServer InProgress neutral"},
 			{"that needs a key", of(409, missed), "neutral final"},
 			{"that needs such an attempt", of(409, keyed), "neutral final"},
 			{"other statuses are no conflict", of(400, keyed, missed), "neutral final"},

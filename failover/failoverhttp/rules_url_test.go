@@ -207,7 +207,7 @@ func TestWhereARedirectedRequestBegins(t *testing.T) {
 func TestReferencesInOtherHeaders(t *testing.T) {
 	checkRules(t, func(t *testing.T) []rule {
 		translated := func(endpoint, caller, name, value string) string {
-			tr := transportOf(t, endpoint)
+			tr := transportOf(t, endpoint).AllHosts()
 			tr.base = responding(200, name, value)
 			resp, _ := tr.RoundTrip(getOf(caller))
 			return resp.Header.Get(name)

@@ -79,6 +79,9 @@ func (t *Transport) guardOf(r *http.Request) *handoff {
 		if h.from.group.Service() == t.group.Service() || h.from.lists(r.URL) || !t.isAlias(r.URL) {
 			return h
 		}
+		if h.call != nil && h.call.byKey { // A retry of the outer transport could reach another of t's servers.
+			h.claimedBy.Store(t)
+		}
 	case h.from.anyHost || t.hasEndpointURLs():
 		h.claimedBy.Store(t)
 	default:

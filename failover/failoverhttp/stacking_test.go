@@ -27,7 +27,7 @@ func twoAttempts(endpoints ...failover.Endpoint) failover.Config {
 	return failover.Config{Endpoints: endpoints, Retry: retry.Policy{MaxAttempts: 2, BaseDelay: -1}, Budget: retry.BudgetConfig{Burst: 100}}
 }
 
-// groupLayer is the wrapper of the README, without Only if there are no hosts.
+// groupLayer is the wrapper of the README, with AllHosts if there are no hosts.
 func groupLayer(t *testing.T, service string, c failover.Config, hosts ...string) layer {
 	return func(base http.RoundTripper) http.RoundTripper {
 		g, err := failover.New(service, c)
@@ -37,9 +37,9 @@ func groupLayer(t *testing.T, service string, c failover.Config, hosts ...string
 		rt := failoverhttp.NewTransport(g, base)
 		t.Cleanup(func() { _ = g.Close(); rt.CloseIdleConnections() })
 		if len(hosts) > 0 {
-			rt.Only(hosts...)
+			return rt.Only(hosts...)
 		}
-		return rt
+		return rt.AllHosts()
 	}
 }
 

@@ -38,7 +38,7 @@ func (s *stallGuard) hasStalled() bool { return s != nil && s.stalled.Load() }
 func (a *attempt) stallError() error {
 	a.missedResponse.Store(true)
 	a.errorKind.Store(errorRewritten)
-	err := attempts.Mark{Stalled: true}.On(errStalled)
+	err := attempts.Mark{Stalled: true, SameServer: a.byKey}.On(errStalled)
 	if !a.idempotent || !a.rewindable(true) {
 		return retry.Permanent(err)
 	}

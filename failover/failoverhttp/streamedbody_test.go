@@ -96,7 +96,7 @@ func TestProxyDeliversOnlyForClientsThatStay(t *testing.T) {
 			backend := newRestartingBackend()
 			_, via := waitingClient(t, backend.RoundTrip)
 			if tc.nested {
-				inner := via // A wrapper that changes the host makes both transports guard the request.
+				inner := via.AllHosts() // A wrapper that changes the host makes both transports guard the request.
 				via = newSetup(t, failover.Config{}, stub(func(r *http.Request) (*http.Response, error) {
 					r = r.Clone(r.Context())
 					r.URL.Host = "inner.test"

@@ -70,7 +70,7 @@ func TestUpstreamTiersDuringOutage(t *testing.T) {
 						if err != nil {
 							t.Fatal(err)
 						}
-						clients = append(clients, failoverhttp.NewTransport(g, servers))
+						clients = append(clients, failoverhttp.NewTransport(g, servers).AllHosts())
 						if tier < tiers {
 							above = append(above, g)
 						}

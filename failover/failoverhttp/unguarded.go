@@ -97,9 +97,11 @@ func (t *Transport) wouldAddRetries(h *handoff, r *http.Request) bool {
 		return false
 	case access.To(t.groupFor(r)).SingleAttempt(r.Context()):
 		return false
-	case t.mayRepeat(r):
+	}
+	if repeatable, _ := t.mayRepeat(r); repeatable {
 		return true
-	case h.from.ResendStatus != nil && !h.isOnlyAttempt():
+	}
+	if h.from.ResendStatus != nil && !h.isOnlyAttempt() {
 		return false
 	}
 	return t.ResendStatus != nil

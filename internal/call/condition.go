@@ -37,11 +37,12 @@ type Condition struct {
 	Accepts          bool // its breakers admit calls; valid only if State.WatchesBreaker
 	RetriesOff       bool // by an operator
 	MaySwitch        bool // it is the active one of an active/passive group
+	Confined         bool // the call cannot use the endpoints that serve other calls
 	Settled          bool // waiting would change nothing, as when a test has set its state or a lookup has failed
 }
 
 // Set reduces the state of an endpoint to what a call with the given attempt timeout needs to
-// know. It leaves ExpectedHang, StalledUntil and MaySwitch to the entry point.
+// know. It leaves ExpectedHang, StalledUntil, MaySwitch and Confined to the entry point.
 func (c *Condition) Set(f *evidence.Facts, timeout time.Duration) {
 	c.LongTail = hasLongTail(f, timeout)
 	if timeout == 0 {

@@ -209,6 +209,9 @@ func queuesFirst(l *Limits, s *State, v *View) bool {
 	if s.Reason == waitqueue.Dependency || s.Saturated {
 		return true
 	}
+	if s.Last.Mark.InProgress {
+		return true // The earlier attempt is unlikely to end within the usual backoff.
+	}
 	nowhereToGo := !v.AnyHealthy || s.reached >= v.Endpoints
 	if s.Outage && nowhereToGo {
 		return true

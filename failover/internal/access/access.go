@@ -46,6 +46,10 @@ type Group interface {
 	// HasSeveralEndpoints reports whether the group has more than one endpoint.
 	HasSeveralEndpoints() bool
 
+	// HasSeveralServers reports whether some endpoints may not know each other's idempotency keys,
+	// because they have different server names. That includes the standbys of an active/passive group.
+	HasSeveralServers() bool
+
 	// HasEndpointBesides reports whether a call could go on without the endpoint last: it is not yet
 	// excluded, and another one that is not excluded is in use. It is false if last is empty.
 	HasEndpointBesides(excluded []string, last string) bool
@@ -66,6 +70,9 @@ type Group interface {
 	// KnownURLs returns the URLs of current and former endpoints that have more than a host, or nil if
 	// there are none. The list is replaced when it changes.
 	KnownURLs() *[]startup.Endpoint
+
+	// IsNamedBy reports whether a request for a host, which may have a port, is meant for the group.
+	IsNamedBy(host string) bool
 
 	// Register offers a transport to the group until unregister is called. Health checks use the
 	// newest one for their protocol, and Reconfigure rejects endpoints that the newest one cannot use.

@@ -198,7 +198,7 @@ func TestRejectedCheckDoesNotBlockAFailover(t *testing.T) {
 				Endpoints:   []failover.Endpoint{{Name: "a", URL: "https://down"}, {Name: "b", URL: "https://" + host}},
 				HealthCheck: failoverhttp.HealthCheck("/up"), ActivePassive: &failover.ActivePassive{TwoWay: true},
 			})
-			transport := failoverhttp.NewTransport(g, addressOf(s).transport(true))
+			transport := failoverhttp.NewTransport(g, addressOf(s).transport(true)).AllHosts()
 			for range 4 {
 				_ = get(t.Context(), transport)
 				time.Sleep(time.Second)
@@ -215,7 +215,7 @@ func TestCheckPreservesOnlyAHostThatCallsSend(t *testing.T) {
 		virtualtime.Test(t, func(t *testing.T) {
 			s := newServer(t)
 			g := checkedAt(t, "https://"+host, failoverhttp.HealthCheck("/up"))
-			transport := failoverhttp.NewTransport(g, s.serveHTTP(t))
+			transport := failoverhttp.NewTransport(g, s.serveHTTP(t)).AllHosts()
 			transport.PreserveHost = true
 			req := must(http.NewRequestWithContext(t.Context(), http.MethodGet, "https://service/call", nil))
 			req.Host = callHost

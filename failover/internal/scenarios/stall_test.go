@@ -35,7 +35,7 @@ func postEvery(t *testing.T, interval time.Duration, c failover.Config, server h
 		c.Endpoints = []failover.Endpoint{{Name: "a", URL: "http://a.invalid"}}
 	}
 	g := grouptest.New(t, c)
-	client := &http.Client{Transport: failoverhttp.NewTransport(g, server)}
+	client := &http.Client{Transport: failoverhttp.NewTransport(g, server).Only("service")}
 	var all sync.WaitGroup
 	var failures, delays atomic.Int64
 	for range 20 * time.Second / interval {

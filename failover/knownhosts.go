@@ -1,0 +1,101 @@
+package failover
+
+import (
+	"cmp"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/murmuration-go/murmuration/internal/base/address"
+)
+
+// This file records the hosts by which a request can name a group.
+
+// knownHost is a result of splitHost.
+type knownHost struct{ name, port string }
+
+// splitHost returns the name in a host without a trailing dot, and its port unless that is 80 or 443.
+func splitHost(host string) (name, port string) {
+	u := url.URL{Host: host}
+	name, port = strings.TrimSuffix(u.Hostname(), "."), u.Port()
+	if port == "80" || port == "443" {
+		return name, ""
+	}
+	return name, port
+}
+
+// hosts returns the host in the endpoint's URL, and its Host with the same port by default. The name
+// is empty if the endpoint has no URL.
+func (e *Endpoint) hosts() []knownHost {
+	name, port := splitHost(address.Parse(e.URL).Host)
+	if e.Host == "" {
+		return []knownHost{{name, port}}
+	}
+	ownName, ownPort := splitHost(e.Host)
+	return []knownHost{{name, port}, {ownName, cmp.Or(ownPort, port)}}
+}
+
+// matches reports whether a request for the given name and port means h. A request may leave out the
+// port, but another port is another server.
+func (h knownHost) matches(name, port string) bool {
+	return (port == "" || port == h.port) && strings.EqualFold(name, h.name)
+}
+
+// knownHosts are the hosts of a group's current and former endpoints. It is immutable.
+type knownHosts struct {
+	list []knownHost
+	all  bool // no endpoint has a URL, so each request goes to its own host
+}
+
+func (k *knownHosts) add(h knownHost) {
+	if len(k.list) < maxKnownURLs && !slices.Contains(k.list, h) {
+		k.list = append(k.list, h)
+	}
+}
+
+// rememberHosts adds the hosts of the entries and of the given endpoints to g.knownHosts. Removed ones
+// stay, because a client may go on using the URL that it was created with. The addresses of pods are
+// left out, because they pass to other services. The caller holds g.mu.
+func (g *Group) rememberHosts(members []*member) {
+	known := &knownHosts{all: !slices.ContainsFunc(g.entries, entry.hasAddress)}
+	for _, e := range g.configuredEndpoints() {
+		for _, h := range e.hosts() {
+			known.add(h)
+		}
+	}
+	for _, m := range members {
+		for _, h := range m.hosts() {
+			if _, err := netip.ParseAddr(h.name); err != nil {
+				known.add(h)
+			}
+		}
+	}
+	if former := g.knownHosts.Load(); former != nil {
+		for _, h := range former.list {
+			known.add(h)
+		}
+	}
+	g.knownHosts.Store(known)
+}
+
+// hasAddress reports whether the entry decides where its requests go.
+func (e entry) hasAddress() bool { return e.source != nil || e.URL != "" }
+
+// isNamedBy reports whether a request for a host is meant for the group: the host is the name of the
+// service, or that of a current or former endpoint.
+func (g *Group) isNamedBy(host string) bool {
+	known := g.knownHosts.Load()
+	if known.all || host == g.service {
+		return true
+	}
+	name, port := splitHost(host)
+	if strings.EqualFold(name, g.service) {
+		return true
+	}
+	matches := func(h knownHost) bool { return h.matches(name, port) }
+	if slices.ContainsFunc(known.list, matches) {
+		return true
+	}
+	return slices.ContainsFunc(g.table.Load().targets, func(t *target) bool { return slices.ContainsFunc(t.hosts(), matches) })
+}
