@@ -84,10 +84,11 @@ func (s *sharedBody) open(ctx context.Context, send int) (io.ReadCloser, error) 
 	if unreadBytes(r.source) > maxSmallBodyBytes { // Request.ContentLength is wrong.
 		return r, nil
 	}
-	// net/http sends a body together with the headers only if it is not wrapped. Reading this
-	// source cannot block or fail.
-	message := make([]byte, unreadBytes(r.source))
-	_, _ = io.ReadFull(r.source, message)
+	// net/http sends a body together with the headers only if it is not wrapped, so it gets a copy.
+	message, ok := copyUnread(r.source)
+	if !ok {
+		return r, nil
+	}
 	r.source = nil // It need not be closed.
 	return io.NopCloser(bytes.NewReader(message)), nil
 }

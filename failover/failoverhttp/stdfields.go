@@ -66,6 +66,22 @@ func unreadBytes(body io.ReadCloser) int64 {
 	return int64(reader.Len())
 }
 
+// copyUnread returns what is left of a body for which isInMemory is true. It does not consume the
+// body, because the request may never be sent. ok is false for a bytes.Buffer, which the program may
+// reuse on the assumption that sending has emptied it.
+func copyUnread(body io.ReadCloser) (rest []byte, ok bool) {
+	reader, ok := reflect.ValueOf(body).Field(0).Interface().(interface {
+		io.ReaderAt
+		Size() int64
+	})
+	if !ok {
+		return nil, false
+	}
+	rest = make([]byte, unreadBytes(body))
+	_, _ = reader.ReadAt(rest, reader.Size()-int64(len(rest))) // It can only report the end.
+	return rest, true
+}
+
 // standardOpeners returns the code addresses of the GetBody functions that http.NewRequest sets.
 func standardOpeners() []uintptr {
 	var all []uintptr

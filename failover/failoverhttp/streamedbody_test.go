@@ -212,6 +212,14 @@ var unreadRequests = map[string]func(content string) (*http.Request, io.Reader){
 		req, _ := http.NewRequest(http.MethodPut, "http://svc.test/", body)
 		return req, body
 	},
+	"a reader with a GetBody": func(content string) (*http.Request, io.Reader) {
+		body := strings.NewReader(content)
+		return putWithGetBody(body, content), body
+	},
+	"a buffer with a GetBody": func(content string) (*http.Request, io.Reader) {
+		body := bytes.NewBufferString(content)
+		return putWithGetBody(body, content), body
+	},
 	"a stream with a GetBody": func(content string) (*http.Request, io.Reader) {
 		body := io.MultiReader(strings.NewReader(content))
 		return putWithGetBody(body, content), body
