@@ -16,6 +16,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
+	"github.com/murmuration-go/murmuration/retry/quota"
+	"github.com/murmuration-go/murmuration/retry/quota/quotahttp"
 )
 
 // These tests close HTTP/1 bodies that the transport is reading. If net/http drains such a body,
@@ -168,4 +170,30 @@ func TestNegativeDrainBytesCloseTheConnectionOfAWrappedBase(t *testing.T) {
 		read2(s.client.Get("http://svc/"))(t)
 		p.wantClosed(t)
 	})
+}
+
+// A quota reads the beginning of a 403 to find out whether it is a rejection.
+func TestClosingAStalledPageThatAQuotaReads(t *testing.T) {
+	for name, transport := range map[string]func(*testing.T, http.RoundTripper, *quota.Limiter) http.RoundTripper{
+		"in the group": func(t *testing.T, base http.RoundTripper, l *quota.Limiter) http.RoundTripper {
+			return newSetup(t, failover.Config{Quotas: []*quota.Limiter{l}}, base, "http://a").transport
+		},
+		"alone": func(_ *testing.T, base http.RoundTripper, l *quota.Limiter) http.RoundTripper {
+			return quotahttp.NewTransport(base, func(*http.Request) []*quota.Limiter { return []*quota.Limiter{l} })
+		},
+	} {
+		stalled := func() *slowPages { return &slowPages{status: http.StatusForbidden} }
+		withEachBase(t, name, stalled, func(t *testing.T, p *slowPages, base http.RoundTripper) {
+			l, err := quota.New("vendor", quota.Config{Limit: quota.Limit{Count: 10, Per: time.Second}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			resp, err := transport(t, base, l).RoundTrip(request(t, http.MethodGet, "http://svc/", ""))
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = resp.Body.Close()
+			p.wantClosed(t)
+		})
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/quota/httpquota"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
@@ -27,7 +28,7 @@ func (a *attempt) reportToQuotas(resp *http.Response, code int) {
 	if code != http.StatusTooManyRequests { // in gRPC no other code is a quota rejection
 		code = resp.StatusCode
 	}
-	c.AnsweredHTTP(code, resp.Header, &resp.Body, resp.ContentLength)
+	httpquota.Report(c, code, resp)
 }
 
 // quotaContext is the context of an attempt whose base contains a quotahttp.Transport. It

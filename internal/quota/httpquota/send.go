@@ -40,7 +40,7 @@ func Send(base http.RoundTripper, req *http.Request, limiters []*limits.Limiter)
 	if err != nil || resp == nil { // the http.Client reports a base that returns neither
 		return resp, err
 	}
-	call.AnsweredHTTP(resp.StatusCode, resp.Header, &resp.Body, resp.ContentLength)
+	Report(call, resp.StatusCode, resp)
 	if resp.Body == nil || resp.Body == http.NoBody { // the caller need not close such a body
 		return resp, nil
 	}

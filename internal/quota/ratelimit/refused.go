@@ -87,6 +87,16 @@ func (b *peekedBody) Read(p []byte) (int, error) {
 	return b.rest.Read(p)
 }
 
+// Peeking reports whether the read of the beginning is still pending.
+func (b *peekedBody) Peeking() bool {
+	select {
+	case <-b.done:
+		return false
+	default:
+		return true
+	}
+}
+
 func (b *peekedBody) Close() error { return b.rest.Close() }
 
 // mentionsQuota reports whether the beginning of a body describes an exhausted quota. Providers
