@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -196,4 +197,31 @@ func TestClosingAStalledPageThatAQuotaReads(t *testing.T) {
 			p.wantClosed(t)
 		})
 	}
+}
+
+// Outside the group, StallTimeout ends the Read of a download by closing its body.
+func TestStalledDownloadAfterARedirect(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		const content = "the whole file"
+		base := pipeServer(t, func(_ int, w http.ResponseWriter, r *http.Request) {
+			if r.Host != "files.test" {
+				http.Redirect(w, r, "http://files.test/file", http.StatusFound)
+				return
+			}
+			w.Header().Set("ETag", `"1"`)
+			if r.Header.Get("Range") != "" {
+				http.ServeContent(w, r, "", time.Time{}, strings.NewReader(content))
+				return
+			}
+			w.Header().Set("Content-Length", strconv.Itoa(len(content)))
+			_, _ = io.WriteString(w, content[:3])
+			_ = http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+		})
+		s := newSetup(t, failover.Config{}, base, "http://a")
+		s.transport.Resume, s.transport.StallTimeout = true, time.Second
+		if _, got := read2(s.client.Get("http://svc/"))(t); got != content {
+			t.Errorf("got %q", got)
+		}
+	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/access"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/httpstack"
 )
 
 // This file has the body of a download, which joins the parts that several responses deliver.
@@ -50,16 +51,16 @@ type download struct {
 	part io.ReadCloser
 }
 
-// makeResumable replaces the body of resp if that is a download.
-func (t *Transport) makeResumable(req *http.Request, resp *http.Response) {
+// makeResumable returns resp or a copy of it, with another body if that is a download.
+func (t *Transport) makeResumable(req *http.Request, resp *http.Response) *http.Response {
 	if cmp.Or(req.Method, http.MethodGet) != http.MethodGet || hasHeader(req, "Range") {
-		return
+		return resp
 	}
 	if resp == nil || resp.StatusCode != http.StatusOK || resp.ContentLength == 0 {
-		return
+		return resp
 	}
 	if _, inner := resp.Body.(*download); inner && !t.serves(req.URL) {
-		return // A redirect has led to a host that a transport in the base resumes.
+		return resp // A redirect has led to a host that a transport in the base resumes.
 	}
 	requests := t.requestsLeadingTo(req)
 	var group *failover.Group
@@ -69,15 +70,19 @@ func (t *Transport) makeResumable(req *http.Request, resp *http.Response) {
 		}
 	}
 	if group == nil {
-		return
+		return resp
 	}
 	d := &download{t: t, via: t, group: group}
 	d.content, d.unfit = representationOf(req, resp)
 	d.ctx, d.cancel = context.WithCancel(req.Context())
 	d.cancelChan = req.Cancel // deprecated, but http.Client uses it for its Timeout
 	d.redirects = newRedirectChain(requests)
-	d.use(resp.Body, d.content.length)
+	d.use(resp, d.content.length)
+	if _, guarded := d.part.(*stallGuard); guarded && resp.ProtoMajor <= 1 {
+		resp = new(*resp) // After a stall, CloseWithoutDrain changes the original.
+	}
 	resp.Body = d
+	return resp
 }
 
 // resumeVia sets the transport for the continuations, if resp is a download that t has made.
@@ -87,8 +92,9 @@ func resumeVia(via http.RoundTripper, t *Transport, resp *http.Response) {
 	}
 }
 
-// use makes body the current part, which ends at the given offset.
-func (d *download) use(body io.ReadCloser, end int64) {
+// use makes the body of resp the current part, which ends at the given offset.
+func (d *download) use(resp *http.Response, end int64) {
+	body := resp.Body
 	d.partEnd, d.partErr = end, nil
 	d.guarded, d.endpoint = nil, ""
 	if b, ok := body.(*responseBody); ok {
@@ -96,7 +102,8 @@ func (d *download) use(body io.ReadCloser, end int64) {
 		d.guarded, d.endpoint = b, b.endpoint
 	} else if d.unfit == nil && d.t.StallTimeout > 0 { // A redirect has left the group, which guards the other parts.
 		plain := body
-		body = &stallGuard{ReadCloser: plain, within: d.t.StallTimeout, cut: func() { _ = plain.Close() }}
+		cut := func() { _ = httpstack.CloseWithoutDrain(resp, plain) }
+		body = &stallGuard{ReadCloser: plain, within: d.t.StallTimeout, cut: cut}
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -190,7 +197,7 @@ func (d *download) join(resp *http.Response) error {
 	if err != nil {
 		return err
 	}
-	d.use(resp.Body, part.end)
+	d.use(resp, part.end)
 	return cmp.Or(d.skipKnown(part.start), d.ctx.Err()) // Close may have missed this part.
 }
 
