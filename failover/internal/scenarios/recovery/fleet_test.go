@@ -217,7 +217,7 @@ func (o outage) newClient(t testing.TB, service string, member *gossip.Cluster, 
 	}
 	base := &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return n.dial(ctx, addr) }}
 	t.Cleanup(base.CloseIdleConnections)
-	client := &http.Client{Transport: failoverhttp.NewTransport(group, base)}
+	client := &http.Client{Transport: failoverhttp.NewTransport(group, base).Only("service")}
 	return func(ctx context.Context) error { return testbed.Get(ctx, client, "http://service/") }
 }
 

@@ -57,7 +57,7 @@ func returnOfWatches(t testing.TB, service string, members []*gossip.Cluster) ti
 			return 0
 		}
 		t.Cleanup(func() { _ = group.Close() })
-		clients = append(clients, &http.Client{Transport: failoverhttp.NewTransport(group, server)})
+		clients = append(clients, &http.Client{Transport: failoverhttp.NewTransport(group, server).Only("service")})
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
