@@ -311,7 +311,7 @@ func internalClient(t *testing.T, service string, p retry.Policy, h http.Handler
 	base := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return listener.DialContext(ctx) }}
 	t.Cleanup(base.CloseIdleConnections)
 	endpoints := []failover.Endpoint{{URL: "http://" + service + ".test", Internal: true}}
-	return failoverhttp.NewTransport(newGroup(t, service, failover.Config{Endpoints: endpoints, Retry: p}), base)
+	return failoverhttp.NewTransport(newGroup(t, service, failover.Config{Endpoints: endpoints, Retry: p}), base).Only("api")
 }
 
 // Four members make calls with MaxAttempts and a deadline of 4 s, and the server hangs after 10 s.

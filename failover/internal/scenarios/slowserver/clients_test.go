@@ -130,7 +130,7 @@ func (f *fleet) newClient(member *gossip.Cluster) (client func(context.Context, 
 		client = func(ctx context.Context, number int) error { return testbed.Check(ctx, conn, strconv.Itoa(number)) }
 		return client, func() { _ = conn.Close(); closeGroup() }, nil
 	case "HTTP":
-		via := &http.Client{Transport: failoverhttp.NewTransport(group, calltest.Transport(f.roundTrip))}
+		via := &http.Client{Transport: failoverhttp.NewTransport(group, calltest.Transport(f.roundTrip)).Only("service")}
 		client = func(ctx context.Context, number int) error {
 			return testbed.Get(ctx, via, fmt.Sprint("http://service/", number))
 		}
