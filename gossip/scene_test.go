@@ -122,7 +122,7 @@ func (s *scene) serve(service string) {
 		base.Proxy = nil
 		base.DialContext = func(_ context.Context, _, addr string) (net.Conn, error) { return nettest.Dial(s.t, addr) }
 		s.t.Cleanup(base.CloseIdleConnections)
-		p.client = &http.Client{Transport: failoverhttp.NewTransport(g, base)}
+		p.client = &http.Client{Transport: failoverhttp.NewTransport(g, base).Only("svc")}
 		p.seen = upstream.Resolve(p.cluster, service).Endpoint("a")
 		s.background(func(stop <-chan struct{}) { s.drive(p, stop) })
 	}
