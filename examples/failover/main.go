@@ -10,7 +10,7 @@
 //
 //	go run ./examples/failover
 //	go run ./examples/failover -alone   # the same traffic, without a cluster
-//	go run ./examples/failover -grpc    # the same over gRPC
+//	go run ./examples/failover -grpc    # the same over gRPC, with the calls marked as reads
 //
 // For a program to copy, see examples/zones.
 package main

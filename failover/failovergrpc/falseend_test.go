@@ -46,9 +46,9 @@ func response(messages int, code codes.Code) ending {
 	}
 }
 
-// refuseThen starts a server that refuses the first stream after its message. It ends the second one
-// with second as soon as that opens, and gives later ones a reply.
-func (s *shop) refuseThen(second ending) {
+// respond starts a server that ends the first stream after its message, and the second one as soon
+// as it opens. Later ones get a reply.
+func (s *shop) respond(first, second ending) {
 	var streams atomic.Int32
 	serve := func(c net.Conn) {
 		defer c.Close()
@@ -68,7 +68,7 @@ func (s *shop) refuseThen(second ending) {
 			}
 			switch streams.Add(1) {
 			case 1:
-				pending[id] = refusal
+				pending[id] = first
 			case 2:
 				second(f, id)
 			default:
@@ -138,7 +138,7 @@ func TestResentStreamHasItsRealResult(t *testing.T) {
 			}
 			for _, headerFirst := range []bool{false, true} {
 				inEachShop(t, fmt.Sprint(name, "/", kind, "/Header ", headerFirst), func(t *testing.T, s *shop) {
-					s.refuseThen(tc.second)
+					s.respond(refusal, tc.second)
 					check(t, s.connect(grpc.WithStatsHandler(new(slowResend))), headerFirst)
 					if name == "refused" {
 						s.Want(t, failure)
@@ -146,7 +146,7 @@ func TestResentStreamHasItsRealResult(t *testing.T) {
 				})
 			}
 			inShop(t, name+"/"+kind+"/retrygrpc", throughRetryInterceptor, func(t *testing.T, s *shop) {
-				s.refuseThen(tc.second)
+				s.respond(refusal, tc.second)
 				check(t, s.connect(grpc.WithStatsHandler(new(slowResend))), false)
 			})
 		}
@@ -156,11 +156,27 @@ func TestResentStreamHasItsRealResult(t *testing.T) {
 func TestRepeatableStreamIsRetriedAfterTwoRefusals(t *testing.T) {
 	for _, headerFirst := range []bool{false, true} {
 		inEachShop(t, fmt.Sprint("Header ", headerFirst), func(t *testing.T, s *shop) {
-			s.refuseThen(refusal)
+			s.respond(refusal, refusal)
 			conn := s.connect(grpc.WithStatsHandler(new(slowResend)))
 			if replies, code := readAll(resendable(t), conn, callKinds["server streaming"], headerFirst); replies != 1 || code != codes.OK {
 				t.Errorf("got %d replies and %v", replies, code)
 			}
 		})
 	}
+}
+
+// The messages of a stream that gRPC has failed to resend are gone, so another stream would succeed
+// without them.
+func TestWaitForReadyOpensNoStreamWithoutItsMessages(t *testing.T) {
+	inShop(t, "client streaming", throughConn, func(t *testing.T, s *shop) {
+		restart := func(f *http2.Framer, _ uint32) {
+			s.opensAt = time.Now().Add(time.Second)
+			_ = f.WriteGoAway(0, http2.ErrCodeNo, nil)
+		}
+		s.respond(restart, response(1, codes.OK))
+		conn := s.connect(grpc.WithDefaultCallOptions(grpc.WaitForReady(true)))
+		if replies, code := readAll(bounded(t), conn, callKinds["client streaming"], false); code != codes.Unavailable {
+			t.Errorf("got %d replies and %v", replies, code)
+		}
+	})
 }

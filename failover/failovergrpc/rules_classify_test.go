@@ -30,7 +30,8 @@ import (
 
 const pushbackKey, faultKey = "grpc-retry-pushback-ms", "murmuration-fault"
 
-func internal(a *attempt) { a.internal = true }
+func internal(a *attempt)     { a.internal = true }
+func clientStream(a *attempt) { a.call.clientStreams = true }
 
 func TestHowAStatusOfTheServerIsClassified(t *testing.T) {
 	checkRules(t, func(t *testing.T) []rule {
@@ -70,7 +71,6 @@ func TestHowAStatusOfTheServerIsClassified(t *testing.T) {
 			{"it may forbid that", of(codes.Unavailable, repeatable, seen(seenWithoutResend)), unavailable + " final"},
 			{"not with WithoutResend", of(codes.Unavailable, never, seen(seenWithResend)), unavailable + " final"},
 			{"that does not concern the opening of a stream", at(stageOpening, failure(codes.Unavailable), never), unavailable},
-			{"it does if the opening starts the handler", at(stageStarting, failure(codes.Unavailable), seen(seenOpened)), unavailable + " final"},
 			{"not in a committed stream", at(stageCommitted, failure(codes.Unavailable), repeatable), unavailable + " final"},
 			{"not after a reply", of(codes.Unavailable, repeatable, seen(seenMessage)), unavailable + " final"},
 			{"after headers only if it is repeatable", list(of(codes.Unavailable, seen(seenHeaders)), of(codes.Unavailable, seen(seenHeaders), repeatable)), list(unavailable+" final", unavailable)},
@@ -143,7 +143,9 @@ func TestHowAnErrorOfTheClientIsClassified(t *testing.T) {
 			{"a timeout in the dial", of(deadline, unsent, timedOut), "DeadlineExceeded +Unreached"},
 			{"a broken connection", of(lost, sent), "Unavailable +Unavailable final"},
 			{"without a handler a stream counts as sent", of(lost, trailerOf()), "Unavailable +Unavailable final"},
-			{"a repeatable call is retried after it", of(lost, sent, repeatable), "Unavailable +Unavailable"},
+			{"a stream of requests is sent once it is open", list(of(lost, clientStream, seen(seenOpened)), of(lost, seen(seenOpened))), list("Unavailable +Unavailable final", unreached)},
+			{"its first message may still fail locally", of(failure(codes.Internal), clientStream, seen(seenOpened)), "Internal +NoFault neutral final"},
+			{"a repeatable call is retried after a broken connection", of(lost, sent, repeatable), "Unavailable +Unavailable"},
 			{"a proxy's 503 may follow the work", of(unavailable("unexpected HTTP status code received from server: 503"), sent), "Unavailable +Unavailable final"},
 			{"a refused stream", of(refused, sent), unreached},
 			{"that needs the handler", of(refused, trailerOf()), "Unavailable +Unavailable final"},
@@ -283,6 +285,7 @@ func TestWhenACallGoesThroughTheGroupAgain(t *testing.T) {
 			{"after a failed dial in a Conn", list(restarts(lost, inConn), restarts(failure(codes.DeadlineExceeded), inConn)), list(true, true)},
 			{"not after another error", restarts(failure(codes.Internal), inConn), false},
 			{"not after a request", restarts(lost, inConn, seen(seenSent)), false},
+			{"not after a stream of requests has opened", restarts(lost, inConn, clientStream, seen(seenOpened)), false},
 			{"not with a connection", restarts(lost, inConn, func(a *attempt) { a.conn = up.link().ClientConn }), false},
 			{"it connects an idle link", waited(sec, later(0)), list(true, 2*readyPollInterval, false)},
 			{"the deadline ends the wait", waited(sec, dialsGive(errBroken)), list(false, sec, true)},

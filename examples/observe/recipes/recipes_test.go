@@ -247,6 +247,7 @@ func TestTracedGRPC(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
+	conn.Resend = func(method string) bool { return method == healthpb.Health_Check_FullMethodName } // a read
 	if _, err := healthpb.NewHealthClient(conn).Check(t.Context(), &healthpb.HealthCheckRequest{}); err != nil {
 		t.Fatal(err)
 	}
