@@ -121,7 +121,7 @@ func TestWorkingPodOutlastsABriefEmptyResult(t *testing.T) {
 	})
 }
 
-// A call that waits for the last pod never goes to the next owner of its address.
+// A call that waits for the last pod goes to its successor, and never to the next owner of its address.
 func TestWaitingCallFollowsTheName(t *testing.T) {
 	forEachSource(t, failover.QueueConfig{MaxWait: time.Hour}, func(t *testing.T, g *failover.Group, list func(string)) {
 		var reused atomic.Bool
@@ -134,7 +134,7 @@ func TestWaitingCallFollowsTheName(t *testing.T) {
 			}
 			return "", errUnreached
 		})
-		if _, gaveUp := errors.AsType[*failover.LookupError](err); went != newPod && !gaveUp {
+		if went != newPod {
 			t.Errorf("the call went to %q: %v", went, err)
 		}
 	})
