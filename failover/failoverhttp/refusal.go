@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover/internal/access"
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/random"
 )
 
@@ -122,7 +123,7 @@ func (x *exchange) lateSendDelay() time.Duration {
 		return 0 // Another endpoint may take the request at once.
 	}
 	delay := maxLateSendDelay
-	if deadline, ok := x.ctx.Deadline(); ok {
+	if deadline, ok := attempts.Deadline(x.ctx); ok {
 		// Each send gets a share of the time, and so does the response to the last one.
 		shares := maxDoubtfulRefusals - x.refusals.total() + 1
 		delay = min(delay, time.Until(deadline)/time.Duration(shares))

@@ -241,7 +241,7 @@ func isUnguarded(via http.RoundTripper, req *http.Request) bool {
 
 // jitter returns a delay in the upper half of longest, or less if the deadline is near.
 func (d *download) jitter(longest time.Duration) time.Duration {
-	if deadline, limited := d.ctx.Deadline(); limited {
+	if deadline, limited := attempts.Deadline(d.ctx); limited {
 		longest = max(min(longest, time.Until(deadline)/resumeDelayDivisor), 0)
 	}
 	return longest - random.N(longest/2+1)
