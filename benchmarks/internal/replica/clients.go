@@ -62,7 +62,7 @@ func (r *replica) addGroup(service string, endpoints ...string) error {
 		return err
 	}
 	if strings.HasPrefix(r.requestURL(), "http") {
-		r.addHTTPClient(service, failoverhttp.NewTransport(g, nil).AllHosts())
+		r.addHTTPClient(service, failoverhttp.NewTransport(g, nil))
 		return nil
 	}
 	conn, err := testbed.Dial(g)

@@ -77,7 +77,7 @@ func (c *Client) useHTTP(config ClientConfig) {
 		c.http.Transport = config.Middleware(c.transport)
 	}
 	if c.Group != nil {
-		t := failoverhttp.NewTransport(c.Group, c.http.Transport).AllHosts()
+		t := failoverhttp.NewTransport(c.Group, c.http.Transport)
 		t.RetryStatus = config.RetryStatus
 		c.http.Transport = t
 	}
