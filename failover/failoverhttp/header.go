@@ -20,7 +20,8 @@ func (x *exchange) header(loop context.Context, internal, mayShare bool) http.He
 		describe = limited || retry.Previous(loop) > 0 || attempts.Of(loop).PriorityHeader() != ""
 	}
 	waited := x.timeToDeduct()
-	if mayShare && !describe && waited == 0 {
+	blankKey := !x.idempotent && hasBlankKey(x.req)
+	if mayShare && !describe && waited == 0 && !blankKey {
 		if x.noHeaders || !hasHeader(x.req, reservedHeaders...) {
 			return x.req.Header // Nothing has to be added or removed.
 		}
@@ -40,6 +41,9 @@ func (x *exchange) header(loop context.Context, internal, mayShare bool) http.He
 	}
 	if waited > 0 {
 		shortenRPCTimeouts(h, waited)
+	}
+	if blankKey {
+		hideKeys(h)
 	}
 	return h
 }

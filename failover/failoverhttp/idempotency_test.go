@@ -283,7 +283,26 @@ func TestKeyWithoutAValueAllowsNoRetry(t *testing.T) {
 	}
 }
 
-// net/http resends a request with the header by itself if a reused connection breaks. Its error is then
+func TestNetHTTPDoesNotResendForABlankKey(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		var charges atomic.Int32
+		base := pipeServer(t, func(_ int, _ http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			if _, sent := r.Header["Idempotency-Key"]; sent {
+				charges.Add(1)
+				panic(http.ErrAbortHandler)
+			}
+		})
+		rt := transportTo(t, base, failover.Config{}, providerOne)
+		read2(rt.RoundTrip(request(t, http.MethodGet, "http://svc/", "")))(t)
+		charge(t, rt, 5*time.Second, "")
+		if got := charges.Load(); got != 1 {
+			t.Errorf("the server got the charge %d times with its header, want once", got)
+		}
+	})
+}
+
+// net/http resends a request with a key by itself if a reused connection breaks. Its error is then
 // that of the refused dial, although the request has run.
 func TestCrashOnAReusedConnectionIsNoFailureToConnect(t *testing.T) {
 	for _, key := range []string{"order-1", ""} {

@@ -84,8 +84,7 @@ func (s *service) drawMark(d dice, k kind) mark {
 		}
 		return pick(d, unmarked, withResend, withResend)
 	}
-	// Over HTTP/1, net/http itself resends a request with an empty key if a reused connection breaks.
-	if s.entry == http2 && k == write {
+	if s.usesHTTP() && k == write {
 		return pick(d, unmarked, unmarked, emptyKey)
 	}
 	return unmarked
