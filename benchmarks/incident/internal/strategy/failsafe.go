@@ -12,8 +12,7 @@ import (
 )
 
 // failsafeClient uses failsafe-go: retries with a budget, around a breaker for each endpoint. It
-// wraps the whole call instead of using failsafehttp, which leaves the responses of retried
-// attempts unread.
+// wraps the whole call.
 type failsafeClient struct {
 	singleAttempt
 	retries  failsafe.Executor[any]
