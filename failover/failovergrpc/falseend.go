@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 )
 
 // gRPC can report a proper end for a stream that has failed. It resends a refused stream during a
@@ -23,6 +24,9 @@ func (o *streamAttempt) mayEndFalsely() bool {
 
 // finished is the OnFinish of the stream.
 func (o *streamAttempt) finished(err error) {
+	if o.abandoning.Load() {
+		return // The read that has found the second reply ends the stream.
+	}
 	if err == nil && o.mayEndFalsely() && o.reads.deferEnd() {
 		return
 	}
@@ -36,10 +40,26 @@ func (o *streamAttempt) recvMsg(m any) error {
 	if err == io.EOF && o.mayEndFalsely() {
 		err = o.inner.RecvMsg(m)
 	}
+	if err != nil && o.life.CancelFunc() != nil && isSecondReply(status.Convert(err)) {
+		o.abandon(m)
+	}
 	if mustEnd := o.reads.end(); mustEnd && err == nil {
 		o.ended(nil)
 	}
 	return err
+}
+
+// abandon ends a stream that gRPC has left open after a second reply. It reads until gRPC has
+// finished the stream, because gRPC then writes the trailer that the retry loop is about to read.
+func (o *streamAttempt) abandon(m any) {
+	o.abandoning.Store(true)
+	o.life.End()
+	for {
+		err := o.inner.RecvMsg(m)
+		if err != nil && !isSecondReply(status.Convert(err)) {
+			return
+		}
+	}
 }
 
 // awaitHeader is Header without false ends. It cannot ask for the status, which could cost the

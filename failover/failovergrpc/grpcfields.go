@@ -16,14 +16,15 @@ import (
 // before the client connects, and a client may bring its own.
 
 var (
-	authorityField = findStringField("dopts", "authority")
-	userAgentField = findStringField("dopts", "copts", "UserAgent")
+	authorityField = findField(reflect.String, "dopts", "authority")
+	userAgentField = findField(reflect.String, "dopts", "copts", "UserAgent")
+	noRetryField   = findField(reflect.Bool, "dopts", "disableRetry")
 )
 
-// stringField is the index of a nested field of grpc.ClientConn. It is nil if the field is missing.
-type stringField []int
+// field is the index of a nested field of grpc.ClientConn. It is nil if the field is missing.
+type field []int
 
-func findStringField(path ...string) (index stringField) {
+func findField(kind reflect.Kind, path ...string) (index field) {
 	t := reflect.TypeFor[grpc.ClientConn]()
 	for _, name := range path {
 		if t.Kind() != reflect.Struct {
@@ -36,17 +37,22 @@ func findStringField(path ...string) (index stringField) {
 		t = f.Type
 		index = append(index, f.Index...)
 	}
-	if t.Kind() != reflect.String {
+	if t.Kind() != kind {
 		return nil
 	}
 	return index
 }
 
-func (f stringField) read(cc reflect.Value) string {
+func (f field) read(cc reflect.Value) string {
 	if f == nil || cc.IsNil() {
 		return ""
 	}
 	return cc.Elem().FieldByIndex(f).String()
+}
+
+// disablesRetry reports whether cc was made with grpc.WithDisableRetry.
+func disablesRetry(cc *grpc.ClientConn) bool {
+	return noRetryField != nil && reflect.ValueOf(cc).Elem().FieldByIndex(noRetryField).Bool()
 }
 
 // canReadIdentity reports whether this version of grpc-go has the fields that identityOf reads.

@@ -28,7 +28,7 @@ func TestGRPCHasTheFields(t *testing.T) {
 func TestMissingFieldReadsAsEmpty(t *testing.T) {
 	cc := reflect.ValueOf(namedClient(t))
 	for _, path := range [][]string{{"renamed", "authority"}, {"dopts", "renamed"}, {"dopts"}, {"dopts", "authority", "deeper"}} {
-		if got := findStringField(path...).read(cc); got != "" {
+		if got := findField(reflect.String, path...).read(cc); got != "" {
 			t.Errorf("%v: got %q", path, got)
 		}
 	}

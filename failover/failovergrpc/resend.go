@@ -106,6 +106,8 @@ func (a *attempt) policyCodes() map[codes.Code]bool {
 		return nil
 	case a.conn == nil, !a.saw(seenHandler): // With only an interceptor, gRPC's retries may be on.
 		return nil
+	case a.call.owner != nil && a.call.owner.ignoresRetryPolicy:
+		return nil
 	case a.saw(seenHeaders): // gRPC does not retry once the response has begun.
 		return nil
 	}

@@ -57,8 +57,11 @@ func (c *ClientDeadline) Applies() bool { return c != nil && !c.lifted.Load() }
 
 // Lift removes the deadline, because the response begins. c may be nil.
 func (c *ClientDeadline) Lift() {
-	if c.Applies() {
-		c.lifted.Store(true)
+	if !c.Applies() {
+		return
+	}
+	c.lifted.Store(true)
+	if time.Now().Before(c.until) { // Otherwise a call may already be waiting for the context to end.
 		c.timer.Stop()
 	}
 }

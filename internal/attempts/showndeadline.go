@@ -46,6 +46,28 @@ func (s *shownDeadline) Deadline() (time.Time, bool) {
 	return s.client.until, true
 }
 
+type shownKey struct{}
+
+// Value implements context.Context.
+func (s *shownDeadline) Value(key any) any {
+	if key == (shownKey{}) {
+		return s
+	}
+	return s.Context.Value(key)
+}
+
+// LastingDeadline is ctx.Deadline without a ClientDeadline, which may yet be lifted.
+func LastingDeadline(ctx context.Context) (time.Time, bool) {
+	until, limited := ctx.Deadline()
+	if !limited {
+		return until, false
+	}
+	if s, ok := ctx.Value(shownKey{}).(*shownDeadline); ok && until.Equal(s.client.until) {
+		return LastingDeadline(s.Context)
+	}
+	return until, true
+}
+
 // askedForTimer reports whether Deadline was called by context.WithTimeout and its kin, or for
 // http.Client.Timeout. They ask only in order to omit their timer behind an earlier deadline.
 func askedForTimer() bool {
