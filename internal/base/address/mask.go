@@ -125,6 +125,8 @@ func (m masker) value(o option) string {
 		return m.hideUnknown(o.value)
 	case o.isAddress():
 		return m.nested(Parse(o.value))
+	case o.mayHaveLogin():
+		return m.hide(o.value)
 	case o.isHarmless():
 		return o.value
 	}
@@ -142,14 +144,21 @@ func (o option) isAddress() bool {
 	return o.name != "" && strings.Contains(o.value, "@") && Parse(o.value).hasServer()
 }
 
+// mayHaveLogin reports whether the option locates a server, and its value has a login, which may be escaped.
+func (o option) mayHaveLogin() bool {
+	return endsIn(o.name, serverNames) && (strings.Contains(o.value, "@") || strings.Contains(o.value, "%40"))
+}
+
 // isHarmless reports whether the name of the option shows that its value is no secret.
 func (o option) isHarmless() bool {
 	value := strings.TrimSuffix(o.value, ";")
 	switch {
 	case strings.ContainsAny(value, "?#&;"): // Text that is no pair follows the value.
 		return false
-	case endsIn(o.name, serverNames):
+	case strings.EqualFold(o.name, "host"): // Like the host of a URL, it may look random.
 		return true
+	case endsIn(o.name, serverNames):
+		return !IsKey(value) && !strings.Contains(value, "%3F") // An escaped query may have a key.
 	case endsIn(o.name, userNames):
 		return isPlainUser(value)
 	}

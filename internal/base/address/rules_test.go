@@ -88,15 +88,17 @@ func TestErrorOfParseURL(t *testing.T) {
 
 func TestWhichOptionsAreSecret(t *testing.T) {
 	checkAll(t, Public, map[string]string{
-		"https://api.test?password2=hunter2":    "https://api.test?password2=xxxxx",
-		"https://api.test?SecretId=hunter2":     "https://api.test?SecretId=xxxxx",
-		"https://api.test?token=true":           "https://api.test?token=true",
-		"https://api.test?auth=hunter2":         "https://api.test?auth=xxxxx",
-		"https://api.test?token=basic":          "https://api.test?token=xxxxx",
-		"https://api.test?bypass=cache":         "https://api.test?bypass=xxxxx-3",
-		"https://api.test?password=" + key:      "https://api.test?password=xxxxx",
-		"https://api.test?host=" + key:          "https://api.test?host=" + key,
-		"https://api.test?next=ws://a.test?b=c": "https://api.test?next=ws://a.test?b=c",
+		"https://api.test?dsn=app:S3cretPw@db":                         "https://api.test?dsn=xxxxx",
+		"https://api.test?server=postgres%3A%2F%2Fapp%3AS3cretPw%40db": "https://api.test?server=xxxxx",
+		"https://api.test?password2=hunter2":                           "https://api.test?password2=xxxxx",
+		"https://api.test?SecretId=hunter2":                            "https://api.test?SecretId=xxxxx",
+		"https://api.test?token=true":                                  "https://api.test?token=true",
+		"https://api.test?auth=hunter2":                                "https://api.test?auth=xxxxx",
+		"https://api.test?token=basic":                                 "https://api.test?token=xxxxx",
+		"https://api.test?bypass=cache":                                "https://api.test?bypass=xxxxx-3",
+		"https://api.test?password=" + key:                             "https://api.test?password=xxxxx",
+		"https://api.test?host=" + key:                                 "https://api.test?host=" + key,
+		"https://api.test?next=ws://a.test?b=c":                        "https://api.test?next=ws://a.test?b=c",
 	})
 }
 
