@@ -37,9 +37,13 @@ func haveSeveralServers(entries []entry, targets []*target) bool {
 
 // binding is the server at which a call must stay.
 type binding struct {
-	server serverName
-	table  *endpointTable // the last one that was limited to that server
+	server  serverName
+	table   *endpointTable // the last one that was limited to that server
+	partial bool           // that table lacks some endpoints of the group
 }
+
+// confined reports whether the call cannot use some endpoints, because they belong to other servers.
+func (l *retryLoop) confined() bool { return l.bound != nil && l.bound.partial }
 
 var errServerGone error = &attempts.UnsentError{Err: errors.New("failover: the request was not repeated, because the server that knows its idempotency key is no longer in use")}
 
@@ -50,8 +54,8 @@ func (l *retryLoop) bindToServer() {
 	}
 	server := l.at.serverName()
 	own := l.tableAt(server)
-	l.bound = &binding{server: server, table: own}
-	if own == nil || own == l.endpointTable {
+	l.bound = &binding{server: server, table: own, partial: own != l.endpointTable}
+	if own == nil || !l.bound.partial {
 		return
 	}
 	l.endpointTable = own
@@ -72,7 +76,8 @@ func (l *retryLoop) keepToServer() bool {
 		return false
 	}
 	l.bound.table = own
-	if own != l.endpointTable {
+	l.bound.partial = own != l.endpointTable
+	if l.bound.partial {
 		l.endpointTable = own
 		l.step = own.firstFor(l.Terms.Affinity)
 		l.course = balancer.From(l.step)

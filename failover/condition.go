@@ -24,7 +24,7 @@ func (l *retryLoop) readCondition(now time.Duration, t *target, c *call.Conditio
 	}
 	c.Set(&facts, l.Limits.Timeout)
 	c.MaySwitch = t.group.switcher != nil
-	c.Confined = l.bound != nil && len(l.targets) < len(l.group.table.Load().targets)
+	c.Confined = l.confined()
 }
 
 // readExpectedHang completes c for the result r. It takes a lock, which few results need.

@@ -36,12 +36,6 @@ func (e *Endpoint) hosts() []knownHost {
 	return []knownHost{{name, port}, {ownName, cmp.Or(ownPort, port)}}
 }
 
-// matches reports whether a request for the given name and port means h. A request may leave out the
-// port, but another port is another server.
-func (h knownHost) matches(name, port string) bool {
-	return (port == "" || port == h.port) && strings.EqualFold(name, h.name)
-}
-
 // knownHosts are the hosts of a group's current and former endpoints. It is immutable.
 type knownHosts struct {
 	list []knownHost
@@ -93,7 +87,8 @@ func (g *Group) isNamedBy(host string) bool {
 	if strings.EqualFold(name, g.service) {
 		return true
 	}
-	matches := func(h knownHost) bool { return h.matches(name, port) }
+	anyPort := (&url.URL{Host: host}).Port() == "" // A request may leave out the port, but another one is another server.
+	matches := func(h knownHost) bool { return (anyPort || port == h.port) && strings.EqualFold(name, h.name) }
 	if slices.ContainsFunc(known.list, matches) {
 		return true
 	}

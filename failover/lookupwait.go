@@ -39,8 +39,6 @@ func (l *retryLoop) needsLookup(t *target) bool {
 	switch {
 	case t.pod == nil:
 		return false
-	case l.group.hasDropped(t):
-		return true // The call has an outdated table, which awaitLookup replaces.
 	case t.placeholder && t.firstLookup == nil:
 		return t.hasLostPods() && t.RecentlyUnreached() && l.allUnreachable()
 	case t.placeholder && t.pod.source.isDNS():
@@ -52,7 +50,7 @@ func (l *retryLoop) needsLookup(t *target) bool {
 }
 
 // hasDropped reports whether t was found by a source that has since stopped using it.
-func (g *Group) hasDropped(t *target) bool { return t.pod != nil && g.table.Load().find(t.Name) == nil }
+func (g *Group) hasDropped(t *target) bool { return t.pod != nil && !g.table.Load().has(t) }
 
 // allUnreachable reports whether the latest attempt at every endpoint in use failed to reach it.
 func (r *endpointTable) allUnreachable() bool {

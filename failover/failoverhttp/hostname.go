@@ -78,7 +78,7 @@ func lookUp[V any](patterns map[origin]V, o origin) (v V, ok bool) {
 // the base as they are, without retries.
 //
 // Without Only or AllHosts, the Transport serves the name of the group's service and the hosts of its
-// current and former endpoints, and a request for any other host or port fails. If no endpoint has a
+// current and former endpoints, with their ports or without one. Any other request fails. If no endpoint has a
 // URL, it serves every request, because each goes to its own host.
 //
 // A host is the name in the URLs of your requests. Without a port it matches every port. Call Only

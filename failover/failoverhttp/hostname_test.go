@@ -57,6 +57,7 @@ func TestHostsThatATransportServes(t *testing.T) {
 				"http://192.0.2.1:8080/":       primary,
 				"https://mail.example/":        hostRejected,
 				"https://eu.example:9090/":     hostRejected,
+				"https://eu.example:443/":      hostRejected,
 				"http://192.0.2.1:8081/":       hostRejected,
 				"https://svc.mail.example/":    hostRejected,
 				"https://svc:pw@mail.example/": hostRejected,

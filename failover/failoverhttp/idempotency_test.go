@@ -226,7 +226,8 @@ func TestKeyedWriteStaysAtItsServerBelowAnotherGroup(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		log := &chargeLog{respond: func(_ int, r *http.Request) (*http.Response, error) {
 			if r.Host == "one.example" {
-				return respond(504), nil
+				time.Sleep(2 * time.Second)
+				return respond(504), r.Context().Err()
 			}
 			return respond(200), nil
 		}}
@@ -235,10 +236,80 @@ func TestKeyedWriteStaysAtItsServerBelowAnotherGroup(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer providers.Close()
-		rt := transportTo(t, failoverhttp.NewTransport(providers, log), failover.Config{}, failover.Endpoint{URL: "http://providers"})
-		charge(t, rt, time.Minute, "order-1")
+		inner := failoverhttp.NewTransport(providers, log)
+		for _, timeout := range []time.Duration{time.Second, 0} {
+			c := failover.Config{Retry: retry.Policy{AttemptTimeout: timeout}}
+			log.arrived = nil
+			charge(t, transportTo(t, inner, c, failover.Endpoint{URL: "http://providers"}), time.Minute, "order-1")
+			if len(log.arrived) != 1 {
+				t.Errorf("with an AttemptTimeout of %v, the charge has arrived at %v", timeout, log.arrived)
+			}
+		}
+	})
+}
+
+func discovering(endpoints func() []failover.Endpoint) failover.Config {
+	resolve := func(context.Context) ([]failover.Endpoint, error) { return endpoints(), nil }
+	return failover.Config{Discover: failover.Authoritative(failover.ResolverFunc(resolve))}
+}
+
+// Calls at unreachable pods wait for a lookup, which must not make the call forget where it has failed.
+func TestKeyedWriteWaitsForDiscoveredPods(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		back := time.Now().Add(5 * time.Second)
+		log := &chargeLog{respond: func(n int, r *http.Request) (*http.Response, error) {
+			switch {
+			case n == 1:
+				return nil, io.ErrUnexpectedEOF
+			case n > 1 && r.Host == "one.example" && time.Now().Before(back):
+				return nil, grouptest.ErrClosedPort
+			}
+			return respond(200), nil
+		}}
+		rt := transportTo(t, log, discovering(func() []failover.Endpoint {
+			return []failover.Endpoint{{URL: "http://192.0.2.1", Host: "one.example"}, {URL: "http://192.0.2.2", Host: "one.example"}, providerOther}
+		}), providerOther)
+		time.Sleep(time.Second)
+		read2(rt.RoundTrip(request(t, http.MethodGet, "http://svc/", "")))(t)
+		if got := charge(t, rt, 20*time.Second, "order-1"); got != 200 || log.sent > 25 {
+			t.Errorf("got status %d after %d attempts, want 200 after at most 25", got, log.sent)
+		}
 		log.wantOnlyAt(t, "one.example")
 	})
+}
+
+// The registry gives a pod a new address while the first attempt of a write is trying to connect.
+func TestWriteAvoidsAnAddressThatHasGoneDuringItsCall(t *testing.T) {
+	for name, pods := range map[string]func(url string) []failover.Endpoint{
+		"a standby": func(url string) []failover.Endpoint {
+			return []failover.Endpoint{{URL: "http://192.0.2.1"}, {URL: url, Priority: 1}}
+		},
+		"a pod with a stable name": func(url string) []failover.Endpoint { return []failover.Endpoint{{Name: "pod-0", URL: url}} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
+				moves := time.Now().Add(2 * time.Second)
+				log := &chargeLog{respond: func(n int, r *http.Request) (*http.Response, error) {
+					if n == 1 {
+						time.Sleep(12 * time.Second)
+					}
+					if n == 1 || r.Host == "192.0.2.1" {
+						return nil, grouptest.ErrClosedPort
+					}
+					return respond(200), nil
+				}}
+				rt := transportTo(t, log, discovering(func() []failover.Endpoint {
+					if time.Now().Before(moves) {
+						return pods("http://192.0.2.2")
+					}
+					return pods("http://192.0.2.3")
+				}), providerOne)
+				time.Sleep(time.Second)
+				charge(t, rt, time.Minute, "order-1")
+				log.wantOnlyAt(t, "192.0.2.3")
+			})
+		})
+	}
 }
 
 func TestKeyedWriteMovesIfThatIsSafe(t *testing.T) {

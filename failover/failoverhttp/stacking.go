@@ -79,7 +79,8 @@ func (t *Transport) guardOf(r *http.Request) *handoff {
 		if h.from.group.Service() == t.group.Service() || h.from.lists(r.URL) || !t.isAlias(r.URL) {
 			return h
 		}
-		if h.call != nil && h.call.byKey { // A retry of the outer transport could reach another of t's servers.
+		keyed := h.call != nil && h.call.byKey
+		if keyed && access.To(t.group).HasSeveralServers() { // An outer retry could reach another of them.
 			h.claimedBy.Store(t)
 		}
 	case h.from.anyHost || t.hasEndpointURLs():

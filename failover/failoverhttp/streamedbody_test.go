@@ -162,7 +162,7 @@ func TestUnsentCallLeavesItsBodyUnread(t *testing.T) {
 			return via
 		},
 		"a group with hedges": func(t *testing.T, base http.RoundTripper) http.RoundTripper {
-			return newSetup(t, failover.Config{Retry: hedged}, base, "http://a", "http://b").transport
+			return newSetup(t, failover.Config{Retry: hedged}, base, "http://svc.test", "http://b").transport
 		},
 		"PerHost": func(t *testing.T, base http.RoundTripper) http.RoundTripper {
 			p, err := failoverhttp.NewPerHost(failoverhttp.PerHostConfig{Base: base})

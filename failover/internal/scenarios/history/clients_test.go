@@ -49,7 +49,7 @@ func (p *program) doClient(g *failover.Group) func(context.Context) error {
 }
 
 func (p *program) httpClient(g *failover.Group) func(context.Context) error {
-	transport := failoverhttp.NewTransport(g, p.servers)
+	transport := failoverhttp.NewTransport(g, p.servers).Only("service.test")
 	method := http.MethodGet
 	if p.writes {
 		method = http.MethodPost
