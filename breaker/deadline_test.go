@@ -65,22 +65,23 @@ func TestShortDeadlinesAreNeutral(t *testing.T) {
 // TestDeadlinesDetectUnresponsiveEndpoint checks that an unresponsive endpoint opens the breaker
 // even if callers set only deadlines: soon if these exceed the usual latency, and later if not.
 func TestDeadlinesDetectUnresponsiveEndpoint(t *testing.T) {
+	const strictRow = 4 // so that the breaker opens before the concurrency limit begins
 	for name, tc := range map[string]struct {
 		deadline time.Duration
 		thr      time.Duration // the cluster's latency threshold; 0: standalone
 		warm     bool          // the endpoint has responded before
 		most     int           // maximum number of calls until the breaker opens
 	}{
-		"patient":              {usual * 5, 0, true, row},
-		"from the start":       {usual * 5, 0, false, row},
-		"hardly patient":       {usual + usual/2, 0, true, 20 + row},
+		"patient":              {usual * 5, 0, true, strictRow},
+		"from the start":       {usual * 5, 0, false, strictRow},
+		"hardly patient":       {usual + usual/2, 0, true, 20 + strictRow},
 		"patient in a cluster": {usual * 5, 2 * usual, true, 6}, // when the limiter begins to space out probes
 
 		"impatient in a cluster": {usual + usual/2, 2 * usual, true, 20 + 6},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
-				c := breaker.Config{ConsecutiveFailures: row} // so that it has no concurrency limit
+				c := breaker.Config{ConsecutiveFailures: strictRow}
 				if tc.thr > 0 {
 					cl := newCluster()
 					cl.endpoint().Publish(model.Advice{AdmitRatio: model.AdmitAll, SlowFrom: tc.thr})

@@ -116,7 +116,7 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-func TestOnlyADefaultBreakerProbesEarly(t *testing.T) {
+func TestOnlyABreakerWithoutOpenTimeoutProbesEarly(t *testing.T) {
 	unreached := &net.OpError{Op: "dial", Err: errDown}
 	for _, test := range []struct {
 		config  breaker.Config
@@ -127,7 +127,7 @@ func TestOnlyADefaultBreakerProbesEarly(t *testing.T) {
 		{breaker.Config{}, unreached, 10 * time.Millisecond},
 		{breaker.Config{OpenTimeout: 10 * time.Second}, errDown, 10 * time.Second},
 		{breaker.Config{OpenTimeout: 10 * time.Second}, unreached, time.Second},
-		{breaker.Config{ConsecutiveFailures: 10}, errDown, 10 * time.Second},
+		{breaker.Config{ConsecutiveFailures: 5}, errDown, 500 * time.Millisecond},
 	} {
 		virtualtime.Test(t, func(t *testing.T) {
 			b := breaker.New("a", test.config)
@@ -142,18 +142,18 @@ func TestOnlyADefaultBreakerProbesEarly(t *testing.T) {
 	}
 }
 
-// TestProbationNeedsTheDefaultRules checks that an open breaker closes without a success only if the
-// program has chosen neither when it opens nor how long it stays open.
-func TestProbationNeedsTheDefaultRules(t *testing.T) {
+// TestOpenTimeoutRulesOutProbation checks that an open breaker closes without a success only if the
+// program has not chosen how long it stays open.
+func TestOpenTimeoutRulesOutProbation(t *testing.T) {
 	for name, tc := range map[string]struct {
 		config breaker.Config
 		want   breaker.State
 	}{
 		"defaults":            {breaker.Config{}, breaker.Closed},
 		"OpenTimeout":         {breaker.Config{OpenTimeout: 10 * time.Second}, breaker.Open},
-		"ConsecutiveFailures": {breaker.Config{ConsecutiveFailures: 3}, breaker.Open},
-		"FailureRatio":        {breaker.Config{FailureRatio: 0.5}, breaker.Open},
-		"MinRequests":         {breaker.Config{MinRequests: 3}, breaker.Open},
+		"ConsecutiveFailures": {breaker.Config{ConsecutiveFailures: 3}, breaker.Closed},
+		"FailureRatio":        {breaker.Config{FailureRatio: 0.5}, breaker.Closed},
+		"MinRequests":         {breaker.Config{MinRequests: 3}, breaker.Closed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {

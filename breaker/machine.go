@@ -70,7 +70,7 @@ func (m *machine) MinOpen() time.Duration { return m.config.Load().MinOpen }
 
 func (m *machine) BeginProbation() bool {
 	b := (*Breaker)(m)
-	if !m.config.Load().waitsForSlots() || b.shared.Advice().Frozen {
+	if m.MinOpen() > 0 || b.shared.Advice().Frozen {
 		return false
 	}
 	if l := m.current.Load(); State(l.state.Load()) != Closed {

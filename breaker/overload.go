@@ -25,10 +25,10 @@ func (b *Breaker) localOutcome(o model.Outcome, result *attempts.Result, now tim
 	case !o.Counts():
 		return model.Neutral
 	case o == model.Slow:
-		if !c.CountsTimeout(b.delegatesOverload(), b.record.Indispensable(), b.limitHelps(now)) {
+		if !c.CountsTimeout(b.delegatesOverload(), b.record.OnlyEndpoint.Load(), b.limitHelps(now)) {
 			return model.Neutral
 		}
-	case o == model.Failure && !c.OwnThresholds:
+	case o == model.Failure && !c.Strict:
 		if b.servesOthers(result, now) && !b.record.HasAlternative() {
 			return model.Neutral
 		}
@@ -39,13 +39,13 @@ func (b *Breaker) localOutcome(o model.Outcome, result *attempts.Result, now tim
 // servesOthers reports whether the endpoint probably works for other requests than the failed one.
 func (b *Breaker) servesOthers(result *attempts.Result, now time.Duration) bool {
 	c, record := b.config.Load(), &b.record.Evidence
-	if result.Broke && (b.record.Indispensable() || !c.InGroup) {
+	if result.Broke && (b.record.OnlyEndpoint.Load() || !c.InGroup) {
 		return record.SucceededLately(now) // Each call uses up one stale connection of a pool.
 	}
 	if result.Unreached {
 		return false
 	}
-	if c.InGroup && c.MinOpen == 0 && record.ServesOthers(now) {
+	if c.InGroup && record.ServesOthers(now) {
 		return true
 	}
 	closed := State(b.current.Load().state.Load()) == Closed

@@ -20,7 +20,7 @@ var slotSettings = call.Settings{HasQueue: true, MaxWait: call.DefaultMaxWait}
 //
 // waitForSlot returns the call's place in the queue, or the rejection with which the call ends.
 func (b *Breaker) waitForSlot(ctx context.Context, t *attempts.Terms, at *health.Attempt, n int, rejection error) (*waitqueue.Call, error) {
-	if !b.config.Load().waitsForSlots() || !slotSettings.FullWait(t) {
+	if !slotSettings.MayWait(t) {
 		return nil, rejection // The program has asked not to wait.
 	}
 	if n != health.First {
@@ -79,7 +79,3 @@ func (b *Breaker) onlyBusy(rejection error) bool {
 	e, ok := rejection.(*OpenError)
 	return ok && e.atLimit() && !b.record.MissingResponses()
 }
-
-// waitsForSlots reports whether calls wait at the concurrency limit. They do not if the program has
-// set OpenTimeout or the rule for opening.
-func (c *resolvedConfig) waitsForSlots() bool { return !c.OwnThresholds && c.MinOpen == 0 }

@@ -36,7 +36,7 @@ func TestAwait(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
-				c := failover.Config{Await: tc.await, Budget: retry.BudgetConfig{Burst: -1, Ratio: -1}}
+				c := failover.Config{Await: tc.await, Queue: failover.QueueConfig{MaxWait: -1}, Budget: retry.BudgetConfig{Burst: -1, Ratio: -1}}
 				for _, name := range tc.endpoints {
 					c.Endpoints = append(c.Endpoints, failover.Endpoint{Name: name})
 				}
@@ -69,8 +69,8 @@ func TestAwait(t *testing.T) {
 	}
 }
 
-// TestAwaitIgnoresOtherRefusals checks that calls which a breaker refuses for other reasons do not
-// wait.
+// TestAwaitIgnoresOtherRefusals checks that calls which a breaker refuses for other reasons wait
+// only as long as without Await.
 func TestAwaitIgnoresOtherRefusals(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		g := grouptest.New(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Await: time.Minute})
@@ -81,7 +81,7 @@ func TestAwaitIgnoresOtherRefusals(t *testing.T) {
 				t.Fatal("no error")
 			}
 		}
-		if took := time.Since(began); took > 10*time.Second {
+		if took := time.Since(began); took > 11*time.Second {
 			t.Errorf("50 calls to a broken service took %v", took)
 		}
 	})

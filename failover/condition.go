@@ -73,7 +73,7 @@ func (l *retryLoop) checkRetryAt(ctx context.Context, t *target, to *call.Route)
 	if c.TimedOutWhileSlow(&l.Last) {
 		to.Mode, to.Off = coord.RetryNone, t.NoRetry()
 	}
-	if r := attempts.Classify(ctx, to.Off, false, nil); r.Err != nil && (l.Reason == 0 || r.Configured) {
+	if r := attempts.Classify(ctx, to.Off, false, nil); r.Err != nil && (l.Reason == 0 || r.OpenFor > 0) {
 		t.readExpectedHang(now, &r, &c)
 		l.Rejected(&l.Limits, &r, &c)
 	}

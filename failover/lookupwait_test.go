@@ -160,7 +160,7 @@ func TestFirstCallWithDiscover(t *testing.T) {
 		virtualtime.Test(t, func(t *testing.T) {
 			r := &registry{delay: tc.registry}
 			r.set(nil, "a")
-			g := discovered(t, r, failover.Config{})
+			g := discovered(t, r, failover.Config{Queue: failover.QueueConfig{MaxWait: -1}})
 			began, went := time.Now(), ""
 			err := g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
 				if e.Name == "itself" && !tc.reached {

@@ -10,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/call"
+	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
@@ -54,8 +55,11 @@ func (g *Group) reportSuccess(t *target, took time.Duration, released *waitqueue
 // if the call has failed.
 func (l *retryLoop) holdNewCall(ctx context.Context) bool {
 	g, t := l.group, l.at
-	if !l.Limits.Full || t.Advice().Overridden() || t.MayNest(l.Terms, clock.Now()) {
+	if !l.Limits.Queue || t.Advice().Overridden() || t.MayNest(l.Terms, clock.Now()) {
 		return true
+	}
+	if t.MinOpen() > 0 && t.State() != model.StateClosed {
+		return true // The breaker's rejection says whether a wait can help.
 	}
 	failed, age, holds := g.queue.Load().Holds()
 	stalledUntil := t.stalledUntil(ctx, l.Terms)

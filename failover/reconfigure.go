@@ -20,14 +20,14 @@ import (
 // calls all hold pointers into the first one.
 type snapshot struct {
 	Config
-	calls          call.Policy
-	waitsByDefault bool // calls.WaitsByDefault, which every attempt needs
+	calls   call.Policy
+	patient bool // calls.Patient, which every attempt needs
 }
 
 // setCalls sets the policy of the calls, and what is derived from it.
 func (c *snapshot) setCalls(p call.Policy) {
 	c.calls = p
-	c.waitsByDefault = p.WaitsByDefault()
+	c.patient = p.Patient()
 }
 
 // current returns the configuration that is in force.
@@ -74,7 +74,6 @@ func (g *Group) Reconfigure(c Config) error {
 	before := g.current()
 	err := g.reconfigure(c, newEndpoints)
 	g.mu.Unlock()
-	g.logShortWait(before)
 	if !before.lacksCheck() {
 		g.warnIfCheckIsMissing()
 	}

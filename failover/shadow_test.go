@@ -41,6 +41,7 @@ func TestShadowActsStandalone(t *testing.T) {
 					Endpoints: grouptest.Named("near", "far"), DrainOver: -1,
 					Retry:  retry.Policy{BaseDelay: -1, MaxAttempts: 3, AttemptTimeout: time.Second},
 					Budget: retry.BudgetConfig{Ratio: 1, Burst: 20},
+					Queue:  failover.QueueConfig{MaxWait: -1},
 					// No call below comes while it is left to chance whether a breaker is open.
 					Breaker: breaker.Config{OpenTimeout: 10 * time.Second, ConsecutiveFailures: 4, MinRequests: 10},
 				}
@@ -132,7 +133,9 @@ type shaded struct {
 
 func newShaded(t *testing.T) *shaded {
 	x := &shaded{service: upstream.NewService("svc")}
-	x.group = grouptest.New(t, failover.Config{Cluster: clustertest.Of(x.service), Retry: retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}})
+	x.group = grouptest.New(t, failover.Config{
+		Cluster: clustertest.Of(x.service), Retry: retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}, Queue: failover.QueueConfig{MaxWait: -1},
+	})
 	return x
 }
 

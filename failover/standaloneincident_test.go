@@ -48,6 +48,7 @@ func (w *witness) told() (string, []failover.Incident) {
 func (w *witness) alone(t *testing.T, c failover.Config, hangs *atomic.Bool) (g *failover.Group, run func(time.Duration)) {
 	c.Endpoints = []failover.Endpoint{{Name: "eu"}}
 	c.Retry = retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}
+	c.Queue.MaxWait = -1
 	c.Logger = slog.New(slog.NewTextHandler(w, nil))
 	c.Hooks.Incident = func(r failover.Incident) {
 		w.mu.Lock()

@@ -135,9 +135,6 @@ func (l *retryLoop) countFailure(ctx context.Context, err error) {
 	if ended != nil && l.Terms.LongPoll {
 		return // That is how a long poll ends.
 	}
-	if l.LacksMaxWait() {
-		l.group.shared.CallLackedMaxWait(l.EndedAt)
-	}
 	if l.Sent > 0 && l.lastVerdict.Outcome == model.Success {
 		return // The error is a valid response, such as "not found".
 	}

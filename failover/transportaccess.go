@@ -107,7 +107,7 @@ func (a transportAccess) OutageWait(ctx context.Context) time.Duration {
 	config := a.group.current()
 	var l call.Limits
 	l.Resolve(&config.calls.Settings, attempts.Of(ctx), config.calls.Budget.Core())
-	if l.Full {
+	if l.Queue {
 		return max(l.Await, min(l.Wait, l.MaxOutage+l.MaxOutage/2))
 	}
 	return max(l.Await, l.Wait+l.HangWait)

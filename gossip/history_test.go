@@ -56,7 +56,7 @@ func TestHistoryIsBounded(t *testing.T) {
 func TestHistoryOfAnOpenBreaker(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		m := single(t, &lines{})
-		b := breaker.New("a", breaker.Config{Service: "svc", Cluster: m, ConsecutiveFailures: 1})
+		b := breaker.New("a", breaker.Config{Service: "svc", Cluster: m, ConsecutiveFailures: 1, OpenTimeout: time.Minute})
 		m.History("", time.Time{})
 		last := func() Point {
 			time.Sleep(3 * time.Second)

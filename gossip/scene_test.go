@@ -100,6 +100,7 @@ func (s *scene) serve(service string) {
 		config := failover.Config{
 			Endpoints: []failover.Endpoint{{Name: "a", URL: s.server.URL}},
 			Cluster:   p.cluster,
+			Queue:     failover.QueueConfig{MaxWait: -1},
 			Breaker: breaker.Config{Hooks: breaker.Hooks{
 				Refused: func(_ context.Context, e *breaker.OpenError) { s.failed(p, e) },
 			}},

@@ -83,9 +83,6 @@ func TestDiscoveryOutageInCluster(t *testing.T) {
 		l.discoveryOutage(clusterLog, func(c *failover.Config) {
 			c.Cluster, c.Logger = member, slog.New(slog.NewTextHandler(groupLog, nil))
 		})
-		if n := clusterLog.count("shortens the wait"); n != 1 {
-			t.Errorf("the cluster's logger got %d notices about the short wait, want 1", n)
-		}
 		if n := groupLog.count("\n"); n != 0 {
 			t.Errorf("the group's own logger got %d lines", n)
 		}

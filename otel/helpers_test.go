@@ -61,6 +61,7 @@ func (l *lab) group(change func(*failover.Config), endpoints ...string) *failove
 	l.tb.Helper()
 	c := failover.Config{Hooks: l.Failover(), Budget: retry.BudgetConfig{Ratio: 10, Burst: 1e6}}
 	c.Retry.MaxAttempts, c.Retry.BaseDelay = 3, -1
+	c.Queue.MaxWait = -1
 	c.Retry.Hooks, c.Breaker.Hooks = l.Retry(), l.Breaker()
 	for i, e := range endpoints {
 		c.Endpoints = append(c.Endpoints, failover.Endpoint{Name: e, Priority: i})

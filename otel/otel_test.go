@@ -32,6 +32,7 @@ func hooked(tb testing.TB, t *otel.Telemetry, cluster failover.Cluster) *failove
 	tb.Helper()
 	c := failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Cluster: cluster}
 	c.Retry.BaseDelay = -1
+	c.Queue.MaxWait = -1
 	c.Breaker.ConsecutiveFailures, c.Breaker.MinRequests = -1, 1<<30
 	c.Budget.Ratio = .1 // the default, but set explicitly so that no tokens are added at unpredictable times
 	if t != nil {

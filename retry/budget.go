@@ -37,20 +37,17 @@ type BudgetConfig struct {
 	// cluster also empties the budget when it restricts calls to the service.
 	Cluster Cluster
 
-	// Ratio is how many retries each first attempt earns. The default is 0.1.
+	// Ratio is how many retries each first attempt earns. The default is adaptive: 0.1, and with a
+	// Cluster or in a failover.Group another 1.5 for each successful call.
 	//
-	// With a Cluster, and in a failover.Group, each successful call earns another 1.5 retries.
-	// Setting Ratio, Burst or MaxMembers turns that off, because these state a limit. The base rate
-	// (Stipend) is still added, unless it is negative.
-	//
-	// In a failover.Group, any value shortens the wait in an outage unless Queue.MaxWait is set too.
+	// A Ratio that you set is a bound: successes earn nothing unless you set MaxRatio too, and attempts
+	// from a group's wait queue need a token. The base rate (Stipend) is still added, unless it is
+	// negative.
 	Ratio float64
 
 	// MaxRatio is the most that a call can earn, including the credit for its success. The default
-	// is 3, or Ratio if either Ratio or MaxMembers is set. A negative value means that successes
+	// is 3, or Ratio if that is set. A negative value means that successes
 	// earn nothing.
-	//
-	// In a failover.Group, any value shortens the wait in an outage unless Queue.MaxWait is set too.
 	MaxRatio float64
 
 	// Burst is the maximum number of tokens in the budget, and the number it starts with. A
@@ -63,9 +60,7 @@ type BudgetConfig struct {
 	// this member has met another one, it uses the default for a budget without a Cluster, unless
 	// MaxMembers is set.
 	//
-	// A Burst that you set applies to each member, so the fleet's burst then grows with its size.
-	//
-	// In a failover.Group, any value shortens the wait in an outage unless Queue.MaxWait is set too.
+	// Any other Burst applies to each member, so the fleet's burst then grows with its size.
 	Burst float64
 
 	// Stipend is the base retry rate: the number of tokens per second that all members together
@@ -80,14 +75,10 @@ type BudgetConfig struct {
 	// member's first 5 seconds (elastic mode). If a partition lasts longer than 10 minutes, each
 	// side gets the whole base rate. A member that has lost all others keeps its last share.
 	// Without a Cluster there is a base rate only if MaxMembers is set.
-	//
-	// In a failover.Group, any value shortens the wait in an outage unless Queue.MaxWait is set too.
 	Stipend float64
 
 	// MaxMembers is the largest number of members that the cluster can have, or 0 if unknown. If it
 	// is set, the limit on the base rate holds in any partition.
-	//
-	// In a failover.Group, any value shortens the wait in an outage unless Queue.MaxWait is set too.
 	MaxMembers int
 
 	// PerSecond is the most retries per second that all members together make, however many tokens

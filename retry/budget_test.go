@@ -273,8 +273,8 @@ func TestSuccessesEarnTokens(t *testing.T) {
 			{retry.BudgetConfig{Ratio: .2, MaxRatio: 1}, 1},
 			{retry.BudgetConfig{MaxRatio: -1}, budget.DefaultRatio},
 			{retry.BudgetConfig{Ratio: .2}, .2},
-			{retry.BudgetConfig{Burst: 30}, budget.DefaultRatio},
-			{retry.BudgetConfig{MaxMembers: 10}, budget.DefaultRatio},
+			{retry.BudgetConfig{Burst: 30}, budget.DefaultRatio + budget.SuccessCredit},
+			{retry.BudgetConfig{MaxMembers: 10}, budget.DefaultRatio + budget.SuccessCredit},
 		} {
 			tc.config.Service, tc.config.Cluster = "svc", newCluster()
 			b := retry.NewBudget(tc.config)

@@ -16,12 +16,10 @@ import (
 // exponential backoff and full jitter, and has no budget. If a field has a default, zero
 // means the default and a negative value turns the feature off.
 type Policy struct {
-	// MaxAttempts is the maximum number of attempts per call, including the first. The default is
-	// 3, or 5 if successes earn tokens (see BudgetConfig.Ratio). 1 or a negative value means no
-	// retries. If it is unset, a call that waits in a failover.Group can also be sent as a probe,
-	// which does not count towards the default.
-	//
-	// In a failover.Group, any value shortens the wait in an outage unless Queue.MaxWait is set too.
+	// MaxAttempts is the maximum number of attempts per call, including the first. 1 or a negative
+	// value means no retries. The default is adaptive: 3 for Do, or 5 with a Budget in a Cluster; and
+	// in a failover.Group 5, plus the probes of a call that waits. An attempt of a group that could
+	// not connect does not count.
 	MaxAttempts int
 
 	// KeepTrying makes Do and Value go on until the context ends, where they would otherwise give
@@ -44,8 +42,6 @@ type Policy struct {
 	// With a Budget, the base is at least the median latency observed so far. In a cluster
 	// in which m members see failures, the base is 1 + log2(m) times as long, as far as the
 	// caller's deadline allows.
-	//
-	// In a failover.Group, any value shortens the wait in an outage unless Queue.MaxWait is set too.
 	BaseDelay, MaxDelay time.Duration
 
 	// MinDelay is the shortest delay before a retry, also from the wait queue. Delays are random above
@@ -67,8 +63,6 @@ type Policy struct {
 
 	// Budget limits the retries of all calls together. If it is nil, only MaxAttempts
 	// limits them.
-	//
-	// In a failover.Group, any value shortens the wait in an outage unless Queue.MaxWait is set too.
 	Budget *Budget
 
 	// Retryable reports whether an error should be retried. If it is nil, every error is, except

@@ -64,7 +64,7 @@ func (f *fleet) newMember(ctx context.Context, bind, zone string) (_ *member, er
 			Retry: retry.Policy{AttemptTimeout: attemptTimeout, Hooks: retry.Hooks{
 				Wait: func(ctx context.Context, _ retry.Attempt, _ error, _ time.Duration) { entryOf(ctx).wait() },
 			}},
-			Budget:    retry.BudgetConfig{MaxMembers: f.maxMembers()},
+			Budget:    retry.BudgetConfig{Ratio: ratio, MaxMembers: f.maxMembers()},
 			Breaker:   breaker.Config{Hooks: breaker.Hooks{Refused: func(_ context.Context, e *breaker.OpenError) { f.refusal(e) }}},
 			DrainOver: 2 * time.Second,
 			Hooks: failover.Hooks{DivertedFor: func(ctx context.Context, why *failover.DivertedError) {

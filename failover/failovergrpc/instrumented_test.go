@@ -70,6 +70,7 @@ func TestClientSpans(t *testing.T) {
 				group, err := failover.New("svc", failover.Config{
 					Endpoints: []failover.Endpoint{{URL: "passthrough:///memory"}},
 					Retry:     retry.Policy{MaxAttempts: 2, BaseDelay: time.Second, AttemptTimeout: timeout},
+					Queue:     failover.QueueConfig{MaxWait: -1},
 				})
 				if err != nil {
 					t.Fatal(err)

@@ -73,6 +73,9 @@ func (s *setup) newGroup(tb testing.TB, c failover.Config) *failover.Group {
 	if c.Retry.MaxAttempts == 0 {
 		c.Retry.MaxAttempts = 3
 	}
+	if c.Queue.MaxWait == 0 {
+		c.Queue.MaxWait = -1
+	}
 	if c.Retry.BaseDelay == 0 {
 		c.Retry.BaseDelay = -1
 	}

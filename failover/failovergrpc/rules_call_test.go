@@ -76,7 +76,7 @@ func TestCallOnTheApplicationsConnection(t *testing.T) {
 				timed := func(c *failover.Config) { c.Retry = retry.Policy{AttemptTimeout: 100 * ms, MaxAttempts: 1} }
 				// of returns the code and the duration of a call, and how many errors the breaker has counted.
 				of := func(l *lab, config grpc.DialOption, opts ...grpc.CallOption) []any {
-					g, log := groupOf(t, timed)
+					g, log := groupOf(t, timed, func(c *failover.Config) { c.Queue.MaxWait = -1 })
 					var err error
 					took := timeOf(func() { err = call(contextFor(t, time.Minute), l.client(append(DialOptions(g), config)...), opts...) })
 					return list(status.Code(err), took.Round(sec), len(log.errors()))

@@ -99,7 +99,7 @@ func (b *configBed) client(t *testing.T, kind string, policy retry.Policy, opts 
 	if kind == viaConn {
 		endpoints = append(endpoints, failover.Endpoint{URL: "bed:///b", Priority: 1}, failover.Endpoint{URL: "bed:///c", Priority: 1})
 	}
-	g, err := failover.New("svc", failover.Config{Endpoints: endpoints, Retry: policy})
+	g, err := failover.New("svc", failover.Config{Endpoints: endpoints, Retry: policy, Queue: failover.QueueConfig{MaxWait: -1}})
 	if err != nil {
 		t.Fatal(err)
 	}

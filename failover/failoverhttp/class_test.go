@@ -41,6 +41,7 @@ func tier(t *testing.T, inside bool, h http.HandlerFunc) (url string) {
 func calling(t *testing.T, url string, cluster failover.Cluster) func(context.Context) bool {
 	g, err := failover.New("below", failover.Config{
 		Endpoints: []failover.Endpoint{{Name: "a", URL: url, Internal: true}}, Cluster: cluster, Retry: retry.Policy{MaxAttempts: 1},
+		Queue: failover.QueueConfig{MaxWait: -1},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -54,6 +54,9 @@ func newSetup(tb testing.TB, c failover.Config, base http.RoundTripper, urls ...
 	if c.Retry.MaxAttempts == 0 {
 		c.Retry.MaxAttempts = 3
 	}
+	if c.Queue.MaxWait == 0 {
+		c.Queue.MaxWait = -1
+	}
 	if c.Retry.BaseDelay == 0 {
 		c.Retry.BaseDelay = -1
 	}

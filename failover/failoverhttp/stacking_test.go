@@ -24,7 +24,9 @@ import (
 type layer = func(http.RoundTripper) http.RoundTripper
 
 func twoAttempts(endpoints ...failover.Endpoint) failover.Config {
-	return failover.Config{Endpoints: endpoints, Retry: retry.Policy{MaxAttempts: 2, BaseDelay: -1}, Budget: retry.BudgetConfig{Burst: 100}}
+	return failover.Config{
+		Endpoints: endpoints, Retry: retry.Policy{MaxAttempts: 2, BaseDelay: -1}, Queue: failover.QueueConfig{MaxWait: -1}, Budget: retry.BudgetConfig{Burst: 100},
+	}
 }
 
 // groupLayer is the wrapper of the README, with AllHosts if there are no hosts.

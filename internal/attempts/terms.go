@@ -130,9 +130,6 @@ func (t *Terms) Sheddable() bool { return t.Priority.Class > criticality.Critica
 // Impatient reports whether the call fails fast, or is sheddable.
 func (t *Terms) Impatient() bool { return t.FailFast || t.Sheddable() }
 
-// ForgoesWait reports whether t shortens the default wait of a group.
-func (t *Terms) ForgoesWait() bool { return t.Attempts != 0 || t.Impatient() }
-
 // AttemptTimeout returns the timeout of each attempt, or 0 if there is none.
 func (t *Terms) AttemptTimeout(configured time.Duration) time.Duration {
 	if t.Timeout == 0 {

@@ -65,13 +65,13 @@ func retryDelay(l *Limits, s *State, v *View) (time.Duration, error) {
 		d.Latency = 2 * d.Reserve
 	}
 	// The shared breaker may have closed by the end of a delay that the program or the server has set.
-	explicitDelay := d.RetryAfter > 0 || max(l.Backoff.Base, l.Backoff.Min) > 0 && !l.Queue
+	explicitDelay := d.RetryAfter > 0 || max(l.Backoff.Base, l.Backoff.Min) > backoff.DefaultBaseDelay && !l.Queue
 	mayOutlastOutage := v.Down && explicitDelay
 	if v.Mode == coord.RetryNone && !mayOutlastOutage {
 		return 0, cmp.Or(v.Off, ErrRetriesOff)
 	}
 	u := v.random(0)
-	if s.Outage && !l.Full { // jitter must not use up the schedule in a fraction of its length
+	if s.Outage && !l.Queue { // jitter must not use up the schedule in a fraction of its length
 		u = (1 + u) / 2
 	}
 	switch delay, ok := d.Draw(u, v.random(1)); {
@@ -104,8 +104,6 @@ func fitsCloseGrace(l *Limits, s *State, delay time.Duration) bool {
 func (s *State) scheduleEnd(l *Limits) time.Duration {
 	hangs := s.Reason == waitqueue.Unavailable && (s.At.MissingResponses || s.Rejection.Partial)
 	switch {
-	case s.paced && s.Released != 0: // the service is back, and the call keeps its place until its turn
-		return s.queuedUntil
 	case s.Last.TimedOut: // that attempt has had its time
 		return s.began + l.Wait + max(l.HangWait-l.Timeout, 0)
 	case l.Timeout > 0 && hangs:
@@ -134,7 +132,7 @@ func holdDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 	return delay, v.Now+delay <= until && delay < v.remaining()-v.Latency-holdInterval
 }
 
-// rejectionDelay returns the backoff of a call without a queue that a default breaker has rejected,
+// rejectionDelay returns the backoff of a call without a queue that a breaker has rejected,
 // or false if the rejection ends the call. The rejection uses up an attempt.
 func rejectionDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 	if v.Endpoints > 0 || l.Wait <= 0 {
@@ -143,8 +141,8 @@ func rejectionDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 	if !s.rejected() || s.Reason != waitqueue.Unavailable {
 		return 0, false
 	}
-	if s.configured {
-		return 0, false
+	if v.Now+s.openFor > s.began+l.Wait {
+		return 0, false // The breaker stays open until after the last attempt.
 	}
 	if s.Denied != nil {
 		return 0, false
@@ -181,13 +179,15 @@ func keepTryingDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 	return delay, delay >= max(pause, keepTryingBase/2) && delay < v.remaining()
 }
 
-// freeBackoff returns the backoff of attempts that cost no token. longest applies unless the program
-// has set a MaxDelay.
+// freeBackoff returns the backoff of attempts that cost no token. It grows to MaxDelay, or to longest
+// if that is longer and MaxDelay is not below its default.
 func freeBackoff(l *Limits, base, longest time.Duration) backoff.Backoff {
-	if l.Backoff.Max > 0 {
-		longest = max(l.Backoff.Max, MinProbeDelay)
+	base = max(l.Backoff.Base, base)
+	limit := cmp.Or(l.Backoff.Max, max(backoff.DefaultMaxDelay, l.Backoff.Base))
+	if limit < backoff.DefaultMaxDelay {
+		return backoff.Backoff{Base: base, Max: max(limit, MinProbeDelay)}
 	}
-	return backoff.Backoff{Base: max(l.Backoff.Base, base), Max: longest}
+	return backoff.Backoff{Base: base, Max: max(limit, longest)}
 }
 
 // finalPause returns what is left of a Retry-After, for a call whose retry is withheld.

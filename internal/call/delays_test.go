@@ -51,7 +51,7 @@ func TestRetryDelay(t *testing.T) {
 		{"up to the latency", func(x *scene) { x.v.Latency = 4 * sec }, 2 * sec},
 		{"up to two timeouts in a hang", func(x *scene) { x.v.MissingResponses, x.l.Timeout = true, 3*sec }, 3 * sec},
 		{"the upper half in an outage", func(x *scene) { x.s.Outage = true }, 750 * ms},
-		{"the whole range with the full wait", func(x *scene) { x.s.Outage, x.l.Full = true, true }, sec / 2},
+		{"the whole range with the full wait", func(x *scene) { x.s.Outage, x.l.Queue = true, true }, sec / 2},
 		{"Retry-After and up to a quarter more", func(x *scene) { x.s.Last.Pause = 8 * sec }, 9 * sec},
 		{"an earlier Retry-After of the endpoint", func(x *scene) { x.s.Last.Pause, x.v.Pause = sec, 8*sec }, 9 * sec},
 		{"not the Retry-After of another endpoint", func(x *scene) { x.s.Last.Pause, x.v.Moves = 8*sec, true }, sec / 2},
@@ -90,12 +90,6 @@ func TestLengthOfTheSchedule(t *testing.T) {
 		{"no timeouts to add", func(x *scene) { x.s.At.MissingResponses, x.l.Timeout = true, 0 }, 2 * sec},
 		{"a busy endpoint does not hang", func(x *scene) { x.s.At.MissingResponses, x.s.Reason = true, waitqueue.Limited }, 2 * sec},
 		{"less the timeout that has passed", func(x *scene) { x.s.Last = timedOut }, 4 * sec},
-		{"a released call keeps its place in a paced backlog", func(x *scene) {
-			x.s.paced, x.s.Queued = true, waitqueue.Released
-			x.s.Begin(&Step{Do: Queue, Request: waitqueue.Request{Until: now + 9*sec}})
-		}, 9 * sec},
-		{"paced but never released", func(x *scene) { x.s.paced = true }, 2 * sec},
-		{"released but not paced", func(x *scene) { x.s.Released = waitqueue.Released }, 2 * sec},
 	}.check(t, newScene(Limits{Wait: 2 * sec, HangWait: 3 * sec, Timeout: sec}, open), func(x *scene) time.Duration { return x.s.scheduleEnd(&x.l) - now })
 }
 
@@ -131,7 +125,7 @@ func TestRejectionDelay(t *testing.T) {
 		{"no schedule", func(x *scene) { x.l.Wait, x.l.Backoff.Base = 0, -1 }, never},
 		{"no rejection", func(x *scene) { x.after(Condition{}, refused) }, never},
 		{"the concurrency limit", func(x *scene) { x.after(Condition{}, atLimit) }, never},
-		{"a configured breaker", func(x *scene) { x.after(Condition{}, ownOpen) }, never},
+		{"a breaker that stays open for longer", func(x *scene) { x.after(Condition{}, ownOpen) }, never},
 		{"no token", func(x *scene) { x.s.Denied = ErrBudgetExhausted }, never},
 		{"an outage of 10 s", func(x *scene) { x.s.Rejection.DownFor = 10 * sec }, sec / 2},
 		{"a longer outage", func(x *scene) { x.s.Rejection.DownFor = 11 * sec }, never},

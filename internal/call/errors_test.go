@@ -81,23 +81,9 @@ func TestContextErrorMatchesTheCause(t *testing.T) {
 	}
 }
 
-func TestLacksMaxWait(t *testing.T) {
-	rules[bool]{
-		{"its schedule has ended the wait", unchanged, true},
-		{"no queue", func(x *scene) { x.l.Queue = false }, false},
-		{"the full wait", func(x *scene) { x.l.Full = true }, false},
-		{"no reason to wait", func(x *scene) { x.s.Reason = 0 }, false},
-		{"not repeatable", func(x *scene) { x.s.Last.Repeat = false }, false},
-		{"no request left", func(x *scene) { x.l.Sends = 1 }, false},
-	}.check(t, newScene(Limits{Queue: true}, unavailable), func(x *scene) bool {
-		l := Loop{State: x.s, Limits: x.l}
-		return l.LacksMaxWait()
-	})
-}
-
 // The call has waited for 2 s of the 5 s that its client has allowed.
 func TestLacksClientTime(t *testing.T) {
-	base := newScene(Limits{Queue: true, Full: true, Wait: 30 * sec}, unavailable)
+	base := newScene(Limits{Queue: true, Wait: 30 * sec}, unavailable)
 	base.s.Since = now - 2*sec
 	base.s.Queued = waitqueue.Expired
 	base.v.Left = 3 * sec

@@ -48,51 +48,36 @@ type Settings struct {
 	HasQueue       bool // the entry point has a wait queue, to which the fields below apply
 	MaxWait, Await time.Duration
 	MaxCalls       int
-	OwnBudget      bool // a setting of the retry budget other than PerSecond
-	OwnBreaker     bool // the breaker's OpenTimeout, or its rule for opening
-	WatchOnly      bool
-	ActivePassive  bool
+	WatchOnly      bool // calls wait only if MaxWait or Await says so
 
 	UntilClientDeadline bool // see Limits
 }
 
-// Basis is the setting that decides how long calls wait in an outage.
-type Basis uint8
-
-// The bases. The first two give calls the full wait, and the first three allow Limits.Queue.
-const (
-	ByDefault Basis = iota
-	ByMaxWait
-	BySchedule // the program has set how calls are retried or rejected, or has no queue
-	ByAwait    // only an unreachable server is waited for
-	TurnedOff  // by a negative setting, or by watch-only mode
-)
-
-// Basis returns what decides how long calls wait. attempts is the limit of retry.WithMaxAttempts,
-// or 0.
-func (s *Settings) Basis(attempts int) Basis {
-	ownSchedule := s.MaxAttempts != 0 || s.Backoff.Base != 0 || s.Backoff.Max != 0 || s.OwnBudget || s.OwnBreaker
-	switch {
-	case s.MaxWait > 0:
-		return ByMaxWait
-	case s.Await > 0:
-		return ByAwait
-	case s.MaxWait < 0, s.Await < 0, s.WatchOnly && !s.ActivePassive:
-		return TurnedOff
-	case !s.HasQueue, attempts != 0, ownSchedule && !s.ActivePassive:
-		return BySchedule
+// Queues reports whether calls wait in the queue, unless they fail fast or are sheddable.
+func (s *Settings) Queues() bool {
+	if !s.HasQueue || s.Await < 0 {
+		return false
 	}
-	return ByDefault
+	if s.MaxWait == 0 {
+		return !s.WatchOnly
+	}
+	return s.MaxWait > 0
 }
 
-// FullWait reports whether a call with the given Terms has the full wait; see Limits.Full.
-func (s *Settings) FullWait(t *attempts.Terms) bool {
-	return s.Basis(t.Attempts) <= ByMaxWait && !t.Impatient()
+// MayWait reports whether a call with the given Terms waits in the queue.
+func (s *Settings) MayWait(t *attempts.Terms) bool { return s.Queues() && !t.Impatient() }
+
+// Patient reports whether the queue holds as many calls as by default, and for as long an outage.
+func (s *Settings) Patient() bool {
+	if s.MaxCalls > 0 && s.MaxCalls < waitqueue.DefaultMaxCalls {
+		return false
+	}
+	return s.Queues() && s.maxOutage() >= waitqueue.DefaultMaxOutage
 }
 
-// WaitsByDefault reports whether calls have the full wait, and the program has set no limit on waiting.
-// A single call can still give that up; see Terms.ForgoesWait.
-func (s *Settings) WaitsByDefault() bool { return s.Basis(0) == ByDefault && s.MaxCalls == 0 }
+func (s *Settings) maxOutage() time.Duration {
+	return min(cmp.Or(s.MaxWait, waitqueue.DefaultMaxOutage), Forever)
+}
 
 // Limits are the numbers that apply to one call. The defaults have been filled in.
 type Limits struct {
@@ -101,16 +86,12 @@ type Limits struct {
 	Backoff  backoff.Backoff
 	Timeout  time.Duration // of an attempt; 0 if there is none
 
-	// Wait is how long the call may wait for the service, and HangWait how much longer while attempts
-	// time out. It does so in the queue if Queue is set, and otherwise by itself.
+	// Queue says that the call waits in the queue. That comes before the usual retries in an outage,
+	// and its probes do not count as Attempts.
+	Queue bool
+	// Wait is how long the call may wait for the service. Without Queue it is the sum of the call's
+	// backoff delays. The call then waits by itself, and for HangWait longer while attempts time out.
 	Wait, HangWait time.Duration
-	Queue          bool
-	// Full says that the wait is not derived from the call's retry schedule. The queue then comes
-	// before the usual retries in an outage, and its probes do not count as Attempts.
-	Full bool
-	// OutwaitsHang says that a call which the cluster keeps from a hanging endpoint waits beyond its
-	// schedule, because no timeout would have ended its attempt there.
-	OutwaitsHang bool
 
 	MaxOutage time.Duration // the age of an outage from which the queue fails calls
 	SlotWait  time.Duration // for a slot at a busy endpoint: as long as its attempts could have taken
@@ -128,7 +109,6 @@ type Limits struct {
 	WaitForReady bool // it waits for an open local breaker until its context ends
 	Pauses       bool // it obeys a Retry-After even if no retry follows
 	Pays         bool // attempts from the queue cost a token
-	Unbounded    bool // the default of MaxCalls does not apply to Await
 	Unrepeatable bool // the call itself rules out a second attempt, whatever the Settings
 	LongPoll     bool
 	Class        int // its priority class; see waitqueue.Request
@@ -137,7 +117,7 @@ type Limits struct {
 // Resolve sets l to the limits of a call with the given Terms. b is its retry budget, or nil. Each
 // early return leaves the waits below it at zero, which turns them off.
 func (l *Limits) Resolve(s *Settings, t *attempts.Terms, b *budget.Budget) {
-	own, basis := t.MaxAttempts(s.MaxAttempts), s.Basis(t.Attempts)
+	own := t.MaxAttempts(s.MaxAttempts)
 	*l = Limits{}
 	l.Sends = max(cmp.Or(own, unlimited), 1)
 	l.Attempts = budget.MaxAttempts(own, b)
@@ -145,14 +125,10 @@ func (l *Limits) Resolve(s *Settings, t *attempts.Terms, b *budget.Budget) {
 	l.Timeout = min(t.AttemptTimeout(s.Timeout), Forever/2)
 	l.WaitForReady = t.WaitForReady
 	l.UntilClientDeadline = s.UntilClientDeadline
-	l.Unbounded = s.MaxCalls == 0
 	l.Unrepeatable = !t.MayRepeat() || t.MaxAttempts(2) == 1
 	l.LongPoll = t.LongPoll
 	l.Class = int(t.Priority.Class)
-	l.Pays = s.OwnBudget
-	if b != nil && b.PerSecond() > 0 { // another group may have configured the budget
-		l.Pays = true
-	}
+	l.Pays = b != nil && b.Fixed()
 	if t.FailFast {
 		return
 	}
@@ -164,27 +140,33 @@ func (l *Limits) Resolve(s *Settings, t *attempts.Terms, b *budget.Budget) {
 		return
 	}
 	maxWait := min(cmp.Or(s.MaxWait, DefaultMaxWait), Forever)
-	l.Queue = s.HasQueue && basis <= BySchedule
-	l.MaxOutage = min(cmp.Or(s.MaxWait, waitqueue.DefaultMaxOutage), Forever)
+	l.MaxOutage = s.maxOutage()
 	if l.Timeout <= 0 {
 		l.Untimed = maxWait
 	}
-	ownWaitLimits := s.Backoff.Base != 0 || s.MaxCalls != 0 || maxWait < waitqueue.DefaultMaxOutage
-	if basis <= BySchedule && !ownWaitLimits {
+	if !s.HasQueue {
 		l.TokenWait = min(tokenWait, cmp.Or(s.Backoff.Max, tokenWait))
+		l.HangWait = l.hangWait()
+		return
 	}
-	if l.Queue && basis != ByMaxWait {
+	if !s.Queues() {
+		return
+	}
+	l.Queue = true
+	l.TokenWait = min(tokenWait, cmp.Or(s.Backoff.Max, tokenWait), maxWait)
+	if s.MaxWait == 0 {
 		l.SlotWait = l.longestAttempts()
 	}
-	if l.Queue && basis == BySchedule && l.Timeout <= 0 {
-		l.OutwaitsHang = !s.OwnBreaker // The attempts would have opened that breaker.
+	l.Wait = maxWait
+}
+
+// hangWait returns how long the attempts of a call without a queue could take in a hang.
+func (l *Limits) hangWait() time.Duration {
+	if l.Attempts == 1 || l.Backoff.Base < 0 {
+		return 0
 	}
-	if basis <= ByMaxWait {
-		l.Wait, l.Full = maxWait, true
-	} else if basis == BySchedule && l.Attempts > 1 && s.Backoff.Base >= 0 {
-		timeout := min(cmp.Or(l.Timeout, coord.DefaultAttemptTimeout), DefaultMaxWait)
-		l.HangWait = min(time.Duration(min(l.Attempts, maxScheduleRetries))*timeout, DefaultMaxWait-l.Wait)
-	}
+	timeout := min(cmp.Or(l.Timeout, coord.DefaultAttemptTimeout), DefaultMaxWait)
+	return min(time.Duration(min(l.Attempts, maxScheduleRetries))*timeout, DefaultMaxWait-l.Wait)
 }
 
 // longestAttempts returns how long all attempts of the call could take, with their delays.

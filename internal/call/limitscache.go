@@ -20,9 +20,8 @@ type cachedLimits struct {
 // limitsKey is everything besides the Terms that Resolve reads. Another group that shares the budget
 // can change its rules under the same Policy.
 type limitsKey struct {
-	policy    *Policy
-	perSecond float64
-	credits   bool
+	policy *Policy
+	fixed  bool // see budget.Budget.Fixed
 }
 
 // Start has the effect of l.Start.
@@ -32,7 +31,7 @@ func (c *LimitsCache) Start(l *Loop, p *Policy, t *attempts.Terms) {
 		l.Start(p, t)
 		return
 	}
-	key := limitsKey{p, b.PerSecond(), b.CreditsSuccesses()}
+	key := limitsKey{p, b.Fixed()}
 	e := c.entry.Load()
 	if e == nil || e.key != key {
 		e = &cachedLimits{key: key}

@@ -257,7 +257,7 @@ func TestNextQueues(t *testing.T) {
 			do: Queue, from: 25 * ms, to: 50 * ms, log: "joined OnQueued"},
 		{name: "a retry without a token", result: unavailable, budget: noTokens,
 			do: Queue, from: 250 * ms, to: 500 * ms, log: "denied joined OnWait OnQueued"},
-		{name: "the budget cannot pay after the wait", result: unavailable, budget: noTokens, setup: func(d *driver) { d.policy.OwnBudget, d.policy.MaxWait = true, time.Minute },
+		{name: "the budget cannot pay after the wait", result: unavailable, budget: budget.Rules{Burst: -1, Ratio: 0.1}, setup: func(d *driver) { d.policy.MaxWait = time.Minute },
 			do: Fail, stop: ErrBudgetExhausted, from: 250 * ms, to: 500 * ms, log: "denied joined OnWait OnQueued denied"},
 		{name: "the wait expires", result: unavailable, budget: noTokens, setup: func(d *driver) { d.policy.MaxWait = 100 * ms },
 			do: Fail, from: 100 * ms, to: 100 * ms, log: "denied joined OnWait OnQueued"},

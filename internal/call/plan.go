@@ -126,7 +126,7 @@ func applyRules(l *Limits, s *State, v *View, step *Step) (rule uint8, do Action
 
 // planWait applies the rules for a call that can go on only after a wait.
 func planWait(l *Limits, s *State, v *View, step *Step) (rule uint8, do Action) {
-	// 6. In a known outage or overload, a call with the full wait joins the queue. A retry after the
+	// 6. In a known outage or overload, a call joins the queue. A retry after the
 	// usual backoff would fail too.
 	mayQueue := queueRequest(l, s, v, &step.Request)
 	if mayQueue && queuesFirst(l, s, v) {
@@ -148,11 +148,11 @@ func planWait(l *Limits, s *State, v *View, step *Step) (rule uint8, do Action) 
 		}
 	}
 
-	// 8. A call that was rejected, or whose retry is withheld, waits for Limits.Wait: the full wait, or
-	// else the sum of its own delays. It does so in the queue, or else by itself for the cluster or for
-	// a default breaker. A schedule is over if its next delay would pass the deadline.
+	// 8. A call that was rejected, or whose retry is withheld, waits for Limits.Wait. It does so in the
+	// queue, or else by itself, for the cluster or a breaker and as long as its own delays would have
+	// lasted. Such a schedule is over if its next delay would pass the deadline.
 	attemptsLeft = attemptsLeft && withheld != ErrNoTime
-	if mayQueue && (attemptsLeft || l.Full) {
+	if mayQueue && (attemptsLeft || l.Queue) {
 		step.Stop = withheld
 		return 8, Queue
 	}
@@ -197,13 +197,13 @@ func hasLastResort(l *Limits, s *State, v *View) bool {
 	return !l.Pays || s.Denied == nil
 }
 
-// queuesFirst reports whether the call joins the queue instead of making its usual retries. With the
-// full wait it does so if the service is known to be down, busy or pausing.
+// queuesFirst reports whether the call joins the queue instead of making its usual retries. It does
+// so if the service is known to be down, busy or pausing.
 func queuesFirst(l *Limits, s *State, v *View) bool {
 	if s.awaited {
 		return true
 	}
-	if !l.Full {
+	if !l.Queue {
 		return false
 	}
 	if s.Reason == waitqueue.Dependency || s.Saturated {

@@ -28,7 +28,7 @@ var (
 	timedOut    = attempts.Result{Err: errAttempt, Kind: attempts.TimedOut, Repeat: true, TimedOut: true}
 	throttled   = attempts.Result{Err: errAttempt, Kind: attempts.Throttled, Repeat: true, Pause: 5 * time.Second}
 	open        = attempts.Result{Err: errAttempt, Kind: attempts.Open, Repeat: true, Rejected: true}
-	ownOpen     = attempts.Result{Err: errAttempt, Kind: attempts.Open, Repeat: true, Rejected: true, Refusal: attempts.Refusal{Configured: true}}
+	ownOpen     = attempts.Result{Err: errAttempt, Kind: attempts.Open, Repeat: true, Rejected: true, Refusal: attempts.Refusal{OpenFor: time.Minute}}
 	overridden  = attempts.Result{Err: errAttempt, Kind: attempts.Overridden, Repeat: true, Rejected: true}
 )
 
@@ -39,6 +39,7 @@ func TestPlan(t *testing.T) {
 	second := backoff.Backoff{Base: time.Second, Max: 30 * time.Second}
 	group, three := Settings{HasQueue: true}, Settings{HasQueue: true, MaxAttempts: 3, Timeout: time.Second}
 	patient := Settings{HasQueue: true, MaxAttempts: 5, Backoff: second}
+	unqueued := Settings{HasQueue: true, MaxWait: -1, MaxAttempts: 3}
 	outage := func(s *State, _ *View) { s.Diagnosed(waitqueue.Diagnosis{Outage: true}) }
 	elsewhere := func(_ *State, v *View) { v.Next = Elsewhere }
 	closed := func(_ *State, v *View) { v.Closed = true }
@@ -69,23 +70,24 @@ func TestPlan(t *testing.T) {
 		{6, "MaxWait with MaxAttempts", Settings{HasQueue: true, MaxAttempts: 3, MaxWait: time.Minute}, results{refused}, outage, Queue, time.Minute, nil},
 		{6, "Await", Settings{HasQueue: true, Await: time.Minute}, results{refused}, nil, Queue, time.Minute, nil},
 		{7, "a first failure", group, results{unavailable}, nil, Retry, 0, nil},
-		{7, "Retry-After", three, results{throttled}, nil, Retry, 5 * time.Second, nil},
-		{7, "its own delays in an outage", patient, results{refused, refused}, outage, Retry, time.Second, nil},
+		{6, "Retry-After with MaxAttempts", three, results{throttled}, nil, Queue, 30 * time.Second, nil},
+		{7, "Retry-After without the queue", unqueued, results{throttled}, nil, Retry, 5 * time.Second, nil},
+		{6, "an outage with its own delays", patient, results{refused, refused}, outage, Queue, 30 * time.Second, nil},
+		{7, "the delays of retry.Do in an outage", Settings{Backoff: second}, results{refused, refused}, outage, Retry, time.Second, nil},
 		{8, "an open breaker", group, results{open}, nil, Queue, 30 * time.Second, nil},
 		{8, "the deadline", group, results{open}, func(_ *State, v *View) { v.Left = time.Second }, Queue, time.Second - deadlineMargin, nil},
-		{8, "its schedule", patient, results{open}, nil, Queue, 15 * time.Second, nil},
-		{8, "its schedule in a hang", three, results{timedOut, open}, nil, Queue, 2 * time.Second, nil},
 		{8, "no token", group, results{unavailable}, noToken, Queue, 30 * time.Second, ErrBudgetExhausted},
 		{8, "retry.Do in a shared outage", Settings{}, results{timedOut}, down, Hold, holdInterval / 2, nil},
 		{8, "retry.Do around a default breaker", Settings{Backoff: second}, results{open}, nil, Retry, time.Second / 2, nil},
 		{9, "KeepTrying", Settings{KeepTrying: true}, results{unknown, unknown, unknown}, nil, KeepTrying, keepTryingBase / 2, nil},
-		{10, "a short schedule", three, results{open}, nil, Fail, 0, nil},
-		{10, "its attempts at a closed port", three, results{refused, refused, refused}, outage, Fail, 0, nil},
-		{10, "a configured breaker", patient, results{ownOpen}, nil, Fail, 0, nil},
+		{8, "an open breaker with MaxAttempts", three, results{open}, nil, Queue, 30 * time.Second, nil},
+		{10, "the same without the queue", unqueued, results{open}, nil, Fail, 0, nil},
+		{10, "its attempts at a closed port", unqueued, results{refused, refused, refused}, outage, Fail, 0, nil},
+		{10, "a breaker that stays open for a minute", patient, results{ownOpen}, nil, Fail, 0, nil},
 		{10, "an operator", group, results{overridden}, nil, Fail, 0, nil},
 		{10, "a long outage", group, results{open}, func(s *State, _ *View) { s.Queued = waitqueue.Declined }, Fail, 0, nil},
 		{10, "no token for an unknown error", group, results{unknown}, noToken, Fail, 0, ErrBudgetExhausted},
-		{10, "Retry-After without a token", three, results{throttled}, noToken, Fail, 5 * time.Second, ErrBudgetExhausted},
+		{10, "Retry-After without a token", unqueued, results{throttled}, noToken, Fail, 5 * time.Second, ErrBudgetExhausted},
 		{10, "the same with a negative Await", Settings{HasQueue: true, Await: -1}, results{throttled}, noToken, Fail, 0, ErrBudgetExhausted},
 	} {
 		var l Limits
@@ -188,13 +190,13 @@ func TestRuleThatChoosesBetweenQueueAndRetry(t *testing.T) {
 		{"a healthy endpoint is left", func(x *scene) { x.s.Outage, x.v.AnyHealthy, x.v.Endpoints = true, true, 2 }, 7},
 		{"a bad certificate at another endpoint", func(x *scene) { x.s.Last, x.v.Moves = certificate, true }, 7},
 		{"the full wait needs no attempt left", func(x *scene) { x.s.unsent = 4 }, 8},
-		{"a schedule needs one", func(x *scene) { x.s.unsent, x.l.Full = 4, false }, 10},
-		{"a schedule needs time for its backoff", func(x *scene) { x.l.Full, x.v.Left, x.s.Last.Pause = false, sec, sec }, 10},
+		{"a schedule needs one", func(x *scene) { x.s.unsent, x.l.Queue = 4, false }, 10},
+		{"a schedule needs time for its backoff", func(x *scene) { x.l.Queue, x.v.Left, x.s.Last.Pause = false, sec, sec }, 10},
 		{"an inner call was rejected", func(x *scene) { x.s.Last.Rejected = true }, 8},
 		{"it has had its wait", func(x *scene) { x.s.Queued, x.s.GaveUp = waitqueue.Expired, true }, 10},
 		{"the queue is full", func(x *scene) { x.s.Queued, x.s.Blameless = waitqueue.Full, true }, 7},
 		{"the same at a saturated server", func(x *scene) { x.s.Queued, x.s.Saturated = waitqueue.Full, true }, 10},
-		{"a schedule at a saturated server", func(x *scene) { x.l.Full, x.s.Saturated = false, true }, 7},
+		{"a schedule at a saturated server", func(x *scene) { x.l.Queue, x.s.Saturated = false, true }, 7},
 		{"declined in an outage", func(x *scene) { x.s.Queued, x.s.Blameless = waitqueue.Declined, true }, 10},
 		{"declined after a chance failure", func(x *scene) { x.s.Queued = waitqueue.Declined }, 7},
 		{"its only attempt may have had an effect", func(x *scene) { x.l.Sends, x.s.reached = 1, 0 }, 3},

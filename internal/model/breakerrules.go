@@ -12,7 +12,7 @@ const (
 	DefaultBreakerWindow       = 10 * time.Second
 	DefaultOpenTimeout         = 10 * time.Second
 	DefaultMinRequests         = 20
-	DefaultFailureRatio        = 0.8
+	DefaultFailureRatio        = 0.9
 	DefaultConsecutiveFailures = 10
 )
 
@@ -35,9 +35,6 @@ const (
 	// the open breaker, and before the first.
 	SecondProbeInterval = 20 * time.Second
 
-	// overloadFailureRatio is the minimum failure ratio that opens the breaker while the limiter or
-	// the cluster handles overload.
-	overloadFailureRatio = 0.9
 	// harmlessProbeDelay is the open time if a probe cannot add to an overload.
 	harmlessProbeDelay = time.Second
 	// earlyProbeDelay is the usual open time if no other endpoint takes the calls.
@@ -59,27 +56,34 @@ type BreakerRules struct {
 
 	// MinOpen is how long the breaker stays open although calls need the endpoint: the program's
 	// OpenTimeout, or else 0.
-	MinOpen        time.Duration
-	OwnThresholds  bool // the program has set the rule for opening
-	AdaptiveStreak bool // ConsecutiveFailures is the default, which rises with the failure rate
+	MinOpen time.Duration
+
+	// Strict says that FailureRatio or ConsecutiveFailures is below its default. Every failure then
+	// counts, because the default leaves out those of an endpoint that still serves other calls.
+	Strict bool
 }
 
 // Resolve returns the rules for a program's settings, in which zero means the default.
 func (r BreakerRules) Resolve() BreakerRules {
-	r.MinOpen, r.AdaptiveStreak = r.OpenTimeout, r.ConsecutiveFailures == 0
-	r.OwnThresholds = r.MinRequests != 0 || r.FailureRatio != 0 || r.ConsecutiveFailures != 0
+	r.MinOpen = r.OpenTimeout
 	r.Window = cmp.Or(r.Window, DefaultBreakerWindow)
 	r.OpenTimeout = cmp.Or(r.OpenTimeout, DefaultOpenTimeout)
 	r.MinRequests = cmp.Or(r.MinRequests, DefaultMinRequests)
 	r.FailureRatio = cmp.Or(r.FailureRatio, DefaultFailureRatio)
 	r.ConsecutiveFailures = cmp.Or(r.ConsecutiveFailures, DefaultConsecutiveFailures)
+	r.Strict = r.shortStreak() || r.MinRequests > 0 && r.FailureRatio < DefaultFailureRatio
 	return r
 }
 
+// shortStreak reports whether fewer failures in a row open the breaker than by default.
+func (r *BreakerRules) shortStreak() bool {
+	return r.ConsecutiveFailures > 0 && r.ConsecutiveFailures < DefaultConsecutiveFailures
+}
+
 // DelegatesOverload reports whether the breaker leaves possible overload to the concurrency limit and
-// the cluster. The program's own thresholds take precedence over the limit, but not over the cluster.
+// the cluster. Strict thresholds take precedence over the limit, but not over the cluster.
 func (r *BreakerRules) DelegatesOverload(a *Advice) bool {
-	return a.RecentlyCoordinated && !(r.OwnThresholds && a.Standalone())
+	return a.RecentlyCoordinated && !(r.Strict && a.Standalone())
 }
 
 // CountsTimeout reports whether a timeout counts as a failure. While overload is delegated, it does
@@ -89,7 +93,7 @@ func (r *BreakerRules) CountsTimeout(delegated, onlyEndpoint, limitHelps bool) b
 }
 
 // Trips reports whether a failure opens the breaker. ok and failed are the counts of the rolling
-// window. While overload is delegated the failure ratio must be higher, because rejecting every call
+// window. While overload is delegated the failure ratio is at least the default, because rejecting every call
 // would lose those that still succeed.
 func (r *BreakerRules) Trips(ok, failed uint32, runs *FailureRuns, delegated bool) bool {
 	if r.TripsOnStreak(failed, runs) {
@@ -97,14 +101,17 @@ func (r *BreakerRules) Trips(ok, failed uint32, runs *FailureRuns, delegated boo
 	}
 	ratio, done := r.FailureRatio, int64(ok)+int64(failed)
 	if delegated {
-		ratio = max(ratio, overloadFailureRatio)
+		ratio = max(ratio, DefaultFailureRatio)
 	}
 	return r.MinRequests > 0 && done >= int64(r.MinRequests) && float64(failed) >= ratio*float64(done)
 }
 
 // TripsOnStreak is the part of Trips that counts consecutive failures.
 func (r *BreakerRules) TripsOnStreak(failed uint32, runs *FailureRuns) bool {
-	return r.ConsecutiveFailures > 0 && int64(runs.Last) >= int64(r.ConsecutiveFailures) && !(r.AdaptiveStreak && runs.ByChance(failed))
+	if r.ConsecutiveFailures <= 0 || int64(runs.Last) < int64(r.ConsecutiveFailures) {
+		return false
+	}
+	return r.shortStreak() || !runs.ByChance(failed)
 }
 
 // OpenBreaker is what the time of an open breaker's next probe depends on.
@@ -121,13 +128,12 @@ type OpenBreaker struct {
 
 // OpenTime returns how long a breaker stays open.
 func (r *BreakerRules) OpenTime(b *OpenBreaker) time.Duration {
-	standaloneDefault := !r.InGroup && !r.OwnThresholds
 	switch {
 	case b.Hastened:
 		return min(b.Timeout, ShortestOpenTime)
 	case b.OwnPath:
 		return min(b.Timeout, harmlessProbeDelay)
-	case r.MinOpen == 0 && (b.Paced || standaloneDefault):
+	case r.MinOpen == 0 && (b.Paced || !r.InGroup):
 		return min(b.EarlyProbeDelay(), maxEarlyProbeDelay)
 	case b.Unreachable: // a starting process may become reachable at any moment
 		delay := harmlessProbeDelay << min(b.Reopened, 10)

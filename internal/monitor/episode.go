@@ -251,9 +251,6 @@ func (s *Service) logProblem(w *Watcher) {
 	if st.Waiting > 0 {
 		text += fmt.Sprintf(". %d calls are waiting now", st.Waiting)
 	}
-	if s.LacksMaxWait(clock.Now()) {
-		text += ". Set Queue.MaxWait to let such calls wait for the service"
-	}
 	impact := st.Impact
 	if impact == model.ImpactDelayed && s.recent.calls.Impact() == model.ImpactFailing {
 		impact = model.ImpactFailing // The window of the status can include successes from before the episode.

@@ -24,7 +24,7 @@ func classify(a *Attempt, o Outcome, l *call.Limits) attempts.Result {
 	switch {
 	case o != Failed:
 		r.Err, r.Kind, r.TimedOut = context.DeadlineExceeded, attempts.TimedOut, true
-	case a.postponed && l.Full:
+	case a.postponed && l.Queue:
 		r.Kind = attempts.Dependency
 	case a.DownstreamFailed:
 		r.Kind, r.Repeat = attempts.Excused, !a.DoNotRetry
@@ -102,7 +102,7 @@ func (c *libraryClient) retryRoute(a *Attempt, at int) call.Route {
 		return to
 	}
 	r := off.result()
-	if t.Reason == 0 || r.Configured {
+	if t.Reason == 0 || r.OpenFor > 0 {
 		t.Rejected(&t.limits, &r, &is)
 	}
 	return call.Route{Mode: coord.RetryNone, Off: r.Err}

@@ -29,7 +29,7 @@ func (t *target) CheckFails() bool                    { return false }
 // checkRouting decides whether an attempt skips the endpoint at.
 func (c *libraryClient) checkRouting(a *Attempt, at int) routing.Decision {
 	now, record := c.now(), &c.records[at]
-	if record.MayBeOverdue() && !c.settings.OwnBreaker {
+	if record.MayBeOverdue() {
 		record.CheckOverdue(now)
 	}
 	mayBeFailing := record.Troubled() || c.eps[at].Advice().Outage.Down()

@@ -97,7 +97,7 @@ func (t *callState) placeInQueue() *waitqueue.Call {
 // older calls are about to expire.
 func (c *libraryClient) holdNewCall(a *Attempt) progress {
 	t, q, now := &a.state, c.queue, c.now()
-	if q == nil || !q.Holds(now) && !q.Urgent(now) || !c.limits(a).Full {
+	if q == nil || !q.Holds(now) && !q.Urgent(now) || !c.limits(a).Queue {
 		return due
 	}
 	first := t.proposal

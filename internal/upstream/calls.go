@@ -22,7 +22,6 @@ type callCounter struct {
 	failed, rejected, waited atomic.Uint32 // not yet added to total
 	broken                   atomic.Uint32 // likewise; see Service.CallBroke
 	unproven                 atomic.Uint32 // likewise; see Service.CallSucceeded
-	lackedMaxWait            atomic.Int64  // the second of the last Service.CallLackedMaxWait
 
 	mu       sync.Mutex
 	total    model.CallCounts
@@ -69,14 +68,6 @@ func (s *Service) CallBroke() { s.calls.broken.Add(1) }
 // CallSucceeded counts a call whose attempt has the outcome model.Unproven, and so is missing from
 // the successes of its endpoint.
 func (s *Service) CallSucceeded() { s.calls.unproven.Add(1) }
-
-// CallLackedMaxWait records that a call has failed which would have waited with Queue.MaxWait.
-func (s *Service) CallLackedMaxWait(now time.Duration) { s.calls.lackedMaxWait.Store(secondOf(now)) }
-
-// LacksMaxWait reports whether that has happened recently.
-func (s *Service) LacksMaxWait(now time.Duration) bool {
-	return secondOf(now)-s.calls.lackedMaxWait.Load() < windowSeconds
-}
 
 // Queue counts a call that joins a wait queue for the first time.
 func (s *Service) Queue() { s.calls.waited.Add(1) }

@@ -18,7 +18,7 @@ func TestWindowMovesWhenSecondsExceed32Bits(t *testing.T) {
 			if got := s.Status(now); got.Calls.Failed != windowSeconds || got.RecentFailures > 30 {
 				t.Fatalf("%v after the limit: %+v", now-limit, got)
 			}
-			if s.LacksMaxWait(now) || new(recentOutcomes).failedLately(now) {
+			if new(recentOutcomes).failedLately(now) {
 				t.Fatalf("%v after the limit, events that never happened count as recent", now-limit)
 			}
 		}

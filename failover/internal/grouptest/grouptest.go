@@ -53,6 +53,7 @@ func Quick(names ...string) failover.Config {
 		c.Endpoints[i].Priority = i
 	}
 	c.Retry = retry.Policy{MaxAttempts: 3, BaseDelay: -1}
+	c.Queue.MaxWait = -1
 	c.Budget = retry.BudgetConfig{Ratio: 10, Burst: 1e6}
 	return c
 }

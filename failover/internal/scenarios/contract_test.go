@@ -1,16 +1,13 @@
 package scenarios
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"log/slog"
 	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
@@ -93,7 +90,7 @@ func TestCloseKeepsShortRetries(t *testing.T) {
 
 func TestCloseLimitsTheSumOfBackoffs(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		g, began := grouptest.New(t, failover.Config{Retry: retry.Policy{MaxAttempts: 100}}), time.Now()
+		g, began := grouptest.New(t, failover.Config{Retry: retry.Policy{MaxAttempts: 100}, Queue: failover.QueueConfig{MaxWait: -1}}), time.Now()
 		err := g.Do(t.Context(), func(context.Context, failover.Endpoint) error {
 			_ = g.Close()
 			return retry.After(grouptest.ErrDown, time.Second)
@@ -114,35 +111,18 @@ func TestExplainStatesThePolicy(t *testing.T) {
 		t.Errorf("the manual does not show\n%s", got)
 	}
 	for want, c := range map[string]failover.Config{
-		"10 s of an outage, and 30 s in all (the default)": {},
-		"slot: until the deadline, or 30 s without":        {},
-		"slot: up to 40 s, or 30 s without":                {Retry: retry.Policy{MaxAttempts: 2, AttemptTimeout: 20 * time.Second}},
-		"5 s in all (Queue.MaxWait)":                       {Queue: failover.QueueConfig{MaxWait: 5 * time.Second}, Retry: retry.Policy{MaxAttempts: 3}},
-		"because of Budget, Retry.BaseDelay":               {Retry: retry.Policy{BaseDelay: time.Second}, Budget: retry.BudgetConfig{Ratio: 0.2}},
-		"unreachable server (Await)":                       {Await: time.Minute},
-		"in an outage, not limited to two fifths":          {Queue: failover.QueueConfig{UntilClientDeadline: true}},
-		"waiting: off": {Await: -1},
+		"10 s of an outage, and 30 s in all":        {},
+		"slot: until the deadline, or 30 s without": {},
+		"slot: up to 40 s, or 30 s without":         {Retry: retry.Policy{MaxAttempts: 2, AttemptTimeout: 20 * time.Second}},
+		"5 s in all":                                {Queue: failover.QueueConfig{MaxWait: 5 * time.Second}, Retry: retry.Policy{MaxAttempts: 3}},
+		"waiting: through 10 s of an outage":        {Retry: retry.Policy{BaseDelay: time.Second}, Budget: retry.BudgetConfig{Ratio: 0.2}},
+		"for an unreachable server: 60 s (Await)":   {Await: time.Minute},
+		"in an outage, not limited to two fifths":   {Queue: failover.QueueConfig{UntilClientDeadline: true}},
+		"waiting: off":                              {Await: -1},
 	} {
 		if got := grouptest.New(t, c).Explain().String(); !strings.Contains(got, want) {
 			t.Errorf("%q is missing from\n%s", want, got)
 		}
-	}
-}
-
-func TestWarningNamesMaxWait(t *testing.T) {
-	for maxWait, want := range map[time.Duration]bool{0: true, time.Second: false, -1: false} {
-		inBubble(t, func(t *testing.T) {
-			var log bytes.Buffer
-			g := grouptest.New(t, failover.Config{Retry: retry.Policy{MaxAttempts: 3}, Queue: failover.QueueConfig{MaxWait: maxWait}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-			s := downFor(8*time.Second, refusesConnections)
-			var all sync.WaitGroup
-			steadily(&all, 15*time.Second, func() { _ = doWithin(t.Context(), g, 10*time.Second, s.serve) })
-			all.Wait()
-			_ = g.Close()
-			if synctest.Wait(); !strings.Contains(log.String(), "WARN") || strings.Contains(log.String(), "Queue.MaxWait") != want {
-				t.Errorf("with a MaxWait of %v the log is\n%s", maxWait, &log)
-			}
-		})
 	}
 }
 

@@ -153,12 +153,12 @@ func TestMixedThresholdsOfBreakers(t *testing.T) {
 		"standalone":          {standalone: true, avoided: 11},
 		"ConsecutiveFailures": {config: breaker.Config{ConsecutiveFailures: 7}, avoided: 18},
 		"FailureRatio":        {config: breaker.Config{FailureRatio: 0.5}, avoided: 11},
-		"MinRequests":         {config: breaker.Config{MinRequests: 30}, avoided: 11},
-		"OpenTimeout":         {config: breaker.Config{OpenTimeout: time.Minute}, avoided: 11},
+		"MinRequests":         {config: breaker.Config{MinRequests: 30}},
+		"OpenTimeout":         {config: breaker.Config{OpenTimeout: time.Minute}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
-				g := grouptest.New(t, failover.Config{Breaker: tc.config, Retry: retry.Policy{MaxAttempts: 1}})
+				g := grouptest.New(t, failover.Config{Breaker: tc.config, Retry: retry.Policy{MaxAttempts: 1}, Queue: failover.QueueConfig{MaxWait: -1}})
 				b := breaker.New("a", tc.config)
 				send := func(n int, result error) (sent int) {
 					serve := func(context.Context) error {
@@ -263,11 +263,10 @@ func TestMixedBoundOfTheWaitForASlot(t *testing.T) {
 		failFast bool
 		want     time.Duration
 	}{
-		"three attempts of 1 s": {want: 3 * time.Second},
-		"MaxWait":               {config: failover.Config{Queue: failover.QueueConfig{MaxWait: 2 * time.Second}}, want: 2 * time.Second},
-		"WithFailFast":          {failFast: true},
-		"a negative MaxWait":    {config: failover.Config{Queue: failover.QueueConfig{MaxWait: -1}}},
-		"a negative Await":      {config: failover.Config{Await: -1}},
+		"MaxWait":            {config: failover.Config{Queue: failover.QueueConfig{MaxWait: 2 * time.Second}}, want: 2 * time.Second},
+		"WithFailFast":       {failFast: true},
+		"a negative MaxWait": {config: failover.Config{Queue: failover.QueueConfig{MaxWait: -1}}},
+		"a negative Await":   {config: failover.Config{Await: -1}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {

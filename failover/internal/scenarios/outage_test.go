@@ -131,7 +131,6 @@ func TestWorkerPoolWaitsForSlots(t *testing.T) {
 // TestWhichCallsWaitOutAnOutage makes one call at the start of an outage of 3 s.
 func TestWhichCallsWaitOutAnOutage(t *testing.T) {
 	type mark = func(context.Context) context.Context
-	optIn := failover.QueueConfig{MaxWait: 10 * time.Second}
 	for name, tc := range map[string]struct {
 		config   failover.Config
 		mark     mark
@@ -140,24 +139,23 @@ func TestWhichCallsWaitOutAnOutage(t *testing.T) {
 		within   time.Duration // maximum duration of a call that fails; 0.2 s if zero
 		attempts int64         // maximum attempts during the outage; 8 if zero
 	}{
-		"the default":          {succeeds: true},
-		"MaxAttempts":          {config: failover.Config{Retry: retry.Policy{MaxAttempts: 2}}, attempts: 2},
-		"BaseDelay":            {config: failover.Config{Retry: retry.Policy{BaseDelay: time.Millisecond}}},
-		"a budget":             {config: failover.Config{Budget: retry.BudgetConfig{Ratio: 0.2}}, attempts: 3},
-		"OpenTimeout":          {config: failover.Config{Breaker: breaker.Config{OpenTimeout: time.Second}}},
-		"a negative Await":     {config: failover.Config{Await: -1}},
-		"a negative MaxWait":   {config: failover.Config{Queue: failover.QueueConfig{MaxWait: -1}}},
-		"a short MaxWait":      {config: failover.Config{Queue: failover.QueueConfig{MaxWait: time.Second}}, within: 1100 * time.Millisecond},
-		"WithFailFast":         {mark: retry.WithFailFast},
-		"WithFailFast, Await":  {mark: retry.WithFailFast, config: failover.Config{Await: time.Minute}, fault: refusesConnections},
-		"WithMaxAttempts":      {mark: func(ctx context.Context) context.Context { return retry.WithMaxAttempts(ctx, 1) }, attempts: 1},
-		"a sheddable call":     {mark: func(ctx context.Context) context.Context { return priority.With(ctx, priority.Sheddable) }},
-		"a permanent error":    {fault: func(context.Context) error { return retry.Permanent(grouptest.ErrClosedPort) }, attempts: 1},
-		"an unknown error":     {fault: func(context.Context) error { return grouptest.ErrDown }},
-		"opt-in, MaxAttempts":  {config: failover.Config{Queue: optIn, Retry: retry.Policy{MaxAttempts: 4}}, succeeds: true, attempts: 3},
-		"opt-in, one attempt":  {config: failover.Config{Queue: optIn, Retry: retry.Policy{MaxAttempts: 1}}, attempts: 1},
-		"opt-in, BaseDelay":    {config: failover.Config{Queue: optIn, Retry: retry.Policy{BaseDelay: 50 * time.Millisecond}}, succeeds: true},
-		"opt-in, empty budget": {config: failover.Config{Queue: optIn, Budget: retry.BudgetConfig{Ratio: -1, Burst: -1}}, within: time.Second, attempts: 1},
+		"the default":         {succeeds: true},
+		"MaxAttempts":         {config: failover.Config{Retry: retry.Policy{MaxAttempts: 2}}, attempts: 2},
+		"BaseDelay":           {config: failover.Config{Retry: retry.Policy{BaseDelay: time.Millisecond}}, succeeds: true},
+		"a budget":            {config: failover.Config{Budget: retry.BudgetConfig{Ratio: 0.2}}, succeeds: true},
+		"OpenTimeout":         {config: failover.Config{Breaker: breaker.Config{OpenTimeout: time.Second}}, succeeds: true},
+		"a short Await":       {config: failover.Config{Await: time.Second}, fault: refusesConnections, succeeds: true, attempts: 12},
+		"a negative Await":    {config: failover.Config{Await: -1}},
+		"a negative MaxWait":  {config: failover.Config{Queue: failover.QueueConfig{MaxWait: -1}}},
+		"a short MaxWait":     {config: failover.Config{Queue: failover.QueueConfig{MaxWait: time.Second}}, within: 1100 * time.Millisecond},
+		"WithFailFast":        {mark: retry.WithFailFast},
+		"WithFailFast, Await": {mark: retry.WithFailFast, config: failover.Config{Await: time.Minute}, fault: refusesConnections},
+		"WithMaxAttempts":     {mark: func(ctx context.Context) context.Context { return retry.WithMaxAttempts(ctx, 1) }, attempts: 1},
+		"a sheddable call":    {mark: func(ctx context.Context) context.Context { return priority.With(ctx, priority.Sheddable) }},
+		"a permanent error":   {fault: func(context.Context) error { return retry.Permanent(grouptest.ErrClosedPort) }, attempts: 1},
+		"an unknown error":    {fault: func(context.Context) error { return grouptest.ErrDown }},
+		"an empty budget":     {config: failover.Config{Budget: retry.BudgetConfig{Ratio: -1, Burst: -1}}, within: time.Second, attempts: 1},
+		"four attempts":       {config: failover.Config{Retry: retry.Policy{MaxAttempts: 4}}, succeeds: true, attempts: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
@@ -173,7 +171,7 @@ func TestWhichCallsWaitOutAnOutage(t *testing.T) {
 				if took := time.Since(s.from); (err == nil) != tc.succeeds || err != nil && took > max(tc.within, 200*time.Millisecond) {
 					t.Errorf("after %v: %v", took, err)
 				}
-				if n := s.attempts.Load(); n > 8 || tc.attempts > 0 && n > tc.attempts {
+				if n := s.attempts.Load(); n > cmp.Or(tc.attempts, 8) {
 					t.Errorf("%d attempts during the outage", n)
 				}
 			})

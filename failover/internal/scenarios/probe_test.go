@@ -18,6 +18,7 @@ func TestFailedProbes(t *testing.T) {
 		virtualtime.Test(t, func(t *testing.T) {
 			g, err := failover.New("payments", failover.Config{
 				Endpoints: []failover.Endpoint{{Name: "a"}}, Retry: retry.Policy{AttemptTimeout: timeout, MaxAttempts: 1},
+				Queue: failover.QueueConfig{MaxWait: -1},
 			})
 			if err != nil {
 				t.Fatal(err)

@@ -109,7 +109,7 @@ func TestAllCallersWait(t *testing.T) {
 }
 
 // TestWaitingWithExplicitSettings makes a call ten seconds into a stall that does not end. The
-// group has a MaxAttempts, so only calls without any timeout wait.
+// group has a MaxAttempts, which does not change how long a call waits.
 func TestWaitingWithExplicitSettings(t *testing.T) {
 	type with = func(context.Context) (context.Context, context.CancelFunc)
 	marked := func(mark func(context.Context) context.Context) with {
@@ -133,12 +133,12 @@ func TestWaitingWithExplicitSettings(t *testing.T) {
 		"its caller leaves":    {it: leaves(3 * time.Second), waits: 3 * time.Second, ends: context.Canceled},
 		"the group is closed":  {closes: true, waits: time.Second, ends: failover.ErrClosed},
 		"Await is negative":    {await: -1},
-		"a timeout within":     {inner: 8 * time.Second},
-		"callers are in haste": {others: leaves(time.Second)},
-		"a deadline": {it: func(ctx context.Context) (context.Context, context.CancelFunc) {
+		"a timeout within":     {inner: 8 * time.Second, waits: 10300 * time.Millisecond},
+		"callers are in haste": {others: leaves(time.Second), waits: 1300 * time.Millisecond},
+		"a deadline": {waits: 5300 * time.Millisecond, it: func(ctx context.Context) (context.Context, context.CancelFunc) {
 			return context.WithTimeout(ctx, time.Hour)
 		}},
-		"an AttemptTimeout": {waits: 5 * time.Second, it: marked(func(ctx context.Context) context.Context { return retry.WithAttemptTimeout(ctx, time.Second) })},
+		"an AttemptTimeout": {waits: 5300 * time.Millisecond, it: marked(func(ctx context.Context) context.Context { return retry.WithAttemptTimeout(ctx, time.Second) })},
 		"sheddable":         {it: marked(func(ctx context.Context) context.Context { return priority.With(ctx, priority.SheddablePlus) })},
 	} {
 		t.Run(name, func(t *testing.T) {

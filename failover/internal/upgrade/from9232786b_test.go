@@ -137,7 +137,7 @@ func TestReadersOutlastThreeLostLoads(t *testing.T) {
 // An API of 10 s refuses connections for 3 s, and then loses its requests for 5 s. A plain client loses 80 calls.
 func TestASlowAPIThatIsNotReadyGetsFewWrites(t *testing.T) {
 	var c failover.Config
-	c.Breaker.ConsecutiveFailures = 10
+	c.Breaker.OpenTimeout = sec
 	c.Queue.MaxWait = 30 * sec
 	withGroup(t, c, func(t *testing.T, g *failover.Group) {
 		stops := time.Now().Add(30 * sec)

@@ -35,12 +35,11 @@ type Rules struct {
 	Ratio float64
 
 	// MaxRatio is the most that a call can earn in a cluster, including the credit for its success.
-	// The default is DefaultMaxRatio, or Ratio if either Ratio or MaxMembers is set.
+	// The default is DefaultMaxRatio, or Ratio if that is set.
 	MaxRatio float64
 
 	// Burst is the maximum number of tokens in the budget, and the number it starts with. A
-	// negative value means that it starts empty and holds at most one token. Setting Burst turns
-	// off the credit for successes.
+	// negative value means that it starts empty and holds at most one token.
 	//
 	// The default is CreditBurst if successes earn tokens, and DefaultBurst without a cluster.
 	// Otherwise it is lower, because bursts add up over the members: the budget starts with
@@ -120,8 +119,6 @@ func New(now time.Duration, r Rules, shared coord.Service) *Budget {
 	b.rules.Store(rules)
 	start := Of(MinClusterBurst)
 	switch {
-	case b.CreditsSuccesses():
-		start = Of(CreditBurst)
 	case rules.burst != 0:
 		start = max(rules.burst, 0)
 	case b.standalone(rules):
@@ -144,9 +141,18 @@ type resolvedRules struct {
 	baseRate   float64
 	maxMembers int
 	hard       bool // see Rules.Hard
+	fixed      bool // see Budget.Fixed
 
 	perSecond float64
 	limiter   *tokenbucket.Bucket // nil without Rules.PerSecond
+}
+
+// size returns the capacity of a bucket whose burst does not follow the traffic.
+func (r *resolvedRules) size() Tokens {
+	if r.burst < 0 {
+		return One
+	}
+	return r.burst
 }
 
 // Nearly all budgets have the default rules, so they share one copy.
@@ -172,7 +178,11 @@ func (r Rules) withDefaults(noCluster bool) *resolvedRules {
 
 		perSecond: max(r.PerSecond, 0), limiter: newLimiter(r.PerSecond),
 	}
-	defaultShare := r.MaxRatio == 0 && r.Ratio == 0 && r.MaxMembers == 0
+	if !noCluster && (r.Ratio == 0 || r.MaxRatio > 0) {
+		most := Of(orDefault(r.MaxRatio, DefaultMaxRatio))
+		v.success = max(min(Of(SuccessCredit), most-v.ratio), 0)
+	}
+	v.fixed = r.Ratio != 0 || r.PerSecond > 0 || v.success < Of(SuccessCredit)
 	switch {
 	case r.Burst > 0:
 		v.burst = max(Of(r.Burst), 1)
@@ -180,9 +190,8 @@ func (r Rules) withDefaults(noCluster bool) *resolvedRules {
 		v.burst = -1
 	case noCluster:
 		v.burst = Of(DefaultBurst)
-	case r.MaxRatio > 0 || defaultShare:
-		most := Of(orDefault(r.MaxRatio, DefaultMaxRatio))
-		v.success = max(min(Of(SuccessCredit), most-v.ratio), 0)
+	case v.success > 0:
+		v.burst = creditBurst
 	}
 	return v
 }
@@ -247,11 +256,11 @@ func (b *Budget) RepeatedTimeout(now time.Duration) { b.timeouts.recordRepeatedT
 // have timed out too. longTail says that any request can time out at the endpoint, so more evidence
 // is needed.
 func (b *Budget) SuppressesTimeouts(now time.Duration, longTail bool) bool {
-	return b.CreditsSuccesses() && b.timeouts.suppress(now, longTail)
+	return !b.rules.Load().noCluster && b.timeouts.suppress(now, longTail)
 }
 
 // Success records a successful attempt. In a cluster it earns tokens, unless the user has set
-// limits. There are thus few retries if almost everything fails, and every failure can be retried
+// a Ratio. There are thus few retries if almost everything fails, and every failure can be retried
 // if half of the attempts succeed. Package limiter bounds how many retries are in flight. Like
 // FirstAttempt, a success earns nothing while retries are off.
 // afterTimeout says that the attempt was the retry of a timeout.
@@ -259,13 +268,21 @@ func (b *Budget) Success(afterTimeout bool) {
 	if afterTimeout || b.timeouts.needsSuccess() {
 		b.timeouts.recordSuccess(afterTimeout)
 	}
-	if limit := creditBurst + Tokens(b.surplus.Load()); b.CreditsSuccesses() && !b.bucket.holds(limit) && b.shared.Mode() != coord.RetryNone {
-		b.bucket.Earn(b.rules.Load().success, limit)
+	r := b.rules.Load()
+	if r.success == 0 {
+		return
+	}
+	if limit := r.size() + Tokens(b.surplus.Load()); !b.bucket.holds(limit) && b.shared.Mode() != coord.RetryNone {
+		b.bucket.Earn(r.success, limit)
 	}
 }
 
 // CreditsSuccesses reports whether successes earn tokens.
 func (b *Budget) CreditsSuccesses() bool { return b.rules.Load().success > 0 }
+
+// Fixed reports whether the rules state a bound on the retries, which attempts from a wait queue must
+// keep too.
+func (b *Budget) Fixed() bool { return b.rules.Load().fixed }
 
 // Hard reports whether the budget states an upper limit for all retries; see Rules.Hard.
 func (b *Budget) Hard() bool { return b.rules.Load().hard }
@@ -285,8 +302,8 @@ func (b *Budget) FirstAttemptFast(mode coord.Mode) bool {
 	if mode == coord.RetryNone || b.shared.Burns() != b.bucket.Drains() {
 		return false
 	}
-	if b.CreditsSuccesses() && b.bucket.holds(creditBurst+Tokens(b.surplus.Load())) {
-		return true // The default bucket is full, as it is for nearly all healthy calls.
+	if r := b.rules.Load(); r.burst > 0 && b.bucket.holds(r.burst+Tokens(b.surplus.Load())) {
+		return true // The bucket is full, as it is for nearly all healthy calls.
 	}
 	if limit := b.limit(); !b.bucket.holds(limit) {
 		b.bucket.Earn(b.rules.Load().ratio, limit)
@@ -429,14 +446,10 @@ func (b *Budget) limit() Tokens { return b.size() + Tokens(b.surplus.Load()) }
 // size returns the capacity of the bucket, excluding tokens that it collects for lending.
 func (b *Budget) size() Tokens {
 	switch r := b.rules.Load(); {
-	case r.success > 0:
-		return creditBurst
+	case r.burst != 0:
+		return r.size()
 	case b.standalone(r):
 		return Of(DefaultBurst)
-	case r.burst > 0:
-		return r.burst
-	case r.burst < 0:
-		return One
 	}
 	c, limit := b.shared.ClusterSize(), Of(MaxClusterBurst)
 	if !c.Small() {

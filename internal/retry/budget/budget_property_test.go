@@ -1,6 +1,7 @@
 package budget_test
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -44,11 +45,11 @@ func bound(r Rules, cluster bool, width int) (ratio, success, stipend, saved flo
 		saved = DefaultBurst
 	}
 	ratio = max(ratio, 0)
-	if free := r.MaxRatio == 0 && r.Ratio == 0 && r.MaxMembers == 0; cluster && r.Burst == 0 && (r.MaxRatio > ratio || free) {
-		success, saved = SuccessCredit, CreditBurst
-		if !free {
-			success = min(success, r.MaxRatio-ratio)
-		}
+	if cluster && (r.Ratio == 0 || r.MaxRatio > 0) {
+		success = max(min(SuccessCredit, cmp.Or(r.MaxRatio, DefaultMaxRatio)-ratio), 0)
+	}
+	if success > 0 && r.Burst == 0 {
+		saved = CreditBurst
 	}
 	return ratio, success, max(stipend, 0), saved
 }

@@ -7,7 +7,7 @@ package budget
 // The defaults of retry.Policy.
 const (
 	DefaultMaxAttempts = 3
-	CreditMaxAttempts  = 5 // replaces DefaultMaxAttempts if successes earn tokens
+	CreditMaxAttempts  = 5 // replaces DefaultMaxAttempts in a group and in a cluster
 )
 
 // The defaults of retry.BudgetConfig. The golden traces in internal/sim/script depend on
@@ -29,14 +29,14 @@ const (
 )
 
 // MaxAttempts returns how many attempts a call may make. A configured number of 0 means the
-// default, which is higher if successes earn tokens.
+// default, which is higher in a group and in a cluster.
 func MaxAttempts(configured int, b *Budget) int {
 	switch {
 	case configured < 0:
 		return 1
 	case configured > 0:
 		return configured
-	case b != nil && b.CreditsSuccesses():
+	case b != nil && !b.rules.Load().noCluster:
 		return CreditMaxAttempts
 	}
 	return DefaultMaxAttempts

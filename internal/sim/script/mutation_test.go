@@ -23,8 +23,8 @@ var mutants = []struct {
 	start     int // seed of the first history, near one that is known to notice; 0 means 1
 }{
 	{"G1", "retries cost nothing", "retry/budget/bucket.go", "CompareAndSwap(have, left)", "CompareAndSwap(have, have)", 0},
-	{"G1", "a success pays for ten times as many retries", "retry/budget/budget.go", "b.bucket.Earn(b.rules.Load().success, ", "b.bucket.Earn(10*b.rules.Load().success, ", 0},
-	{"G1", "more retries are saved up", "retry/budget/budget.go", "return creditBurst", "return 2 * creditBurst", 0},
+	{"G1", "a success pays for ten times as many retries", "retry/budget/budget.go", "b.bucket.Earn(r.success, ", "b.bucket.Earn(10*r.success, ", 0},
+	{"G1", "more retries are saved up", "retry/budget/budget.go", "v.burst = creditBurst", "v.burst = 2 * creditBurst", 0},
 	{"G3", "the most restrictive steward decides", "cluster/member/advice.go", "return f[1]\n", "return f[0]\n", 0},
 	{"G3", "one fresh verdict will do", "cluster/member/advice.go", "if n < 2 {", "if f := fresh[:n]; n == 1 { fresh[1], n = f[0], 2 }\n\tif n < 2 {", 0},
 	{"G3", "a stale verdict seconds a fresh one", "cluster/member/verdict.go", "return now-h.asOf < valid\n", "return now-h.asOf < 9*valid\n", 0},

@@ -99,7 +99,7 @@ func TestFollowsWithAnOvertakenRequest(t *testing.T) {
 // Overlapping calls leave a streak of failures that outlasts a window which advances in steps. A
 // neutral outcome is no such step, so the streak has expired when the last calls fail.
 func TestFollowsWithALateNeutralOutcome(t *testing.T) {
-	tr := trace{Config: Config{Window: time.Second, ConsecutiveFailures: 3}, Alone: true, Steps: []step{
+	tr := trace{Config: Config{Window: time.Second, OpenTimeout: 10 * time.Second, ConsecutiveFailures: 3}, Alone: true, Steps: []step{
 		{Do: begin, Attempt: 1},
 		{Do: begin, Attempt: 1},
 		{Do: wait, Wait: 200 * time.Millisecond},

@@ -141,7 +141,7 @@ func newPlain(from breaker.Config) original {
 		IsExcluded: func(err error) bool { return err == errAside },
 		ReadyToTrip: func(n gobreaker.Counts) bool {
 			all.Add(n.ConsecutiveFailures, n.TotalSuccesses)
-			if c.ConsecutiveFailures > 0 && n.ConsecutiveFailures >= uint32(c.ConsecutiveFailures) && !(c.AdaptiveStreak && all.ByChance(n.TotalFailures)) {
+			if c.ConsecutiveFailures > 0 && n.ConsecutiveFailures >= uint32(c.ConsecutiveFailures) && !(c.ConsecutiveFailures >= model.DefaultConsecutiveFailures && all.ByChance(n.TotalFailures)) {
 				return true
 			}
 			done := n.TotalFailures + n.TotalSuccesses

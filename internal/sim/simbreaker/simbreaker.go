@@ -34,7 +34,7 @@
 //  7. A breaker that has been open for half a second may be asked for an early probe. Each time
 //     such a probe times out, the wait for the next one doubles, up to the open time. A breaker
 //     with SoleEndpoint stays open only for that wait, and for two seconds at most. So does
-//     one outside a group that has the default thresholds, unless OpenTimeout is set.
+//     one outside a group, unless OpenTimeout is set.
 //  8. Unless OpenTimeout is set, a retry may follow a failed probe through the open breaker, once
 //     in 20 s. If it succeeds, a new life begins.
 package simbreaker

@@ -130,11 +130,9 @@ func drawTrace(t *rapid.T, sub subject) trace {
 	if tr.Config.MinRequests < 0 && tr.Config.ConsecutiveFailures < 0 {
 		tr.Alone = false // Otherwise the configuration would be invalid.
 	}
-	if rules := tr.Config.rules(); !rules.OwnThresholds {
-		// With only defaults a breaker probes early (rule 7). That hides its jitter from the test, and
-		// gobreaker cannot do it.
-		tr.Config.OpenTimeout = rules.OpenTimeout
-	}
+	// Without an OpenTimeout a breaker probes early (rule 7). That hides its jitter from the test, and
+	// gobreaker cannot do it.
+	tr.Config.OpenTimeout = tr.Config.rules().OpenTimeout
 	tr.Alone = tr.Alone || sub.jitter == jitterNone
 	kinds := []what{call, call, call, begin, begin, begin, land, land, land, wait, wait, edge, edge, edge, look, publish, publish}
 	if tr.Alone {

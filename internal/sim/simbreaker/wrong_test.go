@@ -189,7 +189,7 @@ func TestRareTraces(t *testing.T) {
 	// Two failures in the second bucket, then a success and a failure of attempts that began in the
 	// first one. That gives a row of one consecutive failure. When either bucket leaves the window,
 	// the row is not all the failures in the window, and so it stays.
-	inRow := Config{Window: 10 * second, MinRequests: -1, ConsecutiveFailures: 3}
+	inRow := Config{Window: 10 * second, OpenTimeout: 10 * second, MinRequests: -1, ConsecutiveFailures: 3}
 	crossed := []step{
 		begins, begins, waits(second), begins, begins,
 		{Do: land, Which: 2, Result: failure}, {Do: land, Which: 2, Result: failure},

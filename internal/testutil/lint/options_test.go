@@ -45,7 +45,7 @@ var options = []struct {
 	{"breaker.Config", map[string][]string{
 		"Window":              {"internal/model DefaultBreakerWindow"},
 		"MinRequests":         {"internal/model DefaultMinRequests"},
-		"FailureRatio":        {"internal/model DefaultFailureRatio", "internal/model overloadFailureRatio"},
+		"FailureRatio":        {"internal/model DefaultFailureRatio"},
 		"ConsecutiveFailures": {"internal/model DefaultConsecutiveFailures"},
 		"OpenTimeout":         {"internal/model DefaultOpenTimeout"},
 	}},

@@ -118,7 +118,7 @@ func TestCallsThatALastingOverloadEnds(t *testing.T) {
 		r, c := newRig(), new(Call)
 		r.join(c, tc.request)
 		r.main.overloaded, r.main.overloadedSince = true, r.now-tc.age
-		r.evict(&r.main, false)
+		r.evict(r.now, &r.main, false)
 		evicted, declined := c.outcome == Evicted, r.join(new(Call), tc.request) == Declined
 		if evicted != tc.evicted || declined != tc.declined {
 			t.Errorf("%s: evicted %v and declined %v, want %v and %v", tc.name, evicted, declined, tc.evicted, tc.declined)

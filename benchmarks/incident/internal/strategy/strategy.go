@@ -105,7 +105,7 @@ type Configuration int
 const (
 	Defaults       Configuration = iota // only the call's deadline
 	WithTimeout                         // the defaults, and the attempt timeout of the other strategies
-	SharedSchedule                      // also their attempts and delays, which deny calls the full wait
+	SharedSchedule                      // also their attempts and delays
 )
 
 // String describes the configuration.

@@ -16,7 +16,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
@@ -41,7 +40,6 @@ type outage struct {
 	name     string
 	grpc     bool
 	retry    retry.Policy
-	breaker  breaker.Config
 	rate     float64 // calls per second of all replicas
 	deadline time.Duration
 	seed     uint64 // of the calls; 0 draws one
@@ -57,7 +55,6 @@ type outage struct {
 // A result is what the calls from the onset on have met, in percent of them.
 type result struct {
 	failed  float64
-	atOnce  float64 // calls that fail within 100 ms
 	evicted float64 // calls that wait until the server is back, and fail with over a tenth of their time left
 	delayed float64 // calls after the fault that take over a quarter of their deadline
 	lateRPS float64 // requests per second in the second half of the fault
@@ -114,7 +111,7 @@ func (o outage) run(t testing.TB, service string, members []*gossip.Cluster) res
 
 	back := onset + o.length
 	times := testbed.Arrivals(cmp.Or(o.seed, random.Uint64()), 0, o.rate, back+afterFault)
-	var failed, atOnce, evicted, delayed atomic.Int32
+	var failed, evicted, delayed atomic.Int32
 	testbed.Drive(t.Context(), start, times, func(i int) {
 		ctx, cancel := context.WithTimeout(context.Background(), o.deadline)
 		defer cancel()
@@ -129,9 +126,6 @@ func (o outage) run(t testing.TB, service string, members []*gossip.Cluster) res
 			return
 		}
 		failed.Add(1)
-		if ended-times[i] < sec/10 {
-			atOnce.Add(1)
-		}
 		if times[i] < back && ended > back+sec/2 && ended-times[i] < o.deadline*9/10 {
 			evicted.Add(1)
 		}
@@ -139,7 +133,6 @@ func (o outage) run(t testing.TB, service string, members []*gossip.Cluster) res
 	percent := 100 / float64(testbed.Count(times, onset, back+afterFault))
 	return result{
 		failed:  percent * float64(failed.Load()),
-		atOnce:  percent * float64(atOnce.Load()),
 		evicted: percent * float64(evicted.Load()),
 		delayed: percent * float64(delayed.Load()),
 		lateRPS: float64(testbed.Count(primary.Arrived(), back-o.length/2, back)) / (o.length / 2).Seconds(),
@@ -196,7 +189,6 @@ func (o outage) newClient(t testing.TB, service string, member *gossip.Cluster, 
 		Cluster:   member,
 		Endpoints: []failover.Endpoint{{URL: scheme + "primary:80"}},
 		Retry:     o.retry,
-		Breaker:   o.breaker,
 		Logger:    slog.New(slog.DiscardHandler),
 	}
 	if o.standby > 0 {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
@@ -98,14 +97,6 @@ func TestTheBacklogReachesAServerThatComesBackSlower(t *testing.T) {
 		delayed += r.delayed / float64(len(results))
 	}
 	atMost(t, o, "the mean percentage of delayed calls", delayed, 10)
-}
-
-// The breaker would have opened, had the cluster not spared it the attempts.
-func TestAConfiguredBreakerStillFailsFastInAHang(t *testing.T) {
-	o := outage{name: "breaker", breaker: breaker.Config{ConsecutiveFailures: 3}, fault: drops, capacity: 1000, length: 20 * sec, rate: 10, deadline: 8 * sec}
-	if r := inCluster(t, 6, []outage{o})[0]; r.atOnce < r.failed/4 {
-		t.Errorf("%.0f %% of the calls fail, but only %.0f %% at once", r.failed, r.atOnce)
-	}
 }
 
 func meanFailed(results []result) (mean float64) {

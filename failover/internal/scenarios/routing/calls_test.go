@@ -135,10 +135,14 @@ func TestTimeoutsInAWrapper(t *testing.T) {
 	}
 }
 
-func TestWaitForASlotLeavesTimeForAFallback(t *testing.T) {
+func TestMaxWaitLeavesTimeForAFallback(t *testing.T) {
 	for _, attempts := range []int{1, 3} {
 		calltest.InVirtualTime(t, fmt.Sprint(attempts), func(t *testing.T) {
-			g := calltest.NewGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Retry: retry.Policy{MaxAttempts: attempts}})
+			g := calltest.NewGroup(t, failover.Config{
+				Endpoints: []failover.Endpoint{{Name: "a"}},
+				Retry:     retry.Policy{MaxAttempts: attempts},
+				Queue:     failover.QueueConfig{MaxWait: 400 * ms},
+			})
 			handler := make(chan struct{}, 1)
 			call := func(ctx context.Context) error {
 				err := g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error {

@@ -85,7 +85,7 @@ func TestWhichCallsLeaveAnOverdueEndpoint(t *testing.T) {
 		"a standby with a queue": {pause: 3 * time.Second, queues: true, min: 1, max: 15},
 		"long polls":             {pause: 3 * time.Second, mark: breaker.WithLongPoll},
 		"an AttemptTimeout":      {pause: 3 * time.Second, config: failover.Config{Retry: retry.Policy{AttemptTimeout: 8 * time.Second}}},
-		"breaker thresholds":     {pause: 3 * time.Second, config: failover.Config{Breaker: breaker.Config{ConsecutiveFailures: 5}}},
+		"breaker thresholds":     {pause: 3 * time.Second, config: failover.Config{Breaker: breaker.Config{ConsecutiveFailures: 5}}, min: 45, max: 52},
 		"active/passive":         {pause: 3 * time.Second, config: failover.Config{ActivePassive: &failover.ActivePassive{TwoWay: true}}},
 	} {
 		calltest.InVirtualTime(t, name, func(t *testing.T) {

@@ -32,13 +32,12 @@ func (p *workerPool) enqueue(work time.Duration) time.Duration {
 // The standby is 90 % full, and requests queue there for up to 200 ms while it is slow.
 func TestCallsThatCannotWaitQueueAtABusyStandbyZone(t *testing.T) {
 	for name, c := range map[string]struct {
-		policy   retry.Policy
 		queue    failover.QueueConfig
 		failFast bool
 	}{
 		"the defaults":     {},
 		"fail-fast":        {failFast: true},
-		"MaxAttempts: 2":   {policy: retry.Policy{MaxAttempts: 2}},
+		"no queue":         {queue: failover.QueueConfig{MaxWait: -1}},
 		"a short MaxWait":  {queue: failover.QueueConfig{MaxWait: 100 * ms}},
 		"a small MaxCalls": {queue: failover.QueueConfig{MaxCalls: 5}},
 	} {
@@ -46,7 +45,6 @@ func TestCallsThatCannotWaitQueueAtABusyStandbyZone(t *testing.T) {
 			g := calltest.NewGroup(t, failover.Config{
 				Zone:      "a",
 				Endpoints: []failover.Endpoint{{Name: "a", Zone: "a"}, {Name: "b", Zone: "b"}},
-				Retry:     c.policy,
 				Queue:     c.queue,
 			})
 			began := time.Now()
