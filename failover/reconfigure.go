@@ -252,7 +252,7 @@ func (g *Group) install(c *snapshot) {
 		for _, t := range g.table.Load().targets {
 			t.Shared.ForgetLimit()
 		}
-		g.queue.Load().Recovered(0)
+		g.queue.Load().Recovered()
 	}
 	for _, t := range g.table.Load().targets {
 		// health.Breaker lacks this method, because its package cannot import breaker.Config.

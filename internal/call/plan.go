@@ -231,6 +231,9 @@ func retryIsFutile(s *State) bool {
 	if s.GaveUp {
 		return true // It has had its wait.
 	}
+	if s.Futile {
+		return true // It would only take the place of another request at a full server.
+	}
 	if s.Queued != 0 && s.Saturated {
 		return true // A retry would bypass the queue of a saturated server.
 	}

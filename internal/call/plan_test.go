@@ -197,6 +197,7 @@ func TestRuleThatChoosesBetweenQueueAndRetry(t *testing.T) {
 		{"the queue is full", func(x *scene) { x.s.Queued, x.s.Blameless = waitqueue.Full, true }, 7},
 		{"the same at a saturated server", func(x *scene) { x.s.Queued, x.s.Saturated = waitqueue.Full, true }, 10},
 		{"a schedule at a saturated server", func(x *scene) { x.l.Queue, x.s.Saturated = false, true }, 7},
+		{"a schedule at a server that is certainly full", func(x *scene) { x.l.Queue, x.s.Futile = false, true }, 10},
 		{"declined in an outage", func(x *scene) { x.s.Queued, x.s.Blameless = waitqueue.Declined, true }, 10},
 		{"declined after a chance failure", func(x *scene) { x.s.Queued = waitqueue.Declined }, 7},
 		{"its only attempt may have had an effect", func(x *scene) { x.l.Sends, x.s.reached = 1, 0 }, 3},

@@ -31,9 +31,9 @@ func (c *libraryClient) waitQueue() *waitQueue {
 }
 
 // Recovered implements upstream.WaitQueue.
-func (q *waitQueue) Recovered(downFor time.Duration) {
+func (q *waitQueue) Recovered() {
 	now := q.m.local(q.m.w.now)
-	q.Core.Recovered(now, downFor)
+	q.Core.Recovered(now)
 	q.schedule(now, now)
 }
 
@@ -150,7 +150,7 @@ func (c *libraryClient) leave(a *Attempt) progress {
 	if c.timeLeft(a) > 0 {
 		c.queue.Expire(c.now(), t.place)
 	} else {
-		c.queue.Cancel(c.now(), t.place)
+		c.queue.Cancel(t.place)
 	}
 	c.queue.wake(a)
 	t.GaveUp, t.Denied, t.view.Mode = true, nil, coord.RetryAll // the queue has paced the attempt

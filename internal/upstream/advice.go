@@ -39,7 +39,7 @@ func (e *Endpoint) update(next func(was *model.Advice) model.Advice) {
 	}
 	if is.Outage.EndsOutage(was.Outage) {
 		for _, q := range e.service.queues() {
-			q.Recovered(e.tally().gate.openFor(is.AsOf))
+			q.Recovered()
 		}
 	}
 	if is.RetriesOff != was.RetriesOff && is.Outage.Down() { // the shared breaker sends the others back

@@ -2,7 +2,6 @@ package upstream
 
 import (
 	"slices"
-	"time"
 
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
@@ -11,7 +10,7 @@ import (
 type WaitQueue interface {
 	Len() int
 	Status() waitqueue.Status
-	Recovered(downFor time.Duration)
+	Recovered()
 	Flush()
 	Closed() bool
 }

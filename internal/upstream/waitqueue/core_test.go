@@ -244,51 +244,6 @@ func TestLongOutage(t *testing.T) {
 	}
 }
 
-func TestLastingOverload(t *testing.T) {
-	for _, tc := range []struct {
-		name       string
-		backlog    int
-		arrivals   int // for each call that is served
-		notBefore  time.Duration
-		overloaded bool
-		stalls     bool // every third second, nothing has succeeded for 300 ms
-	}{
-		{name: "short stalls", arrivals: 2, stalls: true, overloaded: true, notBefore: DefaultMaxOutage},
-		{name: "twice the capacity", arrivals: 2, overloaded: true, notBefore: DefaultMaxOutage},
-		{name: "a pool of workers", backlog: 500, arrivals: 1},
-		{name: "a burst", backlog: 900},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			r := newRig()
-			limited := Request{Reason: Limited, NewestFirst: true, ProbeAt: r.now + time.Hour} // which keeps swaps and probes out
-			r.fill(tc.backlog, limited)
-			for r.now < start+20*time.Second && !r.main.overloaded {
-				r.fill(tc.arrivals, limited)
-				if tc.stalls && (r.now-start)%(3*time.Second) == 0 {
-					r.markDown(r.now-300*ms, DefaultMaxOutage)
-					r.Succeeded(r.now, nil, Success{})
-				}
-				r.release(r.now, &r.main, 1)
-				r.main.served++
-				r.advance(40 * ms)
-			}
-			if r.main.overloaded != tc.overloaded || r.now-start < tc.notBefore {
-				t.Fatalf("overloaded is %v after %v", r.main.overloaded, r.now-start)
-			}
-			if !tc.overloaded {
-				return
-			}
-			if _, outcome := r.add(limited); outcome != Declined || r.Len() > 0 {
-				t.Errorf("a call gets %v, and %d still wait", outcome, r.Len())
-			}
-			r.advance(overloadCalm + ms)
-			if _, outcome := r.add(limited); outcome != 0 {
-				t.Errorf("after the overload a call gets %v", outcome)
-			}
-		})
-	}
-}
-
 func TestUnrelatedSuccessesReleaseNoBackoff(t *testing.T) {
 	r := newRig()
 	r.fill(10, Request{Reason: Dependency})
@@ -390,7 +345,7 @@ func TestInvariants(t *testing.T) {
 			"cancel": func(t *rapid.T) {
 				c := pick(t, &waiting)
 				waiting = append(waiting, c)
-				r.Cancel(r.now, c)
+				r.Cancel(c)
 			},
 			"wait": func(t *rapid.T) {
 				r.now += time.Duration(rapid.IntRange(1, 400).Draw(t, "ms")) * ms

@@ -159,7 +159,7 @@ func TestQueueReportsAnOutage(t *testing.T) {
 	}{
 		{"it goes on", func(*waitqueue.Queue) {}, true, true, 1},
 		{"an override changes", (*waitqueue.Queue).Flush, false, true, 0},
-		{"another process sees a recovery", func(q *waitqueue.Queue) { q.Recovered(0) }, false, false, 0},
+		{"another process sees a recovery", func(q *waitqueue.Queue) { q.Recovered() }, false, false, 0},
 	} {
 		virtualtime.Test(t, func(t *testing.T) {
 			q := newQueue()
@@ -189,7 +189,7 @@ func TestQueueReportsAnOutage(t *testing.T) {
 func TestUnusedQueueReportsNothing(t *testing.T) {
 	for name, q := range map[string]*waitqueue.Queue{"nil": nil, "new": newQueue()} {
 		q.Flush()
-		q.Recovered(0)
+		q.Recovered()
 		q.Close()
 		if _, _, holds := q.Holds(); holds || q.Watching() || q.Urgent() || q.InShortOutage() || q.Ahead() != 0 {
 			t.Errorf("a %s queue reports trouble", name)

@@ -76,7 +76,7 @@ func TestCallsThatASuccessReleases(t *testing.T) {
 		{"but not for a backlog", func(r *rig, c *Call) { full(r, Request{Reason: Limited}); r.main.rate = 1 }, 0},
 		{"a rate limit does not", func(r *rig, c *Call) { full(r, Request{Reason: Limited, Paced: true}) }, 0},
 		{"none at a saturated server", func(r *rig, c *Call) { r.saturate() }, 0},
-		{"one for each third success there", func(r *rig, c *Call) { r.saturate(); r.streak = 2 }, 1},
+		{"until it has served many in a row", func(r *rig, c *Call) { r.saturate(); r.streak = recoveredStreak }, 2},
 		{"the last throttled call releases the main lane", func(r *rig, c *Call) { r.join(c, Request{Reason: Throttled}); r.startProbe(r.now, c); r.TakeWoken() }, 2},
 	}.check(t, func(r *rig, c *Call) {
 		r.probeWith(c)

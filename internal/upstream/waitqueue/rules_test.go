@@ -63,4 +63,4 @@ func (r *rig) setLoad(factor float64) {
 }
 
 // saturate makes the server one that is slow and has just rejected a request.
-func (r *rig) saturate() { r.lastRejection, r.lastFailed, r.slowShare = r.now, r.now, 1 }
+func (r *rig) saturate() { r.lastRejection, r.lastFailed, r.queueing.score = r.now, r.now, maxScore }

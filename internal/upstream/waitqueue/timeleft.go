@@ -134,7 +134,6 @@ func (q *Core) next(now time.Duration, l *lane) *Call {
 		if mayFit && len(l.calls) == 1 && l.inFlight == 0 {
 			return c // No other response would test the suspected latency.
 		}
-		l.miss(now, c)
 		if mayFit || c.request.mayOutwaitLatency() {
 			q.setAside(c, wanted)
 		} else {

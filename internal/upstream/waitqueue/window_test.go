@@ -37,7 +37,7 @@ func TestWindowAfterAFailure(t *testing.T) {
 		{"a steady latency keeps it", func(r *rig, c *Call) { r.setLoad(1.2); r.fail(c) }, window{size: 8}},
 		{"so does a call outside the window", func(r *rig, c *Call) { r.setLoad(1.5); r.Done(r.now, c); r.fail(c) }, window{size: 8}},
 		{"a rejection frees the place", func(r *rig, c *Call) { r.join(c, Request{}) }, window{size: 8}},
-		{"a cancellation frees it", func(r *rig, c *Call) { r.Cancel(r.now, c) }, window{size: 8}},
+		{"a cancellation frees it", func(r *rig, c *Call) { r.Cancel(c) }, window{size: 8}},
 	}.check(t, func(r *rig, c *Call) { r.probeWith(c); r.main.size = 8 }, func(r *rig, c *Call) window { return r.main.window })
 }
 
@@ -49,7 +49,7 @@ func TestWindowAfterAnOutage(t *testing.T) {
 		{"a short gap is no outage", func(r *rig, c *Call) { r.now += 100 * ms }, window{size: 8}},
 		{"the rate ends with the backlog", func(r *rig, c *Call) { r.main.rate = 7; r.close() }, window{size: 8}},
 	}.check(t, func(r *rig, c *Call) { r.fill(10, Request{Reason: Unavailable}); r.main.size = 8 }, func(r *rig, c *Call) window {
-		r.Recovered(r.now, 0)
+		r.Recovered(r.now)
 		return r.main.window
 	})
 }

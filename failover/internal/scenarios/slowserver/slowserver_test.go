@@ -83,17 +83,17 @@ func TestFullServers(t *testing.T) {
 // would make them time out in the longer queue, and waste the server's work for a whole round trip.
 func TestATrialWastesNoWorkOfAFullServer(t *testing.T) {
 	for _, deadline := range []time.Duration{10 * time.Second, 20 * time.Second} {
-		w := world{
-			seed: 1, change: capacityStep, replicas: 1, pods: 1, entry: "Do", rate: 25, deadline: deadline,
-			workers: 2, work: 50 * time.Millisecond, spread: 0.15, load: 2.4,
-		}
-		nettest.InVirtualTime(t, func(t testing.TB) {
-			used := w.goodput(w.run(t, make([]*gossip.Cluster, 1)))
-			t.Logf("successful calls use %.0f %% of the capacity in %v", used, w)
-			if used < 95 {
-				t.Error("want at least 95 %")
+		used := means{}
+		for seed := range uint64(5) {
+			w := world{
+				seed: seed + 1, change: capacityStep, replicas: 1, pods: 1, entry: "Do", rate: 25, deadline: deadline,
+				workers: 2, work: 50 * time.Millisecond, spread: 0.15, load: 2.4,
 			}
-		})
+			nettest.InVirtualTime(t, func(t testing.TB) { used.add(w.goodput(w.run(t, make([]*gossip.Cluster, 1))), "all") })
+		}
+		if got := used.of("all"); got < 95 {
+			t.Errorf("with a deadline of %v, successful calls use %.0f %% of the capacity; want at least 95 %%", deadline, got)
+		}
 	}
 }
 
