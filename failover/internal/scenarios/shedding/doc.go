@@ -16,17 +16,17 @@
 //
 //	failed calls, %               plain   3 replicas    12 replicas   30 replicas
 //	free rejections               40      30, 30        33, 33
-//	costly rejections             53      46, 47        53, 51        66, 54
-//	the same, fail-fast calls     53      56, 55        60, 56        67, 60
-//	the same, a wide latency      53      51, 50        64, 52
-//	random failures               39      1, 2          2, 3
+//	costly rejections             53      47, 46        53, 50        65, 54
+//	the same, fail-fast calls     53      56, 55        60, 57        67, 60
+//	the same, a wide latency      53      51, 50        63, 52
+//	random failures               39      2, 2          3, 2
 //	the same, fail-fast calls     39      2, 2          2, 2          2, 3
 //
 //	requests for each call
 //	free rejections               1       1.06, 1.04    1.14, 1.10
-//	costly rejections             1       1.03, 1.03    1.18, 1.10    1.55, 1.21
-//	the same, fail-fast calls     1       1.08, 1.05    1.21, 1.09    1.43, 1.20
-//	the same, a wide latency      1       1.16, 1.08    1.48, 1.13
+//	costly rejections             1       1.04, 1.03    1.19, 1.10    1.55, 1.21
+//	the same, fail-fast calls     1       1.08, 1.05    1.21, 1.13    1.43, 1.20
+//	the same, a wide latency      1       1.18, 1.08    1.45, 1.13
 //
 // Each replica detects the server's queue from its own responses. The fewer it gets, and the more their
 // latency varies, the more retries it sends first.
