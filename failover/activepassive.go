@@ -19,13 +19,13 @@ import (
 // Once a call has succeeded after a switch, the entry that was left is deposed. The fleet does not
 // return to it, even if calls fail meanwhile, until its HealthCheck has returned ErrStandby or an
 // operator prefers it. See TwoWay for entries that cannot become stale. In a Cluster, give all
-// replicas the same settings and at most 20 entries, or their messages may have no room for the
-// deposed ones.
+// replicas the same settings and at most 20 entries, or the deposed ones may not fit into their
+// messages.
 //
 // Entries rank by their Priority, and then by their order; zones do not matter. Replicas recognize
 // an entry by the host and path of its URL, whatever its login is, and otherwise by its name. Calls
-// wait during a switch, whatever the retry settings are, unless Queue.MaxWait is negative or Await
-// is set without it. The mode cannot be combined with Config.Discover.
+// wait during a switch, whatever the retry settings are, unless Queue.MaxWait or Await is
+// negative. The mode cannot be combined with Config.Discover.
 //
 // This is not consensus. The sides of a network partition may use different endpoints, and the
 // group neither fences nor promotes a database.

@@ -9,7 +9,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/call"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
@@ -64,15 +63,12 @@ func (l *retryLoop) readView(ctx context.Context) {
 // checkRetryAt completes the route of a retry at t. If t would reject the retry, that may give the
 // call a reason to wait.
 func (l *retryLoop) checkRetryAt(ctx context.Context, t *target, to *call.Route) {
-	if to.Off == nil && !l.Last.TimedOut {
+	if to.Off == nil {
 		return // Nothing speaks against the retry.
 	}
 	var c call.Condition
 	now := clock.Now()
 	l.readCondition(now, t, &c)
-	if c.TimedOutWhileSlow(&l.Last) {
-		to.Mode, to.Off = coord.RetryNone, t.NoRetry()
-	}
 	if r := attempts.Classify(ctx, to.Off, false, nil); r.Err != nil && (l.Reason == 0 || r.OpenFor > 0) {
 		t.readExpectedHang(now, &r, &c)
 		l.Rejected(&l.Limits, &r, &c)

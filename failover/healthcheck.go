@@ -235,16 +235,16 @@ func (s *endpointStats) setCheckFailing(failing bool) {
 	}
 }
 
-// replacesUnthrottledSiblings reports whether the load of t has at least doubled, because siblings fail
-// their health check that have served their own share without a 429.
-func (t *target) replacesUnthrottledSiblings() bool {
+// replacesSiblings reports whether the load of t has at least doubled, because siblings fail their
+// health check.
+func (t *target) replacesSiblings() bool {
 	replaced, passing := 0, 0
 	for _, e := range t.group.table.Load().targets {
 		switch {
 		case e.disabled, e.Priority != t.Priority:
 		case !e.Evidence.FailsCheck():
 			passing++
-		case !e.Evidence.Throttles():
+		default:
 			replaced++
 		}
 	}

@@ -83,7 +83,6 @@ func TestIncidentWithoutCluster(t *testing.T) {
 			var w witness
 			var hangs atomic.Bool
 			g, run := w.alone(t, failover.Config{Zone: "eu-1a", Shadow: shadow, Cluster: (*gossip.Cluster)(nil)}, &hangs)
-			w.told() // New has logged that MaxAttempts shortens the wait.
 			run(5 * time.Second)
 			hangs.Store(true)
 			run(5 * time.Second)

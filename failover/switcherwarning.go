@@ -53,8 +53,8 @@ func describeSwitchWarning(w switchover.Warning) string {
 		return "member " + w.About + " runs another program with the same hosts but other ports, and switches together with this one; " +
 			"if these are different servers, give the two services different names"
 	case switchover.TooManyEntries:
-		return fmt.Sprintf("the replicas' messages may have no room for the deposed entries, or for the details "+
-			"of health checks; list at most %d Endpoints", switchover.MaxEntries)
+		return fmt.Sprintf("the deposed entries, or the details of health checks, may not fit into the replicas' "+
+			"messages; list at most %d Endpoints", switchover.MaxEntries)
 	}
 	return ""
 }

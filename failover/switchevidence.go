@@ -32,7 +32,8 @@ func (s *switcher) observe(t *target, o *outcome, r *attempts.Result) {
 	if t.group.hasLeft(t) {
 		return
 	}
-	if o.broke && !r.Mark.NoFault && health.IsLateCut(r, o.ended) {
+	lateCut := o.broke && health.IsLateCut(r, o.ended)
+	if lateCut && !r.Mark.NoFault {
 		s.warnOfLateCuts(t)
 	}
 	s.mu.Lock()
@@ -44,6 +45,7 @@ func (s *switcher) observe(t *target, o *outcome, r *attempts.Result) {
 	case o.Proper():
 		s.observeResponse(o, r)
 	case !o.Failed():
+	case lateCut: // A proxy may cut the streams of all entries.
 	case s.config.OneWay && o.broke && t.mayBeRoutineCut(r, o.ended):
 	case s.gaveUpEarly(o):
 		s.machine.Suspected(o.ended, o.began, o.retry)

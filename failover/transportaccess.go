@@ -12,12 +12,10 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/problems"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 	"github.com/murmuration-go/murmuration/internal/upstream"
-	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
 // transportAccess implements access.Group, which documents the methods. It is a separate type to
@@ -58,16 +56,6 @@ func (a transportAccess) TrackInFlight(endpoint string) *upstream.Open {
 		return t.inFlight.Open()
 	}
 	return nil
-}
-
-func (a transportAccess) StreamCompleted(endpoint string, began time.Duration) {
-	lasted := clock.Now() - began
-	if lasted < evidence.RoutineCutAfter {
-		return
-	}
-	if t := a.group.table.Load().find(endpoint); t != nil {
-		t.Evidence.StreamCompleted(lasted)
-	}
 }
 
 func (a transportAccess) MayWait(ctx context.Context) bool {

@@ -143,7 +143,7 @@ type (
 	Grant = membership.Grant
 	// Avoidance describes an ejection by outlier detection; see breaker.Avoidance.
 	Avoidance = membership.Avoidance
-	// Part is an endpoint's weight after load-based rebalancing; see breaker.Part.
+	// Part is an endpoint's weight after load balancing; see breaker.Part.
 	Part = membership.Part
 	// ClassShares has an admit ratio for each criticality class; see breaker.ClassShares.
 	ClassShares = membership.ClassShares

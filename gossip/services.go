@@ -73,7 +73,6 @@ func (c *cluster) refuseEndpoint(service, endpoint string) {
 // zero.
 func (c *cluster) newService(name string) *upstream.Service {
 	s := upstream.NewService(name)
-	s.OnRecovery(func(ep *upstream.Endpoint) { c.noteRecovery(name, ep) })
 	if !c.roster.Met() {
 		s.ClusterSize().BeginStandalone()
 	}

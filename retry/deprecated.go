@@ -220,7 +220,7 @@ func (c *Call) Divert(ctx context.Context, err error, latency time.Duration) boo
 // Failed ends the call with the error of its last attempt.
 func (c *Call) Failed(ctx context.Context, err error) {
 	c.record(ctx, err)
-	c.loop.End(clock.Now(), ctx.Err())
+	c.loop.End(ctx.Err())
 }
 
 // Err returns the error of a call that ended without success: a *Error if anything was

@@ -88,7 +88,7 @@ type Endpoint struct {
 	// decides that.
 	Avoided Avoidance `json:"avoided,omitzero"`
 
-	// Part is the endpoint's weight after load-based rebalancing: the fraction that it gets of its
+	// Part is the endpoint's weight after load balancing: the fraction that it gets of its
 	// configured share of this process's first attempts.
 	Part Part `json:"part,omitzero"`
 
@@ -210,7 +210,7 @@ type Grant = model.Grant
 // Avoidance describes an ejection by outlier detection. See breaker.Avoidance for its fields.
 type Avoidance = model.Avoidance
 
-// Part is an endpoint's weight after load-based rebalancing; see breaker.Part.
+// Part is an endpoint's weight after load balancing; see breaker.Part.
 type Part = model.Part
 
 // ClassShares has an admit ratio for each criticality class.

@@ -41,10 +41,6 @@
 // proportional to the difference. Differences in both directions then cancel out, and equally fast
 // endpoints get exactly their shares.
 //
-// A member of a large fleet makes too few calls to know much. The aggregators therefore publish
-// which share of the attempts drawn for a busy endpoint should be drawn again; see package
-// rebalance.
-//
 // If the first endpoint drawn is ejected (see package outlier), another one is drawn in its place,
 // except for the few probes that show whether it has recovered; see Table.ProbeTimeout.
 //
@@ -95,9 +91,6 @@ type View interface {
 	// EjectedShare returns the share of the first attempts drawn for the endpoint that should go to
 	// its siblings, because it is an outlier.
 	EjectedShare(endpoint int) model.Ratio
-	// RebalanceShare returns the share of the first attempts drawn for the endpoint that should be
-	// drawn again, because its siblings are less busy.
-	RebalanceShare(endpoint int) model.Share
 	// RecentLatency returns how long this member's last attempts at the endpoint took, in any unit,
 	// or 0 if that is unknown.
 	RecentLatency(endpoint int) float64

@@ -26,7 +26,6 @@ type known struct {
 	openFor                    []time.Duration
 	lost                       uint64
 	avoid                      map[int]model.Ratio
-	relief                     map[int]model.Share
 	avoidedFor                 time.Duration
 	latency                    []time.Duration
 	rand                       func() float64
@@ -57,7 +56,6 @@ func (k *known) Retries(i int) coord.Mode {
 	return coord.RetryAll
 }
 
-func (k *known) RebalanceShare(i int) model.Share { return k.relief[i] }
 func (k *known) RecentLatency(int) float64        { return 1 }
 func (k *known) InFlight(i int) int               { return k.calls[i] }
 func (k *known) Clean(i int) bool                 { return k.failed&(1<<i) == 0 }

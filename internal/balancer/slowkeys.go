@@ -25,9 +25,7 @@ const (
 )
 
 // slowerThanSiblings reports whether an endpoint's recent latency is far above that of the others
-// in set. Without calls it decays towards theirs, so the keys return by themselves. Following the
-// cluster's rebalancing as well was rejected: it added cache misses among healthy endpoints, and did
-// not clearly lower the tail latency.
+// in set. Without calls it decays towards theirs, so the keys return by themselves.
 func slowerThanSiblings(v View, set uint64, endpoint int) bool {
 	return exceedsSiblings(v, set, endpoint, v.RecentLatency(endpoint)/slowFactor, v.RecentLatency)
 }

@@ -36,7 +36,7 @@ func (t *Table) choose(v View, set uint64) int {
 }
 
 // bestOfTwo returns the endpoint one, which was drawn from set, or a less busy endpoint of set. It
-// also applies ejection and rebalancing.
+// also applies ejection.
 func (t *Table) bestOfTwo(v View, set uint64, one int) int {
 	sum := t.totalWeight(set)
 	if ejected := v.EjectedShare(one); ejected > 0 {
@@ -70,31 +70,20 @@ const errorShareMargin = .25
 
 // lessBusy returns one, or an endpoint of set that is likely to respond sooner. sum is the total weight of set.
 func (t *Table) lessBusy(v View, set uint64, one int, sum float64) int {
-	if v.RebalanceShare(one) > 0 {
-		one = t.rebalance(v, notEjected(v, set), one)
-	}
 	other := t.drawOther(v, set, one)
 	chance := moveProbability(t.load(v, one), t.load(v, other), sum)
-	if chance > 0 && v.Clean(other) && v.EjectedShare(other) == 0 && v.Retries(other) == coord.RetryAll && v.Rand() < chance*(1-v.RebalanceShare(other).Float()) {
+	if chance <= 0 || !takesMovedCalls(v, other) {
+		return one
+	}
+	if v.Rand() < chance {
 		return other
 	}
 	return one
 }
 
-// maxRedraws is how often an endpoint is drawn again at most for rebalancing. An endpoint that
-// gives up 95 % of its calls then still gets little more than 5 %.
-const maxRedraws = 8
-
-// rebalance returns one, or an endpoint of set that is drawn in its place.
-func (t *Table) rebalance(v View, set uint64, one int) int {
-	sum := t.totalWeight(set)
-	for range maxRedraws {
-		if share := v.RebalanceShare(one); share == 0 || v.Rand() >= share.Float() {
-			break
-		}
-		one = t.draw(v, set, sum)
-	}
-	return one
+// takesMovedCalls reports whether an endpoint is healthy enough to get calls that were drawn for another.
+func takesMovedCalls(v View, endpoint int) bool {
+	return v.Clean(endpoint) && v.EjectedShare(endpoint) == 0 && v.Retries(endpoint) == coord.RetryAll
 }
 
 // notEjected returns the endpoints in set that are not ejected.

@@ -5,8 +5,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-
-	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // fleet is a View of endpoints with calls in flight.
@@ -186,24 +184,6 @@ func TestHasSibling(t *testing.T) {
 		if got := table.HasSibling(i); got != want {
 			t.Errorf("endpoint %d: %v", i, got)
 		}
-	}
-}
-
-// TestRebalancing checks that an endpoint gives up the requested share of its calls, and none of
-// them to ejected endpoints.
-func TestRebalancing(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
-	table := NewTable("", tier(4, 0))
-	v := &known{rand: random.Float64, relief: map[int]model.Share{0: model.ShareOf(.5)}, avoid: map[int]model.Ratio{3: model.AdmitAll - 1}}
-	var got [4]float64
-	const n = 100_000
-	for range n {
-		var w selection
-		w.begin(&table, v)
-		got[w.at] += 1. / n
-	}
-	if math.Abs(got[0]-.2) > .01 || math.Abs(got[1]-.4) > .01 || got[3] > .001 {
-		t.Errorf("shares are %.3f, want a fifth for 0 and nothing for 3", got)
 	}
 }
 

@@ -193,6 +193,7 @@ func (l *Loop) payPerSecond(ctx context.Context, v *View) bool {
 func (l *Loop) reportWithheld(ctx context.Context, why error, v *View, held time.Duration) {
 	switch b := l.Policy.Budget; {
 	case b == nil || why == nil:
+	case l.denials > 1: // The same resend has been reported before.
 	case why == ErrBudgetExhausted:
 		b.Shared.Denied(v.Endpoint)
 		if b.Pooled() {

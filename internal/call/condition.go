@@ -32,6 +32,7 @@ type Condition struct {
 	SlowedDown       bool // that latency has recently been far above its usual value
 	LongTail         bool // its normal latency is so high that any request can time out
 	Overloaded       bool // the cluster restricts calls, or has just done so
+	Shedding         bool // the cluster has turned retries off, because more requests bring no more successes
 	Unreached        bool // the last attempt did not reach it
 	Clean            bool // its last attempts have succeeded, or there were none
 	Accepts          bool // its breakers admit calls; valid only if State.WatchesBreaker
@@ -63,6 +64,7 @@ func (c *Condition) Set(f *evidence.Facts, timeout time.Duration) {
 	c.HighBaseline = f.Limiter.HighBaseline
 	c.SlowedDown = f.Limiter.RecentSlowdown
 	c.Overloaded = a.Coordinated() && a.Degraded()
+	c.Shedding = a.ShowsShedding()
 	c.Unreached = f.Unreached
 	c.Clean = !f.Failed
 	c.Accepts = f.Accepts()

@@ -51,7 +51,7 @@ func TestRetryDelay(t *testing.T) {
 		{"up to the latency", func(x *scene) { x.v.Latency = 4 * sec }, 2 * sec},
 		{"up to two timeouts in a hang", func(x *scene) { x.v.MissingResponses, x.l.Timeout = true, 3*sec }, 3 * sec},
 		{"the upper half in an outage", func(x *scene) { x.s.Outage = true }, 750 * ms},
-		{"the whole range with the full wait", func(x *scene) { x.s.Outage, x.l.Queue = true, true }, sec / 2},
+		{"the whole range with a queue", func(x *scene) { x.s.Outage, x.l.Queue = true, true }, sec / 2},
 		{"Retry-After and up to a quarter more", func(x *scene) { x.s.Last.Pause = 8 * sec }, 9 * sec},
 		{"an earlier Retry-After of the endpoint", func(x *scene) { x.s.Last.Pause, x.v.Pause = sec, 8*sec }, 9 * sec},
 		{"not the Retry-After of another endpoint", func(x *scene) { x.s.Last.Pause, x.v.Moves = 8*sec, true }, sec / 2},

@@ -47,7 +47,6 @@ func TestEndDiscouragesUselessRetries(t *testing.T) {
 		{name: "no token", last: unknown, stop: ErrBudgetExhausted, want: true},
 		{name: "retries are off", last: unknown, stop: ErrRetriesOff, want: true},
 		{name: "one timeout", last: timedOut, stop: ErrNoTime},
-		{name: "a timeout at a slow endpoint", last: timedOut, at: Condition{HighBaseline: true}, want: true},
 		{name: "a timeout after a wait", last: timedOut, since: now, want: true},
 		{name: "a timeout in the client's retry", last: timedOut, before: 1, want: true},
 		{name: "a late failure in that retry", last: attempts.Result{Late: true}, before: 1, want: true},
@@ -64,7 +63,7 @@ func TestEndDiscouragesUselessRetries(t *testing.T) {
 				l := Loop{State: *stateAfter(&Limits{}, tc.at, tc.last)}
 				l.Start(&Policy{}, attempts.Of(attempts.Serve(t.Context(), tc.before, false)))
 				l.Since = tc.since
-				l.End(now, tc.stop)
+				l.End(tc.stop)
 				if got := l.Terms.Request().Discouraged(); got != tc.want {
 					t.Errorf("Discouraged = %v, want %v", got, tc.want)
 				}

@@ -18,8 +18,8 @@ func TestWhenACallMakesItsLastResort(t *testing.T) {
 		{"not in place of the last of MaxAttempts", func(x *scene) { x.l.Sends = 2 }, false},
 		{"not without an endpoint for it", func(x *scene) { noRetry(x); x.v.LastResort = false }, false},
 		{"not twice", func(x *scene) { noRetry(x); x.s.usedLastResort = true }, false},
-		{"it may cost a token", func(x *scene) { noRetry(x); x.l.Pays = true }, true},
-		{"not if that was denied", func(x *scene) { noRetry(x); x.l.Pays, x.s.Denied = true, ErrBudgetExhausted }, false},
+		{"it may cost a token", func(x *scene) { noRetry(x); x.l.FixedBudget = true }, true},
+		{"not if that was denied", func(x *scene) { noRetry(x); x.l.FixedBudget, x.s.Denied = true, ErrBudgetExhausted }, false},
 		{"a free one needs none", func(x *scene) { noRetry(x); x.s.Denied = ErrBudgetExhausted }, true},
 	}.check(t, base, func(x *scene) bool {
 		var step Step

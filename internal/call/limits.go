@@ -108,7 +108,7 @@ type Limits struct {
 	KeepTrying   bool
 	WaitForReady bool // it waits for an open local breaker until its context ends
 	Pauses       bool // it obeys a Retry-After even if no retry follows
-	Pays         bool // attempts from the queue cost a token
+	FixedBudget  bool // the budget also bounds the attempts in an outage; see budget.Budget.Fixed
 	Unrepeatable bool // the call itself rules out a second attempt, whatever the Settings
 	LongPoll     bool
 	Class        int // its priority class; see waitqueue.Request
@@ -128,7 +128,7 @@ func (l *Limits) Resolve(s *Settings, t *attempts.Terms, b *budget.Budget) {
 	l.Unrepeatable = !t.MayRepeat() || t.MaxAttempts(2) == 1
 	l.LongPoll = t.LongPoll
 	l.Class = int(t.Priority.Class)
-	l.Pays = b != nil && b.Fixed()
+	l.FixedBudget = b != nil && b.Fixed()
 	if t.FailFast {
 		return
 	}

@@ -58,7 +58,7 @@ func TestSettingsAndOptionsReachTheLimits(t *testing.T) {
 		options  options
 		holds    func(Limits) bool
 	}{
-		{"by default the queue is free", Settings{}, options{}, func(l Limits) bool { return !l.Pays && !l.Unrepeatable }},
+		{"by default the queue is free", Settings{}, options{}, func(l Limits) bool { return !l.FixedBudget && !l.Unrepeatable }},
 		{"one attempt is unrepeatable", Settings{}, options{Attempts: 1}, func(l Limits) bool { return l.Unrepeatable }},
 		{"options are passed on", Settings{}, options{LongPoll: true, WaitForReady: true}, func(l Limits) bool { return l.LongPoll && l.WaitForReady }},
 		{"a sheddable call does not queue", Settings{}, options{Priority: attempts.Priority{Class: criticality.Sheddable}}, func(l Limits) bool { return !l.Queue && l.Class == int(criticality.Sheddable) }},

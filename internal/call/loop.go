@@ -69,8 +69,7 @@ type Loop struct {
 	Waited waitqueue.Wait  // all its time in the queue, with the reason for the last wait
 	Stop   error           // why there is no further attempt; nil if the last error says it
 
-	EndedAt     time.Duration // when the call has failed
-	interrupted bool          // the caller has given up during a wait
+	interrupted bool // the caller has given up during a wait
 }
 
 // Start resolves the limits of the call. t must be the Terms of its context.
@@ -123,7 +122,7 @@ func (l *Loop) Next(ctx context.Context, now time.Duration, look func(), onJoin 
 			due = l.keepTrying(ctx, &step, look)
 		case LastResort:
 			v.Mode, v.Failover = coord.RetryAll, true
-			due = !l.Limits.Pays || l.payAtOnce(ctx, v, 0)
+			due = !l.Limits.FixedBudget || l.payAtOnce(ctx, v, 0)
 			l.usedLastResort = true
 		case Move:
 		}
@@ -173,14 +172,15 @@ func (l *Loop) awaitRelease(ctx context.Context, step *Step, v *View, onJoin fun
 	if !l.wait(ctx, step, onJoin) {
 		return false
 	}
-	if !l.Limits.Pays {
+	if l.ResendIsFree(&l.Limits, l.Place.ProbesOutage()) {
 		return true
 	}
-	if l.Last.Unreached {
-		return true // The last attempt put no load on the server.
-	}
 	v.Mode = coord.RetryAll // The queue has paced the attempt.
-	return l.payAtOnce(ctx, v, 0)
+	paid := l.payAtOnce(ctx, v, 0)
+	if !paid {
+		l.ResendDenied(&l.Limits)
+	}
+	return paid
 }
 
 // resume reports whether the cluster now allows the attempt of a call, and pays for it. held is the
@@ -248,18 +248,16 @@ func (l *Loop) fail(ctx context.Context, step *Step, v *View, held time.Duration
 	}
 	if step.Delay > 0 {
 		l.wait(ctx, step, nil)
-		v.Now = clock.Now()
 	}
 	if l.Denied == ErrRetriesOff && v.Off != nil && errors.Is(stop, v.Off) { // a breaker has opened during the backoff
 		stop = fmt.Errorf("%w; %w", ErrRetriesOff, stop)
 	}
-	l.End(v.Now, stop)
+	l.End(stop)
 }
 
 // End ends the call for the given reason, or if that is nil, for its last result. It tells the client
 // of the current request not to retry, if the reason also applies to that client's retries.
-func (l *Loop) End(now time.Duration, stop error) {
-	l.EndedAt = now
+func (l *Loop) End(stop error) {
 	l.Refund(l.Policy.Budget.Core())
 	l.Stop = stop
 	if stop == nil {

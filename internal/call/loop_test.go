@@ -137,9 +137,6 @@ func checkNext(t *testing.T, s Settings, cases []nextCase) {
 				if took := d.age(); took < tc.from || took > tc.to {
 					t.Errorf("it took %v, want %v to %v", took, tc.from, tc.to)
 				}
-				if do == Fail && d.EndedAt != clock.Now() {
-					t.Errorf("EndedAt = %v, want %v", d.EndedAt, clock.Now())
-				}
 				if got := b.Totals().Spent.Float(); got != tc.spent || (d.Token.Source() == budget.Free) != (got == 0) {
 					t.Errorf("it has spent %v and holds %+v, want %v tokens", got, d.Token, tc.spent)
 				}

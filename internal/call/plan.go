@@ -130,6 +130,7 @@ func planWait(l *Limits, s *State, v *View, step *Step) (rule uint8, do Action) 
 	// usual backoff would fail too.
 	mayQueue := queueRequest(l, s, v, &step.Request)
 	if mayQueue && queuesFirst(l, s, v) {
+		step.Stop = s.Denied
 		return 6, Queue
 	}
 
@@ -138,7 +139,7 @@ func planWait(l *Limits, s *State, v *View, step *Step) (rule uint8, do Action) 
 	// budget has a token. A call that the queue has given up on gets no retry.
 	attemptsLeft := s.counted()+s.unsent < l.Attempts && s.rounds == 0
 	var withheld error
-	if v.Next == Again && attemptsLeft && !retryIsFutile(s) {
+	if v.Next == Again && attemptsLeft && !getsNoRetry(s) {
 		var delay time.Duration
 		delay, withheld = retryDelay(l, s, v)
 		if withheld == nil {
@@ -194,7 +195,7 @@ func hasLastResort(l *Limits, s *State, v *View) bool {
 	if !v.LastResort || s.usedLastResort {
 		return false
 	}
-	return !l.Pays || s.Denied == nil
+	return !l.FixedBudget || s.Denied == nil
 }
 
 // queuesFirst reports whether the call joins the queue instead of making its usual retries. It does
@@ -223,15 +224,15 @@ func queuesFirst(l *Limits, s *State, v *View) bool {
 	return pause > 0 || s.At.MissingResponses || s.Reason == waitqueue.Limited
 }
 
-// retryIsFutile reports whether the call gets no retry, even if it has attempts left.
-func retryIsFutile(s *State) bool {
+// getsNoRetry reports whether the call gets no retry, even if it has attempts left.
+func getsNoRetry(s *State) bool {
 	if s.Last.Rejected {
 		return true // A call within the attempt was rejected.
 	}
 	if s.GaveUp {
 		return true // It has had its wait.
 	}
-	if s.Futile {
+	if s.CertainlyFull {
 		return true // It would only take the place of another request at a full server.
 	}
 	if s.Queued != 0 && s.Saturated {

@@ -176,7 +176,7 @@ func (x *scene) rule() uint8 {
 }
 
 func TestRuleThatChoosesBetweenQueueAndRetry(t *testing.T) {
-	base := newScene(fullWait, unavailable)
+	base := newScene(defaultWait, unavailable)
 	base.v.Next, base.v.Endpoints = Again, 1
 	rules[uint8]{
 		{"a dependency is down", func(x *scene) { x.s.Reason = waitqueue.Dependency }, 6},
@@ -189,7 +189,7 @@ func TestRuleThatChoosesBetweenQueueAndRetry(t *testing.T) {
 		{"it has tried every endpoint", func(x *scene) { x.s.Outage, x.v.AnyHealthy = true, true }, 6},
 		{"a healthy endpoint is left", func(x *scene) { x.s.Outage, x.v.AnyHealthy, x.v.Endpoints = true, true, 2 }, 7},
 		{"a bad certificate at another endpoint", func(x *scene) { x.s.Last, x.v.Moves = certificate, true }, 7},
-		{"the full wait needs no attempt left", func(x *scene) { x.s.unsent = 4 }, 8},
+		{"the queue needs no attempt left", func(x *scene) { x.s.unsent = 4 }, 8},
 		{"a schedule needs one", func(x *scene) { x.s.unsent, x.l.Queue = 4, false }, 10},
 		{"a schedule needs time for its backoff", func(x *scene) { x.l.Queue, x.v.Left, x.s.Last.Pause = false, sec, sec }, 10},
 		{"an inner call was rejected", func(x *scene) { x.s.Last.Rejected = true }, 8},
@@ -197,7 +197,7 @@ func TestRuleThatChoosesBetweenQueueAndRetry(t *testing.T) {
 		{"the queue is full", func(x *scene) { x.s.Queued, x.s.Blameless = waitqueue.Full, true }, 7},
 		{"the same at a saturated server", func(x *scene) { x.s.Queued, x.s.Saturated = waitqueue.Full, true }, 10},
 		{"a schedule at a saturated server", func(x *scene) { x.l.Queue, x.s.Saturated = false, true }, 7},
-		{"a schedule at a server that is certainly full", func(x *scene) { x.l.Queue, x.s.Futile = false, true }, 10},
+		{"a schedule at a server that is certainly full", func(x *scene) { x.l.Queue, x.s.CertainlyFull = false, true }, 10},
 		{"declined in an outage", func(x *scene) { x.s.Queued, x.s.Blameless = waitqueue.Declined, true }, 10},
 		{"declined after a chance failure", func(x *scene) { x.s.Queued = waitqueue.Declined }, 7},
 		{"its only attempt may have had an effect", func(x *scene) { x.l.Sends, x.s.reached = 1, 0 }, 3},

@@ -34,7 +34,7 @@ func (l *Loop) wait(ctx context.Context, step *Step, onJoin func()) (ok bool) {
 					onJoin()
 				}
 			}
-			begin(max(r.NotBefore-clock.Now(), 0), !l.rejected() && !l.awaited)
+			begin(max(r.NotBefore-clock.Now(), 0), l.announcesWait())
 		})
 		l.GaveUp = began != 0 // State.Begin clears it if an attempt follows
 		ok = began != 0 && l.Queued.Proceeds()
@@ -56,13 +56,18 @@ func (l *Loop) wait(ctx context.Context, step *Step, onJoin func()) (ok bool) {
 		l.Terms.Request().Waited(began, now)
 	}
 	if step.Do == Queue {
-		l.Denied, l.Waited = nil, waitqueue.Wait{Reason: l.Reason, Duration: l.Waited.Duration + now - began}
+		l.LeftQueue()
+		l.Waited = waitqueue.Wait{Reason: l.Reason, Duration: l.Waited.Duration + now - began}
 		if h := l.Policy.OnQueued; h != nil {
 			h(ctx, l.Policy.Service, waitqueue.Wait{Reason: l.Reason, Duration: now - began})
 		}
 	}
 	return ok
 }
+
+// announcesWait reports whether a wait in the queue is news for the hook: it follows a failed attempt, and
+// the program does not expect that failure.
+func (l *Loop) announcesWait() bool { return !l.rejected() && !l.awaited && !l.requeued() }
 
 func (l *Loop) sleep(ctx context.Context, step *Step) bool {
 	if step.Delay <= 0 {

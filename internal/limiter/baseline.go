@@ -13,6 +13,7 @@ const (
 	fastServerDivisor = 8   // a server is fast if its usual baseline is below this part of the timeout
 	slowdownTimeouts  = 4   // timeouts for which a slowdown is recent; a server works off a stall for that long
 	slowdownFactor    = 2   // multiple of the usual baseline from which the endpoint has slowed down
+	minAcceptedLimit  = 3   // the lowest limit at a latency that load does not cause; even rare calls overlap
 )
 
 // followBaseline updates the baseline after a success. If that shows a step in latency, it also raises a
@@ -24,6 +25,12 @@ func (l *Limiter) followBaseline(now time.Duration, n, busy int, latency time.Du
 	if stepped && !l.hasOverflowed(now) {
 		l.setLimit(max(l.limit, l.limitForUsualDemand()), AcceptedLatency)
 	}
+}
+
+// limitForUsualDemand returns a limit that fits this process's usual traffic at any latency within the
+// timeout. Without a limit, retries and waiting calls could overload an endpoint that is nearly full.
+func (l *Limiter) limitForUsualDemand() float64 {
+	return max(l.rate.usual*l.timeout.Seconds()+1, minAcceptedLimit)
 }
 
 // updateBaseline estimates the endpoint's latency without load. n requests were in flight when this

@@ -91,8 +91,6 @@ func TestRequestsThatChangeTheLimit(t *testing.T) {
 		{"it outlasts a pause after a stall", limit(several, paused, cutAgo(sec)), 10},
 		{"a shared probe gets three slots", limit(Request{Probe: true}, limitOf(1)), 3},
 		{"a shared probe lowers no limit", limit(Request{Probe: true}), 10},
-		{"an accepted latency makes room for the usual traffic", limit(Request{FleetSlowFrom: 400 * ms}), 100 + 1},
-		{"an accepted latency gives at least three slots", limit(Request{FleetSlowFrom: 400 * ms}, limitOf(1), rateOf(1)), 3},
 	})
 }
 
@@ -187,7 +185,7 @@ func TestRequestRate(t *testing.T) {
 		{"one request a second is not", negligible(Request{}, rateOf(1)), false},
 		{"a large burst is not", negligible(Request{}, rateOf(0.5), burst), false},
 		{"a fleet with four requests a second is not", negligible(Request{UsualRate: 0.5, FleetSize: 8}, rateOf(0.5)), false},
-		{"unless the cluster admits all of them", negligible(Request{UsualRate: 0.5, FleetSize: 8, FleetSlowFrom: 100 * ms}, rateOf(0.5)), true},
+		{"unless the cluster admits all of them", negligible(Request{UsualRate: 0.5, FleetSize: 8, FleetHealthy: true}, rateOf(0.5)), true},
 		{"the first requests are spread over 20 s", negligible(Request{}, rateOf(3), justStarted), true},
 	})
 }

@@ -249,7 +249,6 @@ func TestReasonForTheLimit(t *testing.T) {
 		{"missed responses", reason(limited(silentFor(2*sec), pending(8, 2*sec)).ask(Request{})), NoResponses},
 		{"a probe", reason(limited(limitOf(1)).ask(Request{Probe: true})), Recovery},
 		{"a probe that changes nothing", reason(limited().end(success(900 * ms)).ask(Request{Probe: true})), Latency},
-		{"a latency that the cluster accepts", reason(limited().ask(Request{FleetSlowFrom: 500 * ms})), AcceptedLatency},
 		{"a lower limit for spillover", reason(limited(spilloverOf(2)).end(success(900 * ms))), Spillover},
 		{"a higher limit for spillover", reason(limited(limitOf(1), spilloverOf(20)).ask(Request{Probe: true})), Recovery},
 	})

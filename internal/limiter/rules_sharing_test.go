@@ -3,8 +3,6 @@ package limiter
 import (
 	"testing"
 	"time"
-
-	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 func TestSlotsOfSpillover(t *testing.T) {
@@ -83,43 +81,5 @@ func TestUsualConcurrencyCountsHealthyResponses(t *testing.T) {
 		{"after a miss", usual(unlimited, misses(1)), 0},
 		{"after a refusal", usual(unlimited, refusedAgo(sec)), 0},
 		{"while latency rises", usual(unlimited, meanLatency(400*ms)), 0},
-	})
-}
-
-func TestMeaningOfFleetEvidence(t *testing.T) {
-	seen := func(latency time.Duration, timeouts, requests uint64) FleetEvidence {
-		return FleetEvidence{Latency: latency, Baseline: 200 * ms, Requests: requests, Timeouts: timeouts}
-	}
-	checkRules(t, []rule{
-		{"the target is met", seen(600*ms, 0, 20).onTarget(sec), true},
-		{"a higher latency misses it", seen(601*ms, 0, 20).onTarget(sec), false},
-		{"a timeout misses it", seen(200*ms, 1, 20).onTarget(sec), false},
-		{"a fifth of the allowed delay is no queue", seen(280*ms, 0, 20).showsQueue(sec), false},
-		{"a longer delay is a queue", seen(281*ms, 0, 20).showsQueue(sec), true},
-		{"a timeout shows a queue", seen(200*ms, 1, 20).showsQueue(sec), true},
-		{"it overflows if a quarter time out and the rest nearly do", seen(801*ms, 5, 20).overflows(sec), true},
-		{"fewer timeouts are no overflow", seen(801*ms, 4, 20).overflows(sec), false},
-		{"a single timeout is no overflow", seen(801*ms, 1, 2).overflows(sec), false},
-		{"a lower latency is no overflow", seen(800*ms, 5, 20).overflows(sec), false},
-		{"three quarters are most", seen(sec, 15, 20).mostlyTimeouts(), true},
-		{"three timeouts are too few", seen(sec, 3, 3).mostlyTimeouts(), false},
-	})
-}
-
-// The fleet's baseline is 100 ms, and the drain has left its latency at 900 ms.
-func TestBaselineDuringADrain(t *testing.T) {
-	baseline := func(age time.Duration, state ...given) time.Duration {
-		l := limited(state...)
-		l.drain = &drain{phase: model.Helped}
-		l.drain.update(t0-age, FleetEvidence{Latency: 900 * ms, Baseline: 100 * ms, Requests: 20, Timeouts: 5}, sec)
-		return l.ask(Request{}).baseline
-	}
-	checkRules(t, []rule{
-		{"the fleet's applies for three timeouts", baseline(3*sec - 1), 100 * ms},
-		{"the verdict waits for the last requests", baseline(3 * sec), 200 * ms},
-		{"the latency is accepted after four timeouts", baseline(4 * sec), 900 * ms},
-		{"it is not accepted in a stall", baseline(4*sec, stalled), 200 * ms},
-		{"the result expires after 30 s", baseline(30 * sec), 200 * ms},
-		{"the drain ends with the limit", baseline(sec, slowAgo(31*sec)), 200 * ms},
 	})
 }

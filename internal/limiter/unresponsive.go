@@ -77,7 +77,7 @@ func (l *Limiter) checkUnresponsive(now time.Duration, peersSucceed bool) {
 	if l.rate.negligible() { // the requests of one burst may all be slow
 		grace = l.timeout
 	}
-	if l.missStreak < streak || min(l.timeWithoutResponse(now), now-l.pauseEnd) <= grace {
+	if l.missStreak < streak || now-max(l.lastOnTarget, l.pauseEnd) <= grace {
 		return
 	}
 	l.unresponsive = true

@@ -59,10 +59,6 @@ type Advice struct {
 	// to those that take the place of a new call. It may exceed 1, and 0 means no limit.
 	ReleaseRate float32 `json:",omitempty"`
 
-	// Rebalance is the probability that the balancer picks again after it has picked this endpoint
-	// for a first attempt, because the endpoint's siblings are less loaded.
-	Rebalance Share
-
 	// Eject is the fraction of the endpoint's first attempts that outlier detection sends to its
 	// siblings instead, and Fault is the reason; see package outlier. Ejection holds the evidence,
 	// and may be nil while Eject is 0.
@@ -193,6 +189,13 @@ func (a *Advice) AllowsRetries() bool {
 // overloaded, the first one to recover would receive the excess of all the others until the cluster
 // reacted.
 func (a *Advice) Degraded() bool { return a.InForce() || a.RecentlyThrottled != nil }
+
+// ShowsShedding reports whether the cluster has found that the endpoint sheds load. Nothing else makes it
+// turn retries off while it admits all calls.
+func (a *Advice) ShowsShedding() bool {
+	admitsAll := a.AdmitRatio == AdmitAll && a.Outage.State == NoOutage
+	return admitsAll && a.Source == SourceCluster && a.Mode == coord.RetryNone
+}
 
 // PacesBacklog reports whether ReleaseRate decides when waiting calls are sent.
 func (a *Advice) PacesBacklog() bool { return a.ReleaseRate > 0 && !a.Outage.Down() && !a.Overridden() }

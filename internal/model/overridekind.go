@@ -63,7 +63,6 @@ func forceClosed(a, _ *Advice) {
 	a.AdmitRatio = AdmitAll
 	a.Mode = coord.RetryAll
 	a.Eject = 0
-	a.Rebalance = 0
 }
 
 // forceOpen rejects all calls and retries.

@@ -10,15 +10,6 @@ type Span interface{ ~int64 | ~float64 }
 // larger value, a queue is already too long when it is noticed.
 const TargetFraction = 0.5
 
-// overflowFraction is the threshold of FillsTimeout.
-const overflowFraction = 0.8
-
-// FillsTimeout reports whether a mean latency shows that requests time out in a queue. At a lower
-// mean, timeouts are only the tail of the distribution.
-func FillsTimeout[T Span](mean, timeout T) bool {
-	return float64(mean) > overflowFraction*float64(timeout)
-}
-
 // LeavesNoHeadroom reports whether a latency without load is so high that even a short queue causes
 // timeouts.
 func LeavesNoHeadroom[T Span](baseline, timeout T) bool { return baseline > timeout/2 }

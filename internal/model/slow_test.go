@@ -12,7 +12,6 @@ func TestSlownessThresholds(t *testing.T) {
 		slow  func(latency, timeout time.Duration) bool
 		above time.Duration
 	}{
-		"FillsTimeout":     {FillsTimeout[time.Duration], 96 * time.Second},
 		"LeavesNoHeadroom": {LeavesNoHeadroom[time.Duration], 60 * time.Second},
 		"SlowByMean":       {SlowByMean[time.Duration], 40 * time.Second},
 		"SlowByMedian":     {SlowByMedian[time.Duration], 30 * time.Second},

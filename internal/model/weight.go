@@ -2,7 +2,7 @@ package model
 
 import "fmt"
 
-// Part is an endpoint's weight after load-based rebalancing, as a fraction of its configured
+// Part is an endpoint's weight after load balancing, as a fraction of its configured
 // weight. It is set only if the endpoint receives clearly fewer first attempts because it is more
 // loaded than its siblings. 0 means that the endpoint has its full weight.
 type Part float64

@@ -97,7 +97,10 @@ func (t *callState) placeInQueue() *waitqueue.Call {
 // older calls are about to expire.
 func (c *libraryClient) holdNewCall(a *Attempt) progress {
 	t, q, now := &a.state, c.queue, c.now()
-	if q == nil || !q.Holds(now) && !q.Urgent(now) || !c.limits(a).Queue {
+	if q == nil || !c.limits(a).Queue {
+		return due
+	}
+	if !q.Holds(now) && !q.Urgent(now) {
 		return due
 	}
 	first := t.proposal
@@ -148,13 +151,21 @@ func (c *libraryClient) afterPause(a *Attempt) progress {
 func (c *libraryClient) leave(a *Attempt) progress {
 	t := &a.state
 	if c.timeLeft(a) > 0 {
-		c.queue.Expire(c.now(), t.place)
+		c.queue.Expire(t.place)
 	} else {
 		c.queue.Cancel(t.place)
 	}
 	c.queue.wake(a)
-	t.GaveUp, t.Denied, t.view.Mode = true, nil, coord.RetryAll // the queue has paced the attempt
-	if !t.Queued.Proceeds() || t.limits.Pays && !t.Last.Unreached && !c.payLocally(a) {
+	t.GaveUp = true
+	t.LeftQueue()
+	if !t.Queued.Proceeds() {
+		return undecided
+	}
+	if t.ResendIsFree(&t.limits, t.place.ProbesOutage()) {
+		return completed
+	}
+	t.view.Mode = coord.RetryAll // the queue has paced the attempt
+	if !c.payLocally(a) {
 		return undecided
 	}
 	return c.payFromFleet(a)

@@ -36,7 +36,6 @@ type Endpoint struct {
 	ended   bool       // the endpoint is forgotten; later advice is ignored
 	sums    sums
 	tagged  model.TagCounts // the part of the sums that belongs to the present tag
-	overrun overrunCounter
 	history localHistory
 	logged  *model.Advice // the advice as of the last logged decision; see skipLog
 	recent  recentOutcomes

@@ -29,8 +29,6 @@ type Service struct {
 
 	implicit atomic.Pointer[implicitEndpoint] // nil unless ReportAttempts was called
 
-	onRecovery func(*Endpoint) // see OnRecovery; may be nil
-
 	initial atomic.Pointer[func(e *Endpoint) model.Advice]
 	full    atomic.Pointer[func(endpoint string)]
 	budget  atomic.Pointer[func() coord.BudgetStats]

@@ -208,7 +208,7 @@ func (e *Endpoint) Ejection(now time.Duration) model.Avoidance {
 }
 
 // Weight returns the fraction of its configured share of this member's first attempts that the
-// endpoint gets after load-based rebalancing, or 0 if it gets its full share.
+// endpoint gets after load balancing, or 0 if it gets its full share.
 func (e *Endpoint) Weight() model.Part {
 	if f := lastReported(e, func(u *User) *func() model.Part { return u.weight.Load() }); f != nil {
 		return (*f)()

@@ -31,9 +31,6 @@ type Group interface {
 	// Call End on the result when that ends.
 	TrackInFlight(endpoint string) *upstream.Open
 
-	// StreamCompleted records that a response of unknown length has ended properly. began is by clock.Now.
-	StreamCompleted(endpoint string, began time.Duration)
-
 	// MayWait reports whether the calls of a context may wait in the queue.
 	MayWait(ctx context.Context) bool
 

@@ -105,25 +105,6 @@ func TestBacklogIsBounded(t *testing.T) {
 	}
 }
 
-func TestWaitingEndsInACrashLoop(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		g, s, start := grouptest.New(t, failover.Config{Retry: withTimeout}), newPooledServer(3, 20*time.Millisecond), time.Now()
-		failuresOf(6000, 10*time.Millisecond, func(int) error {
-			began := time.Now()
-			err := doWithin(t.Context(), g, 10*time.Second, func(ctx context.Context, e failover.Endpoint) error {
-				if time.Since(start)%(5500*time.Millisecond) > 500*time.Millisecond {
-					return grouptest.ErrClosedPort
-				}
-				return s.serve(ctx, e)
-			})
-			if began.Sub(start) > 20*time.Second && time.Since(began) > 3*time.Second && !t.Failed() {
-				t.Errorf("%v into the loop a call took %v", began.Sub(start), time.Since(began))
-			}
-			return err
-		})
-	})
-}
-
 func TestNoCallFailsThatTheServerWouldServe(t *testing.T) {
 	type caller func(serve func(context.Context, failover.Endpoint) error) func(int) error
 	for name, failures := range map[string]func(*failover.Group, caller) int{

@@ -3,7 +3,6 @@ package scenarios
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
-	"github.com/murmuration-go/murmuration/retry"
 )
 
 // serialServer has one worker, which also works on the requests that their callers have abandoned.
@@ -50,48 +48,6 @@ func TestQuietFleetReleasesOneBacklog(t *testing.T) {
 		t.Logf("%d calls fail, and latency reaches %v", l.failed.Load(), server.longest)
 		if l.failed.Load() > 2 || server.longest >= time.Second {
 			t.Error("the backlog has overloaded the server")
-		}
-	})
-}
-
-// The news of a successful probe must not wait for a tick. The network loses some packets, so that
-// need not hold after every outage.
-func TestRecoveryReachesTheFleetAtOnce(t *testing.T) {
-	inVirtualFleet(t, 6, func(t testing.TB, members []*gossip.Cluster) {
-		l := newFleetLoad(t, members, failover.Config{Retry: retry.Policy{MaxAttempts: 1}})
-		open := func() (n int) {
-			for _, g := range l.groups {
-				if g.Explain().Endpoints[0].Status.Shared {
-					n++
-				}
-			}
-			return n
-		}
-		const outages = 8
-		late := 0
-		for range outages {
-			l.run(fleetWarmUp)
-			l.fault.Store(new(serverFaults["503"]))
-			l.run(6 * time.Second)
-			if n := open(); n != len(members) {
-				t.Fatalf("the breaker is open at %d members", n)
-			}
-			var probed atomic.Bool
-			l.fault.Store(new(func(context.Context) error {
-				probed.Store(true)
-				return nil
-			}))
-			for !probed.Load() {
-				l.run(10 * time.Millisecond)
-			}
-			l.run(30 * time.Millisecond)
-			if open() > 0 {
-				late++
-			}
-		}
-		l.pending.Wait()
-		if late > outages/2 {
-			t.Errorf("some members still reject calls after %d of %d outages", late, outages)
 		}
 	})
 }

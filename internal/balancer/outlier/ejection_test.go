@@ -33,7 +33,8 @@ func TestEjectionNearTheTimeout(t *testing.T) {
 			}
 			d.Step(now, pods)
 		}
-		if got := d.Status("a").Ejected; got != tc.want {
+		share, _ := d.Ejection("a")
+		if got := share > 0; got != tc.want {
 			t.Errorf("%s: ejected is %v, want %v", tc.name, got, tc.want)
 		}
 	}

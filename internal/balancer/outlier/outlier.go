@@ -2,7 +2,7 @@
 // than their siblings, such as one pod of many that refuses, hangs or barely works, and ejects
 // them: their first attempts go to the siblings instead. Siblings are endpoints that are equally
 // near. An endpoint that is merely slower is not ejected, but gets less traffic; see package
-// rebalance. The public API calls ejection avoidance.
+// balancer. The public API calls ejection avoidance.
 //
 // A Detector is pure. On each tick it takes the counts of a set of siblings, and returns for each
 // the share of its first attempts that should go to the others. The aggregators of a service run
@@ -40,6 +40,7 @@ package outlier
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/container"
@@ -63,7 +64,6 @@ const (
 type Endpoint struct {
 	Name          string
 	FirstAttempts float64 // first attempts that it received
-	Rebalanced    float64 // share of its first attempts that went elsewhere; see package rebalance
 	OK, Failed    float64 // attempts that ended
 	SlowFailed    float64 // those of Failed that took long
 	SlowOK        float64 // successes that took clearly longer than usual
@@ -187,22 +187,6 @@ func (d *Detector) Ejection(name string) (model.Ratio, model.Fault) {
 	return 0, model.FaultNone
 }
 
-// Status is the detector's view of one endpoint.
-type Status struct {
-	Share        float64 // its share of all first attempts if it is not ejected
-	Ejected      bool    // it has a fault, whether or not the others have capacity for its traffic
-	FastFailures float64 // fast failures in the last two ticks
-}
-
-// Status returns the status of an endpoint that was listed in the last Step.
-func (d *Detector) Status(name string) Status {
-	s := d.siblings.Get(name)
-	return Status{s.share, s.admitted != 1, s.lastTwoTicks().fastFailed}
-}
-
-// Rate returns how many first attempts per second all siblings get.
-func (d *Detector) Rate() float64 { return d.rate }
-
 // record adds the counts of a tick that took dt seconds.
 func (d *Detector) record(endpoints []Endpoint, dt float64) {
 	for _, s := range d.siblings.All() {
@@ -285,7 +269,7 @@ func (d *Detector) updateShares(endpoints []Endpoint, dt, ejected float64) {
 	total := 0.
 	for i := range endpoints {
 		if s := d.siblings.Get(endpoints[i].Name); s.admitted == 1 {
-			total += endpoints[i].beforeRebalancing()
+			total += endpoints[i].FirstAttempts
 		}
 	}
 	if total == 0 {
@@ -294,14 +278,15 @@ func (d *Detector) updateShares(endpoints []Endpoint, dt, ejected float64) {
 	weight := (1 - math.Exp(-dt/sharePeriod.Seconds())) * min(total/(d.rate*dt+.001), 1)
 	for i := range endpoints {
 		if s := d.siblings.Get(endpoints[i].Name); s.admitted == 1 {
-			s.share += (endpoints[i].beforeRebalancing()/total*(1-ejected) - s.share) * weight
+			s.share += (endpoints[i].FirstAttempts/total*(1-ejected) - s.share) * weight
 		}
 	}
 }
 
-// beforeRebalancing returns how many first attempts the endpoint would have had without
-// rebalancing.
-func (e *Endpoint) beforeRebalancing() float64 { return e.FirstAttempts / (1 - e.Rebalanced) }
+// HasAny reports whether any of the endpoints was listed in the last Step.
+func (d *Detector) HasAny(endpoints []Endpoint) bool {
+	return slices.ContainsFunc(endpoints, func(e Endpoint) bool { return d.siblings.Get(e.Name) != nil })
+}
 
 // ejectedShare returns the share of all first attempts that belongs to ejected endpoints.
 func (d *Detector) ejectedShare() (sum float64) {

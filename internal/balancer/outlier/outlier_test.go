@@ -10,7 +10,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/murmuration-go/murmuration/internal/balancer/outlier"
-	"github.com/murmuration-go/murmuration/internal/balancer/rebalance"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
@@ -34,7 +33,7 @@ type pod struct {
 
 // fleet calls its pods like members that follow a Detector.
 type fleet struct {
-	t      rebalance.Rebalancer
+	t      outlier.Detector
 	now    time.Duration
 	rate   float64 // first attempts a second
 	pods   []pod
@@ -68,9 +67,6 @@ func (f *fleet) step() {
 		if f.random.Float64() < f.avoids(i) {
 			for i = f.random.IntN(len(f.pods)); f.avoids(i) > 0; i = f.random.IntN(len(f.pods)) {
 			}
-		}
-		for f.random.Float64() < f.t.RebalanceShare(name(i)).Float() {
-			i = f.random.IntN(len(f.pods))
 		}
 		f.got[i]++
 		p, e := &f.pods[i], &seen[i]

@@ -17,7 +17,6 @@ type bench struct {
 	now     time.Duration
 	s       aggregator.Aggregator
 	pool    aggregator.Pool
-	relief  model.Share
 	members []*member
 	fellows bool
 	d       aggregator.Decision
@@ -96,7 +95,7 @@ func (b *bench) tick(loads ...load) aggregator.Decision {
 	return b.d
 }
 
-func (b *bench) step() { b.d = b.s.Step(b.now, b.relief, &b.pool) }
+func (b *bench) step() { b.d = b.s.Step(b.now, &b.pool) }
 
 // follow makes all members apply an admit ratio.
 func (b *bench) follow(admitRatio model.Ratio) {

@@ -16,15 +16,13 @@
 //  1. While latency is within the target, all calls are admitted.
 //  2. If latency exceeds the target, or the in-flight count shows that it will, the admitted rate
 //     drops to the endpoint's throughput, less what is needed to drain its queue within the caller
-//     timeout. Throttling does not begin in the first two ticks, which may follow a pause, or
-//     while rebalancing moves calls to the endpoint's siblings.
+//     timeout. Throttling does not begin in the first two ticks, which may follow a pause.
 //  3. If the endpoint is unresponsive, only a few probes are admitted. As soon as two members get
 //     responses, most of its known capacity is admitted again, or all calls if it has had no queue.
 //  4. Otherwise the ratio grows: quickly up to the known capacity, and then by a fifth in each
 //     feedback period.
 //  5. If latency stays high when hardly any calls are admitted, load is not the cause, and that
-//     latency becomes the baseline. So does latency that has risen in one step, and latency that
-//     stays while throttling lowers the throughput (slowdown.go).
+//     latency becomes the baseline. So does latency that has risen in one step.
 //
 // The admit ratio applies to new calls. Calls that wait in the members' queues get the capacity that
 // is left, at a release rate (backlog.go).

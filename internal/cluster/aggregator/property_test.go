@@ -27,7 +27,7 @@ func newTested(now time.Duration) *tested {
 }
 
 func (s *tested) step(now time.Duration) Decision {
-	s.d = s.Step(now, 0, &s.pool)
+	s.d = s.Step(now, &s.pool)
 	return s.d
 }
 
@@ -104,7 +104,7 @@ func (w *world) report(t *rapid.T, name string) op {
 		for _, f := range fields {
 			*f = counts.Draw(t, "count")
 		}
-		flow.InFlight, flow.Late = counts.Draw(t, "waiting"), counts.Draw(t, "late")
+		flow.InFlight = counts.Draw(t, "waiting")
 		tot.OKLatency = sums.Draw(t, "sum")
 		r.Place = model.Place{Zone: rapid.StringN(0, 2, 4).Draw(t, "zone"), Spillover: rapid.Bool().Draw(t, "away"), Capacity: rapid.Float64Range(0, 1e9).Draw(t, "capacity")}
 		r.Timeout, r.L0, r.Health = spans.Draw(t, "timeout"), spans.Draw(t, "L0"), rapid.Uint8().Draw(t, "health")
@@ -276,8 +276,7 @@ func TestReportOrderIsIrrelevant(t *testing.T) {
 func state(s *tested) string {
 	controller := s.controller
 	controller.shedding.fit = nil // The addresses would differ.
-	controller.slowdown = nil
-	text := fmt.Sprint(controller, s.controller.shedding.fit, s.controller.slowdown, s.demand, s.baseline, s.timeout, s.pushbackUntil)
+	text := fmt.Sprint(controller, s.controller.shedding.fit, s.demand, s.baseline, s.timeout, s.pushbackUntil)
 	for _, r := range s.reporters.All() {
 		plain := *r // without the addresses
 		plain.distress.Set(distress{})

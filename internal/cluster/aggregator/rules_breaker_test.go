@@ -12,9 +12,8 @@ func hangingFleet() *fleet { return working().run(3*sec, saw{slow: 2}) }
 
 func TestWhatOpensTheSharedBreaker(t *testing.T) {
 	const closed, failing, hanging = model.NoOutage, model.Failing, model.Unresponsive
-	one, rejects := saw{fast: 1}, saw{fast: 2, inFlight: 1}
+	one := saw{fast: 1}
 	flaky := func() *fleet { return working().run(10*sec, saw{ok: 5, fast: 5}) }
-	queued := func() *fleet { return working().tick(saw{ok: 10, latency: 400 * ms}) }
 	checkRules(t, []rule{
 		{"eight failed calls open it", working().tick(one).tick(one).Outage.State, failing},
 		{"seven do not", working().tick(one, saw{fast: 2}).Outage.State, closed},
@@ -29,20 +28,10 @@ func TestWhatOpensTheSharedBreaker(t *testing.T) {
 		{"20 are not", flaky().tick(saw{fast: 5}).Outage.State, failing},
 		{"an earlier streak makes eight chance", working().tick(saw{fast: 100}).tick(saw{ok: 1}).tick(saw{fast: 2}).Outage.Down(), false},
 		{"an outage does not dominate the failure rate", working().tick(saw{fast: 100}).tick(saw{ok: 1}).tick(saw{fast: 4}).Outage.State, failing},
-		{"requests in flight delay it", working().run(2*Tick, rejects).Outage.State, closed},
-		{"they do so for only two latencies", working().run(3*Tick, rejects).Outage.State, failing},
 		{"eight timeouts open it", working().tick(saw{slow: 2, inFlight: 1}).Outage.State, hanging},
-		{"20 overrun requests open it", working().tick(saw{late: 5}).Outage.State, hanging},
-		{"16 overrun requests do not", working().tick(saw{late: 4}).Outage.State, closed},
-		{"those of one member do not", working().tick(saw{late: 100}, saw{late: 1}).Outage.State, closed},
-		{"those of the only member do not", fleetOf(1).tick(saw{late: 100}).Outage.State, closed},
-		{"a queue explains timeouts", queued().run(5*sec-Tick, saw{slow: 2}).Outage.State, closed},
-		{"it does so for only five timeouts", queued().run(5*sec, saw{slow: 2}).Outage.State, hanging},
-		{"a queue explains no errors", queued().tick(saw{fast: 2}).Outage.State, failing},
-		{"quiet members do not wait at a slow endpoint", fleetOf(20).tick(saw{ok: 1, latency: 600 * ms}, saw{}).tick(saw{slow: 1}).Outage.State, hanging},
 		{"most failures decide the kind", failingFleet().tick(saw{slow: 3}).Outage.State, hanging},
 		{"a closed breaker denies an outage during timeouts", working().tick(saw{slow: 1}).Outage, model.Outage{ProbeChance: model.AdmitAll}},
-		{"it says nothing about the stall of an only caller", fleetOf(1).tick(saw{late: 100}).Outage, model.Outage{}},
+		{"it says nothing about the outage of an only caller", fleetOf(1).tick(saw{fast: 100}).Outage, model.Outage{}},
 		{"otherwise it says nothing", working().tick(one).Outage, model.Outage{}},
 	})
 }
@@ -69,7 +58,6 @@ func TestWhatClosesTheSharedBreaker(t *testing.T) {
 		{"it can after a minute", misled(60 * sec).Outage.Down(), false},
 		{"another member can at once", misled(5*sec).run(3*sec, slow).tick(slow, ok, slow).Outage.Down(), false},
 		{"it expires without calls", failingFleet().run(11*sec, saw{}).Outage.State, closed},
-		{"it stays while requests hang", working().run(10*sec+2*Tick, saw{late: 5}).Outage.Down(), true},
 		{"it stays while calls go elsewhere", failingFleet().run(11*sec, saw{withheld: 1}).Outage.State, failing},
 		{"it expires if offered probes do not fail", failingFleet().run(11*sec, saw{withheld: 1, probes: 1}).Outage.State, closed},
 		{"it may block only retries for 40 s", rare(40*sec, saw{fast: 1}), true},
@@ -80,24 +68,10 @@ func TestWhatClosesTheSharedBreaker(t *testing.T) {
 	})
 }
 
-func TestReportThatEndsAnOutage(t *testing.T) {
-	ends := func(f *fleet, member string) bool { return f.agg.EndsOutage(f.now, member) }
-	ok, slow := saw{ok: 1}, saw{slow: 2}
-	elsewhere, here := saw{ok: 1, place: model.Place{Target: 2}}, saw{place: model.Place{Target: 1}}
-	checkRules(t, []rule{
-		{"a new success", ends(failingFleet().report(ok), "0"), true},
-		{"no new success", ends(failingFleet().report(slow), "0"), false},
-		{"an unknown member", ends(failingFleet().report(ok), "9"), false},
-		{"no outage", ends(working().report(ok), "0"), false},
-		{"a success at another server", ends(failingFleet().report(elsewhere, here), "0"), false},
-		{"a distrusted member", ends(hangingFleet().tick(ok, slow).run(5*sec, slow).report(ok), "0"), false},
-	})
-}
-
 func TestNewAggregatorInheritsAnOutage(t *testing.T) {
 	heir := func(state model.OutageState) *fleet {
 		f := fleetOf(4)
-		f.agg.Inherit(f.now, model.Outage{State: state, ProbeChance: model.RatioOf(0.125)})
+		f.agg.Inherit(f.now, model.Outage{State: state, ProbeChance: model.RatioOf(0.2)})
 		return f
 	}
 	checkRules(t, []rule{
@@ -107,22 +81,19 @@ func TestNewAggregatorInheritsAnOutage(t *testing.T) {
 		{"it may not twice", heir(model.Failing).agg.MayInherit(), false},
 		{"a few timeouts keep it failing", heir(model.Failing).tick(saw{slow: 1}).Outage.State, model.Failing},
 		{"a few errors keep it unresponsive", heir(model.Unresponsive).tick(saw{fast: 1}).Outage.State, model.Unresponsive},
-		{"the probe chance carries over", heir(model.Failing).tick(saw{withheld: 1}).Outage.ProbeChance.Float(), 0.125},
+		{"the probe chance carries over", heir(model.Failing).tick(saw{withheld: 1}).Outage.ProbeChance, model.RatioOf(0.2)},
 	})
 }
 
 func TestProbesPerSecond(t *testing.T) {
-	rate := func(state model.OutageState, age time.Duration, gap float64) float64 {
-		b := sharedBreaker{state: state, since: t0 - age, contenders: 50, releases: 8, probes: probePacer{gap: gap}}
-		return b.outage(t0, 1000, 0.2).ProbeChance.Float() * 50 / Tick.Seconds()
+	rate := func(state model.OutageState) float64 {
+		b := sharedBreaker{state: state, contenders: 2, releases: 1}
+		return b.outage(40, 1).ProbeChance.Float() * 2 / Tick.Seconds()
 	}
 	checkRules(t, []rule{
-		{"two follow a probe", rate(model.Failing, 2*sec, 0), 2},
-		{"a gap doubles them", rate(model.Failing, 2*sec, 2*probesPerDoubling), 4},
-		{"they double at most three times", rate(model.Failing, 2*sec, 100), 16},
-		{"a young outage gets about a twentieth of the calls", rate(model.Failing, sec, 0), 50 - probeRate},
-		{"a young hang does not", rate(model.Unresponsive, sec, 0), 2},
-		{"a recovery releases its members", rate(model.Recovering, sec, 0), 8 * 4},
+		{"an outage gets the fleet's rate", rate(model.Failing), probeRate},
+		{"a hang gets fewer", rate(model.Unresponsive), 2},
+		{"a recovery releases its members", rate(model.Recovering), 4},
 		{"a hang gets at least one", stalledProbeRate(1, 0), 1},
 		{"a hang gets a twentieth of the calls", stalledProbeRate(40, 1), 2},
 		{"a hang gets 100 ms of work", stalledProbeRate(1, 0.04), 2.5},

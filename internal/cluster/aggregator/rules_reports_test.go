@@ -100,7 +100,7 @@ func TestCapsOnOneReporter(t *testing.T) {
 		{"latency counts up to the timeout", fleetOf(1).tick(saw{ok: 1, latency: 9 * sec}).Latency, sec},
 		{"five latencies lose their extremes", trimmed([]mean{{1, 3}, {1, 99}, {1, 0}, {1, 3}, {1, 3}}), mean{3, 9}},
 		{"successes are ignored if two others time out", fleetOf(3).tick(saw{ok: 1}, saw{slow: 1}).pool.ok, 0},
-		{"they are ignored if two others hang", fleetOf(3).tick(saw{ok: 1}, saw{late: 1}).pool.ok, 0},
+		{"they are ignored if two others hang", fleetOf(3).tick(saw{ok: 1}, saw{slow: 1}).pool.ok, 0},
 		{"they count against one other", fleetOf(2).tick(saw{ok: 1}, saw{slow: 1}).pool.ok, 1},
 		{"they count if another confirms them", fleetOf(4).tick(saw{ok: 1}, saw{ok: 1}, saw{slow: 1}).pool.ok, 2},
 		{"they count 2 s after the timeouts", fleetOf(3).tick(saw{slow: 1}).run(2*sec, saw{ok: 1}, saw{}).pool.ok, 1},
@@ -126,11 +126,13 @@ func TestOutlierStatsNeedTwoMembers(t *testing.T) {
 
 func TestContentsOfADecision(t *testing.T) {
 	mixed := working().run(2*Tick, saw{ok: 6, slow: 1, fast: 2})
-	stall := fleetOf(2).tick(saw{late: 15, withheld: 15})
+	stall := fleetOf(2).tick(saw{slow: 15, withheld: 15})
 	echo := func(n uint64) saw {
-		return saw{late: 5, grounds: model.Grounds{Failures: n, Outcomes: n, Window: 3 * sec}}
+		return saw{withheld: 5, grounds: model.Grounds{Failures: n, Outcomes: n, Window: 3 * sec}}
 	}
-	heir := fleetOf(4).tick(echo(999), echo(1), echo(50), saw{late: 5})
+	heir := fleetOf(4)
+	heir.agg.Inherit(heir.now, model.Outage{State: model.Unresponsive})
+	heir.tick(echo(999), echo(1), echo(50), saw{withheld: 5})
 	checkRules(t, []rule{
 		{"outcomes cover two ticks", mixed.Outcomes, uint64(2 * 4 * 9)},
 		{"failures include both kinds", mixed.Failures, uint64(2 * 4 * 3)},
@@ -139,7 +141,6 @@ func TestContentsOfADecision(t *testing.T) {
 		{"the window is two ticks", mixed.Window, 2 * Tick},
 		{"it grows in an outage without outcomes", failingFleet().run(4*Tick, saw{}).Window, 5 * Tick},
 		{"a healthy endpoint keeps no old outcomes", working().run(sec, saw{}).Outcomes, uint64(0)},
-		{"overrun requests replace missing outcomes", stall.Silent, uint64(30)},
 		{"the median of echoed evidence comes first", heir.Failures, uint64(50)},
 		{"echoed evidence keeps its window", heir.Window, 3 * sec},
 		{"many failures are unhealthy", mixed.State, wire.NotLoad},
@@ -239,12 +240,12 @@ func TestCallerTimeoutIsTheMedian(t *testing.T) {
 func TestTwoMembersEndAStall(t *testing.T) {
 	ok, idle := saw{ok: 1, withheld: 9}, saw{withheld: 10}
 	resumed := func(gap time.Duration) bool {
-		return working().tick(saw{late: 5}).tick(ok, idle).run(gap-Tick, idle).tick(idle, ok, idle).Phi == model.AdmitAll
+		return working().tick(saw{slow: 5}).tick(ok, idle).run(gap-Tick, idle).tick(idle, ok, idle).Phi == model.AdmitAll
 	}
 	checkRules(t, []rule{
 		{"successes within 2 s confirm each other", resumed(2*sec - Tick), true},
 		{"later ones do not", resumed(2 * sec), false},
-		{"those before the stall do not", working().tick(saw{late: 5}).tick(ok, idle).Phi == model.AdmitAll, false},
+		{"those before the stall do not", working().tick(saw{slow: 5}).tick(ok, idle).Phi == model.AdmitAll, false},
 	})
 }
 
@@ -252,8 +253,7 @@ func TestMissedResponsesOfTheFleet(t *testing.T) {
 	slow := saw{slow: 3}
 	checkRules(t, []rule{
 		{"timeouts add up over ticks", working().tick(slow).tick(slow).Reason, Unresponsive},
-		{"overrun requests add to them", working().tick(saw{slow: 3, late: 2}).Reason, Unresponsive},
 		{"any success resets them", working().tick(slow).tick(saw{ok: 1}, saw{}).tick(slow).Reason, Healthy},
-		{"the worst member counts as the second worst", working().tick(saw{late: 99}, saw{late: 4}).Reason, Healthy},
+		{"the worst member counts as the second worst", working().tick(saw{slow: 99}, saw{slow: 4}).Reason, Healthy},
 	})
 }

@@ -51,15 +51,15 @@ func matches(got, want any) bool {
 
 // saw is what a member has seen in one tick.
 type saw struct {
-	ok, slow, fast          uint64
-	retries                 uint64        // These failures were retries.
-	withheld                uint64        // These calls were not sent.
-	probes                  uint64        // This is 1 if the member has offered a probe.
-	latency                 time.Duration // The default is 200 ms.
-	inFlight, late, backlog uint64
-	place                   model.Place
-	grounds                 model.Grounds
-	overridden              bool
+	ok, slow, fast    uint64
+	retries           uint64        // These failures were retries.
+	withheld          uint64        // These calls were not sent.
+	probes            uint64        // This is 1 if the member has offered a probe.
+	latency           time.Duration // The default is 200 ms.
+	inFlight, backlog uint64
+	place             model.Place
+	grounds           model.Grounds
+	overridden        bool
 }
 
 // fleet is an aggregator without peers. Its members are named "0", "1" and so on, and have a timeout of 1 s.
@@ -90,7 +90,7 @@ func (f *fleet) report(seen ...saw) *fleet {
 		row.Totals.Retries += s.retries
 		row.Totals.ProbeDemand += s.probes * model.ProbeDemandUnit
 		row.Flow.Sent += s.ok + s.slow + s.fast
-		row.Flow.InFlight, row.Flow.Late, row.Flow.Backlog = s.inFlight+s.late, s.late, s.backlog
+		row.Flow.InFlight, row.Flow.Backlog = s.inFlight, s.backlog
 		f.agg.Report(f.now, wire.Origin{Member: fmt.Sprint(i), Seq: uint64(f.now)}, row)
 	}
 	return f
@@ -102,7 +102,7 @@ func (f *fleet) tick(seen ...saw) *fleet { return f.run(Tick, seen...) }
 func (f *fleet) run(d time.Duration, seen ...saw) *fleet {
 	for range d / Tick {
 		f.report(seen...)
-		f.Decision = f.agg.Step(f.now, 0, &f.pool)
+		f.Decision = f.agg.Step(f.now, &f.pool)
 	}
 	return f
 }
@@ -110,7 +110,7 @@ func (f *fleet) run(d time.Duration, seen ...saw) *fleet {
 // wait lets time pass without reports.
 func (f *fleet) wait(d time.Duration) *fleet {
 	f.now += d
-	f.Decision = f.agg.Step(f.now, 0, &f.pool)
+	f.Decision = f.agg.Step(f.now, &f.pool)
 	return f
 }
 
@@ -134,7 +134,7 @@ func steady(state ...given) *scene {
 	s.baseline.value = 0.2
 	s.controller = controller{
 		admitRatio: 1, baseline: 0.2, latency: 0.2, lastRate: 400, throughput: 400, capacity: 400,
-		lastSuccess: t0 - Tick, recent: recentOutcomes{ok: 100, latencySum: 20},
+		lastSuccess: t0 - Tick, recent: recentOutcomes{ok: 100},
 	}
 	s.obs = observation{demand: 400, ok: 100, latency: 0.2, baseline: 0.2, timeout: 1, present: 200, succeeding: 100, effectiveRatio: 1}
 	for _, apply := range state {
@@ -172,16 +172,9 @@ func lasting(s *scene)                 { s.controller.slowTicks = pauseTicks }
 func latencyOf(latency float64) given {
 	return func(s *scene) {
 		s.obs.latency, s.controller.latency = latency, latency
-		s.controller.recent.latencySum = s.controller.recent.ok * float32(latency)
 	}
 }
 
 func timeoutsAt(members int, n float64) given {
 	return func(s *scene) { s.obs.waiting, s.obs.slow, s.obs.missing = members, n, n }
-}
-
-func slowdownAgo(d time.Duration) given {
-	return func(s *scene) {
-		s.controller.slowdown = &slowdownDetector{phase: model.DidNotHelp, latency: 0.7, foundAt: t0 - d}
-	}
 }

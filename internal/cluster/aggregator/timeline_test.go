@@ -190,15 +190,3 @@ func TestTimelines(t *testing.T) {
 		})
 	}
 }
-
-// TestEvidenceBeforeAnyEnd checks the evidence when all calls hang and the callers have long
-// timeouts.
-func TestEvidenceBeforeAnyEnd(t *testing.T) {
-	b := newBench(t, 2)
-	for _, m := range b.members {
-		m.row.Flow.InFlight, m.row.Flow.Late = 30, 30
-	}
-	if d := b.tick(load{lost: 30}); d.Reason != aggregator.Unresponsive || d.Failures != 60 || d.Outcomes != 60 {
-		t.Errorf("%v, since %d of %d attempts have failed; want unresponsive, and 60 of 60", d.Reason, d.Failures, d.Outcomes)
-	}
-}

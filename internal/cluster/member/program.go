@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/balancer/rebalance"
+	"github.com/murmuration-go/murmuration/internal/balancer/outlier"
 	"github.com/murmuration-go/murmuration/internal/base/container"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 )
@@ -21,8 +21,8 @@ type programState struct {
 	program   string
 	endpoints container.SortedTable[*endpointState]
 	callers   container.SortedTable[*caller]
-	callOrder []*caller               // the same callers, in the order of their first report
-	tiers     []*rebalance.Rebalancer // sets of siblings, with their ejections; see detectOutliers
+	callOrder []*caller           // the same callers, in the order of their first report
+	tiers     []*outlier.Detector // sets of siblings, with their ejections; see detectOutliers
 	history   callerHistory
 
 	policy  uint32 // the majority's policy hash; 0 if no replica has reported one

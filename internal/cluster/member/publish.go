@@ -67,11 +67,6 @@ func (n *Member) publish(now time.Duration, s *service, d *endpointState) {
 		d.sentReleaseRate = is
 		notify = true
 	}
-	// Only reporters need this, since the other members make no calls.
-	if row.Relief != d.rebalanced {
-		d.rebalanced = row.Relief
-		notify = true
-	}
 	origin := n.origin()
 	if v := s.views.Get(d.endpoint); v != nil && n.follows(s, row) {
 		v.record(origin, now, row)

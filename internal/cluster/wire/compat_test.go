@@ -128,15 +128,20 @@ func TestOlderZones(t *testing.T) {
 	}
 }
 
-// TestFirstRelease decodes what members of the first release write about policies. Everything
-// but the policies is used.
-func TestFirstRelease(t *testing.T) {
-	files, err := filepath.Glob("testdata/first/*.hex")
+// TestRetiredFields decodes messages of earlier releases that have values in retired fields. Everything
+// else is used.
+func TestRetiredFields(t *testing.T) {
+	files, err := filepath.Glob("testdata/retired/*.hex")
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
 	}
+	messages := goldenMessages()
+	messages["report-late"] = messages["report-in-flight"]
+	messages["verdicts-relief"] = Message{Kind: KindVerdicts, Verdicts: &Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
+		{Service: "s", Endpoint: "e", Phi: model.AdmitAll}, {Service: "s", Endpoint: "f", Phi: model.AdmitAll},
+	}}}
 	for _, file := range files {
-		want := goldenMessages()[strings.TrimSuffix(filepath.Base(file), ".hex")]
+		want := messages[strings.TrimSuffix(filepath.Base(file), ".hex")]
 		if want.Report != nil {
 			for i := range want.Report.Rows {
 				want.Report.Rows[i].Policy = 0

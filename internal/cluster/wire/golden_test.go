@@ -199,8 +199,8 @@ func goldenMessages() map[string]Message {
 			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "f", AdmitRatio: model.AdmitAll, Flow: model.Flow{Sent: 7}}},
 		}}),
 		"report-policy": report(policyReport()),
-		"report-late": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
-			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", AdmitRatio: model.AdmitAll, Flow: model.Flow{Sent: 700, InFlight: 41, Late: 12}}},
+		"report-in-flight": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
+			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", AdmitRatio: model.AdmitAll, Flow: model.Flow{Sent: 700, InFlight: 41}}},
 			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "f", AdmitRatio: model.AdmitAll, Flow: model.Flow{Sent: 700, InFlight: 41}}},
 		}}),
 		"report-ordered": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
@@ -215,10 +215,6 @@ func goldenMessages() map[string]Message {
 		"verdicts-patience": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
 			{Service: "s", Endpoint: "e", Phi: 655, Mode: coord.RetryNone, State: Throttled, CallerTimeout: 300 * ms},
 			{Service: "s", Endpoint: "f", Phi: 655, Mode: coord.RetryNone, State: Throttled},
-		}}),
-		"verdicts-relief": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
-			{Service: "s", Endpoint: "e", Phi: model.AdmitAll, Relief: model.ShareOf(.4)},
-			{Service: "s", Endpoint: "f", Phi: model.AdmitAll},
 		}}),
 		"report-mix": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
 			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", AdmitRatio: 655, Mix: model.Mix{Plus: 42, SheddablePlus: 3, Sheddable: 40}, ShedsByClass: true}},

@@ -145,7 +145,7 @@ func genReport(rows int) *rapid.Generator[*Report] {
 				},
 				Pushback: model.Pushback{Left: perhaps(span).Draw(t, "pushback"), Ago: perhaps(span).Draw(t, "ago")},
 				Flow: model.Flow{
-					Sent: perhaps(count).Draw(t, "attempts"), Need: perhaps(count).Draw(t, "need"), SlowOK: perhaps(count).Draw(t, "strained"), Late: perhaps(count).Draw(t, "late"),
+					Sent: perhaps(count).Draw(t, "attempts"), Need: perhaps(count).Draw(t, "need"), SlowOK: perhaps(count).Draw(t, "strained"),
 					Denied: perhaps(count).Draw(t, "denied"), InFlight: perhaps(count).Draw(t, "in flight"), Backlog: perhaps(count).Draw(t, "backlog"),
 				},
 				Mix:          genMix(t),
@@ -176,7 +176,7 @@ func genVerdicts(rows int) *rapid.Generator[*Verdicts] {
 			Good: genRate().Draw(t, "good"), Zones: genZones().Draw(t, "zones"),
 			Policy: perhaps(rapid.Uint32()).Draw(t, "policy"), Drift: perhaps(count).Draw(t, "drift"),
 			Program: perhaps(rapid.Uint32()).Draw(t, "program"), CallerTimeout: perhaps(span).Draw(t, "patience"),
-			Relief: model.Share(perhaps(rapid.Uint8()).Draw(t, "relief")), Mix: genMix(t),
+			Mix:   genMix(t),
 			Back:  model.Share(perhaps(rapid.Uint8()).Draw(t, "back")),
 			Yield: model.Share(perhaps(rapid.Uint8()).Draw(t, "yield")), Usually: genRate().Draw(t, "usually"),
 			Silent: perhaps(count).Draw(t, "silent"), Spillover: genRate().Draw(t, "spillover"),

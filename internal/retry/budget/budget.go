@@ -155,6 +155,9 @@ func (r *resolvedRules) size() Tokens {
 	return r.burst
 }
 
+// hasDefaultBurst reports whether the burst is the default of a budget whose successes earn tokens.
+func (r *resolvedRules) hasDefaultBurst() bool { return r.success > 0 && r.burst == creditBurst }
+
 // Nearly all budgets have the default rules, so they share one copy.
 var defaultRules, defaultRulesWithoutCluster = Rules{}.withDefaults(false), Rules{}.withDefaults(true)
 

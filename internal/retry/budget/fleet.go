@@ -66,7 +66,7 @@ func (b *Budget) Reserve() Tokens {
 		return 0
 	case r.perSecond > 0: // only the aggregators can enforce that for the fleet
 		return b.limit()
-	case r.given.Burst != 0 && r.burst != creditBurst: // the user has set how many tokens each process may spend at once
+	case r.given.Burst != 0 && !r.hasDefaultBurst(): // the user has set how many tokens each process may spend at once
 		return 0
 	}
 	return max(b.size()-Tokens(b.own.Load()), 0)

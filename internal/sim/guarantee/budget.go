@@ -43,10 +43,7 @@ func (c *Checker) checkRetries(w *sim.World, service int) {
 	turned, turns := float64(n.FreeRetries), float64(w.Processes())*(1+since)
 	c.check(w, "G1", turned <= turns, "%d retries at other endpoints were free; the limit is %.1f", n.FreeRetries, turns)
 	bound += turned
-	retries := n.Retries
-	if c.budget == defaultBudget { // see checkResends
-		retries -= n.Resent
-	}
+	retries := n.Retries - n.FreeResends // see checkResends
 	c.used = max(c.used, float64(retries)/bound)
 	c.check(w, "G1", float64(retries) <= bound, "%d retries for %d first attempts and %d successes; the budget is %.1f", retries, sent, ok, bound)
 }

@@ -17,7 +17,7 @@
 //	G8  verdicts merge to the same result in any order, and if they arrive repeatedly
 //	G9  a node's state and messages stay within their size limits
 //
-// Attempts from a wait queue cost no token of the default budget. The check "queue" bounds them.
+// In an outage, attempts from a wait queue cost no token of the default budget. The check "queue" bounds them.
 //
 // Three more checks are needed, because admission control that sheds too much, never recovers or
 // gives no reasons would keep all of these guarantees:

@@ -41,7 +41,6 @@ var mutants = []struct {
 	{"end", "no window grows", "limiter/release.go", "fits := 2 * limit", "fits := limit", 0},
 	{"end", "phi stays below what an endpoint has borne", "cluster/aggregator/admission.go", "slowGrowth = 1.2", "slowGrowth = 1.0", 1570},
 	{"queue", "a success releases twenty calls", "upstream/waitqueue/release.go", "for ; n > 0; n-- {", "for n *= 10; n > 0; n-- {", 0},
-	{"queue", "every call is a probe when it expires", "upstream/waitqueue/core.go", "lastChance && q.mayProbeEarly(now)", "lastChance", 0},
 	{"why", "a steward is named that has said something else", "cluster/member/verdict.go", "same = h.row.Mode == a.Mode", "", 80},
 	{"G8", "the last verdict heard counts, not the newest", "cluster/member/view.go", "if !o.Newer(h.origin) {", "if o == h.origin {", 0},
 }

@@ -53,7 +53,7 @@ type Config struct {
 	Window              time.Duration // default 10 s, at least 10 ms
 	OpenTimeout         time.Duration // default 10 s
 	MinRequests         int           // default 20; negative turns the ratio rule off
-	FailureRatio        float64       // default 0.8, at most 1
+	FailureRatio        float64       // default 0.9, at most 1
 	ConsecutiveFailures int           // default 10, if they are unlikely to be chance; negative turns the rule off
 
 	InGroup      bool // the breaker belongs to a failover.Group

@@ -40,7 +40,7 @@ type sample struct {
 	attempts    map[string]int
 	loggedCause map[string]bool
 	noCauseIn   map[string][]string // the views other than the log that gave no cause
-	rebalanced  map[string]bool     // Explain says that the cluster moves calls away because of load
+	lessWeight  map[string]bool     // Explain says that the balancer moves calls away because of load
 	summary     string
 	calls       int // first attempts so far
 }
@@ -90,9 +90,9 @@ func (v *views) recordLoggedCause(line slog.Record) {
 // addSample records which views give no cause for each endpoint. The caller holds mu.
 func (v *views) addSample(status failover.Status, explanation failover.Explanation, metrics *metricdata.ResourceMetrics) {
 	noCauseIn := map[string][]string{}
-	rebalanced := map[string]bool{}
+	lessWeight := map[string]bool{}
 	for _, e := range explanation.Endpoints {
-		rebalanced[e.URL] = e.Part != 0
+		lessWeight[e.URL] = e.Part != 0
 		if !statusHasCause(status, e.URL) {
 			noCauseIn[e.URL] = append(noCauseIn[e.URL], "Status")
 		}
@@ -104,7 +104,7 @@ func (v *views) addSample(status failover.Status, explanation failover.Explanati
 		}
 	}
 	v.samples = append(v.samples, sample{
-		attempts: maps.Clone(v.attempts), loggedCause: maps.Clone(v.loggedCause), noCauseIn: noCauseIn, rebalanced: rebalanced,
+		attempts: maps.Clone(v.attempts), loggedCause: maps.Clone(v.loggedCause), noCauseIn: noCauseIn, lessWeight: lessWeight,
 		summary: status.Summary, calls: len(v.called),
 	})
 }
@@ -160,7 +160,7 @@ func (v *views) checkCauses(w world) error {
 		sinceFault := time.Duration(i+1)*viewInterval - w.before
 		for n, host := range w.hosts() {
 			endpoint := protocols[w.entry].url(host)
-			byLoadBalancing := now.rebalanced[endpoint] || w.maySeemSlow(n, sinceFault)
+			byLoadBalancing := now.lessWeight[endpoint] || w.maySeemSlow(n, sinceFault)
 			passedOver := byLoadBalancing && slices.Contains(now.noCauseIn[endpoint], "Status")
 			if passedOver || w.checksOverload(n) || !v.needsCause(w, endpoint, earlier, now, later) {
 				avoidedFor[endpoint] = 0

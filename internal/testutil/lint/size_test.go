@@ -22,7 +22,7 @@ func TestSizeOfAClient(t *testing.T) {
 		}
 		for _, never := range []string{
 			module + "/gossip", module + "/otel", module + "/retry/quota", module + "/internal/quota/client", module + "/internal/quota/quotaqueue", module + "/internal/quota/ratelimit", module + "/internal/quota/retryshare", module + "/internal/cluster/member", "github.com/hashicorp", "go.opentelemetry.io", "google.golang.org",
-			module + "/internal/balancer/rebalance", module + "/internal/monitor/incident/handover", module + "/internal/balancer/subset/assign",
+			module + "/internal/monitor/incident/handover", module + "/internal/balancer/subset/assign",
 			module + "/internal/monitor/clusterlog",
 		} {
 			if strings.HasPrefix(dep, never) {

@@ -33,9 +33,8 @@ type Attempt struct {
 	Verdict
 
 	// A group sets these before Begin.
-	InGroup   bool // a group makes it
-	Patient   bool // the group's settings do not limit the wait for a slot
-	Rerouting bool // its call has just bypassed an overdue endpoint, or it probes one that other calls bypass
+	InGroup bool // a group makes it
+	Patient bool // the group's settings do not limit the wait for a slot
 
 	// A wait queue sets these before Begin.
 	Ahead  int32 // waiting calls that have precedence at the concurrency limit

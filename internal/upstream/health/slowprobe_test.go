@@ -32,8 +32,7 @@ func (b *halfOpen) BeginProbation() bool {
 // others says whether the group has another endpoint for calls and streams.
 type others bool
 
-func (o others) HasAlternative() bool                        { return bool(o) }
-func (o others) HasAlternativeForStreams(time.Duration) bool { return bool(o) }
+func (o others) HasAlternative() bool { return bool(o) }
 
 // probeCase is a probe at the only endpoint of a group, which usually responds within 100 ms.
 type probeCase struct {
@@ -169,14 +168,6 @@ func TestIsLateCut(t *testing.T) {
 	} {
 		if got := IsLateCut(&tc.result, now); got != tc.want {
 			t.Errorf("%s: got %v", name, got)
-		}
-	}
-}
-
-func TestAlternativeForStreamsNeedsAGroup(t *testing.T) {
-	for group, want := range map[Group]bool{nil: false, others(false): false, others(true): true} {
-		if got := (&Record{Group: group}).HasAlternativeForStreams(time.Second); got != want {
-			t.Errorf("the group %v gives %v", group, got)
 		}
 	}
 }

@@ -294,7 +294,7 @@ func TestShedCallsKeepTheirTurn(t *testing.T) {
 		c := new(Call)
 		r.fail(c)
 		r.succeed(nil, latency)
-		r.Join(r.now, c, Request{Reason: Unavailable, Resent: true, LastChance: true, Until: r.now + urgency}, false)
+		r.Join(r.now, c, Request{Reason: Unavailable, Resent: true, ByDeadline: true, Until: r.now + urgency}, false)
 		if got := r.Urgent(r.now); got != want {
 			t.Errorf("latency %v: an expiring call gets the turn of a new one: %v, want %v", latency, got, want)
 		}
@@ -322,7 +322,7 @@ func TestInvariants(t *testing.T) {
 			request := Request{
 				Reason: Reason(rapid.IntRange(1, int(Dependency)).Draw(t, "reason")), Class: rapid.IntRange(-1, 0).Draw(t, "class"),
 				NotBefore: r.now + some("pause") - 2*time.Second, ProbeAt: r.now + some("backoff")/4, Until: r.now + some("wait"),
-				LastChance: rapid.Bool().Draw(t, "last"), Exempt: rapid.Bool().Draw(t, "exempt"), Swap: swap,
+				ByDeadline: rapid.Bool().Draw(t, "last"), Exempt: rapid.Bool().Draw(t, "exempt"), Swap: swap,
 			}
 			if c.arrival == 0 {
 				allowed++
@@ -354,7 +354,7 @@ func TestInvariants(t *testing.T) {
 						r.Resume(c)
 					}
 					if r.now >= c.request.Until {
-						r.Expire(r.now, c)
+						r.Expire(c)
 					}
 				}
 				if next := r.Tick(r.now); next <= r.now {

@@ -55,7 +55,6 @@ func TestBackoffEndsBeforeTheWait(t *testing.T) {
 	rules[time.Duration]{
 		{"before the outage becomes long", unchanged, 9750 * ms},
 		{"before the call expires", func(r *rig, c *Call) { c.request.Until = start + sec }, 750 * ms},
-		{"unless it has a last chance then", func(r *rig, c *Call) { c.request.Until, c.request.LastChance = start+sec, true }, 9750 * ms},
 		{"a short backoff stays", func(r *rig, c *Call) { c.request.ProbeAt = start + sec }, sec},
 		{"a configured backoff stays", func(r *rig, c *Call) { c.request.MayHurry = false }, 20 * sec},
 		{"an exempt call has time", func(r *rig, c *Call) { c.request.Exempt = true }, 20 * sec},
@@ -123,26 +122,4 @@ func TestCallThatYieldsItsProbeTakesOverTheBackoff(t *testing.T) {
 			t.Errorf("backoff %v: the newer call may probe after %v, want %v", backoff, due.request.ProbeAt-start, want)
 		}
 	}
-}
-
-func TestLastChance(t *testing.T) {
-	crowd := func(r *rig) { r.fill(fewCalls, Request{Reason: Throttled}) }
-	probed := func(r *rig, ago time.Duration) { r.probeWith(new(Call)); r.now += ago }
-	rules[Outcome]{
-		{"an unsent call at a server with capacity", func(r *rig, c *Call) { crowd(r) }, Released},
-		{"its deadline has not set the limit", func(r *rig, c *Call) { c.request.LastChance = false }, Expired},
-		{"alone at a slow server", func(r *rig, c *Call) { c.request.Late = true }, Released},
-		{"in a crowd at a slow server", func(r *rig, c *Call) { c.request.Late = true; crowd(r) }, Expired},
-		{"under load", func(r *rig, c *Call) { r.setLoad(3) }, Probe},
-		{"in an outage", func(r *rig, c *Call) { r.outage(0); crowd(r) }, Probe},
-		{"alone in a stall", func(r *rig, c *Call) { r.outage(0); r.timedOut = true }, Probe},
-		{"in a crowd in a stall", func(r *rig, c *Call) { r.outage(0); r.timedOut = true; crowd(r) }, Expired},
-		{"resent 100 ms after a probe", func(r *rig, c *Call) { c.request.Resent = true; probed(r, 100*ms) }, Probe},
-		{"any sooner", func(r *rig, c *Call) { c.failures = 1; probed(r, 99*ms) }, Expired},
-		{"an outage's probe is in flight", func(r *rig, c *Call) { r.outage(0); probed(r, 500*ms) }, Expired},
-		{"a saturated server", func(r *rig, c *Call) { c.failures = 1; r.saturate() }, Expired},
-	}.check(t, func(r *rig, c *Call) { r.join(c, Request{LastChance: true}) }, func(r *rig, c *Call) Outcome {
-		r.Expire(r.now, c)
-		return c.Outcome()
-	})
 }

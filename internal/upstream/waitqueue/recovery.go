@@ -6,9 +6,6 @@ import (
 )
 
 // This file ends an outage, and prepares the release of its backlog.
-//
-// The oldest calls of a backlog time out, and the fleet's pacing rejects others. That does not resume the
-// outage. Only a relapse adds its length to the next one; see health.relapsed.
 
 // Recovered ends an outage on the evidence of another process, or because its cause may be gone. It
 // releases no call itself: slow start begins with this queue's own next success.
@@ -38,7 +35,6 @@ func (q *Core) endOutage(now time.Duration) {
 	q.expected = 0
 	q.fastest = math.MaxInt64
 	q.returned = lowestMean{last: q.median}
-	q.downtime = max(min(now-q.downSince+q.carried, q.outageLimit()-minOutageWait), 0)
 	for _, l := range []*lane{&q.main, &q.backoff} {
 		if len(l.calls) == 0 {
 			continue
@@ -48,14 +44,6 @@ func (q *Core) endOutage(now time.Duration) {
 		l.size = 0
 		l.rate = max(l.rate, float64(len(l.calls))/arrivalPeriod.Seconds())
 	}
-}
-
-// inherited returns how much of the last outage counts towards the present one.
-func (h *health) inherited() time.Duration {
-	if !h.relapsed {
-		return 0
-	}
-	return h.carried
 }
 
 // racesWithRecovery reports whether an outage has ended so recently that a call which joins now may have

@@ -27,7 +27,7 @@ func TestSetAsideUntilLatencyHalves(t *testing.T) {
 
 func TestSetAsideCallExpires(t *testing.T) {
 	r, c := tooLate(false)
-	r.Expire(c.request.Until, c)
+	r.Expire(c)
 	if c.outcome != Expired || r.Len() != 0 {
 		t.Errorf("outcome %d with %d calls left, want Expired and none", c.outcome, r.Len())
 	}
@@ -132,11 +132,11 @@ func TestUrgent(t *testing.T) {
 	rules[bool]{
 		{"it has used half of its time", unchanged, true},
 		{"it has used less", func(r *rig, c *Call) { r.now -= ms }, false},
-		{"its deadline is later than its wait", func(r *rig, c *Call) { c.request.LastChance = false }, false},
+		{"its deadline is later than its wait", func(r *rig, c *Call) { c.request.ByDeadline = false }, false},
 		{"the service is down", func(r *rig, c *Call) { r.outage(0) }, false},
 		{"the concurrency limit paces the calls", func(r *rig, c *Call) { r.limited = true }, false},
 		{"no call waits", func(r *rig, c *Call) { r.close() }, false},
-	}.check(t, func(r *rig, c *Call) { r.join(c, Request{LastChance: true}); r.now += 30 * sec }, func(r *rig, c *Call) bool { return r.Urgent(r.now) })
+	}.check(t, func(r *rig, c *Call) { r.join(c, Request{ByDeadline: true}); r.now += 30 * sec }, func(r *rig, c *Call) bool { return r.Urgent(r.now) })
 }
 
 func TestNewCallGivesItsTurn(t *testing.T) {

@@ -22,6 +22,10 @@ const (
 	nearlyAll = 0.9
 
 	suspectedSamples = 16 // successes over which the suspected latency falls to theirs
+
+	// maxTailFactor caps the tail latency at a multiple of the expected one. The tail stays high for long
+	// after a stall.
+	maxTailFactor = 3
 )
 
 // timeLeft returns the time until the call's deadline. It is valid only if the call has one.
@@ -126,7 +130,7 @@ func (q *Core) next(now time.Duration, l *lane) *Call {
 			return c
 		}
 		needed := q.neededTime(c)
-		wanted := max(needed, min(max(q.suspected, q.trialLatency), c.fullTime()))
+		wanted := max(needed, min(max(q.suspected, q.trialLatency, q.slowResponse()), c.fullTime()))
 		if c.timeLeft(now) > wanted {
 			return c
 		}
@@ -142,6 +146,10 @@ func (q *Core) next(now time.Duration, l *lane) *Call {
 	}
 	return nil
 }
+
+// slowResponse returns the latency that few responses exceed. In a lasting overload, the oldest call that
+// is sent has only the time that the queue asks for. With the mean, a tenth of the server's work is wasted.
+func (h *health) slowResponse() time.Duration { return min(h.latestTail, maxTailFactor*h.expected) }
 
 // neededTime returns how much time a call must have left to be sent. Until responses disprove a raised
 // latency, a call with less time would only time out, and that would lower the concurrency limit.

@@ -62,6 +62,24 @@ func TestATrialOfTheLimitSkipsCallsThatAreShortOfTime(t *testing.T) {
 	}.check(t, unchanged, func(_ *rig, c *Call) bool { return c.aside })
 }
 
+func TestACallNeedsTimeForASlowResponse(t *testing.T) {
+	// The call has 2.5 s left.
+	succeed := func(latency, tail time.Duration) func(*rig, *Call) {
+		return func(r *rig, c *Call) {
+			r.waitWith(c, 10*sec)
+			r.main.inFlight++
+			r.now += 7500 * ms
+			r.expected = latency
+			r.Succeeded(r.now, nil, Success{Latency: latency, Tail: tail})
+		}
+	}
+	rules[bool]{
+		{"it is sent if it has time for the tail", succeed(sec, 2*sec), false},
+		{"otherwise it is set aside", succeed(sec, 3*sec), true},
+		{"the tail counts up to three times the latest latency", succeed(800*ms, 9*sec), false},
+	}.check(t, unchanged, func(_ *rig, c *Call) bool { return c.aside })
+}
+
 func TestTheNewestCallProbesAServerThatMayBeSlow(t *testing.T) {
 	rules[bool]{
 		{"after a call has run out of time", func(r *rig, c *Call) { r.timeOut(c, sec) }, true},

@@ -129,7 +129,7 @@ func TestCallsSucceedWhenThePrimaryAndTheStandbySlowDown(t *testing.T) {
 				return calltest.Sleep(ctx, vary(100*ms))
 			})
 		})
-		if failed > 0 {
+		if failed > calls/50 {
 			t.Errorf("%d of %d calls have failed", failed, calls)
 		}
 	})

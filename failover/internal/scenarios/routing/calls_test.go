@@ -162,21 +162,3 @@ func TestMaxWaitLeavesTimeForAFallback(t *testing.T) {
 		})
 	}
 }
-
-func TestCutsAtAllEndpointsLeaveCallsAtThePrimary(t *testing.T) {
-	calltest.InVirtualTime(t, "watches", func(t *testing.T) {
-		var atStandby atomic.Int64
-		watch := calltest.Request(failoverhttp.NewTransport(calltest.NewGroup(t, failover.Config{}), calltest.Transport(func(r *http.Request) (*http.Response, error) {
-			resp, err := calltest.Respond(func(*http.Request) int { return 200 })(r)
-			resp.Body, resp.ContentLength = io.NopCloser(cutAfter(5*time.Second)), -1
-			if r.URL.Host == "b" {
-				atStandby.Add(1)
-			}
-			return resp, err
-		})), "GET")
-		calltest.Failures(2000, 300*ms, time.Minute, watch)
-		if n := atStandby.Load(); n > 300 {
-			t.Errorf("the standby gets %d of 2000 watches", n)
-		}
-	})
-}

@@ -117,34 +117,32 @@ func TestCheckOfAProxyFindsTheHostThatServersAccept(t *testing.T) {
 	}
 }
 
-func TestExcludedSiblingRelievesARateLimitButNoCustomer(t *testing.T) {
-	for name, everywhere := range map[string]bool{"a pod's rate limit": false, "a throttled customer": true} {
-		calltest.InVirtualTime(t, name, func(t *testing.T) {
-			var excluded atomic.Bool
-			var relieved, requests atomic.Int64
-			siblings := []failover.Endpoint{{Name: "a", URL: "http://a"}, {Name: "b", URL: "http://b"}}
-			g := calltest.NewGroup(t, failover.Config{Endpoints: siblings, HealthCheck: failoverhttp.HealthCheck("/ready")})
-			call := calltest.Request(failoverhttp.NewTransport(g, calltest.Respond(func(r *http.Request) int {
-				atExcluded := excluded.Load() && r.URL.Host == "a"
-				switch {
-				case r.URL.Path == "/ready" && atExcluded:
-					return 503
-				case r.URL.Path == "/ready":
-				case atExcluded:
-					relieved.Add(1)
-				case !everywhere && !excluded.Load():
-				case requests.Add(1)%3 == 0:
-					return 429
-				}
-				return 200
-			})), "POST")
-			calltest.Failures(100, 100*ms, time.Second, call)
-			excluded.Store(true)
-			time.Sleep(3 * time.Second)
-			calltest.Failures(600, 100*ms, time.Second, call)
-			if n := relieved.Load(); everywhere && n > 0 || !everywhere && n < 200 {
-				t.Errorf("the excluded sibling gets %d of 600 calls", n)
+func TestExcludedSiblingRelievesARateLimit(t *testing.T) {
+	calltest.InVirtualTime(t, "one in three requests gets 429", func(t *testing.T) {
+		var excluded atomic.Bool
+		var relieved, requests atomic.Int64
+		siblings := []failover.Endpoint{{Name: "a", URL: "http://a"}, {Name: "b", URL: "http://b"}}
+		g := calltest.NewGroup(t, failover.Config{Endpoints: siblings, HealthCheck: failoverhttp.HealthCheck("/ready")})
+		call := calltest.Request(failoverhttp.NewTransport(g, calltest.Respond(func(r *http.Request) int {
+			atExcluded := excluded.Load() && r.URL.Host == "a"
+			switch {
+			case r.URL.Path == "/ready" && atExcluded:
+				return 503
+			case r.URL.Path == "/ready":
+			case atExcluded:
+				relieved.Add(1)
+			case !excluded.Load():
+			case requests.Add(1)%3 == 0:
+				return 429
 			}
-		})
-	}
+			return 200
+		})), "POST")
+		calltest.Failures(100, 100*ms, time.Second, call)
+		excluded.Store(true)
+		time.Sleep(3 * time.Second)
+		calltest.Failures(600, 100*ms, time.Second, call)
+		if n := relieved.Load(); n < 200 {
+			t.Errorf("the excluded sibling gets %d of 600 calls", n)
+		}
+	})
 }
