@@ -88,7 +88,6 @@ func TestPacingEndsWithTheBacklog(t *testing.T) {
 
 // At a slow endpoint, timeouts would fill the backlog faster than the pacer releases it.
 func TestPacingEndsIfTimeoutsAreTheTailOfTheLatency(t *testing.T) {
-	const slowLatency = 650 * time.Millisecond
 	for name, test := range map[string]struct {
 		load  load
 		paced bool

@@ -22,7 +22,8 @@
 //  4. Otherwise the ratio grows: quickly up to the known capacity, and then by a fifth in each
 //     feedback period.
 //  5. If latency stays high when hardly any calls are admitted, load is not the cause, and that
-//     latency becomes the baseline. So does latency that has risen in one step.
+//     latency becomes the baseline. So does latency that has risen in one step, and latency that
+//     stays while throttling lowers the throughput (slowdown.go).
 //
 // The admit ratio applies to new calls. Calls that wait in the members' queues get the capacity that
 // is left, at a release rate (backlog.go).

@@ -276,7 +276,8 @@ func TestReportOrderIsIrrelevant(t *testing.T) {
 func state(s *tested) string {
 	controller := s.controller
 	controller.shedding.fit = nil // The addresses would differ.
-	text := fmt.Sprint(controller, s.controller.shedding.fit, s.demand, s.baseline, s.timeout, s.pushbackUntil)
+	controller.slowdown = nil
+	text := fmt.Sprint(controller, s.controller.shedding.fit, s.controller.slowdown, s.demand, s.baseline, s.timeout, s.pushbackUntil)
 	for _, r := range s.reporters.All() {
 		plain := *r // without the addresses
 		plain.distress.Set(distress{})

@@ -134,7 +134,7 @@ func steady(state ...given) *scene {
 	s.baseline.value = 0.2
 	s.controller = controller{
 		admitRatio: 1, baseline: 0.2, latency: 0.2, lastRate: 400, throughput: 400, capacity: 400,
-		lastSuccess: t0 - Tick, recent: recentOutcomes{ok: 100},
+		lastSuccess: t0 - Tick, recent: recentOutcomes{ok: 100, latencySum: 20},
 	}
 	s.obs = observation{demand: 400, ok: 100, latency: 0.2, baseline: 0.2, timeout: 1, present: 200, succeeding: 100, effectiveRatio: 1}
 	for _, apply := range state {
@@ -172,9 +172,16 @@ func lasting(s *scene)                 { s.controller.slowTicks = pauseTicks }
 func latencyOf(latency float64) given {
 	return func(s *scene) {
 		s.obs.latency, s.controller.latency = latency, latency
+		s.controller.recent.latencySum = s.controller.recent.ok * float32(latency)
 	}
 }
 
 func timeoutsAt(members int, n float64) given {
 	return func(s *scene) { s.obs.waiting, s.obs.slow, s.obs.missing = members, n, n }
+}
+
+func slowdownAgo(d time.Duration) given {
+	return func(s *scene) {
+		s.controller.slowdown = &slowdownDetector{latency: 0.7, foundAt: t0 - d}
+	}
 }
