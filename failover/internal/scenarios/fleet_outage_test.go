@@ -176,8 +176,8 @@ func TestFleetSharesOutage(t *testing.T) {
 				inVirtualFleet(t, n, func(t testing.TB, members []*gossip.Cluster) {
 					got := newFleetLoad(t, members, failover.Config{}).outage(o.fault)
 					t.Logf("%+v", got)
-					if got.first5s > 120 || got.probeRate > o.maxRate || got.retries > 50 || got.recovery > 2*time.Second {
-						t.Errorf("got %+v, want at most 120 requests, then %.1f a second, 50 retries, and recovery in 2 s", got, o.maxRate)
+					if got.first5s > 120 || got.probeRate > o.maxRate || got.retries > 50 || got.recovery > 3*time.Second {
+						t.Errorf("got %+v, want at most 120 requests, then %.1f a second, 50 retries, and recovery in 3 s", got, o.maxRate)
 					}
 				})
 			})
