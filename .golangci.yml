@@ -52,7 +52,7 @@ linters:
             - "${config-path}/internal/retry/budget/**"
             - "${config-path}/internal/retry/backoff/**"
             - "${config-path}/internal/quota/**"
-            - "${config-path}/failover/internal/lifetime/**"
+            - "${config-path}/internal/attempts/lifetime/**"
             - "${config-path}/failover/internal/discovery/**"
             - "!${config-path}/internal/cluster/switchover/peerlink/**"
             - "!${config-path}/internal/cluster/network/**"

@@ -56,6 +56,8 @@ func attemptWithHedge[T any](ctx context.Context, terms *attempts.Terms, g *Grou
 				return v, attempts.Result{Err: err, Kind: attempts.Invalid}
 			}
 			defer endTicket(ticket) // in case fn panics
+		} else if g.hasQuotas() { // The first attempt must not keep its slot while the hedge streams.
+			ticket = limits.TicketOf(ctx)
 		}
 		v = attempt(ctx, terms, t, c, &attemptOptions{timeout: config.Retry.AttemptTimeout}, fn, result)
 		settleTicket(ticket, &result.Result)

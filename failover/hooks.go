@@ -3,7 +3,7 @@ package failover
 import (
 	"context"
 
-	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
+	"github.com/murmuration-go/murmuration/internal/attempts/lifetime"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/retry"
@@ -16,13 +16,13 @@ func (c *Config) hasAttemptHooks() bool {
 }
 
 // runWithHooks calls the attempt hooks and runs fn. If t is an unresolved DNS name, it returns
-// errUnresolved without running fn. diverted is nil unless the attempt is a spillover.
+// errUnresolved without running fn. diverted is zero unless the attempt is a spillover.
 func runWithHooks[T any](ctx context.Context, t *target, c *call.Count, diverted *diversion, fn attemptFunc[T]) (v T, err error) {
 	g := t.group
-	if h := g.current().Hooks.Diverted; h != nil && diverted != nil {
+	if h := g.current().Hooks.Diverted; h != nil && diverted.from != nil {
 		h(ctx, g.service, diverted.from.Name, diverted.to.Name)
 	}
-	if h := g.current().Hooks.DivertedFor; h != nil && diverted != nil {
+	if h := g.current().Hooks.DivertedFor; h != nil && diverted.from != nil {
 		h(ctx, diverted.reason(g))
 	}
 	if h := g.current().Hooks.Routed; h != nil {

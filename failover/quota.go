@@ -41,7 +41,7 @@ func (g *Group) allQuotas() []*limits.Limiter {
 }
 
 // acquireQuotasNow acquires the quotas for a hedge, and returns the context for it. It does not
-// wait, since a delayed hedge would not help. The Ticket is nil if the hedge needs no quota.
+// wait for capacity, since a delayed hedge would not help. The Ticket is nil if the hedge needs no quota.
 func (g *Group) acquireQuotasNow(ctx context.Context, t *target) (context.Context, limits.Ticket, error) {
 	if !g.hasQuotas() {
 		return ctx, nil, nil
@@ -116,6 +116,9 @@ func (l *retryLoop) acquireAtAnyEndpoint(ctx context.Context) (attemptCtx contex
 			if l.course.RefusedBy(endpoint) && !l.mayReturnTo(endpoint) {
 				return math.MaxInt64, false // It would refuse the call again, without end.
 			}
+			if l.step.For == balancer.TakeOver && l.course.Tried(endpoint) {
+				return math.MaxInt64, false // The call has just failed there, and has had no backoff since.
+			}
 			unknown := l.innerQuotas != nil && l.innerQuotas.at(l.targets[endpoint]) == nil
 			needs = l.quotasAt(endpoint)
 			if slices.Equal(needs, planned) {
@@ -156,8 +159,12 @@ func (l *retryLoop) moveForQuota(endpoint int) {
 // settleTicket ends the ticket from acquireQuotas. An attempt that was refused or did not reach its
 // endpoint is refunded.
 func settleTicket(c limits.Ticket, r *attempts.Result) {
-	if c != nil && (!r.Ran() || r.Unreached) {
+	switch {
+	case c == nil:
+	case !r.Ran(), r.Unreached:
 		c.Cancel()
+	case r.Err == nil:
+		c.Answered(nil, false) // in case the function has reported no response
 	}
 	endTicket(c)
 }

@@ -3,9 +3,11 @@ package failover_test
 import (
 	"context"
 	"errors"
+	"net"
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -52,4 +54,33 @@ func TestCallAvoidsAnEndpointThatGoesDuringItsQuotaWait(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The standby's breaker never opens, so only the rules for attempts can end the loop.
+func TestCallWithoutQuotaDoesNotDialADeadStandbyInALoop(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		l, err := quota.New("primary", quota.Config{Limit: quota.Limit{Count: 1, Per: 3 * time.Second}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.Allow()
+		own := map[string][]*quota.Limiter{"primary": {l}}
+		g := grouptest.New(t, failover.Config{
+			Endpoints: []failover.Endpoint{{Name: "primary"}, {Name: "standby", Priority: 1}},
+			QuotasOf:  func(e failover.Endpoint) []*quota.Limiter { return own[e.Name] },
+			Breaker:   breaker.Config{ConsecutiveFailures: 100_000, MinRequests: 100_000},
+		})
+		dials := 0
+		err = g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
+			time.Sleep(time.Millisecond)
+			if e.Name == "primary" {
+				return nil
+			}
+			dials++
+			return &net.OpError{Op: "dial", Err: errors.New("connection refused")}
+		})
+		if err != nil || dials > 3 {
+			t.Errorf("the call ended with %v after %d dials", err, dials)
+		}
+	})
 }

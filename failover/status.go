@@ -6,6 +6,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
 // Status says what the callers of a service experience in this process, and why. The log, incident
@@ -144,8 +145,31 @@ func (l *retryLoop) countFailure(ctx context.Context, err error) {
 	if l.Sent > 0 {
 		l.countLateCall()
 	}
+	l.countQuotaRejection(ctx, err)
 	l.group.shared.CallFailed(l.Sent > 0)
 	l.group.notifyFailed(ctx, err)
+}
+
+// countQuotaRejection lets the status and the log know if a quota has caused the error of a call.
+func (l *retryLoop) countQuotaRejection(ctx context.Context, err error) {
+	rejection, ok := errors.AsType[*limits.Error](err)
+	if !ok {
+		return
+	}
+	if rejection.Wait == 0 && ctx.Err() != nil {
+		return // It had expired on arrival, so even an idle quota would reject it.
+	}
+	l.group.shared.QuotaRejected(rejection.Quota)
+}
+
+// countQuotaDelay lets the status and the log know if the last attempt of a call has waited for a quota.
+func (l *retryLoop) countQuotaDelay() {
+	if l.Since != 0 {
+		return // The wait queue has counted the call.
+	}
+	if name := limits.DelayedBy(l.ticket); name != "" {
+		l.group.shared.QuotaDelayed(name)
+	}
 }
 
 func (g *Group) notifyFailed(ctx context.Context, err error) {

@@ -3,6 +3,7 @@ package gossip
 import (
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
@@ -18,6 +19,7 @@ import (
 // quotas.
 type share interface {
 	limits.Quota
+	Enforced() bool
 	OnUrgent(f func())
 	SetMembership(now time.Duration, live, missing int, aggregators []string)
 	Apply(now time.Duration, by string, a quota.Allocation)
@@ -25,35 +27,79 @@ type share interface {
 	Urgent(now time.Duration) (quota.Report, bool)
 }
 
+// heldShare is a share that remembers when it has last rejected a call and made one wait. The console
+// needs those times, and the share itself has only totals.
+type heldShare struct {
+	share
+
+	mu      sync.Mutex
+	sums    limits.Sums // as of the last tick
+	history limits.History
+}
+
+// Tick notes which totals have grown, and returns the report of the share.
+func (h *heldShare) Tick(now time.Duration) (quota.Report, bool) {
+	if h.Enforced() {
+		h.noteState(new(h.Explain(now)))
+	}
+	return h.share.Tick(now)
+}
+
+func (h *heldShare) noteState(s *limits.State) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if s.Sums.Denied > h.sums.Denied {
+		h.history.DeniedAt = time.Now()
+	}
+	if s.Waiting > 0 || s.Sums.Waited > h.sums.Waited {
+		h.history.WaitedAt = time.Now()
+	}
+	h.sums = s.Sums
+}
+
+// QuotaHistories returns the history of each quota in use, by its name.
+func (c *cluster) QuotaHistories() map[string]limits.History {
+	all := map[string]limits.History{}
+	for _, h := range c.allShares() {
+		h.mu.Lock()
+		all[h.Name()] = h.history
+		h.mu.Unlock()
+	}
+	return all
+}
+
 func (c *cluster) HoldQuota(name string, create func() limits.Quota) (q limits.Quota, done func()) {
-	q, done, full := hold(c, &c.shares, name, func() share {
+	h, done, full := hold(c, &c.shares, name, func() *heldShare {
 		q := create().(share)
 		q.OnUrgent(c.urgentReport.Notify)
 		now := clock.Now()
 		// Read the roster directly: the driver may not have seen members that were just joined.
 		setQuotaMembers(now, q, c.rosterOf(c.roster.Members(), c.roster.Missing(now)))
-		return q
+		return &heldShare{share: q}
 	})
+	if h != nil {
+		return h.share, done
+	}
 	if !full {
-		return q, done
+		return nil, done
 	}
 	if c.refusedQuotas.Add(1) == 1 {
 		c.cfg.Logger.Warn("gossip: too many quotas are in use, so this one and any further ones are enforced locally only: "+
 			"close limiters that are no longer used, and give those for the same quota the same name", "quota", name, "in_use", member.MaxUsed)
 	}
-	return q, done
+	return nil, done
 }
 
 func (c *cluster) CoordQuotas() []limits.Quota {
 	all := []limits.Quota{}
 	for _, q := range c.allShares() {
-		all = append(all, q)
+		all = append(all, q.share)
 	}
 	return all
 }
 
 // allShares returns this process's shares of quotas, sorted by name.
-func (c *cluster) allShares() []share { return held(c, &c.shares) }
+func (c *cluster) allShares() []*heldShare { return held(c, &c.shares) }
 
 func setQuotaMembers(now time.Duration, q share, r *member.Roster) {
 	live, missing, aggregators := r.Sharers(q.Name())
@@ -62,7 +108,7 @@ func setQuotaMembers(now time.Duration, q share, r *member.Roster) {
 
 // reports returns this process's reports on its quotas and retry budgets, sorted by name, either
 // for a tick or urgently because a call is waiting.
-func (d *driver) reports(now time.Duration, report func(share, time.Duration) (quota.Report, bool), budget budgetReport) []wire.QuotaRow {
+func (d *driver) reports(now time.Duration, report func(*heldShare, time.Duration) (quota.Report, bool), budget budgetReport) []wire.QuotaRow {
 	rows := d.budgetReports(now, budget)
 	for _, q := range d.c.allShares() {
 		if r, ok := report(q, now); ok {
@@ -75,7 +121,7 @@ func (d *driver) reports(now time.Duration, report func(share, time.Duration) (q
 
 // sendUrgentReports reports to the aggregators on the quotas for which a call is waiting.
 func (d *driver) sendUrgentReports(now time.Duration) {
-	if rows := d.reports(now, share.Urgent, (*retryshare.Share).Urgent); len(rows) > 0 {
+	if rows := d.reports(now, (*heldShare).Urgent, (*retryshare.Share).Urgent); len(rows) > 0 {
 		d.applyBetweenTicks(now, d.node.Ask(now, rows...))
 	}
 }

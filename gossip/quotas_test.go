@@ -39,7 +39,7 @@ func TestFleetSharesQuota(t *testing.T) {
 		vendor := rate.NewLimiter(100, 100)
 		accepted, refused := 0, 0
 		call := func(q *quotaqueue.Quota) {
-			if _, _, ok := q.Take(clock.Now(), 1, 0); ok {
+			if _, ok := q.Take(clock.Now(), client.Request{Cost: 1}); ok {
 				if vendor.Allow() {
 					accepted++
 				} else {

@@ -3,9 +3,11 @@ package retry
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
@@ -38,6 +40,17 @@ const (
 	DecisionTokenDenied  = coord.DecisionTokenDenied  // the fleet's budget has no token for its retry
 	DecisionEjected      = coord.DecisionEjected      // it is redirected from an ejected outlier
 )
+
+// recordAttempt records an attempt of Do or Value that has ended with r. ctx is the caller's context.
+func (b *Budget) recordAttempt(ctx context.Context, c *call.Count, r *attempts.Result, took, timeout time.Duration) {
+	if c.Sent == 0 && r.Ran() {
+		b.budget.Earn(c, b.budget.Shared.Mode(), attempts.Of(ctx).InRetry())
+	}
+	if r.Err == nil {
+		b.latency.Add(took)
+	}
+	b.report(ctx, r, coord.Attempt{Number: c.Try(), Took: took, Timeout: timeout})
+}
 
 // report sends the result of an attempt of Do or Value to the cluster. ctx is the caller's context.
 func (b *Budget) report(ctx context.Context, r *attempts.Result, at coord.Attempt) {

@@ -125,3 +125,22 @@ func ExampleHedge() {
 	fmt.Println(page, err)
 	// Output: page of the second replica <nil>
 }
+
+// The AttemptTimeout limits only the wait for the first part, and a later error is not retried.
+func ExampleWithStream() {
+	ctx, responded := retry.WithStream(context.Background())
+	err := retry.Do(ctx, retry.Policy{AttemptTimeout: time.Second}, func(ctx context.Context) error {
+		for _, part := range []string{"one", "two"} {
+			if err := responded(ctx); err != nil {
+				return err
+			}
+			fmt.Println(part)
+		}
+		return errors.New("connection reset")
+	})
+	fmt.Println(err)
+	// Output:
+	// one
+	// two
+	// connection reset (failed after 1 attempt)
+}

@@ -1,6 +1,6 @@
 package failovergrpc
 
-import "github.com/murmuration-go/murmuration/failover/internal/lifetime"
+import "github.com/murmuration-go/murmuration/internal/attempts/lifetime"
 
 // exposeTimeout makes an attempt timeout appear as DEADLINE_EXCEEDED to gRPC and its
 // instrumentation while a stream waits for a connection. With a ready connection, opening rarely

@@ -15,6 +15,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
+	"github.com/murmuration-go/murmuration/internal/attempts/lifetime"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -267,9 +268,9 @@ func TestWhichErrorTheCallerGets(t *testing.T) {
 			{"another one after the caller has left", of(io.EOF, callerLeft), list(io.EOF, errorFromBase)},
 			{"a timeout hides the cancellation", of(context.Canceled, timedOut, connected), list(timeout, errorRewritten)},
 			{"so does one in a wrapper", of(context.Canceled, timedOut, inWrapper, reported(arrivesLate)), list(timeout, errorRewritten)},
-			{"it quotes another error", timeoutError(timeout, errBroken), "context deadline exceeded (broken)"},
-			{"it keeps an error that has the cause", timeoutError(timeout, fmt.Errorf("dial: %w", timeout)), "dial: context deadline exceeded"},
-			{"its cause replaces a bare deadline", timeoutError(errBroken, timeout), errBroken},
+			{"it quotes another error", lifetime.CutOff(timeout, errBroken), "context deadline exceeded (broken)"},
+			{"it keeps an error that has the cause", lifetime.CutOff(timeout, fmt.Errorf("dial: %w", timeout)), "dial: context deadline exceeded"},
+			{"its cause replaces a bare deadline", lifetime.CutOff(errBroken, timeout), errBroken},
 			{"a refusal hides the cancellation", of(context.Canceled, refused), list(errRefused, errorRewritten)},
 			{"the request is then resent", attemptOf(t, refused, failed).resend, true},
 			{"it quotes another error too", refusedStreamError(errBroken), errRefused.Error() + " (broken)"},

@@ -70,6 +70,8 @@ type quotaRow struct {
 	Paused                        time.Duration
 	Waiting                       float64
 	Used, Refused, Waited, Denied float64
+	RecentlyDenied                bool `json:"recently_denied"`
+	RecentlyWaited                bool `json:"recently_waited"`
 }
 
 type laterOverride struct {

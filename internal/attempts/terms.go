@@ -38,7 +38,8 @@ type CallOptions struct {
 	Priority Priority
 	LongPoll bool // calls are long polls, for which a timeout is normal
 	Unhedged bool
-	FailFast bool // calls never wait in a queue
+	FailFast bool    // calls never wait in a queue
+	Stream   *Stream // nil unless the calls' functions report when their responses begin
 
 	// Transports, servers and breakers set these.
 	WaitForReady bool          // gRPC's option: the call waits for an open local breaker until its context ends

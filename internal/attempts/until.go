@@ -30,6 +30,7 @@ func (u *Until) Begin(ctx, end context.Context, call Call) context.Context {
 	}
 	if call != nil {
 		u.call = call
+		t.Stream = nil // see WithoutStream
 	}
 	t.until = u
 	return u

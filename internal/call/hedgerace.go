@@ -23,35 +23,37 @@ import (
 //  2. The timer's goroutine ends before the caller's goroutine continues, even if that
 //     panics.
 //  3. An attempt that decides the call cancels the other one. A success decides the call, and so
-//     does an error that is not retryable, after Hedge.Grace.
+//     does an error that is not retryable, after Hedge.Grace. A streamed response is a success from
+//     its beginning.
 type race struct {
 	count  Count // the hedge's own
 	budget *Budget
 	grace  func(ofHedge bool) time.Duration
-	took   time.Duration // duration of the first attempt
+	start  time.Duration
+	took   time.Duration // the latency of the first attempt
 	ended  sync.WaitGroup
 
-	mu        sync.Mutex
-	firstDone bool                    // the first attempt has ended
-	cancel    context.CancelCauseFunc // cancels the hedge; nil until that is sent
-	decided   int                     // number of the attempt that decided the call, or 0
-	oneEnded  chan struct{}           // receives a value when either attempt has ended; nil until the hedge is sent
+	cancelFirst context.CancelCauseFunc
+
+	mu          sync.Mutex
+	firstDone   bool                    // the first attempt has ended
+	cancelHedge context.CancelCauseFunc // does nothing until the hedge is sent
+	decided     int                     // the attempt that has decided the call, or 0
+	overtaken   bool                    // the hedge has decided the call while the first attempt was running
+	oneEnded    chan struct{}           // receives a value when either attempt has ended; nil until the hedge is sent
 
 	// Only the hedge writes the fields below. Read them after it has ended.
 	sent     bool
 	result   attempts.Result
-	finish   hedgeFinish
+	last     bool // it has ended after the first attempt
 	panicked error
 	exited   bool // the hedge has ended its goroutine
 }
 
-// hedgeFinish is how a hedge has ended in relation to the first attempt.
-type hedgeFinish uint8
-
+// The attempts of a race.
 const (
-	leftFirstRunning hedgeFinish = iota // it ended earlier without deciding the call, or never began
-	cancelledFirst                      // it ended earlier, and decided the call
-	outlastedFirst                      // it ended later
+	firstAttempt = 1
+	hedgeAttempt = 2
 )
 
 // runner runs an attempt.
@@ -62,7 +64,7 @@ type runner = func(context.Context, *Count) attempts.Result
 // race returns. The attempt whose result race does not return is counted in c. A panic of the hedge
 // continues on the caller's goroutine.
 func (h *Hedge) race(ctx context.Context, c *Count, run runner) (hedge bool, res attempts.Result) {
-	r, tail := &race{count: Count{Sent: 1, HedgedAfter: h.delay()}, budget: h.Budget, grace: h.Grace}, h.Tail
+	r, tail := &race{count: Count{Sent: 1, HedgedAfter: h.delay()}, budget: h.Budget, grace: h.Grace, cancelHedge: func(error) {}}, h.Tail
 	res = r.run(ctx, c, h.To, run)
 	if r.panicked != nil {
 		panic(r.panicked)
@@ -71,8 +73,7 @@ func (h *Hedge) race(ctx context.Context, c *Count, run runner) (hedge bool, res
 		runtime.Goexit()
 	}
 	// A cancelled attempt would have taken even longer.
-	overtaken := r.finish == cancelledFirst
-	if tail != nil && (res.Err == nil || overtaken) {
+	if tail != nil && (res.Err == nil || r.overtaken) {
 		tail.Add(r.took)
 	}
 	if r.sent && res.Ran() {
@@ -86,18 +87,17 @@ func (h *Hedge) race(ctx context.Context, c *Count, run runner) (hedge bool, res
 
 // run runs the first attempt, and the hedge if that becomes due.
 func (r *race) run(ctx context.Context, c *Count, to func() Route, run runner) (res attempts.Result) {
-	start := clock.Now()
+	r.start = clock.Now()
 	if r.count.HedgedAfter == 0 {
-		res = run(ctx, c)
-		r.took = clock.Now() - start
-		return res
+		return r.runFirst(ctx, c, run)
 	}
 	first, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	r.cancelFirst = cancel
 	r.ended.Add(1)
 	timer := time.AfterFunc(r.count.HedgedAfter, func() {
 		defer r.ended.Done()
-		r.hedge(ctx, cancel, to, run)
+		r.hedge(ctx, to, run)
 	})
 	decides := true // stays true if run panics or ends its goroutine
 	defer func() {
@@ -106,15 +106,67 @@ func (r *race) run(ctx context.Context, c *Count, to func() Route, run runner) (
 			r.ended.Wait()
 		}
 	}()
-	res = run(first, c)
-	r.took = clock.Now() - start
+	res = r.runFirst(first, c, run)
 	decides = !res.Repeat
 	r.awaitOther(&res, false)
 	return res
 }
 
+// runFirst runs the first attempt, and measures its latency.
+func (r *race) runFirst(ctx context.Context, c *Count, run runner) attempts.Result {
+	s := attempts.Of(ctx).Stream
+	if s == nil {
+		res := run(ctx, c)
+		r.took = clock.Now() - r.start
+		return res
+	}
+	l := s.Listen(ctx, func() error { return r.claim(firstAttempt) }, func() { r.took = clock.Now() - r.start })
+	res := run(l, c)
+	begun := l.End()
+	if !begun {
+		r.took = clock.Now() - r.start
+	}
+	return res
+}
+
+// claim lets an attempt decide the call, and cancels the other one. It returns ErrSuperseded if that
+// has decided the call already.
+func (r *race) claim(attempt int) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.decide(attempt)
+	if r.decided != attempt {
+		return ErrSuperseded
+	}
+	return nil
+}
+
+// decide is claim for a caller that holds the lock.
+func (r *race) decide(attempt int) {
+	if r.decided != 0 {
+		return
+	}
+	r.decided = attempt
+	if attempt == firstAttempt {
+		r.cancelHedge(ErrSuperseded)
+		return
+	}
+	r.overtaken = !r.firstDone
+	r.cancelFirst(ErrSuperseded)
+}
+
+// isDecided reports whether an attempt has decided the call.
+func (r *race) isDecided() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.decided != 0
+}
+
 // hedge sends the hedge, if that is allowed. The timer calls it.
-func (r *race) hedge(ctx context.Context, cancelFirst context.CancelCauseFunc, to func() Route, run runner) {
+func (r *race) hedge(ctx context.Context, to func() Route, run runner) {
+	if r.isDecided() {
+		return // The response to the first attempt has begun.
+	}
 	returned := false
 	defer func() {
 		if returned {
@@ -125,14 +177,17 @@ func (r *race) hedge(ctx context.Context, cancelFirst context.CancelCauseFunc, t
 		} else {
 			r.exited = true
 		}
-		cancelFirst(ErrSuperseded)
+		r.cancelFirst(ErrSuperseded)
 	}()
 	if token, ok := r.pay(ctx, to()); ok {
 		own, cancel := context.WithCancelCause(attempts.WithHedge(ctx))
 		defer cancel(nil)
+		if s := attempts.Of(ctx).Stream; s != nil {
+			own = s.Listen(own, func() error { return r.claim(hedgeAttempt) }, func() {})
+		}
 		r.count.Token = token
 		if r.begin(cancel) {
-			r.hedgeEnded(run(own, &r.count), cancelFirst)
+			r.hedgeEnded(run(own, &r.count))
 		}
 		if !r.sent {
 			r.count.Refund(r.budget.Core())
@@ -158,14 +213,14 @@ func (r *race) pay(ctx context.Context, to Route) (budget.Token, bool) {
 	return t, ok
 }
 
-// begin reports whether the first attempt is still running, so that the hedge may be sent.
+// begin reports whether the first attempt still has no response, so that the hedge may be sent.
 // cancel cancels the hedge.
 func (r *race) begin(cancel context.CancelCauseFunc) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.cancel = cancel
+	r.cancelHedge = cancel
 	r.oneEnded = make(chan struct{}, 2)
-	return !r.firstDone
+	return !r.firstDone && r.decided == 0
 }
 
 // awaitOther gives the other attempt its grace period if res is a final error.
@@ -187,22 +242,16 @@ func (r *race) awaitOther(res *attempts.Result, ofHedge bool) {
 	}
 }
 
-func (r *race) hedgeEnded(res attempts.Result, cancelFirst context.CancelCauseFunc) {
+func (r *race) hedgeEnded(res attempts.Result) {
 	r.sent, r.result = res.Ran(), res
 	decides := r.sent && !res.Repeat
 	r.awaitOther(&res, true)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.oneEnded <- struct{}{}
-	if r.firstDone {
-		r.finish = outlastedFirst
-	}
-	if decides && r.decided == 0 {
-		r.decided = 2
-		if !r.firstDone {
-			r.finish = cancelledFirst
-		}
-		cancelFirst(ErrSuperseded)
+	r.last = r.firstDone
+	if decides {
+		r.decide(hedgeAttempt)
 	}
 }
 
@@ -213,11 +262,8 @@ func (r *race) firstEnded(decides bool) {
 	if r.oneEnded != nil {
 		r.oneEnded <- struct{}{}
 	}
-	if decides && r.decided == 0 {
-		r.decided = 1
-		if r.cancel != nil {
-			r.cancel(ErrSuperseded)
-		}
+	if decides {
+		r.decide(firstAttempt)
 	}
 }
 
@@ -233,9 +279,9 @@ func (r *race) hedgeWins(res *attempts.Result) bool {
 	case (res.Err == nil) != (r.result.Err == nil):
 		return r.result.Err == nil
 	case r.decided != 0:
-		return r.decided == 2
+		return r.decided == hedgeAttempt
 	}
-	return r.finish == outlastedFirst
+	return r.last
 }
 
 // panicError carries a panic of the hedge and its stack to the caller's goroutine.

@@ -63,6 +63,11 @@ func CulpritClause(service string, c *Culprit) string {
 	return ""
 }
 
+// QuotaClause returns the end of a summary that names a quota as a cause.
+func QuotaClause(quota string) string {
+	return "; the quota " + quota + " has rejected or delayed calls"
+}
+
 // RootCause is a place at which failures in the cluster begin. All texts come from other members. They
 // are printable and bounded in size, but are not escaped for any format.
 type RootCause struct {

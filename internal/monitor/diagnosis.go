@@ -17,6 +17,7 @@ const timeOfDay = "15:04:05"
 type diagnosis struct {
 	cause   model.Cause // empty if calls have spilled over, or if it is unknown
 	spilled bool        // see census.spilled
+	quota   string      // the quota that rejects or delays the calls, if there is no culprit
 	culprit model.Culprit
 	extent  extent
 	since   time.Time // when it began to hold
@@ -42,6 +43,9 @@ const (
 func (t *diagnosis) matches(other *diagnosis) bool {
 	if t.spilled != other.spilled {
 		return false
+	}
+	if (t.quota == "") != (other.quota == "") {
+		return false // The names are not compared, because several exhausted quotas take turns.
 	}
 	if t.inService() != other.inService() {
 		return false // The responsibility has moved.
@@ -100,11 +104,17 @@ func (s *Service) diagnoseCause() diagnosis {
 	now := clock.Now()
 	cause := s.status(now).Cause
 	found := s.RecentCulprit(now)
+	quota := s.LimitingQuota(now)
+	failsWithoutQuota := s.latest.quota != "" && s.tick.calls.Failed > 0
 	noNewFailure := s.recent.timedOut+s.recent.failed == 0 && !s.ejected
 	sameOrNoFault := noNewFailure || !model.IsFault(cause)
 	switch {
 	case s.spilled:
 		return diagnosis{spilled: true}
+	case found.Kind == "" && quota != "":
+		return diagnosis{quota: quota}
+	case found.Kind == "" && failsWithoutQuota:
+		return diagnosis{}
 	case found.Kind == "" && s.ticks > 1: // The failed attempts have left the rolling window of the status.
 		return s.latest
 	case s.lines > 0 && sameOrNoFault && len(found.Chain) == 0:
@@ -135,6 +145,8 @@ func (s *Service) sentence(w *Watcher, c *counts) string {
 	switch {
 	case t.spilled:
 		return s.Name() + " has been " + state + since + ": " + s.status(clock.Now()).Summary + ". " + lostCalls(&c.calls)
+	case t.quota != "":
+		return "calls to " + s.Name() + " have failed or waited" + since + ", because the quota " + t.quota + " rejects or delays them. " + lostCalls(&c.calls)
 	case t.culprit.Kind == "":
 		return "calls to " + s.Name() + " have failed or waited" + since + ", although no attempt counts against it; they may have had too little time. " + lostCalls(&c.calls)
 	case !t.inService() || s.pods < 2:

@@ -144,7 +144,7 @@ func (s *Service) advance(w *Watcher) {
 	if w.Cluster != nil {
 		s.updateFinding(w, status)
 	}
-	s.unlogged.add(s.tick.calls, w.before)
+	s.addUnlogged(w, s.tick.calls)
 	if s.awaitingPods && s.down == 0 && s.all > 0 {
 		s.awaitingPods = false
 		w.log(slog.LevelInfo, s.Name()+": all "+s.endpointsNoun()+" have recovered", slog.String("service", s.Name()), slog.Int("pods", s.all))

@@ -26,6 +26,7 @@ type unloggedCalls struct {
 
 	failedAt      string // the endpoint of the first attempt that has failed or was late since then, unless a dependency was at fault
 	failedAtOther bool   // an attempt at another one has too
+	quota         string // a quota that has caused some of the failures
 }
 
 // attemptFailed records that an attempt has failed at an endpoint.
@@ -42,6 +43,14 @@ func (s *Service) whereCallsFailed(w *Watcher) string {
 		return ""
 	}
 	return "; attempts have failed only at " + w.podName(u.failedAt)
+}
+
+// addUnlogged counts the calls of a tick, and keeps the name of a quota that has made them fail.
+func (s *Service) addUnlogged(w *Watcher, d model.CallCounts) {
+	s.unlogged.add(d, w.before)
+	if d.Failed > 0 {
+		s.unlogged.quota = cmp.Or(s.LimitingQuota(clock.Now()), s.unlogged.quota)
+	}
 }
 
 // add counts the calls of a tick that began at the given time.
@@ -81,7 +90,11 @@ func (s *Service) logFailures(w *Watcher) {
 		if u.SuccessRate() < warnBelowSuccess {
 			level = slog.LevelWarn
 		}
-		w.log(level, s.Name()+": since "+u.since.Format(timeOfDay)+", "+lostCalls(&u.CallCounts)+s.whereCallsFailed(w), s.callAttrs(&u.CallCounts)...)
+		text := s.Name() + ": since " + u.since.Format(timeOfDay) + ", " + lostCalls(&u.CallCounts) + s.whereCallsFailed(w)
+		if u.quota != "" {
+			text += model.QuotaClause(u.quota)
+		}
+		w.log(level, text, s.callAttrs(&u.CallCounts)...)
 	}
 	s.unlogged = unloggedCalls{lastLine: w.at}
 }
@@ -95,16 +108,19 @@ func (w *Watcher) Flush(s *Service) {
 	}
 	d.Add(s.ensureProblem().tick.calls) // of a tick that has not been finished
 	s.tick.calls = model.CallCounts{}
-	s.unlogged.add(d, w.before)
+	s.addUnlogged(w, d)
 	s.recent.calls.Add(d)
 	s.logFailures(w)
 }
 
-// readCalls returns the calls that have ended since its last use.
+// readCalls returns the calls that have ended since its last use. Waited includes those that a quota
+// has delayed.
 func (s *Service) readCalls(now time.Duration) model.CallCounts {
 	was := s.logged
 	s.logged = s.Calls(now)
-	return s.logged.Since(was)
+	d := s.logged.Since(was)
+	d.Waited += s.TakeQuotaDelays()
+	return d
 }
 
 // callAttrs returns the fields of a line that counts calls.

@@ -66,7 +66,7 @@ func TestWholeReportCounts(t *testing.T) {
 		s.Report(0, "a", 1, 1, Report{Next: 1, Limit: 100, Burst: 100})
 		a := s.members.Get("a")
 		a.credit, a.level, a.levelSentAt = 0, 100, 0
-		if got, _ := s.clampReport(tc.after, a, tc.used, 0); got != tc.want {
+		if got, _ := s.clampReport(tc.after, a, tc.used, 0, false); got != tc.want {
 			t.Errorf("%s: %v of %v count, want %v", tc.name, got, tc.used, tc.want)
 		}
 	}

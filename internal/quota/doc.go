@@ -9,7 +9,8 @@
 //   - It starts from the configured limit, or else from the limit in response headers.
 //   - Rejections reduce the rate only by the excess that they show. One call in a hundred that is
 //     rejected for another reason changes nothing.
-//   - The headers of accepted calls are hints. They can raise the rate, but never block calls.
+//   - The headers of accepted calls never block calls. What they report as left admits calls beyond
+//     that rate; see client/remainder.go.
 //   - A member whose calls are all rejected pauses (client/pause.go), for as long as the provider
 //     specifies or until a probe is accepted.
 //
@@ -20,9 +21,10 @@
 // shares of the rest. Because all members have the same level, demand can move between them without
 // a message.
 //
-// A member has a token bucket that fills at the second largest of the three levels. A call consults
-// only that bucket, and never waits for the network. Calls that must wait form a FIFO queue.
-// While an allocation is expected, a call may join it if the highest level would admit it in time.
+// A member has a token bucket that fills at the second largest of the three levels. A call within
+// that rate never waits for the network. Calls that must wait form a FIFO queue.
+// While an allocation is expected, a call may join it if the highest level would admit it in time. It
+// may also join it until other news has arrived; see client/provisional.go.
 //
 // The members' buckets together hold one second of the limit, or a fiftieth of the burst if that is
 // more; see savings.go. An idle member's bucket fills at its equal share.
@@ -34,7 +36,7 @@
 // # Concurrency limits
 //
 // If Limit.Per is 0, the limit applies to in-flight calls; see concurrent.go. A call keeps its slot
-// until Settle sets its cost to 0. A standalone member enforces the limit exactly.
+// until it is returned. A standalone member enforces the limit exactly.
 //
 // # Cost
 //
@@ -68,6 +70,7 @@
 //     others.
 //   - A model of the provider's bucket or window, corrected by headers, is wrong for every provider
 //     that works differently.
+//   - Spreading a reported remainder evenly until its reset fails the calls of a short job.
 //   - With a multiplicative decrease for each rejection, one unrelated rejection in a hundred calls
 //     costs most of the throughput.
 //   - Raising the rate soon after each decrease admits slightly more during spikes, but doubles the

@@ -13,17 +13,18 @@ type Window struct {
 	learned float64 // the amount learned from rejections; 0 if none
 	per     time.Duration
 
-	buckets         [numBuckets + 8]float64 // a ring of the window's buckets, and some older ones
-	at              int64                   // the index of the newest bucket
-	sum             float64                 // the total, without the older buckets
-	blocked         bool                    // the provider rejects all calls
-	last            float64                 // the accepted amount when the last block began
-	peak            float64                 // the highest accepted amount so far
-	full            bool                    // last was close to peak
-	before          [2]float64              // learned and last, until the block is confirmed
-	confirmedAt     time.Duration           // when learned was last confirmed or raised
-	rejectedAt      time.Duration           // when a call was last rejected
-	quietRejectedAt time.Duration           // when a call was rejected after a minute without rejections
+	buckets         [numBuckets + 8]float64       // a ring of the window's buckets, and some older ones
+	lastUse         [numBuckets + 8]time.Duration // of each bucket
+	at              int64                         // the index of the newest bucket
+	sum             float64                       // the total, without the older buckets
+	blocked         bool                          // the provider rejects all calls
+	last            float64                       // the accepted amount when the last block began
+	peak            float64                       // the highest accepted amount so far
+	full            bool                          // last was close to peak
+	before          [2]float64                    // learned and last, until the block is confirmed
+	confirmedAt     time.Duration                 // when learned was last confirmed or raised
+	rejectedAt      time.Duration                 // when a call was last rejected
+	quietRejectedAt time.Duration                 // when a call was rejected after a minute without rejections
 }
 
 // MinPause is the shortest pause that aggregators consider.
@@ -74,6 +75,9 @@ func (w *Window) Accepted(now time.Duration, cost float64) {
 	w.advance(now)
 	w.buckets[w.index(w.at)] += cost
 	w.sum += cost
+	if cost > 0 {
+		w.lastUse[w.index(w.at)] = now
+	}
 	w.peak = max(w.peak, w.sum)
 }
 
@@ -100,9 +104,10 @@ func (w *Window) Left(now time.Duration) float64 {
 		return Unlimited
 	}
 	w.advance(now)
-	width := w.BucketWidth()
-	passed := float64(now%width) / float64(width) // the expired fraction of the oldest bucket
-	return n - w.sum + passed*w.buckets[w.index(w.at-numBuckets)]
+	if oldest := w.index(w.at - numBuckets); now-w.lastUse[oldest] >= w.per {
+		return n - w.sum + w.buckets[oldest]
+	}
+	return n - w.sum
 }
 
 // timeToDrop returns how long the window's total takes to drop noticeably if nothing is sent. A

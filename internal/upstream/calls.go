@@ -23,6 +23,10 @@ type callCounter struct {
 	broken                   atomic.Uint32 // likewise; see Service.CallBroke
 	unproven                 atomic.Uint32 // likewise; see Service.CallSucceeded
 
+	limited atomic.Uint32          // calls that a quota has rejected or delayed, not yet added to a bucket
+	delayed atomic.Uint32          // see Service.TakeQuotaDelays
+	quota   atomic.Pointer[string] // the name of the quota that has last rejected or delayed a call
+
 	mu       sync.Mutex
 	total    model.CallCounts
 	seconds  []callBucket    // the seconds with calls that the rolling window may include, oldest first
@@ -40,6 +44,7 @@ type callBucket struct {
 	succeeded, failed, rejected, waited   uint32
 	timedOutAttempts, failedAttempts      uint32
 	downstreamAttempts, throttledAttempts uint32
+	limited                               uint32 // calls that a quota has rejected or delayed
 }
 
 // secondOf needs 64 bits, because clock.Now counts from 1970.
@@ -85,6 +90,9 @@ func (c *callCounter) add(now time.Duration, d model.CallCounts, failed model.Fa
 	d.Add(model.CallCounts{Failed: uint64(c.failed.Swap(0)) + rejected, Rejected: rejected, Waited: uint64(c.waited.Swap(0))})
 	d.Succeeded += uint64(c.unproven.Swap(0))
 	c.countBroken(secondOf(now), &d)
+	if limited := c.limited.Swap(0); limited > 0 {
+		c.bucket(secondOf(now)).limited += limited
+	}
 	if d == (model.CallCounts{}) && failed == (model.FailedAttempts{}) {
 		return c.total
 	}

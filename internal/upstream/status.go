@@ -31,8 +31,15 @@ func (s *Service) Status(now time.Duration) model.ServiceStatus {
 	if !s.Overcounts() {
 		st.RecentFailures = s.calls.recentFailures(now)
 	}
+	quota := s.LimitingQuota(now)
+	if quota != "" && areSporadic(failed, st.Calls) {
+		failed = model.FailedAttempts{} // The service must not be blamed for the calls that the quota rejects.
+	}
 	st.Conclude(failed)
 	model.SetCulprit(&st, s.findCulprit(now, &st, inUse, failed))
+	if quota != "" {
+		st.Summary += model.QuotaClause(quota)
+	}
 	return st
 }
 

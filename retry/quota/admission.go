@@ -8,41 +8,20 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/quota/client"
-	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/internal/quota/quotaqueue"
 )
 
 func (l *limiter) Allow() bool { return l.AllowN(1) }
 
-func (l *limiter) AllowN(n int) bool { return l.try(context.Background(), cost(n)) == nil }
-
-// try admits a call now or rejects it.
-func (l *limiter) try(ctx context.Context, cost float64) error {
-	if _, _, ok := l.shared.Take(clock.Now(), cost, 0); ok {
-		return nil
+func (l *limiter) AllowN(n int) bool {
+	_, ok := l.shared.Take(clock.Now(), client.Request{Cost: cost(n)})
+	if ok || l.shadowed(cost(n)) {
+		return true
 	}
-	if l.shadowed(cost) {
-		return nil
+	if l.config.Hooks.Refused != nil {
+		_ = l.refuse(context.Background(), client.Request{Cost: cost(n)}, errNotNow)
 	}
-	if l.config.Hooks.Refused == nil && ctx == context.Background() {
-		return errNotNow // Allow returns no reason
-	}
-	if l.shared.TooExpensive(cost) {
-		return l.reject(ctx, cost, 0, limits.ErrTooExpensive)
-	}
-	return l.reject(ctx, cost, l.shared.Until(clock.Now(), cost), errNotNow)
-}
-
-// tryQuietly is like try for a call that has an alternative, and so does not count as rejected.
-func (l *limiter) tryQuietly(cost float64) error {
-	if l.shared.Try(clock.Now(), cost) {
-		return nil
-	}
-	e := &Error{Quota: l.Name(), Cost: cost, Wait: l.shared.Until(clock.Now(), cost), State: l.Explain(), Err: errNotNow}
-	if l.shared.TooExpensive(cost) {
-		e.Wait = 0
-		e.Err = limits.ErrTooExpensive
-	}
-	return e
+	return false
 }
 
 // shadowed reports whether shadow mode admits a call that the limit does not allow.
@@ -56,7 +35,7 @@ func (l *limiter) shadowed(cost float64) bool {
 func (l *limiter) Wait(ctx context.Context) error { return l.WaitN(ctx, 1) }
 
 func (l *limiter) WaitN(ctx context.Context, n int) error {
-	_, err := l.wait(ctx, cost(n))
+	_, err := l.wait(ctx, client.Request{Cost: cost(n)})
 	return err
 }
 
@@ -80,35 +59,48 @@ func (l *limiter) release(cost float64) {
 
 func cost(n int) float64 { return float64(max(n, 0)) }
 
-// wait waits until a call is admitted. It returns the call's ID if it was queued.
-func (l *limiter) wait(ctx context.Context, cost float64) (client.WaitID, error) {
+// wait waits until a call is admitted, for as long as ctx and the configuration allow. It returns the
+// call's ID if it was queued.
+func (l *limiter) wait(ctx context.Context, r client.Request) (client.WaitID, error) {
 	if ctx.Err() != nil {
-		return 0, l.reject(ctx, cost, 0, context.Cause(ctx))
+		return 0, l.reject(ctx, r, 0, context.Cause(ctx))
 	}
 	maxWait, timeoutErr := l.maxWait(ctx)
-	began := clock.Now()
-	id, ready, ok := l.shared.Take(began, cost, maxWait)
-	switch {
-	case !ok && l.shadowed(cost):
-		return 0, nil
-	case !ok && l.shared.TooExpensive(cost):
-		return 0, l.reject(ctx, cost, 0, limits.ErrTooExpensive)
-	case !ok:
-		return 0, l.reject(ctx, cost, l.shared.Until(began, cost), timeoutErr)
-	case id == 0, l.config.Shadow:
-		// In shadow mode, the queue entry shows when the call would have been admitted.
-		return id, nil
+	r.MaxWait = maxWait
+	return l.take(ctx, r, timeoutErr)
+}
+
+// take is like wait, with the MaxWait of r. timeoutErr is the reason if that is too short.
+func (l *limiter) take(ctx context.Context, r client.Request, timeoutErr error) (client.WaitID, error) {
+	r.MayAsk = true
+	if l.config.Shadow { // Nobody would wait for a later rejection.
+		r = client.Request{Cost: r.Cost, MaxWait: r.MaxWait}
 	}
-	if err := l.await(ctx, ready, maxWait, timeoutErr); err != nil {
-		l.shared.Return(clock.Now(), id, cost)
-		return 0, l.reject(ctx, cost, clock.Now()-began, err)
+	began := clock.Now()
+	turn, ok := l.shared.Take(began, r)
+	switch {
+	case !ok && l.shadowed(r.Cost):
+		return 0, nil
+	case !ok:
+		return 0, l.refuse(ctx, r, timeoutErr)
+	case turn.ID == 0, l.config.Shadow:
+		// In shadow mode, the queue entry shows when the call would have been admitted.
+		return turn.ID, nil
+	}
+	rejected, err := await(ctx, turn, timeoutErr)
+	if rejected {
+		return 0, l.refuse(ctx, r, timeoutErr)
 	}
 	ended := clock.Now()
+	if err != nil {
+		l.shared.Abandon(ended, turn, r.Cost)
+		return 0, l.reject(ctx, r, ended-began, err)
+	}
 	if ended-began >= attempts.MinDownstreamWait {
 		attempts.Of(ctx).Request().Waited(began, ended)
 	}
-	l.reportWait(ctx, cost, ended-began)
-	return id, nil
+	l.reportWait(ctx, r.Cost, ended-began)
+	return turn.ID, nil
 }
 
 // reportWait calls the Waited hook for an admitted call. If the hook panics or ends its goroutine,
@@ -149,8 +141,9 @@ func (l *limiter) maxWait(ctx context.Context) (time.Duration, error) {
 		d = shadowWait
 	}
 	if end, ok := ctx.Deadline(); ok {
-		if left := max(time.Until(end)-l.latency.upperBound(), 0); left < d {
-			return left, errDeadline
+		left := time.Until(end)
+		if spare := max(left-l.latency.reserve(left), 0); spare < d {
+			return spare, errDeadline
 		}
 	}
 	return d, timeoutErr
@@ -160,22 +153,22 @@ func (l *limiter) maxWait(ctx context.Context) (time.Duration, error) {
 // timer.
 const waitGrace = 10 * time.Millisecond
 
-// await waits until ready is closed. It returns timeoutErr if that takes longer than maxWait, as
-// happens if the rate drops while the call is queued.
-func (l *limiter) await(ctx context.Context, ready <-chan struct{}, maxWait time.Duration, timeoutErr error) error {
+// await waits for a call's turn. It returns timeoutErr if that takes too long, as happens if the rate
+// drops while the call is queued.
+func await(ctx context.Context, turn quotaqueue.Turn, timeoutErr error) (rejected bool, err error) {
 	attempts.Of(ctx).BeginWait()
 	var late <-chan time.Time
-	if maxWait < forever {
-		t := time.NewTimer(min(maxWait, forever-waitGrace) + waitGrace)
+	if turn.MaxWait < forever {
+		t := time.NewTimer(min(turn.MaxWait, forever-waitGrace) + waitGrace)
 		defer t.Stop()
 		late = t.C
 	}
 	select {
-	case <-ready:
-		return nil
+	case rejected = <-turn.Rejected:
+		return rejected, nil
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return false, context.Cause(ctx)
 	case <-late:
-		return timeoutErr
+		return false, timeoutErr
 	}
 }

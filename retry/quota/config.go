@@ -21,7 +21,8 @@ type Cluster = upstream.Cluster
 //	Burst float64       // 0 means most of Count if Per is at least 10 s, else one second's worth
 //
 // In a cluster, a member can spend its share of a fiftieth of the burst at once, or of one second's
-// worth if that is more. The rest of the burst proceeds at up to three times the rate.
+// worth if that is more. The rest of the burst proceeds at up to three times the rate. If Per is at
+// least 10 s and Burst is not below Count, calls may also use what the provider reports as left.
 //
 // A concurrency limit needs Release after each call. A cluster enforces such a limit well if it is
 // 5 or more.
@@ -53,8 +54,8 @@ type Config struct {
 	Safe bool
 
 	// MaxWait is how long a call may wait for quota. A call that would have to wait longer is
-	// rejected at once. Zero means until the deadline of its context, and a negative value that no
-	// call waits.
+	// rejected as soon as that is known. Zero means until the deadline of its context, and a negative value that no
+	// call waits. Under a concurrency limit in a cluster, a call still asks the aggregators for a slot.
 	MaxWait time.Duration
 
 	// Shadow admits every call at once. The Limiter only counts the calls that would have waited or

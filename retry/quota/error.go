@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/quota/client"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
@@ -29,10 +31,19 @@ var (
 	errDeadline = fmt.Errorf("the quota wait plus the expected latency exceeds the deadline: %w", context.DeadlineExceeded)
 )
 
-// reject returns the error for a call that is not admitted, and reports it to the hook.
-func (l *limiter) reject(ctx context.Context, cost float64, wait time.Duration, why error) error {
-	e := &Error{Quota: l.Name(), Cost: cost, Wait: wait, State: l.Explain(), Err: why}
-	if f := l.config.Hooks.Refused; f != nil {
+// refuse is reject for a call that would have to wait too long, or that costs too much.
+func (l *limiter) refuse(ctx context.Context, r client.Request, timeoutErr error) error {
+	if l.shared.TooExpensive(r.Cost) {
+		return l.reject(ctx, r, 0, limits.ErrTooExpensive)
+	}
+	return l.reject(ctx, r, l.shared.Until(clock.Now(), r.Cost), timeoutErr)
+}
+
+// reject returns the error for a call that is not admitted. It reports that to the hook, unless the
+// call has an alternative.
+func (l *limiter) reject(ctx context.Context, r client.Request, wait time.Duration, why error) error {
+	e := &Error{Quota: l.Name(), Cost: r.Cost, Wait: wait, State: l.Explain(), Err: why}
+	if f := l.config.Hooks.Refused; f != nil && !r.Optional {
 		f(ctx, e)
 	}
 	return e

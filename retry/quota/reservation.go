@@ -53,7 +53,7 @@ type reservation struct {
 	cost    float64
 	began   time.Duration
 	id      client.WaitID
-	ready   <-chan struct{} // nil if the call was admitted at once
+	ready   <-chan bool // nil if the call was admitted at once
 	ok      bool
 }
 
@@ -62,7 +62,8 @@ func (l *limiter) Reserve() *Reservation { return l.ReserveN(1) }
 func (l *limiter) ReserveN(n int) *Reservation {
 	r := &reservation{limiter: l, cost: cost(n), began: clock.Now()}
 	maxWait, _ := l.maxWait(context.Background())
-	r.id, r.ready, r.ok = l.shared.Take(r.began, r.cost, maxWait)
+	turn, ok := l.shared.Take(r.began, client.Request{Cost: r.cost, MaxWait: maxWait})
+	r.id, r.ready, r.ok = turn.ID, turn.Rejected, ok
 	if l.config.Shadow {
 		r.ready = nil
 		if !r.ok {
@@ -107,7 +108,7 @@ func (r *reservation) Wait(ctx context.Context) error {
 		}
 		r.Cancel()
 	}
-	return l.reject(ctx, r.cost, clock.Now()-r.began, err)
+	return l.reject(ctx, client.Request{Cost: r.cost}, clock.Now()-r.began, err)
 }
 
 func (r *reservation) Cancel() {

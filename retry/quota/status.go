@@ -9,7 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/retry/retryafter"
 )
 
-func (l *limiter) Heard(s Status) { l.shared.RecordResponse(clock.Now(), 1, s) }
+func (l *limiter) Heard(s Status) { l.shared.Heard(clock.Now(), s) }
 
 // readStatus parses a response's headers for this quota. It returns false for a rejection that
 // concerns another resource.
@@ -30,12 +30,11 @@ func (l *limiter) readStatus(header map[string][]string, refused bool, now time.
 		return s, true
 	}
 	if other && usedUp(&s, 1) { // while that is uncertain, the rejection counts but its wait does not
+		s.Reset = 0
 		return s, !sure
 	}
 	if d, ok := retryafter.Read(header, now); ok {
 		s.RetryAfter = d
-	} else if s.HasLeft && s.Left == 0 && !parsed.Fills {
-		s.RetryAfter = s.Reset
 	}
 	return s, true
 }

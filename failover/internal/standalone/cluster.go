@@ -39,7 +39,7 @@ type Cluster struct {
 	tickedAt   time.Duration
 	alertUntil time.Duration
 	reporter   *reporter     // nil if there are no listeners
-	activity   uint64        // sum of demand, sent and in-flight attempts, as of the last tick
+	activity   uint64        // sum of demand, sent and in-flight attempts and rejected calls, as of the last tick
 	activityAt time.Duration // when that last changed
 	demand     uint64        // first attempts that callers requested, as of the last tick
 	demandAt   time.Duration // when that last changed
@@ -155,6 +155,7 @@ func (c *Cluster) step(now time.Duration) bool {
 			c.alerted.Store(true)
 		}
 	}
+	active += c.service.Calls(now).Rejected // A call that a quota rejects reaches no endpoint.
 	if demand != c.demand {
 		c.demand, c.demandAt = demand, now
 	}

@@ -49,7 +49,7 @@ function header(s) {
 // problem at this member, the most urgent first.
 function overview(all, s, extra) {
   const roots = s.health.root_causes ?? []
-  const local = status.headline(all)
+  const local = status.headline(all, s.quotas, extra)
   const [tone, text] = causes.headline(roots, local)
   const notices = [...serviceNotices(all, s, extra), ...clusterNotices(s, extra), ...shadowNotices(s)]
   const problem = notices.some(([, t]) => t === "bad" || t === "warn")

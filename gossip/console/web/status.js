@@ -52,8 +52,25 @@ function names(list) {
   return list.slice(0, maxNamed).join(", ") + (more > 0 ? ` and ${more} more` : "")
 }
 
-// headline answers whether this member's callers are affected: [tone, text].
-export function headline(all) {
+// quotaEffects says which quotas restrict calls. It names each one once, with its most severe effect.
+function quotaEffects(quotas, extra) {
+  const effect = (q) => {
+    if (q.paused > extra) return "paused"
+    if (q.recently_denied) return "denied"
+    return q.recently_waited ? "waited" : "none"
+  }
+  const { paused, denied, waited } = Object.groupBy(quotas, effect)
+  const named = (list) => `the ${list.length === 1 ? "quota" : "quotas"} ${names(list.map((q) => q.name))}`
+  return [
+    paused && `the API provider has paused ${named(paused)}`,
+    denied && `${named(denied)} rejected calls in the last half minute`,
+    waited && `calls wait for ${named(waited)}`,
+  ].filter(Boolean)
+}
+
+// headline answers whether this member's callers are affected: [tone, text]. extra is the age of the
+// snapshot.
+export function headline(all, quotas = [], extra = 0) {
   const having = (test) => names(all.filter(test).map((v) => v.name))
   const failing = having((v) => v.status.impact === "failing")
   const delayed = having((v) => v.status.impact === "delayed")
@@ -68,6 +85,7 @@ export function headline(all) {
     failing && `calls to ${failing} fail`,
     delayed && `calls to ${delayed} are delayed`,
     lost > 0 && `${lost} ${lost === 1 ? "call" : "calls"} to ${names(losing.map((v) => v.name))} failed in the last half minute`,
+    ...quotaEffects(quotas, extra),
   ].filter(Boolean)
   const pointer = dependencies.length > 0 ? `; look at ${names(dependencies)}` : ""
   if (effects.length > 0) return line(failing ? "bad" : "warn", `${failing || delayed ? "Callers" : "Some callers"} are affected: ${effects.join("; ")}${pointer}`)

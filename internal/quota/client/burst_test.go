@@ -18,7 +18,7 @@ var (
 // takeAll returns how many of 1,000 simultaneous calls are admitted or queued.
 func takeAll(m *client.Member, now, maxWait time.Duration) (n int) {
 	for range 1000 {
-		if _, ok := m.Take(now, 1, maxWait); ok {
+		if _, ok := m.Take(now, client.Request{Cost: 1, MaxWait: maxWait}); ok {
 			n++
 		}
 	}
@@ -63,7 +63,7 @@ func TestIdleMemberSavesAtItsEqualShare(t *testing.T) {
 		for _, by := range aggregators {
 			m.Apply(0, by, quota.Allocation{Level: level})
 		}
-		m.Take(0, 1, 0)
+		m.Take(0, client.Request{Cost: 1})
 		for now := time.Duration(0); now < idle; now += quota.Tick {
 			m.Tick(now)
 		}
@@ -77,7 +77,7 @@ func TestIdleMemberSavesAtItsEqualShare(t *testing.T) {
 // with a low level.
 func reportUntil(m *client.Member, end time.Duration, responding []string) {
 	for now := time.Duration(0); now <= end; now += quota.Tick {
-		m.Take(now, 1, 0)
+		m.Take(now, client.Request{Cost: 1})
 		m.Urgent(now)
 		for _, by := range responding {
 			m.Apply(now, by, quota.Allocation{Level: 0.5})

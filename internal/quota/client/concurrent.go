@@ -8,6 +8,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota"
 )
 
+// sharesSlots reports whether the limit is a concurrency limit that other members use too.
+func (m *Member) sharesSlots() bool { return m.limit.Held() && m.live > 1 }
+
 // slots returns how many calls this member may have in flight.
 func (m *Member) slots(now time.Duration) float64 {
 	if m.live+m.missing == 1 {
@@ -15,16 +18,44 @@ func (m *Member) slots(now time.Duration) float64 {
 	}
 	if level, allocated := m.level(now); allocated {
 		return math.Floor(min(level, m.acknowledged) + 1e-6)
-	} else if now-m.askedAt < quota.Tick { // the aggregators are about to respond
+	}
+	if m.isAsking(now) {
 		return m.inFlight
 	}
 	u := float64(quorum.Mix(m.seed+uint64(now/quota.RotationPeriod))>>11) / (1 << 53)
 	return math.Floor(m.equalShare() + u)
 }
 
+// isAsking reports whether the aggregators are about to respond to an urgent report.
+func (m *Member) isAsking(now time.Duration) bool {
+	_, allocated := m.level(now)
+	return !allocated && now-m.askedAt < quota.Tick
+}
+
+// wantedSlots returns how many slots this member asks for.
+func (m *Member) wantedSlots(now time.Duration) float64 {
+	needed := m.inFlight + m.queue.cost
+	if now >= m.claimsUntil {
+		return needed
+	}
+	return max(needed+m.typicalCost(), math.Floor(m.equalShare()))
+}
+
+// claimSlots records a call that cannot even wait for the aggregators. For further such calls, the
+// member asks for slots in advance. If it has been idle, it begins with its equal share.
+func (m *Member) claimSlots(now time.Duration) {
+	if now-m.calledAt >= idleAfter && m.inFlight == 0 {
+		m.allocations = m.allocations[:0]
+	}
+	m.claimsUntil = now + idleAfter
+}
+
 // waitForSlot is like wait, for a concurrency limit. A call that needs more slots than exist is
 // admitted when all are free.
 func (m *Member) waitForSlot(now time.Duration, cost, extra float64) time.Duration {
+	if blocked := m.blockedFor(now); blocked > 0 {
+		return blocked
+	}
 	if m.inFlight+min(cost, m.limit.Count) <= m.slots(now)+1e-9 {
 		return 0
 	}

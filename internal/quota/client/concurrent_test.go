@@ -18,7 +18,7 @@ func TestCallRightAfterAReportAsksSoon(t *testing.T) {
 	m.Apply(0, "b", quota.Allocation{Level: 10})
 
 	now := 10 * time.Millisecond
-	m.Take(now, 1, time.Second)
+	m.Take(now, Request{Cost: 1, MaxWait: time.Second})
 	_, wait := m.Next(now)
 	if m.NeedsUrgentReport() || now+wait != minUrgentInterval/2 {
 		t.Fatalf("urgent: %v, and the call is checked again after %v", m.NeedsUrgentReport(), wait)

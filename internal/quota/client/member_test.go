@@ -16,14 +16,14 @@ const forever = time.Hour
 func TestStandalone(t *testing.T) {
 	m := client.NewMember(0, client.Config{Limit: limits.Limit{Count: 10, Per: time.Second}})
 	for i := range 10 {
-		if _, ok := m.Take(0, 1, 0); !ok {
+		if _, ok := m.Take(0, client.Request{Cost: 1}); !ok {
 			t.Fatalf("call %d of a burst of 10 was turned away", i+1)
 		}
 	}
-	if _, ok := m.Take(0, 1, 0); ok {
+	if _, ok := m.Take(0, client.Request{Cost: 1}); ok {
 		t.Fatal("an 11th call went at once")
 	}
-	turn, ok := m.Take(0, 1, forever)
+	turn, ok := m.Take(0, client.Request{Cost: 1, MaxWait: forever})
 	if !ok || turn == 0 {
 		t.Fatalf("the call got turn %d, %v; want a place in line", turn, ok)
 	}
@@ -33,7 +33,7 @@ func TestStandalone(t *testing.T) {
 	if next, _ := m.Next(100 * time.Millisecond); next != turn {
 		t.Fatalf("turn %d after 100ms, want %d", next, turn)
 	}
-	if _, ok := m.Take(time.Hour, 1, 0); !ok {
+	if _, ok := m.Take(time.Hour, client.Request{Cost: 1}); !ok {
 		t.Fatal("a call after a rest was turned away")
 	}
 }
@@ -44,12 +44,12 @@ var tenASecond = client.Config{Limit: limits.Limit{Count: 10, Per: time.Second}}
 // rejects its calls.
 func TestStandaloneHonorsRejections(t *testing.T) {
 	m := client.NewMember(0, tenASecond)
-	m.Take(0, 1, 0)
+	m.Take(0, client.Request{Cost: 1})
 	m.RecordResponse(0, 1, limits.Status{Refused: true, RetryAfter: 7 * time.Second})
-	if _, ok := m.Take(0, 1, 6*time.Second); ok {
+	if _, ok := m.Take(0, client.Request{Cost: 1, MaxWait: 6 * time.Second}); ok {
 		t.Error("a call waits that cannot go in time")
 	}
-	turn, ok := m.Take(0, 1, 10*time.Second)
+	turn, ok := m.Take(0, client.Request{Cost: 1, MaxWait: 10 * time.Second})
 	if !ok || turn == 0 {
 		t.Fatalf("a call that could go in time got turn %v, %v", turn, ok)
 	}
@@ -68,12 +68,12 @@ func TestStandaloneHonorsRejections(t *testing.T) {
 func TestRefusedLeavesNoDebt(t *testing.T) {
 	m := client.NewMember(0, client.Config{Limit: limits.Limit{Count: 600, Per: time.Minute, Burst: 20}})
 	for range 6 {
-		m.Take(0, 1, 0)
+		m.Take(0, client.Request{Cost: 1})
 		m.RecordResponse(0, 1, limits.Status{})
 	}
-	m.Take(10*time.Second, 500, 0)
+	m.Take(10*time.Second, client.Request{Cost: 500})
 	m.RecordResponse(10*time.Second, 500, limits.Status{Refused: true})
-	if _, ok := m.Take(11*time.Second, 1, 0); !ok {
+	if _, ok := m.Take(11*time.Second, client.Request{Cost: 1}); !ok {
 		t.Error("the next call waits until the vendor has got what it has refused")
 	}
 }
@@ -88,12 +88,12 @@ func TestPlausibleRetryAfter(t *testing.T) {
 		{0, 9 * time.Hour, 5 * time.Minute}, {365 * day, 365 * day, 5 * time.Minute}, {0, math.MaxInt64, 5 * time.Minute},
 	} {
 		m := client.NewMember(0, tenASecond)
-		m.Take(start, 1, 0)
+		m.Take(start, client.Request{Cost: 1})
 		m.RecordResponse(start, 1, limits.Status{Refused: true, RetryAfter: tc.says, Per: tc.per})
-		if _, ok := m.Take(start+tc.want-time.Second, 1, 0); ok {
+		if _, ok := m.Take(start+tc.want-time.Second, client.Request{Cost: 1}); ok {
 			t.Errorf("told to wait for %v, a call goes before %v are over", tc.says, tc.want)
 		}
-		if _, ok := m.Take(start+tc.want, 1, 5*time.Second); !ok {
+		if _, ok := m.Take(start+tc.want, client.Request{Cost: 1, MaxWait: 5 * time.Second}); !ok {
 			t.Errorf("told to wait for %v, none goes after %v", tc.says, tc.want)
 		}
 	}
@@ -106,8 +106,8 @@ func TestNaNIsIgnored(t *testing.T) {
 		s.HasLeft = true
 		m := client.NewMember(0, tenASecond)
 		m.RecordResponse(0, 1, s)
-		m.Take(time.Minute, 10, 0)
-		if _, ok := m.Take(time.Minute, 1, 0); ok {
+		m.Take(time.Minute, client.Request{Cost: 10})
+		if _, ok := m.Take(time.Minute, client.Request{Cost: 1}); ok {
 			t.Errorf("after %+v an 11th call goes", s)
 		}
 	}
@@ -117,8 +117,8 @@ func TestNaNIsIgnored(t *testing.T) {
 // before it is admitted.
 func TestReportsWhatIsUsed(t *testing.T) {
 	m := client.NewMember(0, tenASecond)
-	m.Take(0, 100, forever)
-	m.Take(0, 10, forever)
+	m.Take(0, client.Request{Cost: 100, MaxWait: forever})
+	m.Take(0, client.Request{Cost: 10, MaxWait: forever})
 	m.Settle(0, 10, 1)
 	if r := m.Urgent(0); r.Used < 0 {
 		t.Errorf("%v is used, and a report with that cannot be sent", r.Used)
@@ -130,14 +130,14 @@ func TestReportsWhatIsUsed(t *testing.T) {
 func TestStandaloneLearns(t *testing.T) {
 	m := client.NewMember(0, client.Config{})
 	for range 1000 {
-		if _, ok := m.Take(0, 1, 0); !ok {
+		if _, ok := m.Take(0, client.Request{Cost: 1}); !ok {
 			t.Fatal("there is no limit yet")
 		}
 	}
 	m.RecordResponse(time.Second, 1, limits.Status{HasLeft: true, Left: 40, Limit: 5000, Per: time.Hour, Reset: 1800 * time.Second})
 	went := 0
 	for {
-		if _, ok := m.Take(time.Second, 1, 0); !ok {
+		if _, ok := m.Take(time.Second, client.Request{Cost: 1}); !ok {
 			break
 		}
 		went++
@@ -205,7 +205,7 @@ func TestPauses(t *testing.T) {
 	for _, begin := range []time.Duration{time.Hour, 2 * time.Hour} {
 		var tries []time.Duration
 		for now := begin; now < begin+2*time.Minute; now += 50 * time.Millisecond {
-			if _, ok := m.Take(now, 1, 0); ok {
+			if _, ok := m.Take(now, client.Request{Cost: 1}); ok {
 				tries = append(tries, now-begin)
 				m.RecordResponse(now, 1, limits.Status{Refused: true})
 			}
@@ -217,7 +217,7 @@ func TestPauses(t *testing.T) {
 		if tries[1] > time.Second || quiet < time.Minute || len(tries) > 20 {
 			t.Errorf("from %v on calls try after %v", begin, tries)
 		}
-		m.Take(begin+10*time.Minute, 1, 0)
+		m.Take(begin+10*time.Minute, client.Request{Cost: 1})
 		m.RecordResponse(begin+10*time.Minute, 1, limits.Status{})
 	}
 }

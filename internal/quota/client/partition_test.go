@@ -37,7 +37,7 @@ func TestAggregatorsAfterAPartition(t *testing.T) {
 		sent := 0
 		for now := tc.after; now < tc.after+4*time.Second; now += time.Millisecond {
 			tell(now, tc.stewards, 50)
-			if _, ok := m.Take(now, 1, 0); ok && now >= tc.after+3*time.Second {
+			if _, ok := m.Take(now, client.Request{Cost: 1}); ok && now >= tc.after+3*time.Second {
 				sent++
 			}
 		}

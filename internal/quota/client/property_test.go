@@ -56,7 +56,7 @@ func TestSafe(t *testing.T) {
 	m := NewMember(0, Config{Limit: limits.Limit{Count: 100, Per: time.Second}, Safe: true})
 	m.SetMembership(0, 10, 0, stewards)
 	for range 5 {
-		m.Take(0, 1, 0)
+		m.Take(0, Request{Cost: 1})
 	}
 	r := m.Urgent(0)
 	for i, by := range stewards {
@@ -84,7 +84,7 @@ func TestAccounting(t *testing.T) {
 			switch rapid.IntRange(0, 3).Draw(t, "what") {
 			case 0, 1:
 				cost := float64(rapid.IntRange(1, 10).Draw(t, "cost"))
-				turn, ok := m.Take(now, cost, time.Duration(rapid.IntRange(0, 9).Draw(t, "s"))*time.Second)
+				turn, ok := m.Take(now, Request{Cost: cost, MaxWait: time.Duration(rapid.IntRange(0, 9).Draw(t, "s")) * time.Second})
 				if turn > 0 {
 					line = append(line, turn)
 				} else if ok && len(line) > 0 {
@@ -123,13 +123,13 @@ func TestAccounting(t *testing.T) {
 // TestSettle checks that a call's actual cost replaces its expected cost.
 func TestSettle(t *testing.T) {
 	m := NewMember(0, Config{Limit: limits.Limit{Count: 100, Per: time.Second, Burst: 100}})
-	m.Take(0, 100, 0)
+	m.Take(0, Request{Cost: 100})
 	m.Settle(0, 100, 60)
-	if _, ok := m.Take(0, 40, 0); !ok {
+	if _, ok := m.Take(0, Request{Cost: 40}); !ok {
 		t.Error("40 that were not needed are not there")
 	}
 	m.Settle(0, 40, 140)
-	if turn, ok := m.Take(0, 1, 2*time.Second); !ok || m.Delay(0, turn) != 1010*time.Millisecond {
+	if turn, ok := m.Take(0, Request{Cost: 1, MaxWait: 2 * time.Second}); !ok || m.Delay(0, turn) != 1010*time.Millisecond {
 		t.Errorf("the debt of 100 lasts %v", m.Delay(0, turn))
 	}
 }
@@ -145,7 +145,7 @@ func TestHonorsItsOwnPause(t *testing.T) {
 			m.Apply(now, by, quota.Allocation{Level: 10})
 		}
 		for ok := true; ok; {
-			if _, ok = m.Take(now, 1, 0); ok {
+			if _, ok = m.Take(now, Request{Cost: 1}); ok {
 				sent[now > time.Second && now < time.Minute]++
 			}
 		}
@@ -168,12 +168,12 @@ func TestHonorsItsOwnPause(t *testing.T) {
 // exactly.
 func TestStandaloneConcurrencyLimit(t *testing.T) {
 	m := NewMember(0, Config{Limit: limits.Limit{Count: 2}})
-	m.Take(0, 1, 0)
-	m.Take(0, 1, 0)
-	if _, ok := m.Take(0, 1, 0); ok {
+	m.Take(0, Request{Cost: 1})
+	m.Take(0, Request{Cost: 1})
+	if _, ok := m.Take(0, Request{Cost: 1}); ok {
 		t.Error("a third call went")
 	}
-	turn, ok := m.Take(0, 1, time.Second)
+	turn, ok := m.Take(0, Request{Cost: 1, MaxWait: time.Second})
 	if next, _ := m.Next(0); !ok || next != 0 {
 		t.Error("a third call went")
 	}
@@ -189,9 +189,9 @@ func TestCostAboveConcurrencyLimit(t *testing.T) {
 	for live := 1; live < 3; live++ {
 		m, s := NewMember(0, Config{Limit: limits.Limit{Count: 10}}), quota.NewAggregator(-time.Hour)
 		m.SetMembership(0, live, 0, stewards)
-		m.Take(0, 1, 0)
-		first, _ := m.Take(0, 20, time.Hour)
-		second, _ := m.Take(0, 1, time.Hour)
+		m.Take(0, Request{Cost: 1})
+		first, _ := m.Take(0, Request{Cost: 20, MaxWait: time.Hour})
+		second, _ := m.Take(0, Request{Cost: 1, MaxWait: time.Hour})
 		var went []WaitID
 		for now := time.Duration(0); now < 5*time.Second; now += quota.Tick {
 			s.Report(now, "a", 1, uint64(now/quota.Tick)+1, m.Urgent(now))
@@ -222,7 +222,7 @@ func TestCostAboveConcurrencyLimit(t *testing.T) {
 func TestIdleMember(t *testing.T) {
 	m := NewMember(0, Config{Limit: limits.Limit{Count: 100, Per: time.Second}})
 	m.SetMembership(0, 10, 0, stewards)
-	m.Take(0, 1, 0)
+	m.Take(0, Request{Cost: 1})
 	var next []int
 	for now := time.Duration(0); now < 10*time.Second; now += quota.Tick {
 		for _, by := range stewards {

@@ -5,14 +5,16 @@ import "slices"
 // waitQueue is a FIFO queue of waiting calls.
 type waitQueue struct {
 	calls       []queuedCall
-	cost        float64 // the total cost of the queued calls
+	provisional []provisionalCall // some of them may have left the queue
+	cost        float64           // the total cost of the queued calls
 	last        WaitID
 	typicalCost float64 // moving average of the cost of a call
 }
 
 type queuedCall struct {
-	id   WaitID
-	cost float64
+	id                 WaitID
+	cost               float64
+	optional, reported bool // as in its Request
 }
 
 func (l *waitQueue) len() int { return len(l.calls) }
@@ -24,10 +26,10 @@ func (l *waitQueue) recordCost(cost float64) {
 	l.typicalCost += (cost - l.typicalCost) / 16
 }
 
-func (l *waitQueue) join(cost float64) WaitID {
+func (l *waitQueue) join(r *Request) WaitID {
 	l.last++
-	l.calls = append(l.calls, queuedCall{l.last, cost})
-	l.cost += cost
+	l.calls = append(l.calls, queuedCall{l.last, r.Cost, r.Optional, r.Reported})
+	l.cost += r.Cost
 	return l.last
 }
 
@@ -44,5 +46,6 @@ func (l *waitQueue) drop(at int) {
 	}
 	if len(l.calls) == 0 {
 		l.calls, l.cost = nil, 0 // discards accumulated rounding errors
+		l.provisional = nil
 	}
 }

@@ -10,6 +10,13 @@ type Sums struct {
 	Denied  float64 // not sent, because the wait would have been too long
 }
 
+// History has the times at which a quota has last restricted a call. A time is zero if that has never
+// happened.
+type History struct {
+	DeniedAt time.Time // when Sums.Denied has last grown
+	WaitedAt time.Time // when a call has last waited
+}
+
 // By identifies who decides how much a member may send.
 type By uint8
 

@@ -3,8 +3,11 @@ package limits
 import (
 	"context"
 	"io"
+	"math"
 	"slices"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
 // Ticket is a *quota.Call: a call that has acquired its quotas.
@@ -20,8 +23,48 @@ type Ticket interface {
 // Begin waits until all of the quotas admit a call, and returns the context for it. Nil quotas are
 // ignored. The Ticket is nil if there are no others.
 func Begin(ctx context.Context, all []*Limiter) (context.Context, Ticket, error) {
+	began := clock.Now()
 	ctx, c, _, err := begin(ctx, all, false)
-	return ctx, c, err
+	if c == nil {
+		return ctx, nil, err
+	}
+	if clock.Now()-began < minDelay {
+		return ctx, c, nil
+	}
+	return ctx, &delayedTicket{c, busiest(all)}, nil
+}
+
+// minDelay is the shortest wait for which a call counts as delayed by a quota.
+const minDelay = 100 * time.Millisecond
+
+// delayedTicket is the Ticket of a call that has waited for at least minDelay.
+type delayedTicket struct {
+	Ticket
+	quota string
+}
+
+// DelayedBy returns the name of the quota that has delayed the call of a Ticket from Begin, or "".
+func DelayedBy(c Ticket) string {
+	if delayed, ok := c.(*delayedTicket); ok {
+		return delayed.quota
+	}
+	return ""
+}
+
+// busiest returns the name of the quota whose demand is highest in relation to its share.
+func busiest(all []*Limiter) (name string) {
+	highest := -1.0
+	for _, l := range all {
+		if l == nil {
+			continue
+		}
+		s := l.Explain()
+		if load := s.Wanted / max(s.Level, math.SmallestNonzeroFloat64); load > highest {
+			highest = load
+			name = l.Name()
+		}
+	}
+	return name
 }
 
 // Try is like Begin for a call that cannot wait and has an alternative. Its error is therefore not

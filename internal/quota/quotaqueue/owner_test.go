@@ -14,7 +14,7 @@ func TestAClosedOwnerYieldsToOpenOnes(t *testing.T) {
 	first, second := q.AddOwner(0, five, false), q.AddOwner(0, five, true)
 	first.Close(0)
 	first.SetLimit(0, ten)
-	q.Try(0, 1)
+	q.Take(0, client.Request{Cost: 1})
 	if r, _ := q.Tick(0); !r.Safe || q.Limit() != five {
 		t.Errorf("Safe is %v and the limit %v, want those of the open owner", r.Safe, q.Limit())
 	}

@@ -3,6 +3,7 @@
 package quotaqueue
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -31,6 +32,7 @@ type Cluster interface {
 type Quota struct {
 	name       string
 	onUrgent   atomic.Pointer[func()]
+	enforced   atomic.Bool
 	configured atomic.Pointer[limits.Limit] // the configured limit
 
 	mu     sync.Mutex
@@ -43,8 +45,8 @@ type Quota struct {
 
 // waiter is a queued call.
 type waiter struct {
-	id    client.WaitID
-	ready chan struct{} // closed when the call is admitted
+	id   client.WaitID
+	done chan bool // see Turn.Rejected
 }
 
 // New returns a Quota that is standalone until SetMembership adds other members.
@@ -64,47 +66,79 @@ func (q *Quota) Limit() limits.Limit { return *q.configured.Load() }
 // when they end.
 func (q *Quota) IsConcurrency() bool { return q.configured.Load().Held() }
 
-// Take requests admission for a call with the given expected cost, whose caller can wait for at
-// most maxWait. If ok is false, the call is rejected. Otherwise it is admitted at once if id is 0,
-// and else when ready is closed. A caller that stops waiting must call Return.
-func (q *Quota) Take(now time.Duration, cost float64, maxWait time.Duration) (id client.WaitID, ready <-chan struct{}, ok bool) {
+// Enforce records that a limiter outside shadow mode uses the quota.
+func (q *Quota) Enforce() { q.enforced.Store(true) }
+
+// Enforced reports whether Enforce has been called, so that waits and rejections may be real.
+func (q *Quota) Enforced() bool { return q.enforced.Load() }
+
+// Turn is a call's position in the queue. The zero Turn is that of a call that was admitted at once.
+type Turn struct {
+	ID client.WaitID
+
+	// Rejected is closed when the call is admitted. It receives true if the call is rejected after
+	// all, which needs Request.MayAsk or Request.Reported.
+	Rejected <-chan bool
+	MaxWait  time.Duration // after which the caller should stop waiting
+}
+
+// Take requests admission for a call. If ok is false, the call is rejected. A caller that stops
+// waiting for its turn must call Return.
+func (q *Quota) Take(now time.Duration, r client.Request) (t Turn, ok bool) {
 	q.mu.Lock()
-	id, ok = q.member.Take(now, cost, maxWait)
-	if id != 0 {
-		c := make(chan struct{})
-		q.queue = append(q.queue, waiter{id, c})
-		ready = c
-		if !q.armed {
+	t.ID, ok = q.member.Take(now, r)
+	if t.ID != 0 {
+		done := make(chan bool, 1)
+		q.queue = append(q.queue, waiter{t.ID, done})
+		t.Rejected = done
+		t.MaxWait = q.member.MaxWait(&r)
+		if !q.armed || t.MaxWait != r.MaxWait { // A call that asks must not wait for the timer.
 			q.serve(now)
 		}
 	}
 	q.unlock()
-	return id, ready, ok
+	return t, ok
 }
 
-// Try admits a call if that is possible now. Otherwise it returns false, and counts nothing.
-func (q *Quota) Try(now time.Duration, cost float64) bool {
+// Return gives back a call's position in the queue or, if it was admitted, its expected cost. id is 0
+// if it was never queued.
+func (q *Quota) Return(now time.Duration, id client.WaitID, cost float64) {
 	q.mu.Lock()
 	defer q.unlock()
-	return q.member.Try(now, cost)
+	q.giveBack(now, id, cost)
 }
 
-// Return gives back a call's position in the queue or, if it was admitted, its expected cost. It
-// reports whether the call was still queued.
-func (q *Quota) Return(now time.Duration, id client.WaitID, cost float64) (waited bool) {
+// Abandon is Return for a call that stops waiting, and may just have been rejected.
+func (q *Quota) Abandon(now time.Duration, t Turn, cost float64) {
 	q.mu.Lock()
 	defer q.unlock()
-	if id != 0 {
-		waited = q.member.Leave(id)
+	if rejected := len(t.Rejected) > 0; !rejected {
+		q.giveBack(now, t.ID, cost)
 	}
-	if waited {
-		at, _ := slices.BinarySearchFunc(q.queue, id, func(p waiter, t client.WaitID) int { return int(p.id) - int(t) })
-		q.queue = slices.Delete(q.queue, at, at+1)
+}
+
+// giveBack implements Return. The caller holds the lock.
+func (q *Quota) giveBack(now time.Duration, id client.WaitID, cost float64) {
+	queued := id != 0 && q.member.Leave(id)
+	if queued {
+		q.remove(id)
 	} else {
-		q.member.Settle(now, cost, 0)
+		q.member.Return(now, cost)
 	}
 	q.serve(now)
-	return waited
+}
+
+// remove removes a queued call, and returns its channel. The caller holds the lock.
+func (q *Quota) remove(id client.WaitID) chan<- bool {
+	at, _ := slices.BinarySearchFunc(q.queue, id, func(w waiter, id client.WaitID) int { return cmp.Compare(w.id, id) })
+	done := q.queue[at].done
+	if at > 0 {
+		q.queue = slices.Delete(q.queue, at, at+1)
+		return done
+	}
+	q.queue[0] = waiter{}
+	q.queue = q.queue[1:]
+	return done
 }
 
 // Settle replaces a call's expected cost with its actual cost.
@@ -116,13 +150,34 @@ func (q *Quota) Settle(now time.Duration, expected, actual float64) {
 }
 
 // RecordResponse records the provider's response to a call with the given cost. It reports whether
-// the call counts as rejected for this quota, in which case it must not be settled.
-func (q *Quota) RecordResponse(now time.Duration, cost float64, s limits.Status) (refused bool) {
+// the call counts as rejected for this quota, in which case it must not be settled. first says that
+// it is the call's first response.
+func (q *Quota) RecordResponse(now time.Duration, cost float64, s limits.Status, first bool) (refused bool) {
 	q.mu.Lock()
 	defer q.unlock()
+	if first {
+		q.member.EndCall(cost)
+	}
 	refused = q.member.RecordResponse(now, cost, s)
 	q.serve(now)
 	return refused
+}
+
+// Heard is RecordResponse for a call of which nothing else is known.
+func (q *Quota) Heard(now time.Duration, s limits.Status) {
+	q.mu.Lock()
+	defer q.unlock()
+	q.member.EndUnknownCall()
+	q.member.RecordResponse(now, 1, s)
+	q.serve(now)
+}
+
+// RecordNoResponse records that a call has ended without a response that concerns this quota.
+func (q *Quota) RecordNoResponse(now time.Duration, cost float64) {
+	q.mu.Lock()
+	defer q.unlock()
+	q.member.RecordNoResponse(now, cost)
+	q.serve(now)
 }
 
 // Delay returns how long a queued call will wait if nothing changes.
@@ -155,18 +210,21 @@ func (q *Quota) Explain(now time.Duration) limits.State {
 	return s
 }
 
-// serve wakes the queued calls that are admitted, and schedules the next check. The caller holds
+// serve wakes the queued calls that are admitted or rejected, and schedules the next check. The caller holds
 // the lock.
 func (q *Quota) serve(now time.Duration) {
 	for len(q.queue) > 0 {
 		id, wait := q.member.Next(now)
+		if id != 0 {
+			close(q.remove(id))
+			continue
+		}
+		id = q.member.NextRejected(now)
 		if id == 0 {
 			q.schedule(wait)
 			return
 		}
-		close(q.queue[0].ready) // calls are admitted in the order of their IDs
-		q.queue[0] = waiter{}
-		q.queue = q.queue[1:]
+		q.remove(id) <- true
 	}
 	q.queue = nil
 }

@@ -31,26 +31,27 @@ func books(t *testing.T, seed uint64) {
 	spent, dearest := 0., 0.
 	var all sync.WaitGroup
 	for range 200 {
-		cost, patience := float64(random.IntN(5)), time.Duration(random.IntN(3000))*time.Millisecond
+		cost, maxWait := float64(random.IntN(5)), time.Duration(random.IntN(3000))*time.Millisecond
 		gives, late := random.IntN(5) == 0, time.Duration(random.IntN(5000))*time.Millisecond
 		all.Go(func() {
 			time.Sleep(late)
-			turn, ready, ok := q.Take(clock.Now(), cost, patience)
+			turn, ok := q.Take(clock.Now(), client.Request{Cost: cost, MaxWait: maxWait})
 			if !ok {
 				return
 			}
-			if turn != 0 {
+			if turn.ID != 0 {
 				select {
-				case <-ready:
-				case <-time.After(patience + time.Second):
-					if q.Return(clock.Now(), turn, cost) {
+				case <-turn.Rejected:
+				case <-time.After(maxWait + time.Second):
+					if q.Delay(clock.Now(), turn.ID) > 0 {
+						q.Abandon(clock.Now(), turn, cost)
 						return // The queue has moved more slowly than expected, because other calls have settled.
 					}
 					t.Errorf("seed %d: a call was let go and not woken", seed)
 				}
 			}
 			if gives {
-				q.Return(clock.Now(), turn, cost)
+				q.Return(clock.Now(), turn.ID, cost)
 				return
 			}
 			mu.Lock()
@@ -78,10 +79,10 @@ func TestUrgentReport(t *testing.T) {
 		stewards := []string{"a", "b", "c"}
 		q.SetMembership(clock.Now(), 100, 0, stewards)
 		for range 3 { // far more than the share of one member in a hundred
-			q.Take(clock.Now(), 1, 0)
+			q.Take(clock.Now(), client.Request{Cost: 1})
 		}
-		turn, ready, ok := q.Take(clock.Now(), 1, time.Hour)
-		if !ok || turn == 0 {
+		turn, ok := q.Take(clock.Now(), client.Request{Cost: 1, MaxWait: time.Hour})
+		if !ok || turn.ID == 0 {
 			t.Fatalf("the call got turn %v, %v", turn, ok)
 		}
 		<-asked
@@ -92,7 +93,7 @@ func TestUrgentReport(t *testing.T) {
 		for _, s := range stewards {
 			q.Apply(clock.Now(), s, quota.Allocation{Level: 10, Limit: 10})
 		}
-		<-ready
+		<-turn.Rejected
 		if d := time.Since(began); d > 500*time.Millisecond {
 			t.Errorf("it went after %v", d)
 		}

@@ -143,14 +143,15 @@ func (m *member) ask() {
 func (f *fleet) acquire(c *call) {
 	m, w := f.members[c.member], f.w
 	maxWait := max(c.deadline-w.now-secs(m.mean+4*m.dev), 0) // package quota also reserves time for the response
-	turn, ok := m.client.Take(w.now, c.cost, maxWait)
+	request := client.Request{Cost: c.cost, MaxWait: maxWait, MayAsk: true, Reported: true}
+	turn, ok := m.client.Take(w.now, request)
 	switch {
 	case !ok:
 	case turn == 0:
 		c.grant()
 	default:
 		m.waiting[turn] = c
-		w.after(maxWait, func() {
+		w.after(m.client.MaxWait(&request), func() {
 			if m.waiting[turn] == c {
 				m.client.Leave(turn)
 				delete(m.waiting, turn)
@@ -168,6 +169,10 @@ func (m *member) serve() {
 	for {
 		turn, wait := m.client.Next(w.now)
 		if turn == 0 {
+			if rejected := m.client.NextRejected(w.now); rejected != 0 {
+				delete(m.waiting, rejected)
+				continue
+			}
 			if wait > 0 {
 				m.timerGen++
 				look := m.timerGen
@@ -196,6 +201,7 @@ func (f *fleet) record(c *call, s status, took time.Duration) {
 		m.dev += (max(took.Seconds()-m.mean, m.mean-took.Seconds()) - m.dev) / 8
 		m.mean += (took.Seconds() - m.mean) / 8
 	}
+	m.client.EndCall(c.cost)
 	refused := m.client.RecordResponse(w.now, c.cost, limits.Status{
 		Refused: s.refused, RetryAfter: s.retryAfter, HasLeft: s.hasLeft, Left: s.left, Limit: s.limit, Reset: s.reset, Fills: s.fills, Per: s.per, Took: took,
 	})

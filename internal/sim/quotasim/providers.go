@@ -95,7 +95,7 @@ func Providers(scale float64) (l []*Provider) {
 	tokens := func(s *Provider) { s.tokens, s.timeout, s.latency = true, 20*sec, 2*sec }
 	add("million tokens a minute", limits.Limit{Count: 1e6 * scale, Per: min1, Burst: 50000 * scale}, 1e6/60, b(1e6/60, 1e5, "none"), tokens)
 	add("million tokens a minute, told only", unknown, 1e6/60, b(1e6/60, 1e6, "full"), tokens)
-	add("tokens, 4 of 5 from the cache, told", limits.Limit{Count: 1e6 * scale, Per: min1, Burst: 50000 * scale}, 1e6/60, b(1e6/60, 1e6, "full"), tokens, func(s *Provider) { s.cached = 5 })
+	add("tokens, 4 of 5 from the cache, told", limits.Limit{Count: 1e6 * scale, Per: min1}, 1e6/60, b(1e6/60, 1e6, "full"), tokens, func(s *Provider) { s.cached = 5 })
 	add("20 at the same time", limits.Limit{Count: 20}, 20/.5/scale, func() *providerServer { return &providerServer{maxInFlight: 20} }, func(s *Provider) { s.latency = 500 * time.Millisecond })
 	add("5 at the same time", limits.Limit{Count: 5}, 5/.5/scale, func() *providerServer { return &providerServer{maxInFlight: 5} }, func(s *Provider) { s.latency = 500 * time.Millisecond })
 	return l

@@ -52,7 +52,7 @@ func TestProviders(t *testing.T) {
 		{"sliding minute 3000", "waves", 3, .97, .01},
 		{"each second 100", "waves", 1, .97, .01},
 		{"lower than stated: 60 of 100", "waves", 3, .97, .12},
-		{"tokens, 4 of 5 from the cache, told", "waves", 20, .93, .01},
+		{"tokens, 4 of 5 from the cache, told", "waves", 20, .7, .01},
 		{"blocks for a minute who goes on", "over", 20, .68, .005},
 		{"5 at the same time", "over", 20, .93, .015},
 		{"20 at the same time", "over", 20, .95, .015},

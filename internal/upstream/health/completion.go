@@ -152,6 +152,14 @@ func (at *Attempt) discountOwnDelay(ctx context.Context, now time.Duration, resu
 	return paused > whole/2
 }
 
+// Move returns a copy of the attempt on the heap, where a callback can end it. at must not be used
+// afterwards, except for Abandon, which then does nothing.
+func (at *Attempt) Move() *Attempt {
+	moved := *at
+	at.counted = true
+	return &moved
+}
+
 // Abandon counts a failure unless End has counted the attempt. It is deferred, to cover a panic or
 // runtime.Goexit in the attempt's function or in Classify.
 func (at *Attempt) Abandon() {

@@ -21,7 +21,6 @@ var (
 	realTimeCount = flag.Uint64("realtime", 0, "the number of worlds in TestInRealTime")
 	busyPercent   = flag.Int("busy", 5, "the percentage of worlds with 100 to 200 calls a second")
 	quietPercent  = flag.Int("quiet", 15, "the percentage of the other worlds that have no faults")
-	allQuotas     = flag.Bool("all-quotas", false, "give clusters every kind of quota")
 )
 
 // sample has the seeds that run without -worlds. Together they have every entry point and load,

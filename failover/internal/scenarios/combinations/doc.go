@@ -36,8 +36,4 @@
 // The flags -busy and -quiet set the percentages of worlds with 100 to 200 calls a second, and of
 // worlds without faults. Use -busy 100 after a change to the limiter or the aggregators. The flag
 // -realtime runs that many worlds in real time too.
-//
-// A cluster gets concurrency quotas and quotas for single endpoints only with -all-quotas, because
-// some of those worlds fail: a shared concurrency quota can reject calls while its slots are free,
-// and a call whose primary has no quota left can dial an unreachable standby in a loop.
 package combinations

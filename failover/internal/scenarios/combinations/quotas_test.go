@@ -21,15 +21,6 @@ const (
 
 const quotaSlots = 10
 
-// isDrawnInClusters implements -all-quotas, which the package comment explains.
-func (k quotaKind) isDrawnInClusters() bool {
-	switch k {
-	case concurrencyQuota, endpointRates, primarySlots:
-		return *allQuotas
-	}
-	return true
-}
-
 func (c *client) addQuotas(d dice) {
 	switch c.quota {
 	case rateQuota:

@@ -152,9 +152,6 @@ func (w *world) drawService(position int) *service {
 	case quiet:
 		s.deadline = 10 * time.Second
 	}
-	if w.members > 0 && !s.quota.isDrawnInClusters() {
-		s.quota = noQuota
-	}
 
 	common := maybe(d, .5, s.drawPhases(d))
 	for i := range s.pods {

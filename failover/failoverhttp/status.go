@@ -1,0 +1,129 @@
+package failoverhttp
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/quota/httpquota"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/internal/retry/retryafter"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+// This file has the meaning of HTTP statuses.
+
+// CheckResponse is for a function that failover.Group.Do, retry.Do or breaker.Breaker.Do runs, and
+// that sends an HTTP request without a Transport, for example with a provider's SDK. It passes the
+// response to the quotas of the attempt with context ctx, and returns the error for the function to
+// return. A status means what it means to a Transport with default settings, for a request that may be
+// repeated:
+//
+//	2xx and 3xx        a success
+//	429                retried after its Retry-After, and no failure of the endpoint
+//	502, 503 and 504   retried after their Retry-After, and a failure
+//	other 4xx, 501     final, and no failure
+//	other 5xx          final, and a failure
+//
+// err is the client's own error, or nil. If resp is nil or has a successful status, that is the
+// result. Otherwise the result wraps it and a *StatusError. A Response with only a StatusCode and a Header suffices.
+// CheckResponse may replace the Body by one that returns the same data, and does not close it.
+func CheckResponse(ctx context.Context, resp *http.Response, err error) error {
+	if resp == nil {
+		return err
+	}
+	code := resp.StatusCode
+	if ticket := limits.TicketOf(ctx); ticket != nil {
+		httpquota.Report(ticket, code, resp)
+	}
+	if isSuccess(code) {
+		return err
+	}
+	if err == nil {
+		err = &StatusError{StatusCode: code}
+	} else {
+		err = fmt.Errorf("%w: %w", &StatusError{StatusCode: code}, err)
+	}
+	if !isFailure(code) {
+		err = breaker.Neutral(err)
+	}
+	err = markOf(code).On(err)
+	if !isTransient(code) {
+		return retry.Permanent(err)
+	}
+	return withRetryAfter(err, resp.Header)
+}
+
+// StatusError is the error that hooks, retry.Policy.Retryable and breaker.Config.Classify get for
+// a response that is not a success. The caller of RoundTrip gets the response itself.
+type StatusError struct {
+	StatusCode int
+}
+
+func (e *StatusError) Error() string {
+	return strings.TrimSpace(fmt.Sprintf("HTTP status %d %s", e.StatusCode, http.StatusText(e.StatusCode)))
+}
+
+// GatewayTimeout reports whether the status is 504: the attempt has timed out at a proxy.
+func (e *StatusError) GatewayTimeout() bool { return e.StatusCode == http.StatusGatewayTimeout }
+
+// isFailure reports whether a status counts as a failure of the endpoint.
+func isFailure(code int) bool {
+	if code == http.StatusNotImplemented || code == http.StatusHTTPVersionNotSupported {
+		return false // The request is at fault.
+	}
+	return code >= 500 && code <= 599
+}
+
+// mayHaveCause reports whether an internal endpoint may attach a cause chain to a status, or forbid
+// its retry.
+func mayHaveCause(code int) bool {
+	return code >= 500 || code == http.StatusTooManyRequests
+}
+
+// isTransient reports whether a status means that the same request may succeed later.
+func isTransient(code int) bool {
+	return code == http.StatusTooManyRequests || isGateway(code)
+}
+
+// concernsOneRequest reports whether a status says nothing about the next seconds of the server, so that
+// it is no reason to wait even if the program retries it.
+func concernsOneRequest(code int) bool {
+	switch code {
+	case http.StatusNotFound, http.StatusConflict, http.StatusGone, http.StatusInternalServerError:
+		return true
+	}
+	return false
+}
+
+// isGateway reports whether a status may concern only one of several servers behind an address.
+func isGateway(code int) bool {
+	return code == http.StatusBadGateway || code == http.StatusServiceUnavailable || code == http.StatusGatewayTimeout
+}
+
+// isSuccess reports whether a status is no error.
+func isSuccess(code int) bool {
+	return code == http.StatusSwitchingProtocols || code >= 200 && code <= 399
+}
+
+// markOf returns what a status other than a success says about its endpoint.
+func markOf(code int) attempts.Mark {
+	return attempts.Mark{
+		HTTPStatus:  code,
+		Unavailable: isGateway(code),
+		Throttled:   code == http.StatusTooManyRequests,
+		Denied:      code == http.StatusUnauthorized || code == http.StatusPaymentRequired,
+	}
+}
+
+// withRetryAfter marks err with the delay that the headers of its response request, if they do.
+func withRetryAfter(err error, h http.Header) error {
+	if d, ok := retryafter.Read(h, time.Now()); ok {
+		return retry.After(err, d)
+	}
+	return err
+}
