@@ -1,5 +1,5 @@
-// Command providers streams completions from two local stand-ins for API providers, while the primary
-// has one fault after another. README.md explains the client.
+// Command providers has three replicas stream answers from local stand-ins for two LLM providers, while
+// the primary has one fault after another. README.md explains the client.
 package main
 
 import (
@@ -7,64 +7,99 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"sync"
 	"time"
 
-	"github.com/openai/openai-go/v3"
-
-	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/gossip"
 )
 
-const calls = 60 // for each fault
+const (
+	replicas = 3
+	calls    = 60 // for each fault
+
+	ampleTokens = 10 * calls * tokensPerAnswer // per minute
+)
+
+// fault describes the primary.
+type fault struct {
+	name            string
+	tokensPerMinute int
+	status          int
+	hangs           bool
+}
+
+var faults = []fault{
+	{name: "none", tokensPerMinute: ampleTokens},
+	{name: "tokens for half", tokensPerMinute: calls / 2 * tokensPerAnswer},
+	{name: "unavailable (503)", tokensPerMinute: ampleTokens, status: http.StatusServiceUnavailable},
+	{name: "overloaded (529)", tokensPerMinute: ampleTokens, status: 529},
+	{name: "no first token", tokensPerMinute: ampleTokens, hangs: true},
+}
+
+// result is what has happened during a fault.
+type result struct {
+	answers  map[string]int // by their text, which is the name of a provider
+	rejected int64          // requests over the primary's token limit
+}
 
 func main() {
 	for _, f := range faults {
-		served, err := run(f)
+		r, err := run(f)
 		if err != nil {
 			log.Fatalf("%s: %v", f.name, err)
 		}
-		fmt.Printf("%-18s primary %2d, standby %2d of %d calls\n", f.name, served["primary"], served["standby"], calls)
+		fmt.Printf("%-18s openai %2d, anthropic %2d of %d calls; %d requests over the limit\n", f.name, r.answers["openai"], r.answers["anthropic"], calls, r.rejected)
 	}
 }
 
-// run makes calls during a fault of the primary, and returns how many each provider has served.
-func run(f fault) (served map[string]int, err error) {
-	primary := standIn("/v1/chat/completions", "key-1", f.respond)
-	defer primary.Close()
-	standby := standIn("/openai/deployments/chat/chat/completions?api-version=2", "key-2", stream("standby"))
-	defer standby.Close()
-	providers, err := failover.New("llm", failover.Config{Endpoints: []failover.Endpoint{
-		{Name: "primary", URL: primary.URL + "/v1"},
-		{Name: "standby", URL: standby.URL + "/openai/deployments/chat?api-version=2", Priority: 1},
-	}})
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = providers.Close() }()
-	client := newClient(providers, map[string]string{primary.Listener.Addr().String(): "key-1", standby.Listener.Addr().String(): "key-2"})
+// run makes calls during a fault of the primary.
+func run(f fault) (result, error) {
+	primary := newStandIn(openaiProtocol, f.tokensPerMinute)
+	primary.status, primary.hangs = f.status, f.hangs
+	primaryServer := httptest.NewServer(primary)
+	defer primaryServer.Close()
+	standbyServer := httptest.NewServer(newStandIn(anthropicProtocol, ampleTokens))
+	defer standbyServer.Close()
 
+	var fleet []*replica
+	config := gossip.Config{Cluster: "providers", Bind: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}
+	for range replicas {
+		cluster, err := gossip.Join(context.Background(), config)
+		if err != nil {
+			return result{}, err
+		}
+		defer func() { _ = cluster.Close() }()
+		config.Seeds = append(config.Seeds, cluster.Addr())
+		r, err := newReplica(cluster, primaryServer.URL, standbyServer.URL)
+		if err != nil {
+			return result{}, err
+		}
+		defer func() { _ = r.providers.Close() }()
+		fleet = append(fleet, r)
+	}
+	answers, err := askAll(fleet)
+	return result{answers, primary.rejected.Load()}, err
+}
+
+// askAll spreads the calls over the replicas, and counts their answers.
+func askAll(fleet []*replica) (map[string]int, error) {
 	texts, errs := make([]string, calls), make([]error, calls)
 	var all sync.WaitGroup
 	for i := range calls {
-		all.Go(func() { texts[i], errs[i] = complete(&client) })
+		all.Go(func() {
+			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+			defer cancel()
+			errs[i] = fleet[i%len(fleet)].ask(ctx, "Who are you?", func(part string) { texts[i] += part })
+		})
 		time.Sleep(40 * time.Millisecond)
 	}
 	all.Wait()
-	served = map[string]int{}
+	answers := map[string]int{}
 	for _, text := range texts {
-		served[text]++
+		answers[text]++
 	}
-	return served, errors.Join(errs...)
-}
-
-func complete(client *openai.Client) (text string, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	events := client.Chat.Completions.NewStreaming(ctx, openai.ChatCompletionNewParams{
-		Model: "chat", Messages: []openai.ChatCompletionMessageParamUnion{openai.UserMessage("Who are you?")},
-	})
-	for events.Next() {
-		text += events.Current().Choices[0].Delta.Content
-	}
-	return text, errors.Join(events.Err(), events.Close())
+	return answers, errors.Join(errs...)
 }
