@@ -114,6 +114,9 @@ func (d *download) await(w *outageWait, f *continuationFailure) error {
 	if d.callerGone() || time.Until(w.until) < delay {
 		return f.err
 	}
+	if delay < time.Millisecond {
+		return f.err // The delays shrink towards the deadline, and would end in a busy loop.
+	}
 	return d.pause(delay)
 }
 
