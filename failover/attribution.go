@@ -53,7 +53,7 @@ func (a *longestAttempt) add(b longestAttempt) {
 // countLateCall lets the status know of a call that has timed out at a service that has become slow.
 // It counts at the endpoint of the longest attempt, because a retry may have had too little time
 // left. The call must have been sent.
-func (l *retryLoop) countLateCall() {
+func (l *retryLoop) countLateCall(ctx context.Context) {
 	if l.lastVerdict.Outcome.Counts() || l.Last.Mark.Downstream {
 		return // Its attempt is counted already.
 	}
@@ -61,9 +61,29 @@ func (l *retryLoop) countLateCall() {
 		return // No endpoint is at fault.
 	}
 	timedOut := l.Last.TimedOut || l.Last.TooSlow || errors.Is(l.Last.Err, context.DeadlineExceeded)
-	if timedOut && l.hadEnoughTime() {
+	wasLate := timedOut && l.hadEnoughTime()
+	if wasLate || l.cancelledLate(ctx) {
 		l.longest.at.Shared.RecordLateCall()
 	}
+}
+
+// A caller that cancels after minLateCancel, and after lateCancelFactor times the usual latency, has timed out.
+const (
+	minLateCancel    = 500 * time.Millisecond
+	lateCancelFactor = 4
+)
+
+// cancelledLate reports whether the caller has cancelled the call because no response came, as when the
+// client of an incoming request disconnects.
+func (l *retryLoop) cancelledLate(ctx context.Context) bool {
+	if context.Cause(ctx) != context.Canceled {
+		return false // A cancellation with a cause has another reason.
+	}
+	if l.firstSent == 0 || l.Terms.LongLived() {
+		return false // Long polls and streams normally end that way.
+	}
+	usual := l.at.Evidence.Latency()
+	return usual > 0 && clock.Now()-l.firstSent >= max(minLateCancel, lateCancelFactor*usual)
 }
 
 func (l *retryLoop) ranOutOfTime(ctx context.Context) bool {

@@ -127,7 +127,7 @@ func (g *Group) Status() Status {
 // cases below.
 func (l *retryLoop) countFailure(ctx context.Context, err error) {
 	ended := ctx.Err()
-	if errors.Is(ended, context.Canceled) {
+	if errors.Is(ended, context.Canceled) && !l.cancelledLate(ctx) {
 		return
 	}
 	if l.continuesDownload() {
@@ -143,7 +143,7 @@ func (l *retryLoop) countFailure(ctx context.Context, err error) {
 		return // The program has marked the error as neutral.
 	}
 	if l.Sent > 0 {
-		l.countLateCall()
+		l.countLateCall(ctx)
 	}
 	l.countQuotaRejection(ctx, err)
 	l.group.shared.CallFailed(l.Sent > 0)
