@@ -18,6 +18,7 @@ const (
 // it is taken from the attempt counters of its endpoint when those are read.
 type callCounter struct {
 	exact                    atomic.Bool   // a group reports each failed call; see Service.derive
+	byRetry                  atomic.Bool   // retry.Do does, unless there is a group
 	retried                  atomic.Bool   // the estimate of failed calls has included a retry
 	failed, rejected, waited atomic.Uint32 // not yet added to total
 	broken                   atomic.Uint32 // likewise; see Service.CallBroke
@@ -54,9 +55,19 @@ func secondOf(now time.Duration) int64 { return int64(now / time.Second) }
 func clockOf(second int64) time.Duration { return time.Duration(second) * time.Second }
 
 // Overcounts reports whether the count of failed calls may include calls that succeeded in the end.
-// Without a group, failed calls are estimated as failed and rejected attempts minus retries.
+// Without a group or a retry budget, failed calls are estimated as failed and rejected attempts minus retries.
 // The estimate takes a failed attempt for a failed call if its retry comes in a later tick.
-func (s *Service) Overcounts() bool { return !s.calls.exact.Load() && s.calls.retried.Load() }
+func (s *Service) Overcounts() bool { return s.calls.estimated() && s.calls.retried.Load() }
+
+// estimated reports whether nothing reports the failed calls.
+func (c *callCounter) estimated() bool { return !c.exact.Load() && !c.byRetry.Load() }
+
+// noteRetryLoop records that retry.Do reports the calls to the service.
+func (c *callCounter) noteRetryLoop() {
+	if !c.byRetry.Load() { // A load is cheaper than a store.
+		c.byRetry.Store(true)
+	}
+}
 
 // CallFailed counts a call that has failed after all its attempts. sent is false if it made none.
 func (s *Service) CallFailed(sent bool) {

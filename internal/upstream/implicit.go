@@ -34,6 +34,7 @@ func (s *Service) resumeImplicit() {
 
 // Attempted implements coord.Coordinator.
 func (s *Service) Attempted(at coord.Attempt) {
+	s.calls.noteRetryLoop()
 	e := s.implicitEndpoint()
 	if e == nil {
 		return
@@ -47,7 +48,8 @@ func (s *Service) Attempted(at coord.Attempt) {
 
 // GaveUp implements coord.Coordinator.
 func (s *Service) GaveUp(sent bool) {
-	if s.implicitEndpoint() != nil {
+	s.calls.noteRetryLoop()
+	if !s.calls.exact.Load() {
 		s.CallFailed(sent)
 	}
 }

@@ -69,7 +69,7 @@ func (e *Endpoint) countOutcomes(now time.Duration) {
 	late := grown(&r.late, e.LateCalls())
 	r.runs.add(secondOf(now), ok, timedOut+failed)
 	r.shares.add(secondOf(now), ok, timedOut+failed+throttled+late)
-	if !c.exact.Load() && !e.implicit.Load() {
+	if c.estimated() {
 		d.Failed = timedOut + failed - min(retries, timedOut+failed) + rejected
 		d.Rejected = rejected
 		c.retried.CompareAndSwap(false, retries > 0)

@@ -11,7 +11,7 @@ type Coordinator interface {
 	// Attempted reports an attempt of retry.Do, unless a breaker reports the attempts of the service.
 	Attempted(Attempt)
 
-	// GaveUp reports that a call of retry.Do has failed, on the same condition.
+	// GaveUp reports that a call of retry.Do has failed, unless a group reports the calls of the service.
 	GaveUp(sent bool)
 
 	// Explain returns the source of the restriction on retries to the endpoint, and its evidence.
