@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/procpause"
 	"github.com/murmuration-go/murmuration/internal/model/causechain"
 )
 
@@ -134,6 +135,9 @@ const minEnoughTime = 100 * time.Millisecond
 // hadEnoughTime reports whether the service has used up the time of a call, which had not gone elsewhere before.
 func (l *retryLoop) hadEnoughTime() bool {
 	now := clock.Now()
+	if procpause.RunQueueDelay(now) > 0 {
+		return false // The call may have spent its time waiting for a processor.
+	}
 	took := now - min(cmp.Or(l.firstSent, now), cmp.Or(l.Since, now))
 	if l.at != nil && took <= cmp.Or(l.at.Evidence.Latency(), minEnoughTime) {
 		return false // Most responses would not have come in that time.

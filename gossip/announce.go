@@ -45,7 +45,9 @@ func (d *driver) announceFindings(now time.Duration) {
 	}
 	findings := d.watcher.endpoint.Findings()
 	for i := range findings {
-		findings[i].Tolerated = d.tolerates(now, findings[i].Service)
+		if f := &findings[i]; f.Service != d.c.cfg.Program {
+			f.Tolerated = d.tolerates(now, f.Service)
+		}
 	}
 	findings = append(findings, d.watcher.contradictions(now, &d.driverState)...)
 	if len(findings) == 0 {

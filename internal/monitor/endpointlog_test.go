@@ -24,6 +24,9 @@ func (l *lines) count(what string) int { return strings.Count(l.String(), what) 
 
 // member returns the Watcher of a member of a cluster.
 func member(w monitor.Watcher) *monitor.Watcher {
+	if w.Member == nil {
+		w.Member = &monitor.Member{Name: "m"}
+	}
 	w.Cluster = clusterlog.Cluster(func(_, _ string) (name string, chain []string) { return "", nil })
 	return monitor.New(w)
 }

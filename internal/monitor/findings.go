@@ -51,11 +51,11 @@ type findingState struct {
 func (s *Service) updateFinding(w *Watcher, st *model.ServiceStatus) {
 	f := &s.finding
 	s.followTrouble(w, st)
-	is := s.currentFinding(st)
+	is := s.currentFinding(st, w.Member.Program)
 	if is.Service == "" && f.lingers(st, w.at) {
 		is = f.lingering(st)
 	}
-	if model.SameCulprit(&is.Culprit, &f.published.Culprit) {
+	if is.Service == f.published.Service && model.SameCulprit(&is.Culprit, &f.published.Culprit) {
 		f.otherCulpritTicks = 0
 	} else {
 		f.otherCulpritTicks++
@@ -147,16 +147,21 @@ func (f *findingState) ticksBefore(is *culprit.Finding) int {
 	return findingAfterTicks
 }
 
-// currentFinding returns the finding that a status supports, or the zero one.
-func (s *Service) currentFinding(st *model.ServiceStatus) culprit.Finding {
+// currentFinding returns the finding that a status supports, or the zero one. program is that of this
+// process.
+func (s *Service) currentFinding(st *model.ServiceStatus, program string) culprit.Finding {
 	// Calls hang for a while before the first of them fails or waits, and so do the requests that need them.
 	hangs := st.Cause == model.CauseUnresponsive && len(st.Serving) == 0
 	affected := model.AffectsCallers(st) || model.KeepsFailing(st) || hangs
+	// A process that is short of CPU has timeouts at any service and pod. It cannot cause their errors.
+	getsErrors := st.Cause == model.CauseFailing || st.Cause == model.CauseThrottling
+	starved := st.SchedulingDelay > 0 && !getsErrors
 	switch {
-	case st.Culprit.Kind == "", st.Impact == model.ImpactIdle:
+	case starved && affected && program != "":
+		own := model.Culprit{Kind: model.CulpritService}
+		return culprit.Finding{Service: program, Culprit: own, Cause: model.CauseOverloaded, Since: s.finding.began, Affected: true, Admitted: true}
+	case starved, st.Culprit.Kind == "", st.Impact == model.ImpactIdle:
 		return culprit.Finding{}
-	case st.SchedulingDelay > 0 && st.Culprit.Kind == model.CulpritEndpoint && st.Cause != model.CauseFailing:
-		return culprit.Finding{} // A process that is short of CPU has timeouts at any pod by chance.
 	case affected && !hangs && s.finding.affected < minAffectedCalls:
 		return culprit.Finding{}
 	case !affected && st.Culprit.Kind == model.CulpritDependency:
@@ -193,7 +198,11 @@ func (w *Watcher) Findings() (all []culprit.Finding) {
 		return cmp.Or(cmp.Compare(bits.Len64(b.finding.affected), bits.Len64(a.finding.affected)), cmp.Compare(a.Name(), b.Name()))
 	})
 	for _, s := range services {
-		all = append(all, s.finding.published)
+		f := s.finding.published
+		// A process that is short of CPU finds that out at each of its services.
+		if !slices.ContainsFunc(all, func(other culprit.Finding) bool { return other.Service == f.Service }) {
+			all = append(all, f)
+		}
 	}
 	return all
 }

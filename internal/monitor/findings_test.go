@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"testing"
+	"time"
 
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
@@ -21,10 +22,21 @@ func TestHarmlessFindings(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			s := &Service{Service: upstream.NewService("stock"), problem: new(problem)}
 			st := &model.ServiceStatus{Cause: model.CauseFailing, Impact: model.ImpactSucceeding, Culprit: tt.culprit}
-			if f := s.currentFinding(st); (f.Service != "") != tt.found {
+			if f := s.currentFinding(st, "web"); (f.Service != "") != tt.found {
 				t.Errorf("the finding is %+v", f)
 			}
 		})
+	}
+}
+
+func TestWhomAStarvedProcessNames(t *testing.T) {
+	for cause, want := range map[model.Cause]string{model.CauseUnresponsive: "web", model.CauseOverloaded: "web", model.CauseFailing: "stock"} {
+		s := &Service{Service: upstream.NewService("stock"), problem: new(problem)}
+		s.finding.affected = minAffectedCalls
+		st := &model.ServiceStatus{Cause: cause, Impact: model.ImpactFailing, Culprit: model.Culprit{Kind: model.CulpritService}, SchedulingDelay: time.Second}
+		if f := s.currentFinding(st, "web"); f.Service != want {
+			t.Errorf("if the service is %v, the finding is %+v, want one about %s", cause, f, want)
+		}
 	}
 }
 
