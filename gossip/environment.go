@@ -13,12 +13,12 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
-// FromEnvironment fills the fields that are still empty from these variables, which the manifests
-// in examples/kubernetes set:
+// FromEnvironment fills the fields that are still empty from these variables:
 //
 //	GOSSIP_CLUSTER   Cluster
 //	GOSSIP_SEEDS     Seeds, separated by commas or white space
 //	GOSSIP_KEY_FILE  the path of a file that holds the single entry of Keys
+//	GOSSIP_PROGRAM   Program
 //	ZONE             Zone
 //
 // White space and quotes around a value, as found in env files, are ignored.
@@ -49,6 +49,9 @@ func (c *Config) FromEnvironment() error {
 	if c.Cluster == "" {
 		c.Cluster = getenv("GOSSIP_CLUSTER")
 	}
+	if c.Program == "" {
+		c.Program = getenv("GOSSIP_PROGRAM")
+	}
 	if c.Zone == "" {
 		c.Zone = getenv("ZONE")
 	}
@@ -65,7 +68,7 @@ func checkSpelling(environ []string) error {
 		return strings.TrimSuffix(strings.ReplaceAll(strings.ToUpper(name), "_", ""), "S")
 	}
 	ours := map[string]string{"GOSSIPKEY": "GOSSIP_KEY_FILE"}
-	for _, name := range []string{"GOSSIP_CLUSTER", "GOSSIP_SEEDS", "GOSSIP_KEY_FILE"} {
+	for _, name := range []string{"GOSSIP_CLUSTER", "GOSSIP_SEEDS", "GOSSIP_KEY_FILE", "GOSSIP_PROGRAM"} {
 		ours[plain(name)] = name
 	}
 	for _, v := range environ {

@@ -32,13 +32,14 @@ func TestFromEnvironment(t *testing.T) {
 			name: "quoted, from a file of variables", set: map[string]string{"GOSSIP_CLUSTER": "shop\r", "GOSSIP_SEEDS": "\"a:7960,\r\n b:7960\"", "GOSSIP_KEY_FILE": file + " ", "ZONE": "'eu-1'"},
 			want: gossip.Config{Cluster: "shop", Seeds: []string{"a:7960", "b:7960"}, Keys: [][]byte{[]byte("0123456789abcdef")}, Zone: "eu-1"},
 		},
+		{name: "the program", set: map[string]string{"GOSSIP_PROGRAM": "'checkout'\r"}, want: gossip.Config{Program: "checkout"}},
 		{
-			name: "all is there", set: map[string]string{"GOSSIP_CLUSTER": "shop", "GOSSIP_SEEDS": "a:7960", "GOSSIP_KEY_FILE": "missing", "ZONE": "eu-1"},
+			name: "all is there", set: map[string]string{"GOSSIP_PROGRAM": "checkout", "GOSSIP_CLUSTER": "shop", "GOSSIP_SEEDS": "a:7960", "GOSSIP_KEY_FILE": "missing", "ZONE": "eu-1"},
 			into: own, want: own,
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			for _, name := range []string{"GOSSIP_CLUSTER", "GOSSIP_SEEDS", "GOSSIP_KEY_FILE", "ZONE"} {
+			for _, name := range []string{"GOSSIP_CLUSTER", "GOSSIP_SEEDS", "GOSSIP_KEY_FILE", "GOSSIP_PROGRAM", "ZONE"} {
 				t.Setenv(name, test.set[name])
 			}
 			got := test.into
@@ -104,7 +105,7 @@ func TestFromEnvironmentExposedKey(t *testing.T) {
 func TestFromEnvironmentMisspelt(t *testing.T) {
 	for wrong, right := range map[string]string{
 		"GOSSIP_KEYFILE": "GOSSIP_KEY_FILE", "GOSSIP_KEY": "GOSSIP_KEY_FILE", "GOSSIP_SEED": "GOSSIP_SEEDS", "gossip_cluster": "GOSSIP_CLUSTER",
-		"GOSSIP_SERVICE_HOST": "", "GOSSIP_PORT": "",
+		"GOSSIP_PROGRAMS": "GOSSIP_PROGRAM", "GOSSIP_SERVICE_HOST": "", "GOSSIP_PORT": "",
 	} {
 		t.Run(wrong, func(t *testing.T) {
 			t.Setenv(wrong, "x")

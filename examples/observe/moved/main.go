@@ -46,7 +46,7 @@ func main() {
 		Shadow: true, // start in shadow mode: record the cluster's decisions, but follow local rules
 		Hooks:  metrics.Gossip(),
 	}
-	must(member.FromEnvironment()) // GOSSIP_CLUSTER, GOSSIP_SEEDS, GOSSIP_KEY_FILE, ZONE
+	must(member.FromEnvironment()) // GOSSIP_CLUSTER, GOSSIP_SEEDS, GOSSIP_KEY_FILE, GOSSIP_PROGRAM, ZONE
 	cluster, err := gossip.Join(ctx, member)
 	must(err)
 
