@@ -9,15 +9,16 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// guard adds retries and an adaptive concurrency limit to the calls to one database. Set
-// failover.Config.Cluster to coordinate them with the other replicas of this program.
+// guard adds retries and an adaptive concurrency limit to the calls to one database. The cluster
+// coordinates them with the other replicas, and can name the database as a root cause.
 type guard struct {
 	group *failover.Group
 	connections
 }
 
-func newGuard(service string) (*guard, error) {
+func newGuard(cluster failover.Cluster, service string) (*guard, error) {
 	g, err := failover.New(service, failover.Config{
+		Cluster:   cluster,
 		Endpoints: []failover.Endpoint{{Name: "db"}}, // the server that the name currently resolves to
 		Retry:     retry.Policy{AttemptTimeout: time.Second},
 		Queue:     failover.QueueConfig{MaxWait: 10 * time.Second},

@@ -2,7 +2,7 @@
 // is replaced. There is one file to copy for each driver: sql.go for database/sql, pgx.go and
 // redis.go. They share guard.go and connections.go.
 //
-//	go run . -postgres postgres://app@localhost/shop -redis redis://localhost:6379
+//	go run . -postgres postgres://app@localhost/shop -redis redis://localhost:6379 -interval 100ms
 //
 // Insert a row first:
 //
@@ -12,10 +12,19 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
-	"log"
-	"time"
+	"log/slog"
+	"sync"
+
+	"github.com/murmuration-go/murmuration/examples/databases/internal/replica"
+	"github.com/murmuration-go/murmuration/gossip"
+)
+
+var (
+	postgresFlag = flag.String("postgres", "", "`URL` of a PostgreSQL database")
+	redisFlag    = flag.String("redis", "", "`URL` of a Redis server")
 )
 
 // orders is the interface that all three clients implement.
@@ -23,54 +32,51 @@ type orders interface {
 	Item(ctx context.Context, order int) (string, error)
 }
 
-func main() {
-	postgres := flag.String("postgres", "", "`URL` of a PostgreSQL database")
-	cache := flag.String("redis", "", "`URL` of a Redis server")
-	flag.Parse()
-	all, err := open(context.Background(), *postgres, *cache)
+func main() { replica.Main("databases-example", run) }
+
+// run reads a row with each client at every interval, and logs the failures.
+func run(ctx context.Context, cluster *gossip.Cluster) error {
+	all, err := open(ctx, cluster, *postgresFlag, *redisFlag)
 	if err != nil {
-		log.Fatal(err)
+		return err
 	}
 	if len(all) == 0 {
-		log.Fatal("specify -postgres, -redis or both")
+		return errors.New("specify -postgres, -redis or both")
 	}
-	watch(all)
+	slog.Info("reading row 7; only failures are logged")
+	var clients sync.WaitGroup
+	for driver, o := range all {
+		read := func() {
+			if _, err := o.Item(context.WithoutCancel(ctx), 7); err != nil {
+				slog.Error("the read failed", "driver", driver, "error", err)
+			}
+		}
+		clients.Go(func() { replica.Repeat(ctx, read) })
+	}
+	clients.Wait()
+	return nil
 }
 
 // open returns the clients of the given servers, by driver name.
-func open(ctx context.Context, postgres, cache string) (map[string]orders, error) {
+func open(ctx context.Context, cluster *gossip.Cluster, postgres, cache string) (map[string]orders, error) {
 	all := map[string]orders{}
 	if postgres != "" {
-		bySQL, err := newSQLOrders(postgres)
+		bySQL, err := newSQLOrders(cluster, postgres)
 		if err != nil {
 			return nil, fmt.Errorf("-postgres: %w", err)
 		}
-		byPGX, err := newPGXOrders(ctx, postgres)
+		byPGX, err := newPGXOrders(ctx, cluster, postgres)
 		if err != nil {
 			return nil, fmt.Errorf("-postgres: %w", err)
 		}
 		all["database/sql"], all["pgx"] = bySQL, byPGX
 	}
 	if cache != "" {
-		byRedis, err := newRedisOrders(cache)
+		byRedis, err := newRedisOrders(cluster, cache)
 		if err != nil {
 			return nil, fmt.Errorf("-redis: %w", err)
 		}
 		all["go-redis"] = byRedis
 	}
 	return all, nil
-}
-
-// watch reads a row ten times per second with each client, and logs the failures.
-func watch(all map[string]orders) {
-	log.Print("reading row 7 ten times per second; only failures are logged")
-	for range time.Tick(100 * time.Millisecond) {
-		for name, o := range all {
-			go func() {
-				if _, err := o.Item(context.Background(), 7); err != nil {
-					log.Printf("%s: %v", name, err)
-				}
-			}()
-		}
-	}
 }

@@ -49,7 +49,7 @@ func postgres(t *testing.T) *pair {
 
 func TestDatabaseSQL(t *testing.T) {
 	p := postgres(t)
-	o, err := newSQLOrders(p.old.url("postgres://app@%s/postgres"))
+	o, err := newSQLOrders(nil, p.old.url("postgres://app@%s/postgres"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestDatabaseSQL(t *testing.T) {
 
 func TestPGX(t *testing.T) {
 	p := postgres(t)
-	o, err := newPGXOrders(t.Context(), p.old.url("postgres://app@%s/postgres"))
+	o, err := newPGXOrders(t.Context(), nil, p.old.url("postgres://app@%s/postgres"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +76,7 @@ func TestRedis(t *testing.T) {
 		eventually(t, func(ctx context.Context) error { return c.HSet(ctx, "orders", "7", "tea").Err() })
 		_ = c.Close()
 	}
-	o, err := newRedisOrders(p.old.url("redis://%s"))
+	o, err := newRedisOrders(nil, p.old.url("redis://%s"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -17,12 +18,12 @@ type pgxOrders struct {
 	*guard
 }
 
-func newPGXOrders(ctx context.Context, url string) (*pgxOrders, error) {
+func newPGXOrders(ctx context.Context, cluster failover.Cluster, url string) (*pgxOrders, error) {
 	config, err := pgxpool.ParseConfig(url)
 	if err != nil {
 		return nil, err
 	}
-	g, err := newGuard("orders-pgx")
+	g, err := newGuard(cluster, "orders-pgx")
 	if err != nil {
 		return nil, err
 	}

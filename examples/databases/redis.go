@@ -8,6 +8,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -17,12 +18,12 @@ type redisOrders struct {
 	*guard
 }
 
-func newRedisOrders(url string) (*redisOrders, error) {
+func newRedisOrders(cluster failover.Cluster, url string) (*redisOrders, error) {
 	options, err := redis.ParseURL(url)
 	if err != nil {
 		return nil, err
 	}
-	g, err := newGuard("orders-redis")
+	g, err := newGuard(cluster, "orders-redis")
 	if err != nil {
 		return nil, err
 	}

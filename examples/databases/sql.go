@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -21,12 +22,12 @@ type sqlOrders struct {
 	*guard
 }
 
-func newSQLOrders(url string) (*sqlOrders, error) {
+func newSQLOrders(cluster failover.Cluster, url string) (*sqlOrders, error) {
 	config, err := pgx.ParseConfig(url)
 	if err != nil {
 		return nil, err
 	}
-	g, err := newGuard("orders-sql")
+	g, err := newGuard(cluster, "orders-sql")
 	if err != nil {
 		return nil, err
 	}

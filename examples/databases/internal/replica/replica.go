@@ -1,5 +1,5 @@
-// Package replica is the start-up code that the commands postgres and standby share: flags, logging,
-// the gossip cluster, and a loop of calls.
+// Package replica is the start-up code that the commands of this module share: flags, logging, the
+// gossip cluster, and a loop of calls.
 package replica
 
 import (
