@@ -71,13 +71,11 @@ type Bar struct {
 	Left, Width float64
 }
 
-// Calendar has a row for each day of the period, the last one first, with the incidents of that day. If
-// the period is long, days without any are left out.
+// Calendar has a row for each day that has incidents, the last one first.
 func (v view) Calendar() (rows []struct {
 	Date time.Time
 	Bars []Bar
 }) {
-	const maxFullCalendarDays = 31 // longest period for which empty days are shown
 	to := v.To
 	for day := midnight(to); !day.Before(midnight(v.From)); day = day.AddDate(0, 0, -1) {
 		next := day.AddDate(0, 0, 1)
@@ -92,7 +90,7 @@ func (v view) Calendar() (rows []struct {
 			of := func(t time.Time) float64 { return 100 * min(max(float64(t.Sub(day))/float64(next.Sub(day)), 0), 1) }
 			row.Bars = append(row.Bars, Bar{x, of(x.Began), of(x.Ended) - of(x.Began)})
 		}
-		if len(row.Bars) > 0 || v.To.Sub(v.From) < maxFullCalendarDays*24*time.Hour {
+		if len(row.Bars) > 0 {
 			rows = append(rows, row)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/logsummary"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
@@ -148,6 +149,27 @@ func TestStory(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "report.html"), []byte(page), 0o600); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// TestCalendar checks that only days with an incident have a row. One incident spans midnight.
+func TestCalendar(t *testing.T) {
+	var days []int
+	for _, row := range (view{Report: New(now.AddDate(0, 0, -14), now, story(), nil)}).Calendar() {
+		days = append(days, row.Date.Day())
+	}
+	if got, want := fmt.Sprint(days), "[18 15 10 9]"; got != want {
+		t.Errorf("the calendar has the days %s, want %s", got, want)
+	}
+}
+
+// TestZoneOfLogs checks that the page does not claim its own time zone for times from log lines.
+func TestZoneOfLogs(t *testing.T) {
+	r := New(now.AddDate(0, 0, -14), now, nil, nil)
+	r.Outages = []*logsummary.Outage{{Service: "cart", Began: stall}}
+	_, page := write(t, r)
+	if want := "09:00 CET. The times below are in the time zone of the logs."; !strings.Contains(page, want) {
+		t.Errorf("the page lacks %q", want)
 	}
 }
 
