@@ -27,8 +27,14 @@ export function badge(el, cls, text) {
   set(classify(el, `badge ${cls}`), text)
 }
 
-// remove takes an element off the page, with its plots.
+// remove takes an element off the page, with its plots. If it has the focus, that passes to the
+// list or the service that contains it.
 function remove(el) {
+  if (el.contains(document.activeElement)) {
+    const outer = el.parentElement.closest(".scroll, .service")
+    const target = outer?.querySelector(":scope > summary") ?? outer
+    target?.focus({ preventScroll: true })
+  }
   for (const box of el.querySelectorAll(".plot")) box.plot.end()
   el.remove()
 }
@@ -49,6 +55,7 @@ export function sync(parent, list, create, update) {
       el = create(item)
       el.key = item[0]
     }
+    if (el.contains(document.activeElement)) at = el // Moving it would drop the focus, so the others move.
     if (el === at) at = at.nextSibling
     else parent.insertBefore(el, at)
     update(el, item)
@@ -57,17 +64,20 @@ export function sync(parent, list, create, update) {
 }
 
 // rowsOf fills a table with one row for each item of a list of [key, ...], or with a placeholder if
-// the list is empty.
+// the list is empty. Each cell has the name of its column, for narrow screens, which have no header.
 export function rowsOf(body, list, none, create, update) {
-  const columns = body.parentElement.querySelectorAll("th").length
+  const columns = body.parentElement.querySelectorAll("th")
   const empty = [Symbol.for("none")]
   sync(body, list.length > 0 ? list : [empty], (item) => {
     const tr = make("tr")
     if (item === empty) {
       tr.className = "quiet"
       tr.append(make("td", "", none))
-      tr.firstChild.colSpan = columns
-    } else create(tr)
+      tr.firstChild.colSpan = columns.length
+      return tr
+    }
+    create(tr)
+    columns.forEach((th, i) => { tr.children[i].dataset.label = th.textContent })
     return tr
   }, (tr, item) => {
     if (item !== empty) update(tr, item)

@@ -7,14 +7,28 @@ import * as say from "./words.js"
 let known = "" // identifies the list of past incidents that was fetched last
 let past = []
 let ongoing = []
-let chosen = "" // ID of the incident that is shown with its plots
+let chosen = null // the incident that the panel shows
 let plots = null
+let plotted = "" // the version of the record that the plots show
+let loading = false // whether a request for the plots is in flight
+
+// key identifies an incident. Its ID does not, because that changes when the incident ends.
+const key = (r) => JSON.stringify([r.member, r.service, r.endpoint, r.began])
+const version = (r) => JSON.stringify([key(r), r.id, r.ended])
+const isChosen = (k) => chosen !== null && key(chosen) === k
+
+// all returns each incident once, although one that is just ending can be in both lists.
+function all() {
+  const current = new Set(ongoing.map(key))
+  return [...ongoing, ...past.filter((r) => !current.has(key(r)))]
+}
 
 // list shows the ongoing incidents of a snapshot, and fetches the past ones if they have changed.
 export async function list(s) {
+  const now = `${s.health.name} ${s.incidents} ${s.last_incident}`
+  if (now !== known) past = all() // An incident that has just ended keeps its row until its record arrives.
   ongoing = s.ongoing_incidents
   write()
-  const now = `${s.health.name} ${s.incidents} ${s.last_incident}`
   if (now === known) return
   known = now
   try {
@@ -28,7 +42,7 @@ export async function list(s) {
 }
 
 function write() {
-  rowsOf($("incidents"), [...ongoing, ...past].map((r) => [r.id, r]), "This member knows of no incident.", (tr) => {
+  rowsOf($("incidents"), all().map((r) => [key(r), r]), "This member knows of no incident.", (tr) => {
     for (let i = 0; i < 6; i++) tr.append(make("td"))
     const open = make("button")
     open.type = "button"
@@ -37,31 +51,54 @@ function write() {
   }, (tr, [, r]) => {
     const open = tr.firstChild.firstChild
     set(open, say.moment(r.began))
-    open.onclick = () => show(r.id)
-    open.setAttribute("aria-expanded", r.id === chosen)
+    open.onclick = () => show(r)
+    open.setAttribute("aria-expanded", isChosen(tr.key))
     const words = [`${r.service} / ${r.endpoint}`, say.lasted(r), say.summary(r), say.incidentDecider(r), say.short(r.member)]
     words.forEach((w, i) => set(tr.children[i + 1], w))
   })
+  if (chosen) refresh()
 }
 
-// mark updates the buttons of the list to indicate which incident is shown.
-function mark() {
-  for (const tr of $("incidents").children) tr.querySelector("button")?.setAttribute("aria-expanded", tr.key === chosen)
+// show opens the panel.
+function show(r) {
+  chosen = r
+  $("incident").hidden = false
+  if (!plots) {
+    plots = [new Course("incidentAdmitted", "admit ratio"), new Course("incidentLoad", "attempts per second")]
+    $("incident-plots").append(...plots.map((p) => p.figure))
+  }
+  for (const p of plots) p.show(r) // A record of the list has no points, so this clears the plots.
+  plotted = ""
+  write()
+  $("incident-title").focus()
 }
 
-async function show(id) {
-  const r = await fetch(`api/v1/incidents?id=${encodeURIComponent(id)}`).then((a) => (a.ok ? a.json() : [])).catch(() => [])
-  if (r.length === 0) {
-    known = "" // the incident has been evicted, so refresh the list
+// refresh brings the panel up to date with the list.
+function refresh() {
+  const listed = all().find((r) => isChosen(key(r)))
+  if (!listed) { // The member has evicted the record, or has restarted.
+    describe({ ...chosen, ongoing: false, cut: chosen.cut || chosen.ongoing })
     return
   }
-  chosen = id
-  mark()
-  describe(r[0])
+  chosen = listed
+  describe(chosen)
+  if (version(chosen) !== plotted) plot(chosen)
+}
+
+// plot fetches the points of an incident, and draws them if the panel still shows it.
+async function plot(listed) {
+  if (loading) return
+  loading = true
+  const found = await fetch(`api/v1/incidents?id=${encodeURIComponent(listed.id)}`).then((a) => (a.ok ? a.json() : [])).catch(() => [])
+  loading = false
+  const r = found.find((x) => isChosen(key(x)))
+  if (!r) return // The next snapshot tries again.
+  plotted = version(listed)
+  $("incident-plots").hidden = !r.course
+  for (const p of plots) p.show(r)
 }
 
 function describe(r) {
-  $("incident").hidden = false
   set($("incident-title"), `${r.service} / ${r.endpoint}, ${say.moment(r.began)}`)
   set($("incident-story"), say.story(r))
   const c = r.calls
@@ -79,19 +116,12 @@ function describe(r) {
     ["Sent to another endpoint", c.diverted.toLocaleString("en")],
     ...(r.borrowed > 0 ? [["Tokens borrowed", say.number(r.borrowed)]] : []),
   ])
-  if (!plots) {
-    plots = [new Course("incidentAdmitted", "admit ratio"), new Course("incidentLoad", "attempts per second")]
-    $("incident-plots").append(...plots.map((p) => p.figure))
-  }
-  $("incident-plots").hidden = !r.course
-  for (const p of plots) p.show(r)
-  $("incident-title").focus()
 }
 
 $("incident-close").addEventListener("click", () => {
   $("incident").hidden = true
-  const open = [...$("incidents").children].find((tr) => tr.key === chosen)?.querySelector("button")
-  chosen = ""
-  mark()
+  const open = $("incidents").querySelector("[aria-expanded=true]")
+  chosen = null
+  write()
   open?.focus()
 })

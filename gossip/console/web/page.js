@@ -30,7 +30,8 @@ export function show(s, extra) {
 // title begins with the root cause, because a tab has room for only a few words.
 function title(s, extra) {
   const brief = causes.brief(s.health.root_causes ?? [])
-  const parts = [brief && extra > 0 ? `Last known: ${brief}` : brief, s.cluster || "no cluster", "Murmuration"]
+  const stale = brief ? `Last known: ${brief}` : "Stale data"
+  const parts = [extra > 0 ? stale : brief, s.cluster || "no cluster", "Murmuration"]
   document.title = say.plain(parts.filter(Boolean).join(" – "))
 }
 

@@ -38,9 +38,16 @@ export function short(name) {
   return name.replace(/-([0-9a-f]{4})[0-9a-f]{12}$/, "-$1…")
 }
 
+// clock is a time of day in the browser's time zone, which it names.
 export function clock(iso) {
-  const t = new Date(iso)
-  return t.toLocaleTimeString("en-GB")
+  return new Date(iso).toLocaleTimeString("en-GB", { hour: "2-digit", minute: "2-digit", second: "2-digit", timeZoneName: "short" })
+}
+
+// logged quotes a line of the member's log. Its times are in the member's time zone, as is at, the
+// time of the snapshot.
+export function logged(line, at) {
+  const offset = at.match(/[+-]\d\d:\d\d$/)?.[0] ?? ""
+  return `Log (times in UTC${offset}): ${line}`
 }
 
 // since is the time from one of the server's instants to another, in nanoseconds.
@@ -94,7 +101,7 @@ export function active(a) {
     one_way: "the group is one-way, and does not return to a deposed endpoint",
   }[a.blocked] ?? a.blocked
   return [
-    why ? `All calls go to ${a.endpoint} since ${clock(a.since)}, because ${why} (decided by ${who}, epoch ${a.epoch}).` : `All calls go to ${a.endpoint}.`,
+    why ? `All calls go to ${a.endpoint} since ${moment(a.since)}, because ${why} (decided by ${who}, epoch ${a.epoch}).` : `All calls go to ${a.endpoint}.`,
     a.endpoints.length > 1 ? `Passive: ${a.endpoints.filter((e) => e !== a.endpoint).join(", ")}.` : "",
     a.deposed ? `Deposed until it rejoins as a standby or an operator prefers it: ${a.deposed.join(", ")}.` : "",
     blocked ? `Calls fail, but there is no switch: ${blocked}.` : a.pinned ? "An operator has pinned it." : "",
@@ -265,7 +272,7 @@ export function explanation(e, at, extra) {
 function restriction(e, at, extra) {
   const o = e.override ?? e.routing
   if (o?.revoked) return `Traffic is restored gradually after an override by ${o.author}: ${o.reason}`
-  const override = o ? `Placed by ${o.author}, until ${clock(o.expires)}: “${o.reason}”.` : ""
+  const override = o ? `Placed by ${o.author}, until ${moment(o.expires)}: “${o.reason}”.` : ""
   if (e.state === "closed" && e.retries === "all" || e.decided_by === "operator") return override
   const decided = (ago, grounds) => `${override} Decided by ${decider(e.decided_by)}${ago === null ? "" : ` ${span(ago + extra)} ago`}${grounds ? `: ${grounds}` : ""}.`.trim()
   if (e.decided_by === "cluster") {
