@@ -277,7 +277,7 @@ func TestConsoleInABrowser(t *testing.T) {
 	page.until("the service", says("#services", evil))
 	page.until("the member", says("#members", evil))
 	page.openServices()
-	page.until("the endpoint", `[...document.querySelectorAll("#services h3")].some((h) => h.textContent.includes("onerror"))`)
+	page.until("the endpoint", `[...document.querySelectorAll("#services h3")].some((h) => h.textContent.startsWith("<img/src="))`) // The rest of its name is masked.
 	if eval[bool](page, `"pwned" in window || document.querySelector("main img") !== null`) {
 		t.Error("a name was taken for markup")
 	}
