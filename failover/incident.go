@@ -9,11 +9,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
-// Incident is this process's record of an incident at one endpoint. An incident begins when the
-// endpoint is restricted: the local breaker opens, or the process throttles or ejects the endpoint.
-// It ends when nothing has restricted the endpoint for 10 seconds, or when the process has made no
-// call to the service for 10 seconds. In shadow mode, restrictions that would have applied also
-// count.
+// Incident is this process's record of an incident, which follows Status.Culprit. It is over when the
+// culprit has been gone for 10 seconds, or when the process has made no call to the service for that long.
 //
 // See gossip/membership.Incident for its fields, and docs/telemetry.md#incident-records for the
 // JSON encoding and the log line.

@@ -44,8 +44,11 @@ func (d *driver) announceFindings(now time.Duration) {
 		return
 	}
 	findings := d.watcher.endpoint.Findings()
+	if !a.announcing { // Only a member that has announced a fault says when it has ended.
+		findings = slices.DeleteFunc(findings, func(f culprit.Finding) bool { return !f.NamesCulprit() })
+	}
 	for i := range findings {
-		if f := &findings[i]; f.Service != d.c.cfg.Program {
+		if f := &findings[i]; f.Service != d.c.cfg.Program && f.NamesCulprit() {
 			f.Tolerated = d.tolerates(now, f.Service)
 		}
 	}

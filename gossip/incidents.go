@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
 // maxIncidents is how many incidents a member keeps.
@@ -21,21 +23,12 @@ func (c *cluster) OngoingIncidents() []Incident {
 
 // recordOngoing replaces the interim records of the incidents that are not over.
 func (w *watcher) recordOngoing(k *driverState) {
-	var all []Incident
-	for u := range k.endpoints {
-		if r := w.endpoint.Ongoing(&u.notes.Endpoint); r != nil {
-			r.ID = r.Member + "/ongoing/" + r.Service + "/" + r.Endpoint
-			all = append(all, *r)
-			if len(all) == maxIncidents {
-				break
-			}
-		}
-	}
+	all := w.endpoint.Ongoing(k.monitored)
 	slices.SortStableFunc(all, func(a, b Incident) int { return b.Began.Compare(a.Began) })
 	x := &w.c.incidents
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.ongoing = all
+	x.ongoing = slices.Clone(all[:min(len(all), maxIncidents)])
 }
 
 // incidents holds the incident records of this member, and those received from others.
@@ -57,15 +50,16 @@ func (x *incidents) list() []Incident {
 	return all
 }
 
-// add stores a completed incident unless it is a duplicate, and keeps the newest maxIncidents. It
-// removes the interim record for the same endpoint.
+// add stores a completed incident, and keeps the newest maxIncidents. Of several members' records of one
+// incident it keeps its own, or else the first.
 func (x *incidents) add(r *Incident) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.ongoing = slices.DeleteFunc(x.ongoing, func(o Incident) bool {
-		return o.Member == r.Member && o.Service == r.Service && o.Endpoint == r.Endpoint
-	})
-	if slices.ContainsFunc(x.all, func(o *Incident) bool { return o.ID == r.ID }) {
+	isDuplicate := func(o *Incident) bool { return o.ID == r.ID || o.Member != r.Member && incident.SameIncident(o, r) }
+	if r.Member == x.self {
+		x.all = slices.DeleteFunc(x.all, isDuplicate)
+		x.ongoing = slices.DeleteFunc(x.ongoing, func(o Incident) bool { return incident.IdentityOf(&o) == incident.IdentityOf(r) })
+	} else if slices.ContainsFunc(x.all, isDuplicate) {
 		return
 	}
 	at, _ := slices.BinarySearchFunc(x.all, r, func(a, b *Incident) int {

@@ -94,12 +94,16 @@ func TestFleetRecordsIncident(t *testing.T) {
 				r.Evidence.Steward == "" || r.Evidence.Failures == 0 || r.LowestPhi > .5 || r.Retries != coord.RetryNone || r.Recovery == 0 || len(r.Course) == 0 {
 				t.Errorf("member %d: %+v", i, r)
 			}
+			if lasted := r.Ended.Sub(r.Began); r.RootCause.Service != "payments" || (lasted-20*time.Second).Abs() > 2*time.Second || r.Recovered.Before(r.Ended) {
+				t.Errorf("member %d: the incident has lasted %v, and has the root cause %+v", i, lasted, r.RootCause)
+			}
 			var want IncidentCalls
+			from, to := restrictedPeriod(&r)
 			for _, c := range calls[i] {
 				switch {
-				case c.at.Before(r.Began) || c.at.After(r.Ended):
+				case c.at.Before(from) || c.at.After(to):
 					if c.refused {
-						t.Errorf("member %d: a call was refused at %v, but the incident lasted from %v to %v", i, c.at, r.Began, r.Ended)
+						t.Errorf("member %d: a call was refused at %v, but the restriction lasted from %v to %v", i, c.at, from, to)
 					}
 					continue
 				case c.refused:
@@ -129,6 +133,7 @@ func TestFleetRecordsIncident(t *testing.T) {
 		f.members = append(f.members, m)
 		want := f.members[watcher].Incidents()
 		want[0].Course = nil
+		want[0].RootCause.Paths = nil
 		if got := m.Incidents(); !reflect.DeepEqual(got, want) {
 			t.Errorf("the newcomer knows of %+v, want %+v", got, want)
 		}
@@ -177,4 +182,13 @@ func TestHostileIncidents(t *testing.T) {
 	if n := len(state(large...)); n > maxIncidentState || n < maxIncidentState-2*incident.MaxHandoverBytes {
 		t.Errorf("%d bytes for incidents", n)
 	}
+}
+
+// restrictedPeriod returns the time that the counts of a record cover.
+func restrictedPeriod(r *Incident) (from, to time.Time) {
+	from = r.Began
+	if first := r.Course[0]; first == (IncidentPoint{At: first.At, Phi: 1}) {
+		from = from.Add(first.At)
+	}
+	return from, r.Began.Add(r.Course[len(r.Course)-1].At)
 }

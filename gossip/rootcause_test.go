@@ -15,7 +15,7 @@ import (
 func (r *rootCauses) of(members ...roster.Member) []RootCause {
 	r.outdated = true
 	r.update(members)
-	return r.current
+	return r.reported
 }
 
 func TestRootCausesBesideEarlierReleases(t *testing.T) {

@@ -40,8 +40,9 @@ type watcher struct {
 	faults   []reachability.Fault // paths to other members that do not work
 	faultsAt time.Duration        // when faults was updated
 
-	endpoint   *monitor.Watcher
-	rootCauses rootCauses
+	endpoint    *monitor.Watcher
+	rootCauses  rootCauses
+	shownCauses []RootCause // Health.RootCauses
 
 	// extraScans limits the scans of all endpoints between two ticks. When thousands of endpoints
 	// fail at once, the scans would otherwise cost more than the coordination itself.
@@ -73,6 +74,15 @@ func (w *watcher) recordIncident(r *Incident) {
 	w.c.incidentFile.write(r)
 	if f := w.c.cfg.Hooks.Incident; f != nil {
 		f(*r)
+	}
+}
+
+// monitored yields the monitor's state for each endpoint in use.
+func (k *driverState) monitored(yield func(*monitor.Endpoint) bool) {
+	for u := range k.endpoints {
+		if !yield(&u.notes.Endpoint) {
+			return
+		}
 	}
 }
 
@@ -113,7 +123,7 @@ func (w *watcher) observe(now time.Duration, k *driverState) {
 	}
 	uncovered := w.checkEndpoints(now, k, &h)
 	h.Troubles = w.endpoint.Troubles()
-	h.RootCauses = w.rootCauses.current
+	h.RootCauses = w.shownCauses
 	mixed := describeMixed(h.MixedEndpoints)
 	w.logTransition(&w.mixedLogged, mixed != "", "gossip: not all members call the same servers; two environments may share this cluster",
 		"gossip: there is no sign any more that members call different servers under the same endpoint name", reasonAttr(mixed)...)

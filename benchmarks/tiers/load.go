@@ -57,7 +57,7 @@ func sendLoad(ctx context.Context, apps []*application, requests []request, leng
 		}
 		for _, i := range rand.Perm(len(apps)) { // No application is always served first.
 			calls.Go(func() {
-				ctx, cancel := context.WithDeadline(ctx, arrival.Add(deadline))
+				ctx, cancel := apps[i].requestContext(ctx, arrival.Add(deadline))
 				defer cancel()
 				err := remote(apps[i].frontends[n%len(apps[i].frontends)])(ctx, r.method, r.key)
 				outcomes[i][n] = outcome{r, time.Since(arrival), err}
@@ -67,6 +67,16 @@ func sendLoad(ctx context.Context, apps []*application, requests []request, leng
 	sleep(ctx, length-time.Since(start))
 	calls.Wait()
 	return outcomes
+}
+
+// requestContext returns the context of a request whose client gives up at the given time.
+func (a *application) requestContext(ctx context.Context, until time.Time) (context.Context, context.CancelFunc) {
+	if !a.hangsUp {
+		return context.WithDeadline(ctx, until)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	time.AfterFunc(time.Until(until), cancel)
+	return ctx, cancel
 }
 
 // sleep waits for d, and reports false if ctx ends first.

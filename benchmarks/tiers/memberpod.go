@@ -33,6 +33,7 @@ var memberClient = client{name: "default-cluster", policy: withDefaults, cluster
 type view struct {
 	RootCauses []gossip.RootCause
 	Statuses   []failover.Status // of the services that it calls
+	Incidents []gossip.Incident // only their root causes and times
 }
 
 // A memberPod is the state of such a pod. All of it lasts as long as the process.
@@ -125,6 +126,9 @@ func (m *memberPod) serveInternal(listener net.Listener) {
 		v := view{RootCauses: m.cluster.Health().RootCauses}
 		for _, group := range m.groups {
 			v.Statuses = append(v.Statuses, group.Status())
+		}
+		for _, r := range append(m.cluster.OngoingIncidents(), m.cluster.Incidents()...) {
+			v.Incidents = append(v.Incidents, gossip.Incident{RootCause: r.RootCause, Began: r.Began, Ended: r.Ended})
 		}
 		_ = json.NewEncoder(w).Encode(v) // The harness counts an incomplete view as none.
 	})

@@ -71,7 +71,7 @@ func runScenario(ctx context.Context, o options, tools tools, s scenario, seed u
 		return nil, err
 	}
 	defer store.close()
-	d := &deployment{application: application{store: store}, provider: startProvider()}
+	d := &deployment{application: application{store: store, hangsUp: s.hangsUp}, provider: startProvider()}
 	defer d.provider.Close()
 	defer d.close()
 	if o.logs != "" {

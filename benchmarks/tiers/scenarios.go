@@ -13,6 +13,7 @@ type scenario struct {
 	culprit   string // a service, a pod or the job; empty if nothing is wrong
 	throttles bool   // the leaves call the provider for each request, and the fault lowers its limit
 	unguarded bool   // the leaves call the database without a group, so no member can name it
+	hangsUp bool // the clients have no deadline, but cancel their requests after that time
 	job       jobKind
 }
 
@@ -39,15 +40,24 @@ const (
 var scenarios = []scenario{
 	{fault: prolonged("none")},
 	{fault: prolonged("stopped-leaf", func(f *fault) { f.pause = scenarioLength }), culprit: leaf.podName(0)},
+	{
+		fault:   prolonged("stopped-leaf", named("flapping-leaf"), func(f *fault) { f.pause, f.pauses = 5500*time.Millisecond, 3 }),
+		culprit: leaf.podName(0),
+	},
 	{fault: prolonged("starved-middle", scaleQuota(0.4)), culprit: middle.podName(0)},
 	{fault: prolonged("overloaded-leaf", scaleQuota(0.6), allowForMember), culprit: leaf.String()},
 	{fault: prolonged("busy-middle", scaleQuota(0.6)), culprit: middle.String()},
+	{fault: prolonged("busy-frontends", scaleQuota(0.4)), culprit: frontend.String()},
 	{fault: prolonged("cold-cache", scaleQuota(0.5)), culprit: database.String()},
 	{fault: prolonged("cold-cache", named("cold-cache-unguarded"), scaleQuota(0.5)), culprit: leaf.String(), unguarded: true},
 	{fault: prolonged("database-pause", func(f *fault) { f.pauses = 6 }), culprit: database.String()},
 	{
 		fault:   prolonged("database-pause", named("database-hang"), func(f *fault) { f.pause, f.pauses = scenarioLength, 1 }),
 		culprit: database.String(),
+	},
+	{
+		fault:   prolonged("database-pause", named("clients-hang-up"), func(f *fault) { f.pause, f.pauses = scenarioLength, 1 }),
+		culprit: database.String(), hangsUp: true,
 	},
 	{fault: prolonged("none", named("provider-429")), culprit: providerName, throttles: true},
 	{fault: prolonged("overloaded-leaf", named("new-job"), allowForMember, atUsualLoad), culprit: jobName, job: newJob},

@@ -107,6 +107,9 @@ type score struct {
 	responding, naming int
 	sentences          map[string]int // of all root causes, with the number of members that have each
 
+	// durations has that of the incident at each member that has exactly one in the end, with the culprit.
+	durations []time.Duration
+
 	accusers       int            // members that have accused something healthy at any time
 	mostAccusing   int            // the most samples in which one member has
 	accused        map[string]int // with the number of accusers
@@ -119,6 +122,7 @@ func (r *record) score() score {
 		r.scoreTimes(&sc, m)
 		r.scoreMiddle(&sc, m)
 		r.scoreAccusations(&sc, m)
+		r.scoreIncidents(&sc, m)
 		if m.program == frontend.String() {
 			sc.statuses[r.firstInStatus(m)]++
 			sc.logs[r.firstInLog(m)]++
@@ -141,6 +145,16 @@ func (r *record) scoreTimes(sc *score, m *member) {
 		if sc.first.IsZero() || s.at.Before(sc.first) {
 			sc.first = s.at
 		}
+	}
+}
+
+func (r *record) scoreIncidents(sc *score, m *member) {
+	if len(m.samples) == 0 {
+		return
+	}
+	all := m.samples[len(m.samples)-1].Incidents
+	if len(all) == 1 && all[0].RootCause.Kind != "" && r.grade(r.suspectOfCause(&all[0].RootCause)) == exact {
+		sc.durations = append(sc.durations, all[0].Ended.Sub(all[0].Began))
 	}
 }
 

@@ -64,10 +64,12 @@ func TestPrintRootCauses(t *testing.T) {
 			{program: "leaf", samples: []sample{accuse(12, "database")}}, // frozen midway
 		},
 	}
+	last := &r.members[0].samples[2]
+	last.Incidents = []gossip.Incident{{RootCause: last.RootCauses[0], Began: began, Ended: began.Add(9 * time.Second)}}
 	var table strings.Builder
 	printRootCauses(&table, []*record{r})
 	for _, want := range []string{
-		"| hang | database | 0 of 0 | 3 s | 1 of 2 | 1, for up to 2s: **middle ×1** | 12 s | **middle ×1** | – |\n",
+		"| hang | database | 0 of 0 | 3 s | 1 of 2 | 1, for up to 2s: **middle ×1** | 12 s | 1 of 3, 9 s | **middle ×1** | – |\n",
 		"| hang | look at database |\n",
 	} {
 		if !strings.Contains(table.String(), want) {

@@ -23,8 +23,8 @@ func printRootCauses(w io.Writer, records []*record) {
 		return
 	}
 	var sentences strings.Builder
-	fmt.Fprintln(w, "| fault | culprit | failed requests | first named | name it midway | accuse something healthy | last root cause | frontends' first status | frontends' first log line |")
-	fmt.Fprintln(w, "|---|---|--:|--:|--:|---|--:|---|---|")
+	fmt.Fprintln(w, "| fault | culprit | failed requests | first named | name it midway | accuse something healthy | last root cause | one incident | frontends' first status | frontends' first log line |")
+	fmt.Fprintln(w, "|---|---|--:|--:|--:|---|--:|--:|---|---|")
 	for _, r := range records {
 		sc := r.score()
 		var requests result
@@ -33,9 +33,9 @@ func printRootCauses(w io.Writer, records []*record) {
 		if sc.accusers > 0 {
 			accusations = fmt.Sprintf("%d, for up to %v: %s", sc.accusers, time.Duration(sc.mostAccusing)*askInterval, r.formatSuspects(sc.accused))
 		}
-		fmt.Fprintf(w, "| %s | %s | %d of %d | %s | %d of %d | %s | %s | %s | %s |\n",
+		fmt.Fprintf(w, "| %s | %s | %d of %d | %s | %d of %d | %s | %s | %s | %s | %s |\n",
 			r.name, cmp.Or(r.culprit, emptyCell), requests.failed, requests.requests, r.formatTime(sc.first), sc.naming, sc.responding,
-			accusations, r.formatTime(sc.last), r.formatSuspects(sc.statuses), r.formatSuspects(sc.logs))
+			accusations, r.formatTime(sc.last), r.formatIncidents(sc.durations), r.formatSuspects(sc.statuses), r.formatSuspects(sc.logs))
 		if says := byCount(sc.sentences); len(says) > 0 {
 			fmt.Fprintf(&sentences, "| %s | %s |\n", r.name, says[0])
 		}
@@ -49,6 +49,15 @@ func (r *record) formatTime(t time.Time) string {
 		return emptyCell
 	}
 	return fmt.Sprintf("%.0f s", t.Sub(r.began).Seconds())
+}
+
+// formatIncidents says how many members have exactly one incident with the culprit, and its median duration.
+func (r *record) formatIncidents(durations []time.Duration) string {
+	if len(durations) == 0 {
+		return emptyCell
+	}
+	slices.Sort(durations)
+	return fmt.Sprintf("%d of %d, %.0f s", len(durations), len(r.members), durations[len(durations)/2].Seconds())
 }
 
 // formatSuspects lists suspects with their counts. Healthy ones are bold.

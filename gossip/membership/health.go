@@ -167,7 +167,7 @@ type Trouble = monitor.Trouble
 //	// Endpoint is the endpoint of CulpritEndpoint.
 //	Endpoint string
 //	// Program is the Config.Program of the suspect in CulpritNetworkPath and CulpritFlood. Member and Addr
-//	// are its name and gossip address. They are empty if several members flood the service.
+//	// are its name and gossip address. They are empty if there are several such members.
 //	Program string
 //	Member  string
 //	Addr    string

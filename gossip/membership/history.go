@@ -32,13 +32,8 @@ type Point struct {
 	Demand   float64 // first attempts of the whole cluster; 0 while unknown
 }
 
-// Incident is one process's record of an incident at one endpoint. An incident begins when the
-// cluster, an operator or the local breaker restricts the endpoint, or when the endpoint is
-// ejected. It ends when none of that has applied for 10 seconds. In shadow mode, what the cluster
-// would have done counts.
-//
-// Every member that calls the endpoint keeps its own record. The JSON, the log line and the file
-// are described in docs/telemetry.md#incident-records.
+// Incident is one process's record of an incident, which is the history of a root cause. The JSON, the
+// log line and the file are described in docs/telemetry.md#incident-records.
 //
 //	Version  int    // version of the format: 1
 //	ID       string // unique: the member's name and a number
@@ -52,10 +47,18 @@ type Point struct {
 //	Addr    string
 //	Alone   bool      // standalone: the process had no cluster
 //	Shadow  bool      // in shadow mode for at least part of the time; see Would
-//	Began   time.Time // when the first restriction began, to within 250 ms
-//	Ended   time.Time // when the last restriction ended
+//	Began   time.Time // when the fault began; without a RootCause, the restriction
+//	Ended   time.Time // when it ended
 //	Cut     bool      // cut short: the process stopped using the endpoint or the cluster
-//	Ongoing bool      // not over yet: Ended is the time of this interim record
+//	// Ongoing marks an interim record. Unless Recovered is set, Ended is the time at which it was made.
+//	Ongoing bool
+//	// Recovered is when calls were back to normal. It is zero if they are not yet, or without a RootCause.
+//	Recovered time.Time
+//	// RootCause has the culprit, and all programs that were affected at any time.
+//	RootCause RootCause
+//	// Details has the records of up to 31 further endpoints, without their Course. It is empty in a record
+//	// that was received from another member.
+//	Details []Incident
 //	// Summary states in one sentence what was wrong and what callers experienced, such as "eu is
 //	// unresponsive; calls go to us and succeed". Records of earlier releases lack this field and
 //	// the next three.
@@ -99,7 +102,7 @@ type Point struct {
 //	Would IncidentWould
 //	// Borrowed is the number of retry tokens borrowed for the whole service.
 //	Borrowed float64
-//	// Course is the time series of the incident, in at most 60 points. It is empty in a record that
+//	// Course is the time series of the incident, in at most 61 points. It is empty in a record that
 //	// was received from another member.
 //	Course []IncidentPoint
 type Incident = incident.Record

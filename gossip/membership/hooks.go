@@ -15,7 +15,7 @@ type Hooks struct {
 	// at nearly the same time may cause a single call.
 	MembersChanged func(n int)
 
-	// Incident is called with this process's record when an incident at an endpoint has ended. It
+	// Incident is called with this process's record when an incident has ended. It
 	// is not called for the incidents of other members.
 	Incident func(Incident)
 }

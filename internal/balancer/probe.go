@@ -39,6 +39,27 @@ func (t *Table) ProbeTimeout(v View, endpoint int, limit time.Duration) time.Dur
 	return d
 }
 
+// The time between two free probes is a tenth of the age of the ejection, within these bounds. It is longer in a
+// fleet of more than freeProbeCallers, so that their rate does not grow with its size.
+const (
+	minFreeProbeInterval = time.Second
+	maxFreeProbeInterval = 5 * time.Second
+	freeProbeAgeDivisor  = 10
+	freeProbeCallers     = 4
+)
+
+// FreeProbes paces the probes of an ejected endpoint that should not cost their calls. It is safe for concurrent use.
+type FreeProbes struct{ last atomic.Int64 }
+
+// Due reports whether a call may be such a probe now. If so, it starts a new interval. callers is the number of
+// replicas that call the service.
+func (p *FreeProbes) Due(now, ejectedFor time.Duration, callers int) bool {
+	interval := min(max(ejectedFor/freeProbeAgeDivisor, minFreeProbeInterval), maxFreeProbeInterval)
+	interval *= time.Duration(max(callers/freeProbeCallers, 1))
+	last := p.last.Load()
+	return min(now-time.Duration(last), ejectedFor) >= interval && p.last.CompareAndSwap(last, int64(now))
+}
+
 // earlyProbeInterval is the shortest time between two early probes by a member. It limits the load
 // on dead endpoints, however many calls and endpoints there are.
 const earlyProbeInterval = 250 * time.Millisecond

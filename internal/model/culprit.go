@@ -82,7 +82,7 @@ type RootCause struct {
 	Endpoint string `json:"endpoint,omitempty"`
 
 	// Program is the Config.Program of the suspect in CulpritNetworkPath and CulpritFlood. Member and Addr
-	// are its name and gossip address. They are empty if several members flood the service.
+	// are its name and gossip address. They are empty if there are several such members.
 	Program string `json:"program,omitempty"`
 	Member  string `json:"member,omitempty"`
 	Addr    string `json:"addr,omitempty"`

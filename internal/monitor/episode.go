@@ -72,6 +72,7 @@ type census struct {
 	bad          int  // pods that are ejected, or where most attempts fail
 	down         int  // pods in use that have had no success since their last failure
 	affectedPods int  // pods where a significant share fails, such as all calls of one route
+	faultyFailed bool // an attempt has failed at a pod whose status has a fault
 	ejected      bool // some of the bad pods are ejected or bypassed
 }
 
@@ -141,9 +142,7 @@ func (s *Service) advance(w *Watcher) {
 	s.tick.ok = s.ok
 	s.tick.calls.Succeeded = s.succeeded
 	s.spilled = spilled(status)
-	if w.Cluster != nil {
-		s.updateFinding(w, status)
-	}
+	s.updateFinding(w, status)
 	s.addUnlogged(w, s.tick.calls)
 	if s.awaitingPods && s.down == 0 && s.all > 0 {
 		s.awaitingPods = false

@@ -11,18 +11,19 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
 )
 
-// This file decides what a member tells the others about its failing calls. Each change goes to every
+// This file decides what a process reports about its failing calls. In a cluster each change goes to every
 // member, so a finding follows the status only with a delay.
 
 const (
 	// findingAfterTicks is how long the status must name another culprit before the finding does.
 	findingAfterTicks = 3
-	// harmlessFindingAfterTicks replaces it for a first finding while no call fails or waits.
+	// harmlessFindingAfterTicks replaces it for a first finding, or one about the whole service, while no call
+	// fails or waits.
 	harmlessFindingAfterTicks = 12
 	// findingDetailsAfterTicks replaces it if only the details differ, such as the cause.
 	findingDetailsAfterTicks = 12
 	// withdrawAfterTicks replaces it if the status names no culprit any more.
-	withdrawAfterTicks = 8
+	withdrawAfterTicks = 6
 
 	// troubleGap is the longest time without a culprit that does not end the trouble of a service.
 	troubleGap = 10 * time.Second
@@ -30,6 +31,8 @@ const (
 	maxLeadTime = 15 * time.Second
 	// maxCallInterval is for how long a finding outlasts the last calls in the rolling window of the status.
 	maxCallInterval = 25 * time.Second
+	// endedFor is how long the end of a fault is reported. It suffices for that to reach all members.
+	endedFor = 5 * time.Second
 )
 
 // findingState is the state of a service's finding.
@@ -42,6 +45,11 @@ type findingState struct {
 	lastCall    time.Time // the last tick in which the status had calls
 	affected    uint64    // calls that have failed or waited in that time
 
+	freshness
+
+	ended       culprit.Finding // follows a withdrawn finding
+	withdrawnAt time.Time
+
 	// recovering is set from the end of an outage until the next failed attempt. Endpoints are restored
 	// gradually, and those that are left are no new culprit.
 	recovering bool
@@ -52,8 +60,16 @@ func (s *Service) updateFinding(w *Watcher, st *model.ServiceStatus) {
 	f := &s.finding
 	s.followTrouble(w, st)
 	is := s.currentFinding(st, w.Member.Program)
-	if is.Service == "" && f.lingers(st, w.at) {
+	if slices.ContainsFunc(w.ends, func(end culprit.Finding) bool { return end.Service == s.Name() }) {
+		f.noteEndElsewhere(w.at)
+	}
+	switch {
+	case f.isStale(w.at, st, &s.census):
+		is = culprit.Finding{}
+	case is.Service == "" && f.lingers(st, w.at):
 		is = f.lingering(st)
+	case f.widensWithoutEvidence(&is, w.at):
+		is = f.published
 	}
 	if is.Service == f.published.Service && model.SameCulprit(&is.Culprit, &f.published.Culprit) {
 		f.otherCulpritTicks = 0
@@ -70,6 +86,9 @@ func (s *Service) updateFinding(w *Watcher, st *model.ServiceStatus) {
 		if f.isNewIncident(&is, w.at) {
 			f.began = w.at.Add(-time.Duration(f.otherCulpritTicks) * w.at.Sub(w.before))
 			is.Since = f.began
+		}
+		if is.Service == "" {
+			f.withdraw(w.at)
 		}
 		f.published = is
 		f.otherCulpritTicks = 0
@@ -92,12 +111,14 @@ func (s *Service) followTrouble(w *Watcher, st *model.ServiceStatus) {
 		f.lastCall = w.at
 	}
 	lost := tick.calls.Failed + tick.calls.Waited
-	if st.Culprit.Kind == "" && !tick.significant(tick.unsuccessful()+lost) {
-		return
-	}
 	if w.at.Sub(f.last) > troubleGap && f.published.Service == "" {
 		f.began = w.before
 		f.affected = 0
+		f.freshness = freshness{starvedAt: f.starvedAt}
+	}
+	f.add(w.at, st, &s.census)
+	if st.Culprit.Kind == "" && !tick.significant(tick.unsuccessful()+lost) {
+		return
 	}
 	if f.published.Service == "" && w.at.Sub(f.began) > maxLeadTime { // Scattered failures are no beginning.
 		f.began = w.at.Add(-maxLeadTime)
@@ -106,12 +127,27 @@ func (s *Service) followTrouble(w *Watcher, st *model.ServiceStatus) {
 	f.affected += max(lost, tick.timedOut+tick.failed)
 }
 
+// withdraw prepares the finding that says when the published one has ended.
+func (f *findingState) withdraw(now time.Time) {
+	f.withdrawnAt = now
+	f.ended = culprit.Finding{
+		Service: f.published.Service, Culprit: model.Culprit{Kind: culprit.Ended}, Since: f.faultAt, Recovery: max(f.lostAt.Sub(f.faultAt), 0),
+	}
+}
+
 // isNewIncident reports whether a finding that replaces the published one has a beginning of its own: after
 // a bad pod has cost no call for some time, the whole service fails.
 func (f *findingState) isNewIncident(is *culprit.Finding, now time.Time) bool {
 	harmless := f.published.Service != "" && !f.published.Affected
 	becameHarmful := harmless && is.Affected
 	return becameHarmful && !model.SameCulprit(&is.Culprit, &f.published.Culprit) && now.Sub(f.began) > 2*maxLeadTime
+}
+
+// widensWithoutEvidence reports whether a finding about one pod would become one about its service, although
+// no call is affected and no attempt has just failed. Pods that have restarted may only await their next call.
+func (f *findingState) widensWithoutEvidence(is *culprit.Finding, now time.Time) bool {
+	widens := f.published.Culprit.Kind == model.CulpritEndpoint && is.Culprit.Kind == model.CulpritService
+	return widens && !is.Affected && now.Sub(f.faultAt) >= staleAfter
 }
 
 // lingers reports whether the published finding stays although the status supports none. Calls may be rare,
@@ -141,7 +177,7 @@ func (f *findingState) ticksBefore(is *culprit.Finding) int {
 	switch {
 	case is.Service == "":
 		return withdrawAfterTicks
-	case f.published.Service == "" && !is.Affected:
+	case !is.Affected && (f.published.Service == "" || is.Culprit.Kind == model.CulpritService):
 		return harmlessFindingAfterTicks
 	}
 	return findingAfterTicks
@@ -153,9 +189,7 @@ func (s *Service) currentFinding(st *model.ServiceStatus, program string) culpri
 	// Calls hang for a while before the first of them fails or waits, and so do the requests that need them.
 	hangs := st.Cause == model.CauseUnresponsive && len(st.Serving) == 0
 	affected := model.AffectsCallers(st) || model.KeepsFailing(st) || hangs
-	// A process that is short of CPU has timeouts at any service and pod. It cannot cause their errors.
-	getsErrors := st.Cause == model.CauseFailing || st.Cause == model.CauseThrottling
-	starved := st.SchedulingDelay > 0 && !getsErrors
+	starved := s.finding.starved
 	switch {
 	case starved && affected && program != "":
 		own := model.Culprit{Kind: model.CulpritService}
@@ -181,16 +215,29 @@ func (s *Service) currentFinding(st *model.ServiceStatus, program string) culpri
 
 // idle reports whether the state may be dropped.
 func (f *findingState) idle(now time.Time) bool {
-	return f.published.Service == "" && now.Sub(f.last) > troubleGap
+	return f.published.Service == "" && now.Sub(f.last) > troubleGap && now.Sub(f.withdrawnAt) > endedFor
+}
+
+// Withdraw ends the finding of a service at once, because its calls have stopped.
+func (w *Watcher) Withdraw(s *Service) {
+	if s.problem != nil && s.finding.published.Service != "" {
+		s.finding.withdraw(w.at)
+		s.finding.published = culprit.Finding{}
+	}
 }
 
 // Findings returns what this process has found about the services whose calls fail. Those that have
-// affected the most calls come first.
+// affected the most calls come first, and those whose fault has just ended come last.
 func (w *Watcher) Findings() (all []culprit.Finding) {
 	var services []*Service
+	var ended []culprit.Finding
 	for _, s := range w.services {
-		if s.problem != nil && s.finding.published.Service != "" {
+		switch {
+		case s.problem == nil:
+		case s.finding.published.Service != "":
 			services = append(services, s)
+		case w.at.Sub(s.finding.withdrawnAt) <= endedFor:
+			ended = append(ended, s.finding.ended)
 		}
 	}
 	// Only the magnitude of the counts is compared, so that the order seldom changes.
@@ -204,5 +251,5 @@ func (w *Watcher) Findings() (all []culprit.Finding) {
 			all = append(all, f)
 		}
 	}
-	return all
+	return append(all, ended...)
 }

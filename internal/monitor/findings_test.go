@@ -30,12 +30,13 @@ func TestHarmlessFindings(t *testing.T) {
 }
 
 func TestWhomAStarvedProcessNames(t *testing.T) {
-	for cause, want := range map[model.Cause]string{model.CauseUnresponsive: "web", model.CauseOverloaded: "web", model.CauseFailing: "stock"} {
+	for tick, want := range map[counts]string{{timedOut: 3}: "web", {unsent: 3}: "web", {failed: 3}: "stock"} {
 		s := &Service{Service: upstream.NewService("stock"), problem: new(problem)}
 		s.finding.affected = minAffectedCalls
-		st := &model.ServiceStatus{Cause: cause, Impact: model.ImpactFailing, Culprit: model.Culprit{Kind: model.CulpritService}, SchedulingDelay: time.Second}
+		st := &model.ServiceStatus{Cause: model.CauseFailing, Impact: model.ImpactFailing, Culprit: model.Culprit{Kind: model.CulpritService}, SchedulingDelay: time.Second}
+		s.finding.add(time.Now(), st, &census{tick: tick})
 		if f := s.currentFinding(st, "web"); f.Service != want {
-			t.Errorf("if the service is %v, the finding is %+v, want one about %s", cause, f, want)
+			t.Errorf("after %+v, the finding is %+v, want one about %s", tick, f, want)
 		}
 	}
 }

@@ -1,8 +1,6 @@
 package monitor
 
 import (
-	"fmt"
-	"log/slog"
 	"slices"
 	"time"
 
@@ -35,8 +33,8 @@ func (w *Watcher) Track(e *Endpoint, sample *model.Sample) {
 	e.outcomes.faulty = model.IsFault(seen.Status.Cause)
 	if seen.Status.Cause == "" && e.Throttles(now) {
 		seen.Status.Cause = model.CauseThrottling
-		seen.Throttles = true
 	}
+	seen.Failing = e.Service.HasProblem() && e.Service.RecentCulprit(now).Kind != "" && e.FailsOften()
 	before, calls := e.Service.countCalls(w.tick, now)
 	if (e.history == nil || e.history.incidents == nil) && seen.Quiet() {
 		return
@@ -56,7 +54,7 @@ func (w *Watcher) Track(e *Endpoint, sample *model.Sample) {
 	if p.incidents.Began().IsZero() {
 		p.causesAtStart, _ = e.CausesSince(nil)
 	}
-	w.emit(e, p.incidents.Tick(w.at, &seen))
+	w.file(e, p.incidents.Tick(w.at, &seen))
 }
 
 // bypassed reports whether calls stay away from the endpoint, which they can do although its breakers
@@ -78,16 +76,16 @@ func (e *Endpoint) bypassed(now time.Duration, st *model.EndpointStatus) bool {
 	}
 }
 
-// End closes the endpoint's incident, if it has one. The endpoint is then unmonitored until the
+// End closes the endpoint's record, if it has one. The endpoint is then unmonitored until the
 // next call of Track.
 func (w *Watcher) End(e *Endpoint) {
 	if e.history != nil {
-		w.emit(e, e.history.incidents.Close())
+		w.file(e, e.history.incidents.Close())
 	}
 }
 
-// Ongoing returns an interim record of the endpoint's incident, or nil if it has none. The record has no ID.
-func (w *Watcher) Ongoing(e *Endpoint) *incident.Record {
+// interim returns the endpoint's record so far, or nil if it has none.
+func (w *Watcher) interim(e *Endpoint) *incident.Record {
 	if e.history == nil {
 		return nil
 	}
@@ -100,21 +98,15 @@ func (w *Watcher) Ongoing(e *Endpoint) *incident.Record {
 
 // complete fills in the fields of a record that the tracker does not know.
 func (w *Watcher) complete(e *Endpoint, r *incident.Record) {
-	r.Member = w.Member.Name
-	r.Program = w.Member.Program
-	if w.Member.Addr != nil {
-		r.Addr = w.Member.Addr()
-	}
-	r.Zone = w.Zone
-	r.Alone = w.Cluster == nil
+	w.sign(r)
 	r.Service = e.Service.Name()
 	r.Endpoint = e.Name()
 	if r.Evidence == (model.Evidence{}) {
 		r.Evidence = localEvidence(e, r.Began)
 	}
-	onlyBypassed := r.FoundBy == model.SourceLocal && r.BreakerOpen == 0 && r.Cause != ""
-	if r.Evidence == (model.Evidence{}) && (r.Avoided > 0 || onlyBypassed) {
-		r.Evidence.State = model.StateClosed // otherwise older releases would say that the local breaker had opened
+	withoutBreaker := r.FoundBy == model.SourceLocal && r.BreakerOpen == 0
+	if r.Evidence == (model.Evidence{}) && (r.Avoided > 0 || withoutBreaker) {
+		r.Evidence.State = model.StateClosed // Readers take a local decision without evidence for that of the breaker.
 	}
 	_, r.Because = e.CausesSince(e.history.causesAtStart)
 	subject := r.Endpoint
@@ -122,24 +114,6 @@ func (w *Watcher) complete(e *Endpoint, r *incident.Record) {
 		subject = r.Service
 	}
 	r.Summary = incident.Summarize(subject, r.Cause, &r.Callers) + model.CulpritClause(r.Service, &r.Culprit)
-}
-
-// emit completes the record of a finished incident, and passes it to the log and the hook. r may be
-// nil.
-func (w *Watcher) emit(e *Endpoint, r *incident.Record) {
-	if r == nil {
-		return
-	}
-	w.complete(e, r)
-	r.ID = fmt.Sprint(w.Member.Name, "/", w.Member.records.Add(1))
-	if w.Log != nil {
-		level := w.Level
-		if r.Shadow { // these records are what shadow mode is run for
-			level = slog.LevelInfo
-		}
-		w.log(level, "record of an incident of an endpoint", r.Attrs()...)
-	}
-	w.Record(r)
 }
 
 // localEvidence returns the evidence for the first decision of this process, at or after since, to

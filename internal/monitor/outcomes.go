@@ -115,7 +115,8 @@ func (w *Watcher) observe(now time.Duration, e *Endpoint) {
 	s.all++
 	n.down = d.ok == 0 && (n.down || d.timedOut+d.failed > 0)
 	if n.faulty {
-		s.ensureProblem()
+		x := s.ensureProblem()
+		x.faultyFailed = x.faultyFailed || d.timedOut+d.failed > 0
 	}
 	if n.down {
 		s.ensureProblem().down++

@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/culprit"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -60,6 +61,9 @@ type Watcher struct {
 
 	dependencies map[dependencyKey]*logPeriod // logged dependency failures; see logDependency
 	services     []*Service                   // services observed in this tick or the previous one
+
+	history incident.History
+	ends    []culprit.Finding // what members have last said about faults that are over
 
 	tick       uint16    // number of the current tick
 	at, before time.Time // start times of this tick and the previous one

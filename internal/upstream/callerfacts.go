@@ -37,7 +37,7 @@ func (s *Service) OnlyInBackground() bool {
 	return s.callers.inBackground.Load() && !s.callers.forRequest.Load()
 }
 
-// SetReachedByOthers records whether members of other programs say that the service responds to them.
+// SetReachedByOthers records whether other members say that the service responds to them.
 func (s *Service) SetReachedByOthers(reached bool) { s.callers.reachedByOthers.Store(reached) }
 
 // SetNewCaller records that this process has just begun to call a service that others have been using

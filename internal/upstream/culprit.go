@@ -57,6 +57,14 @@ func (e *Endpoint) Throttles(now time.Duration) bool {
 	if found == nil || found.cause != model.CauseThrottling || (now-found.at).Abs() > culpritFreshFor {
 		return false
 	}
+	return e.FailsOften()
+}
+
+// FailsOften reports whether a significant share of the endpoint's recent attempts have failed or were refused.
+func (e *Endpoint) FailsOften() bool {
+	if e == nil {
+		return false
+	}
 	r := e.recentOutcomes()
 	return r.shares.significant()
 }
@@ -137,10 +145,12 @@ func (s *Service) overloadsAsNewCaller(now time.Duration, st *model.ServiceStatu
 
 // stateForCulprit classifies an endpoint. firstFailure is the second in which its siblings began to fail.
 func (e *Endpoint) stateForCulprit(now time.Duration, st *model.EndpointStatus, r *recentOutcomes, firstFailure int64, failed model.FailedAttempts) culprit.State {
+	// Its failures have ended before those of a sibling began, as in a rolling restart, or it is known to be back.
+	past := st.Ejected && r.failedAt < firstFailure-1 || st.Cause == model.CauseRecovering
 	switch {
-	case model.IsFault(st.Cause), r.shares.mostFail():
+	case !past && (model.IsFault(st.Cause) || r.shares.mostFail()):
 		return culprit.Faulty
-	case r.shares.significant():
+	case !past && r.shares.significant():
 		return culprit.Affected
 	case r.runs.succeededSince(firstFailure) && st.Serving:
 		return culprit.Reliable

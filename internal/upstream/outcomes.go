@@ -68,7 +68,7 @@ func (e *Endpoint) countOutcomes(now time.Duration) {
 	throttled := grown(&r.throttled, e.throttledResponses())
 	late := grown(&r.late, e.LateCalls())
 	r.runs.add(secondOf(now), ok, timedOut+failed)
-	r.shares.add(secondOf(now), ok, timedOut+failed+throttled+late)
+	r.shares.add(secondOf(now), ok, timedOut+failed+throttled+late, timedOut+failed-downstream)
 	if c.estimated() {
 		d.Failed = timedOut + failed - min(retries, timedOut+failed) + rejected
 		d.Rejected = rejected
@@ -95,6 +95,17 @@ func (r *recentOutcomes) cause(now time.Duration) model.Cause {
 		return ""
 	case r.timeouts:
 		return model.CauseUnresponsive
+	}
+	return model.CauseFailing
+}
+
+// partialCause returns the cause of an endpoint at which many attempts still fail among successes, or "".
+func (r *recentOutcomes) partialCause(now time.Duration) model.Cause {
+	switch {
+	case !r.shares.frequent() || secondOf(now)-r.failedAt > shareHalfLifeSeconds:
+		return ""
+	case r.timeouts:
+		return model.CauseSlow
 	}
 	return model.CauseFailing
 }
@@ -148,41 +159,35 @@ func (r *runs) succeededSince(second int64) bool {
 	return r.successes == recoveredAfter && r.since > second
 }
 
-// quietRecoverySeconds is the time without a failure after which one success shows the recovery of an
-// endpoint that was down.
-const quietRecoverySeconds = 15
-
 // showRecovery reports whether an endpoint that was ejected in the second ejectedAt serves its calls again.
-// It gets few probes, so a long run of failures followed by a few successes counts too: a flaky endpoint is
-// just as unlikely to have that.
-func (r *runs) showRecovery(second, ejectedAt int64, timedOut bool) bool {
+// The first successes show that if it was down. A flaky endpoint needs a longer run.
+func (r *runs) showRecovery(ejectedAt int64, timedOut bool) bool {
 	if r.successes == 0 {
 		return false
 	}
 	if r.since < ejectedAt {
 		return false // The cluster can eject an endpoint before this process has seen it fail.
 	}
-	if r.failures+r.successes >= recoveredAfter {
-		return true
-	}
 	wasDown := r.failures >= failureStreak || timedOut // A few requests suffice to eject a hung endpoint.
-	return wasDown && second-r.failedAt >= quietRecoverySeconds
+	return wasDown || r.failures+r.successes >= recoveredAfter
 }
 
 // failureShares weighs the attempts at an endpoint since it began to fail. Older ones weigh less.
 type failureShares struct {
 	ok, failed float32
-	since, at  int64 // the seconds of the first failure, and of the last update
+	own        float32 // of failed, the errors and timeouts for which the server has not blamed a dependency
+	since, at  int64   // the seconds of the first failure, and of the last update
 }
 
 const (
 	shareHalfLifeSeconds = 2
 	negligibleFailures   = 0.25 // below this weight, the failures are forgotten
 	significantFailures  = 1.5  // from this weight, they are more than one recent failure
+	frequentFailures     = 4    // from this weight, they are no chance
 	significantOneIn     = 10   // attempts of which one must fail for a significant share
 )
 
-func (s *failureShares) add(second int64, ok, failed uint64) {
+func (s *failureShares) add(second int64, ok, failed, own uint64) {
 	if s.failed == 0 {
 		if failed == 0 {
 			return
@@ -193,6 +198,7 @@ func (s *failureShares) add(second int64, ok, failed uint64) {
 	s.at = second
 	s.ok = s.ok*weight + float32(ok)
 	s.failed = s.failed*weight + float32(failed)
+	s.own = s.own*weight + float32(own)
 	if s.failed < negligibleFailures {
 		*s = failureShares{}
 	}
@@ -200,6 +206,11 @@ func (s *failureShares) add(second int64, ok, failed uint64) {
 
 func (s *failureShares) significant() bool {
 	return s.failed >= significantFailures && s.failed*significantOneIn >= s.ok+s.failed
+}
+
+// frequent reports whether the endpoint's own failures are many, and a significant share.
+func (s *failureShares) frequent() bool {
+	return s.own >= frequentFailures && s.own*significantOneIn >= s.ok+s.failed
 }
 
 func (s *failureShares) mostFail() bool { return s.significant() && s.failed > s.ok }

@@ -29,6 +29,9 @@ func (e *Endpoint) OwnPathBroken(now time.Duration) bool {
 	if e.announcedChain() != nil && len(e.namedWithin(now, causePeriod)) > 0 {
 		return false // The server and its responses agree that a dependency fails, which can open the local breaker.
 	}
+	if isSlow(e.Advice()) {
+		return false // An overloaded server can respond to one replica and not to another.
+	}
 	if own := lastReported(e, (*User).breaker); own != nil && (*own).OwnPath() {
 		return true
 	}
@@ -56,9 +59,29 @@ func (e *Endpoint) othersGetResponses(r *recentOutcomes) bool {
 // othersFail reports whether the cluster has found anything wrong with an endpoint that one member alone
 // cannot explain.
 func othersFail(a *model.Advice) bool {
-	slow := a.SlowFrom > 0 && a.Speed.Lately > a.SlowFrom
 	avoided := a.Eject > 0 || a.Outage.Down()
-	return slow || avoided || a.FailingMembers > 1
+	return isSlow(a) || avoided || a.FailingMembers > 1
+}
+
+// isSlow reports whether the cluster finds the responses of an endpoint much slower than usual.
+func isSlow(a *model.Advice) bool { return a.SlowFrom > 0 && a.Speed.Lately > a.SlowFrom }
+
+// Responsive returns the sorted names of the endpoints that serve calls, if one has succeeded within about the
+// last d and none is slow.
+func (s *Service) Responsive(now, d time.Duration) (names []string) {
+	if !s.SucceededWithin(now, d) {
+		return nil
+	}
+	for _, e := range s.Endpoints() {
+		if isSlow(e.Advice()) {
+			return nil
+		}
+		if r := e.recentOutcomes(); r.serving(now) {
+			names = append(names, e.name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // GetsNoResponse reports whether no endpoint of the service responds to this process.

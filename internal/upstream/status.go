@@ -61,7 +61,7 @@ func (e *Endpoint) Status(now time.Duration) model.EndpointStatus {
 	f.Breaker = e.Breaker()
 	f.Ejected = ejected.Share > 0
 	f.Fault = ejected.Fault
-	f.Recovered = f.Ejected && recent.runs.showRecovery(secondOf(now), secondOf(now-ejected.Age), recent.timeouts)
+	f.Recovered = f.Ejected && recent.runs.showRecovery(secondOf(now-ejected.Age), recent.timeouts)
 	f.TimesOut = recent.timeouts && recent.streak > 0
 	f.Streak = recent.cause(now)
 	f.FailedLately = recent.failedLately(now)
@@ -70,7 +70,7 @@ func (e *Endpoint) Status(now time.Duration) model.EndpointStatus {
 		f.Limiter.Unresponsive = false
 	}
 	state := evidence.Assess(&f)
-	st := model.EndpointStatus{Name: e.name, Cause: state.Cause, Restriction: state.Restriction, Ejected: f.Ejected, Serving: recent.serving(now)}
+	st := model.EndpointStatus{Name: e.name, Cause: cmp.Or(state.Cause, recent.partialCause(now)), Restriction: state.Restriction, Ejected: f.Ejected, Serving: recent.serving(now)}
 	if p := lastReported(e, func(u *User) *model.Place { return u.place.Load() }); p != nil {
 		st.Spare = p.Spillover
 	}

@@ -6,6 +6,7 @@
 package standalone
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -216,6 +217,9 @@ func (c *Cluster) stopTicking() {
 		for _, e := range r.endpoints {
 			r.End(e)
 		}
+		r.Withdraw(&r.service)
+		r.FollowOwnFindings(slices.Values(r.endpoints))
+		r.EndIncidents()
 	}
 	for _, e := range c.service.Endpoints() {
 		if e.Advice().Advised().AdmitRatio < model.AdmitAll {

@@ -68,6 +68,7 @@ func (r *reporter) begin(present []*upstream.Endpoint) {
 		}
 		return gone
 	})
+	r.FollowOwnFindings(slices.Values(r.endpoints))
 }
 
 // track records a sample of an endpoint's counters.
@@ -94,6 +95,7 @@ func (r *reporter) end(now time.Duration, active bool) {
 		}
 		r.Release(e)
 	}
+	r.EndIncidents()
 }
 
 // hasProblem reports whether the log follows a problem, whose duration it counts in ticks.

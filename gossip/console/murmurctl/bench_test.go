@@ -21,9 +21,14 @@ func BenchmarkReport(b *testing.B) {
 		spacing time.Duration // between the starts of records; above 6 s, each is its own incident
 		write   func(log *bytes.Buffer, record []byte)
 		end     string
+		cause   gossip.RootCause
 	}{
 		{name: "many incidents", spacing: 10 * time.Second, write: func(log *bytes.Buffer, r []byte) { fmt.Fprintf(log, "%s\n", r) }},
 		{name: "one incident", write: func(log *bytes.Buffer, r []byte) { fmt.Fprintf(log, "%s\n", r) }},
+		{
+			name: "one root cause", cause: gossip.RootCause{Kind: "service", Service: "payments", LookAt: "payments", Affected: []string{"shop"}},
+			write: func(log *bytes.Buffer, r []byte) { fmt.Fprintf(log, "%s\n", r) },
+		},
 		{name: "one line", write: func(log *bytes.Buffer, r []byte) { log.Write(r) }, end: "{\n"},
 		{name: "split lines", write: func(log *bytes.Buffer, r []byte) {
 			fmt.Fprintf(log, "2026-01-05T08:00:00Z stderr P %s\n2026-01-05T08:00:00Z stderr F %s\n", r[:100], r[100:])
@@ -37,7 +42,7 @@ func BenchmarkReport(b *testing.B) {
 					began := now.Add(-time.Minute - time.Duration(i)*shape.spacing)
 					record, err := json.Marshal(gossip.Incident{
 						Version: 1, ID: fmt.Sprint(i), Member: fmt.Sprint("shop-", i), Service: "payments", Endpoint: fmt.Sprint("pod-", i),
-						Began: began, Ended: began.Add(time.Second), Calls: gossip.IncidentCalls{Wanted: 10, Attempts: 10, Failed: 5},
+						Began: began, Ended: began.Add(time.Second), Calls: gossip.IncidentCalls{Wanted: 10, Attempts: 10, Failed: 5}, RootCause: shape.cause,
 					})
 					if err != nil {
 						b.Fatal(err)

@@ -32,11 +32,11 @@ func testReportListsOngoingIncident(t testing.TB) {
 			return nil
 		})
 		all := c.OngoingIncidents()
-		return len(all) == 1 && all[0].Callers.Impact == model.ImpactSucceeding && len(all[0].Callers.ServedBy) > 0
+		return len(all) == 1 && all[0].RootCause.Endpoint == "eu" && all[0].Callers.Impact == model.ImpactSucceeding && len(all[0].Callers.ServedBy) > 0
 	})
 	for _, command := range []string{"report", "incidents"} {
 		status, out, errs := ctl(t, command, "-console", page)
-		if text := strings.Join(strings.Fields(out), " "); status != 0 || !strings.Contains(text, "search: eu is failing; calls go to us and succeed (ongoing, ") {
+		if text := strings.Join(strings.Fields(out), " "); status != 0 || !strings.Contains(text, "endpoint eu of search was failing; calls still succeeded: look at eu (ongoing, ") {
 			t.Errorf("%s: %d, %s%s", command, status, out, errs)
 		}
 	}

@@ -13,7 +13,7 @@ let plotted = "" // the version of the record that the plots show
 let loading = false // whether a request for the plots is in flight
 
 // key identifies an incident. Its ID does not, because that changes when the incident ends.
-const key = (r) => JSON.stringify([r.member, r.service, r.endpoint, r.began])
+const key = (r) => JSON.stringify([r.member, say.subject(r), r.began])
 const version = (r) => JSON.stringify([key(r), r.id, r.ended])
 const isChosen = (k) => chosen !== null && key(chosen) === k
 
@@ -53,7 +53,7 @@ function write() {
     set(open, say.moment(r.began))
     open.onclick = () => show(r)
     open.setAttribute("aria-expanded", isChosen(tr.key))
-    const words = [`${r.service} / ${r.endpoint}`, say.lasted(r), say.summary(r), say.incidentDecider(r), say.short(r.member)]
+    const words = [say.subject(r), say.lasted(r), say.summary(r), say.incidentDecider(r), say.short(r.member)]
     words.forEach((w, i) => set(tr.children[i + 1], w))
   })
   if (chosen) refresh()
@@ -99,11 +99,22 @@ async function plot(listed) {
 }
 
 function describe(r) {
-  set($("incident-title"), `${r.service} / ${r.endpoint}, ${say.moment(r.began)}`)
+  set($("incident-title"), `${say.subject(r)}, ${say.moment(r.began)}`)
   set($("incident-story"), say.story(r))
-  const c = r.calls
   pairs($("incident-facts"), [
     ["Lasted", say.lasted(r)],
+    ...(r.recovered ? [["Fault ended", say.moment(r.ended)], ["Calls back to normal", say.moment(r.recovered)]] : []),
+    ...(r.root_cause?.affected ? [["Affected programs", r.root_cause.affected.join(", ")]] : []),
+    ...(say.hasOwnCalls(r) ? endpointFacts(r) : []),
+    ...(r.details ?? []).map((d, i) => [`Further endpoint ${i + 1}`, `${d.service} / ${d.endpoint}: ${say.summary(d)}`]),
+  ])
+}
+
+// endpointFacts describes the endpoint at which the member was affected most.
+function endpointFacts(r) {
+  const c = r.calls
+  return [
+    ["Endpoint", `${r.service} / ${r.endpoint}`],
     ["Detected by", say.finder(r)],
     ["At worst", say.worst(r)],
     ["Throttled for", r.dimmed > 0 ? say.span(r.dimmed) : "–"],
@@ -115,7 +126,7 @@ function describe(r) {
     ["Rejected here", say.refused(r)],
     ["Sent to another endpoint", c.diverted.toLocaleString("en")],
     ...(r.borrowed > 0 ? [["Tokens borrowed", say.number(r.borrowed)]] : []),
-  ])
+  ]
 }
 
 $("incident-close").addEventListener("click", () => {

@@ -340,6 +340,16 @@ export function moment(iso) {
   return `${new Date(iso).toLocaleDateString("en-GB", { day: "numeric", month: "short" })} ${clock(iso)}`
 }
 
+// subject names the culprit of an incident. A record without a root cause is about one endpoint.
+export function subject(r) {
+  const c = r.root_cause
+  if (!c) return `${r.service} / ${r.endpoint}`
+  return c.endpoint ? `${c.service} / ${c.endpoint}` : c.look_at
+}
+
+// hasOwnCalls reports whether an incident has affected the calls of the member that recorded it.
+export const hasOwnCalls = (r) => !r.root_cause || Object.values(r.calls).some((n) => n > 0)
+
 // foundWithoutBreaker reports whether a member detected an incident itself, but not by its local breaker.
 const foundWithoutBreaker = (r) => r.found_by === "local" && (r.decided ? !(r.breaker_open > 0) : Boolean(r.evidence?.state))
 
@@ -351,6 +361,7 @@ export function finder(r) {
 // incidentDecider says who restricted the endpoint for most of the time. Records of earlier
 // releases have no summary, and only say who was first.
 export function incidentDecider(r) {
+  if (!hasOwnCalls(r)) return "–"
   const source = r.summary ? r.decided_by : r.found_by
   return source === "cluster" || source === "operator" ? decider(source) : "the member"
 }
@@ -364,7 +375,7 @@ export function worst(r) {
 
 // summary says what was wrong in an incident, and what callers experienced.
 export function summary(r) {
-  return r.summary || worst(r)
+  return r.root_cause?.says || r.summary || worst(r)
 }
 
 // refused says how many first attempts were rejected in an incident, or would have been.
@@ -378,7 +389,7 @@ export function refused(r) {
 // lasted formats the duration of an incident.
 export function lasted(r) {
   const took = span(since(r.began, r.ended))
-  return r.ongoing ? `ongoing, ${took} so far` : r.cut ? `${took} or longer` : took
+  return r.ongoing && !r.recovered ? `ongoing, ${took} so far` : r.cut ? `${took} or longer` : took
 }
 
 // story describes an incident, beginning with what callers experienced.
@@ -387,7 +398,9 @@ export function story(r) {
   const c = r.calls
   const text = []
   const grounds = why(r.evidence)
-  if (r.summary) text.push(`${r.summary}.`)
+  if (r.root_cause) text.push(`${r.root_cause.says}.`)
+  if (!hasOwnCalls(r)) return text.join(" ")
+  if (r.summary) text.push(r.root_cause ? `At this member: ${r.summary}.` : `${r.summary}.`)
   if (r.callers) text.push(`Of the calls to ${r.service}, ${n(r.callers.succeeded)} succeeded and ${n(r.callers.failed)} failed.`)
   if (r.override) text.push(`An override was in force: ${r.override}.`)
   if (foundWithoutBreaker(r)) text.push(r.decided ? "The member restricted calls first." : `The member decided by itself${grounds && `: ${grounds}`}.`)

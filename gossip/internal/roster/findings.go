@@ -2,6 +2,7 @@ package roster
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
 	"time"
 
@@ -16,8 +17,9 @@ import (
 //	length of the rest    1 byte
 //	kind, cause, flags    1 byte each
 //	since                 5 bytes: Unix seconds, big-endian
-//	names                 each with a length byte: the service, then the endpoint or the cause chain
+//	names                 each with a length byte: the service, then the endpoints or the cause chain
 //
+// The kind culprit.Ended has the seconds of its Recovery in place of a cause.
 // A reader skips a finding whose kind it does not know, and takes an unknown cause for none.
 
 const (
@@ -40,7 +42,7 @@ const (
 var (
 	findingKinds = []model.CulpritKind{
 		"", model.CulpritService, model.CulpritDependency, model.CulpritEndpoint, model.CulpritNetworkPath, model.CulpritFlood,
-		culprit.Reaches,
+		culprit.Reaches, culprit.Ended,
 	}
 	findingCauses = []model.Cause{
 		"", model.CauseUnresponsive, model.CauseFailing, model.CauseOverloaded, model.CauseSlow, model.CauseTrafficSpike,
@@ -74,9 +76,13 @@ func encodeFinding(f *culprit.Finding) []byte {
 	if f.NoResponse {
 		flags |= flagNoResponse
 	}
-	b := []byte{byte(max(slices.Index(findingKinds, f.Culprit.Kind), 0)), byte(max(slices.Index(findingCauses, f.Cause), 0)), flags}
+	cause := byte(max(slices.Index(findingCauses, f.Cause), 0))
+	if f.Culprit.Kind == culprit.Ended {
+		cause = byte(min(f.Recovery/time.Second, math.MaxUint8))
+	}
+	b := []byte{byte(max(slices.Index(findingKinds, f.Culprit.Kind), 0)), cause, flags}
 	b = append(b, binary.BigEndian.AppendUint64(nil, uint64(max(f.Since.Unix(), 0)))[3:]...)
-	names := append([]string{f.Service}, f.Culprit.Chain...)
+	names := slices.Concat([]string{f.Service}, f.Culprit.Chain, f.Reached)
 	if f.Culprit.Kind == model.CulpritEndpoint {
 		names = []string{f.Service, f.Culprit.Endpoint}
 	}
@@ -122,7 +128,9 @@ func decodeFinding(s string) (f culprit.Finding, valid bool) {
 		return f, false
 	}
 	f.Culprit.Kind = findingKinds[s[0]]
-	if int(s[1]) < len(findingCauses) {
+	if f.Culprit.Kind == culprit.Ended {
+		f.Recovery = time.Duration(s[1]) * time.Second
+	} else if int(s[1]) < len(findingCauses) {
 		f.Cause = findingCauses[s[1]]
 	}
 	f.Affected = s[2]&flagAffected != 0
@@ -142,6 +150,8 @@ func decodeFinding(s string) (f culprit.Finding, valid bool) {
 		f.Culprit.Endpoint = names[1]
 	case f.Culprit.Kind == model.CulpritDependency && len(names) > 1:
 		f.Culprit.Chain = names[1:]
+	case f.Culprit.Kind == culprit.Reaches && len(names) > 1:
+		f.Reached = names[1:]
 	}
 	return f, true
 }

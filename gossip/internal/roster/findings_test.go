@@ -33,6 +33,16 @@ func TestFindingsComeBack(t *testing.T) {
 	}
 }
 
+func TestFindingsWithoutACulpritComeBack(t *testing.T) {
+	want := []culprit.Finding{
+		{Service: "ledger", Culprit: model.Culprit{Kind: culprit.Reaches}, Since: noon, Reached: []string{"eu", "us"}},
+		{Service: "search", Culprit: model.Culprit{Kind: culprit.Ended}, Since: noon, Recovery: 3 * time.Second},
+	}
+	if got := DecodeFindings(EncodeFindings(want)); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestFindingsAreBounded(t *testing.T) {
 	if n := len(DecodeFindings(longestFindings())); n != maxFindings {
 		t.Errorf("%d findings, want %d", n, maxFindings)

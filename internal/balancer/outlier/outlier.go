@@ -15,9 +15,9 @@
 //  1. An endpoint is ejected if its siblings show that the fault is its own: attempts pile up or
 //     fail there, and not at the others. High latency alone is no fault, as long as the endpoint
 //     can work off its backlog in two seconds.
-//  2. An ejected endpoint still gets one probe every two seconds, from all members together. When a
-//     few in a row are as good as the siblings' attempts, its traffic doubles, and so on until it
-//     is fully restored. A bad result takes it back to the start.
+//  2. An ejected endpoint still gets one probe every two seconds, from all members together, and
+//     those of balancer.FreeProbes. When a few in a row are as good as the siblings' attempts, its
+//     traffic doubles, and so on until it is fully restored. A bad result takes it back to the start.
 //  3. The siblings get no more than their spare capacity. If their capacity is unknown, they first
 //     get a third more than their own traffic, or half more if one of three endpoints fails and the
 //     others are healthy. That grows for as long as their latency stays normal.

@@ -13,9 +13,13 @@ import (
 // This file follows the members' findings from service to service, until it reaches those that no
 // other failure explains.
 
-// Reaches is the kind of a finding that names no culprit. It says that the service responds to the member,
-// after a single member of another program has said that it gets no response.
-const Reaches model.CulpritKind = "reaches"
+// These kinds of finding name no culprit.
+const (
+	// Reaches says that the service responds to the member, after others have said that they get no response.
+	Reaches model.CulpritKind = "reaches"
+	// Ended replaces a finding for a few seconds after its withdrawal. Since is when the fault ended.
+	Ended model.CulpritKind = "ended"
+)
 
 // Finding is what one member says about its calls to one service.
 type Finding struct {
@@ -28,7 +32,13 @@ type Finding struct {
 	Tolerated  bool // the member's own requests succeed all the same
 	Admitted   bool // see AdmitsFault
 	NoResponse bool // attempts time out, or do not reach the service
+
+	Reached  []string      // for Reaches: some of the endpoints that respond
+	Recovery time.Duration // for Ended: for how long calls still failed or waited after the fault
 }
+
+// NamesCulprit reports whether the finding is about a present fault.
+func (f *Finding) NamesCulprit() bool { return f.Culprit.Kind != Reaches && f.Culprit.Kind != Ended }
 
 // Path returns the called service, and those that lead from it to the culprit.
 func (f *Finding) Path() []string { return append([]string{f.Service}, f.Culprit.Chain...) }
@@ -61,7 +71,7 @@ const (
 // Roots returns the root causes that explain the reports, at most MaxRoots. Those that affect the most
 // programs come first. The result does not depend on the order of the reports.
 func Roots(reports []Report) []model.RootCause {
-	reports = slices.DeleteFunc(slices.Clone(reports), func(r Report) bool { return r.Culprit.Kind == Reaches })
+	reports = slices.DeleteFunc(slices.Clone(reports), func(r Report) bool { return !r.NamesCulprit() })
 	if len(reports) == 0 {
 		return nil
 	}
@@ -81,6 +91,16 @@ func Roots(reports []Report) []model.RootCause {
 		}
 	}
 	return all.rootCauses()
+}
+
+// Ends returns the findings of the kind Ended.
+func Ends(reports []Report) (ends []Finding) {
+	for i := range reports {
+		if r := &reports[i]; r.Culprit.Kind == Ended {
+			ends = append(ends, r.Finding)
+		}
+	}
+	return ends
 }
 
 // node is a service at which reports end or through which they lead.

@@ -13,12 +13,13 @@ import (
 // Record.
 func (r *Record) Attrs() []slog.Attr { return attrs(reflect.ValueOf(*r)) }
 
-// chain is a cause chain that is a JSON array in text logs too. The usual form, "[a b]", would split
-// a name that has a space.
-type chain []string
+// asJSON is a list that is JSON in text logs too. The usual form, "[a b]", would split a name that has a space.
+type asJSON struct{ list any }
 
-func (c chain) String() string {
-	text, _ := json.Marshal([]string(c)) // Strings always encode.
+func (l asJSON) MarshalJSON() ([]byte, error) { return json.Marshal(l.list) }
+
+func (l asJSON) String() string {
+	text, _ := l.MarshalJSON() // The values of a record always encode.
 	return string(text)
 }
 
@@ -31,8 +32,8 @@ func attrs(v reflect.Value) (all []slog.Attr) {
 			all = append(all, slog.GroupAttrs(name, attrs(x)...))
 		case x.Kind() == reflect.String: // A text handler would call the String method of a Cause.
 			all = append(all, slog.String(name, x.String()))
-		case name == "chain":
-			all = append(all, slog.Any(name, chain(x.Interface().([]string))))
+		case x.Kind() == reflect.Slice:
+			all = append(all, slog.Any(name, asJSON{x.Interface()}))
 		default:
 			all = append(all, slog.Any(name, x.Interface()))
 		}

@@ -1,5 +1,6 @@
-// Package incident condenses a member's periodic observations of an endpoint into one record per
-// incident: what was decided, on what evidence, and how it affected the calls of this process.
+// Package incident keeps the history of the root causes that a process knows. Each fault gets one record:
+// its culprit and its times, and for each affected endpoint what was decided, on what evidence, and how that
+// affected the calls of this process.
 //
 // The package is pure: it takes observations and the time as arguments, and returns records.
 package incident
@@ -16,11 +17,15 @@ import (
 // Readers ignore unknown fields.
 const Version = 1
 
-// Record describes an incident at one endpoint, as one process observed it. Each member that calls
-// the endpoint has its own record, with the same Service and Endpoint and about the same times.
+// Record describes an incident, as one process observed it. An incident is the history of a root cause. It
+// begins when that appears, and is over when that has been gone for 10 seconds. Each member of a cluster makes
+// its own record, with the same RootCause and about the same times.
 //
-// An incident begins when the cluster, an operator or the process itself restricts or ejects the
-// endpoint, or when the endpoint throttles calls so that they fail or wait. It is over when the endpoint has been neither restricted nor ejected for 10 seconds.
+// Service, Endpoint and the fields from Summary on describe the endpoint at which the process was affected
+// most, and Details has the others. If it was not affected, they name the culprit and count no calls.
+//
+// A restriction that no root cause explains has a record without one if calls have failed, or if an
+// operator, a health check or shadow mode was involved. Earlier releases wrote only such records.
 type Record struct {
 	Version  int    `json:"version"`        // version of the format: 1
 	ID       string `json:"id"`             // unique: the member's name and a number
@@ -36,11 +41,20 @@ type Record struct {
 
 	Alone  bool      `json:"alone,omitempty"` // standalone: the process had no cluster
 	Shadow bool      `json:"shadow"`          // in shadow mode for at least part of the time; see Would
-	Began  time.Time `json:"began"`           // when the first restriction began, to within 250 ms
-	Ended  time.Time `json:"ended"`           // when the last restriction ended
+	Began  time.Time `json:"began"`           // when the fault began; without a RootCause, the restriction
+	Ended  time.Time `json:"ended"`           // when it ended
 	Cut    bool      `json:"cut"`             // cut short: the process stopped using the endpoint or the cluster
 
-	Ongoing bool `json:"ongoing,omitzero"` // not over yet: Ended is the time of this interim record
+	// Ongoing marks an interim record. Unless Recovered is set, Ended is the time at which it was made.
+	Ongoing bool `json:"ongoing,omitzero"`
+	// Recovered is when calls were back to normal. It is zero if they are not yet, or without a RootCause.
+	Recovered time.Time `json:"recovered,omitzero"`
+
+	// RootCause has the culprit, and all programs that were affected at any time.
+	RootCause model.RootCause `json:"root_cause,omitzero"`
+	// Details has the records of up to 31 further endpoints, without their Course. It is empty in a record
+	// that was received from another member.
+	Details []Record `json:"details,omitempty"`
 
 	// Summary states in one sentence what was wrong and what callers experienced, such as "eu is
 	// unresponsive; calls go to us and succeed". Records of earlier releases lack this field and
@@ -90,7 +104,7 @@ type Record struct {
 	Would Would `json:"would,omitzero"`
 	// Borrowed is the number of retry tokens borrowed for the whole service.
 	Borrowed float64 `json:"borrowed"`
-	// Course is the time series of the incident, in at most 60 points. It is empty in a record that
+	// Course is the time series of the incident, in at most 61 points. It is empty in a record that
 	// was received from another member.
 	Course []Point `json:"course,omitempty"`
 }
@@ -98,11 +112,13 @@ type Record struct {
 // MaxHandoverBytes is the size limit of a record that members send to each other.
 const MaxHandoverBytes = 4 << 10
 
-// Hand encodes the record, without its Course, for handover to another member. It returns nil if
+// Hand encodes the record, without its Course and Details, for handover to another member. It returns nil if
 // the result is too large.
 func (r *Record) Hand() []byte {
 	brief := *r
 	brief.Course = nil
+	brief.Details = nil
+	brief.RootCause.Paths = nil
 	b, err := json.Marshal(&brief)
 	if err != nil || len(b) > MaxHandoverBytes {
 		return nil

@@ -9,8 +9,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// QuietPeriod is how long an endpoint must be unrestricted before its incident is over. A relapse
-// within that time belongs to the same incident.
+// QuietPeriod is how long a root cause must be gone, or an endpoint unrestricted, before its record is
+// final. A relapse within that time belongs to the same record.
 const QuietPeriod = 10 * time.Second
 
 // Counters holds the cumulative counters of one endpoint. They never decrease.
@@ -29,7 +29,7 @@ type Observation struct {
 	Shadow           bool          // the process is in shadow mode and does not follow Advice
 	ThrottlesLocally bool          // the process throttles calls by its own decision
 	Bypassed         bool          // calls stay away from the endpoint because of Status.Cause
-	Throttles        bool          // the endpoint refuses so many requests, as with 429, that calls fail or wait
+	Failing          bool          // a significant share of its attempts fail, or are refused with 429
 	Breaker          string        // the state of the local breaker
 	Ejection         model.Avoidance
 	Counters
@@ -43,7 +43,7 @@ type Observation struct {
 // calls. Such an endpoint needs no Tracker.
 func (s *Observation) Quiet() bool {
 	_, restricted := s.restrictedBy(true)
-	return !restricted && s.Tally == model.Tally{} && s.Denied == 0
+	return !restricted && !s.Failing && s.Tally == model.Tally{} && s.Denied == 0
 }
 
 // restrictedBy returns whether the endpoint is restricted, and by whom. called is whether it was
@@ -59,28 +59,32 @@ func (s *Observation) restrictedBy(called bool) (who model.Source, restricted bo
 	}
 	breakerRestricts := s.Breaker == "open" || s.Breaker == "half-open" && called
 	processRestricts := s.ThrottlesLocally || s.Bypassed || breakerRestricts
-	return model.SourceLocal, processRestricts || s.Throttles
+	return model.SourceLocal, processRestricts
 }
 
-// Tracker produces the incident records of one endpoint. It observes the endpoint once per
+// Tracker produces the records of one endpoint, which are mostly the details of an incident.
+// It observes the endpoint once per
 // interval, typically every 250 ms, and applies each observation to the whole interval.
 type Tracker struct {
 	at   time.Time     // the end of the last interval
 	last Counters      // the counters at that time
 	open *openIncident // nil while there is no incident
+
+	concludedAt time.Time // see Conclude
 }
 
 // openIncident is an incident whose record has not been emitted yet.
 type openIncident struct {
-	record    Record
-	lowest    model.Ratio
-	lowAt     time.Time // when the admit ratio was last near lowest
-	fullAt    time.Time // when it first returned to 1 after that; zero if it has not
-	override  *model.Override
-	onset     *model.Onset   // the source of record.Evidence; nil if that came from elsewhere
-	ejectedOn model.Evidence // the evidence for the first ejection, if the cluster decided it
-	from      Counters       // the counters at the start
-	timeline  timeline
+	record     Record
+	restricted bool // it has been restricted, and not only failing
+	lowest     model.Ratio
+	lowAt      time.Time // when the admit ratio was last near lowest
+	fullAt     time.Time // when it first returned to 1 after that; zero if it has not
+	override   *model.Override
+	onset      *model.Onset   // the source of record.Evidence; nil if that came from elsewhere
+	ejectedOn  model.Evidence // the evidence for the first ejection, if the cluster decided it
+	from       Counters       // the counters at the start
+	timeline   timeline
 
 	causes   []causeTime
 	culprits []culpritTime
@@ -116,7 +120,8 @@ func (t *Tracker) Tick(now time.Time, s *Observation) (over *Record) {
 		return nil
 	}
 	who, restricted := s.restrictedBy(s.Demand != t.last.Demand)
-	if x := t.open; restricted && x != nil {
+	affected := restricted || s.Failing
+	if x := t.open; affected && x != nil {
 		entersShadow := s.Shadow && !x.record.Shadow
 		leavesShadow := !s.Shadow && x.record.Shadow
 		relapse := !x.liftedAt.IsZero()
@@ -124,13 +129,17 @@ func (t *Tracker) Tick(now time.Time, s *Observation) (over *Record) {
 			over = t.split()
 		}
 	}
-	if restricted && t.open == nil {
-		t.open = &openIncident{record: Record{Version: Version, Began: t.at, FoundBy: who, Shadow: s.Shadow}, lowest: model.AdmitAll, from: t.last}
+	if affected && t.open == nil {
+		t.open = &openIncident{record: Record{Version: Version, Began: t.at, Shadow: s.Shadow}, lowest: model.AdmitAll, from: t.last}
+	}
+	if restricted && !t.open.restricted {
+		t.open.restricted = true
+		t.open.record.FoundBy = who
 	}
 	if x := t.open; x != nil {
 		x.timeline.add(bucketOf(took, s.Advice.AdmitRatio, &t.last, &s.Counters))
 		switch {
-		case restricted:
+		case affected:
 			x.liftedAt = time.Time{}
 			x.timeline.kept = 0
 			x.observe(t.at, now, who, s)
@@ -144,7 +153,7 @@ func (t *Tracker) Tick(now time.Time, s *Observation) (over *Record) {
 	}
 	t.at = now
 	t.last = s.Counters
-	if restricted && t.open.record.Shadow != s.Shadow {
+	if affected && t.open.record.Shadow != s.Shadow {
 		over = t.split()
 	}
 	return over
@@ -170,6 +179,21 @@ func (t *Tracker) Close() *Record {
 	}
 	t.open.record.Cut = t.open.liftedAt.IsZero()
 	return t.split()
+}
+
+// Conclude ends the open record because its incident is over, and returns it. It returns nil if there is
+// none, or if t is nil.
+func (t *Tracker) Conclude() *Record {
+	if t == nil || t.open == nil {
+		return nil
+	}
+	t.concludedAt = t.at
+	return t.split()
+}
+
+// IsRemainder reports whether a record has only the rest of a restriction whose incident has been concluded.
+func (t *Tracker) IsRemainder(r *Record) bool {
+	return r.Override == "" && r.Began.Equal(recordTime(t.concludedAt))
 }
 
 // Ongoing returns an interim record of the incident that is not over yet, or nil if there is none. It
@@ -265,7 +289,7 @@ func (x *openIncident) end() *Record {
 	from, till := &x.from, &x.till
 	lasted := x.liftedAt.Sub(r.Began)
 	decided := r.Decided.Sub(r.Began)
-	r.Began = r.Began.Round(0).Truncate(unit).UTC()
+	r.Began = recordTime(r.Began)
 	r.Ended = r.Began.Add(lasted.Round(unit)) // uses the monotonic clock, in case the wall clock was set
 	if !r.Decided.IsZero() {
 		r.Decided = r.Began.Add(decided.Round(unit))

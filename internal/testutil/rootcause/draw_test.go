@@ -32,7 +32,7 @@ func draw(k kind, seed uint64, clustered bool, most limits) *plan {
 	p.status = pick(r, 500, 502, 503)
 	p.deadline = pick(r, time.Second, 2*time.Second, 5*time.Second)
 	p.balanced = r.IntN(2) == 0 && !p.grpc
-	if k == badPod || k == cut {
+	if slices.Contains([]kind{badPod, cut, crashLoop, rolling}, k) {
 		p.balanced = false // A caller cannot tell the pods behind a load balancer apart.
 	}
 	p.drawGraph(r, most)
@@ -146,6 +146,14 @@ func (p *plan) drawFaults(r *rand.Rand, severity float64) {
 		f.culprit = p.addCycle(r, pick(r, middles...))[p.seed%3]
 		f.symptom = drawSymptom(r)
 		f.afterCalls = true
+	case crashLoop:
+		f.culprit = pick(r, leaves...)
+		f.onePod = true
+	case rolling:
+		f.culprit = pick(r, leaves...)
+		f.culprit.size = 2 + r.IntN(3)
+	case hangUp:
+		f.symptom = hangs
 	case none:
 		p.faults = nil
 	}

@@ -8,7 +8,7 @@ import (
 var (
 	serviceFaults = []kind{down, hangs, slow, overloaded, failing, throttled}
 	simpleFaults  = slices.Concat(serviceFaults, []kind{flood, badPod})
-	complexFaults = []kind{twoFaults, optional, decoy, join, cycle}
+	complexFaults = []kind{twoFaults, optional, decoy, join, cycle, crashLoop, hangUp}
 )
 
 // maxAccusing is the percentage of the worlds in which a view may accuse something healthy.
@@ -67,6 +67,10 @@ func checkGoals(t *testing.T, all scores) {
 		for _, v := range []view{inLog, inStatus, inAlerts} {
 			checkAccusing(t, worlds, v, sampled(10, worlds))
 		}
+	})
+	t.Run("a rolling restart names no service", func(t *testing.T) {
+		worlds := all.of(rolling).clusters()
+		checkMembers(t, worlds, sampled(maxFailing, worlds))
 	})
 	t.Run("bursts are no incident", func(t *testing.T) {
 		for _, v := range views {

@@ -36,10 +36,20 @@ func (w *world) rateOf(s *service) float64 {
 	return s.rate
 }
 
+// requestContext returns the context of a user's request, which ends after the world's deadline.
+func (w *world) requestContext() (context.Context, context.CancelFunc) {
+	if w.kind != hangUp {
+		return context.WithTimeout(context.Background(), w.deadline)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	time.AfterFunc(w.deadline, cancel)
+	return ctx, cancel
+}
+
 func (p *pod) request() {
 	w := p.w
 	inFault := w.between(0, faultEnds)
-	ctx, cancel := context.WithTimeout(context.Background(), w.deadline)
+	ctx, cancel := w.requestContext()
 	defer cancel()
 	ctx, span := w.startTrace(ctx)
 	err := p.callDependencies(ctx)

@@ -10,7 +10,7 @@ import (
 
 // This file checks the Health of each member.
 
-// A check is one thing that is expected of a member. All but the last two apply at askAt.
+// A check is one thing that is expected of a member. Those up to hasOwnPath apply at askAt.
 type check string
 
 const (
@@ -22,9 +22,14 @@ const (
 	hasOwnPath   check = "own path" // OwnPaths has entries at the member that is cut off, and only there
 	learnsSoon   check = "joined"   // a latecomer has the culprits within maxLearningTime
 	forgetsFault check = "cleared"  // there is no outdated entry at worldEnds
+
+	endsSoon       check = "ends"     // there is no entry maxOutlasting after the fault
+	hasOneIncident check = "incident" // each fault that had an entry has one incident with its culprit, and there is no other
+	hasDuration    check = "duration" // that has the duration of the fault, to within maxDurationError
+	inReport       check = "report"   // murmurctl lists those incidents for the records of all members; this counts worlds
 )
 
-var checks = []check{saysCulprit, hasCulprits, hasNoOther, hasSince, hasAffected, hasOwnPath, learnsSoon, forgetsFault}
+var checks = []check{saysCulprit, hasCulprits, hasNoOther, hasSince, hasAffected, hasOwnPath, learnsSoon, forgetsFault, endsSoon, hasOneIncident, hasDuration, inReport}
 
 const (
 	maxLearningTime = 5 * time.Second
@@ -82,6 +87,11 @@ func (w *world) checkMember(p *pod) map[check]bool {
 	if p.guilty() && p.fault().isolated {
 		return passed // Without its cluster, it cannot tell that other replicas succeed.
 	}
+	w.checkIncidents(p, passed)
+	if w.kind == rolling {
+		passed[hasNoOther] = !slices.ContainsFunc(p.answers, accusesMoreThanAPod)
+		return passed
+	}
 	if slices.ContainsFunc(w.faults, (*fault).isVisible) {
 		passed[saysCulprit] = w.saysCulprit(a)
 		passed[hasCulprits] = w.hasCulprits(a)
@@ -98,6 +108,10 @@ func (w *world) checkMember(p *pod) map[check]bool {
 		passed[learnsSoon] = slices.ContainsFunc(p.answers, func(a answer) bool { return a.at <= joinAt+maxLearningTime && w.hasCulprits(a) })
 	}
 	return passed
+}
+
+func accusesMoreThanAPod(a answer) bool {
+	return slices.ContainsFunc(a.causes, func(c gossip.RootCause) bool { return c.Kind != failover.CulpritEndpoint })
 }
 
 // isVisible reports whether the cluster hears from the culprit or from a caller of it.

@@ -32,6 +32,9 @@ func (w *world) askMurmurctl(t *testing.T, path string) {
 	for _, r := range w.records {
 		r.Began = r.Began.Add(shift)
 		r.Ended = r.Ended.Add(shift)
+		if !r.Recovered.IsZero() {
+			r.Recovered = r.Recovered.Add(shift)
+		}
 		r.Decided = time.Time{}
 		input.Write(append(must(json.Marshal(r)), '\n'))
 	}

@@ -27,10 +27,13 @@ const (
 	decoy     kind = "decoy"    // an optional dependency fails, and later another service does
 	join      kind = "join"     // a service fails, and then two members join the cluster
 	cycle     kind = "cycle"    // two services call each other, and one of them or their dependency fails
+	crashLoop kind = "crashes"  // one pod of a leaf is down for 6 of every 8 s
+	rolling   kind = "rolling"  // the pods of a leaf restart one after the other
+	hangUp    kind = "hangup"   // a service hangs, and the users' clients cancel their requests instead of having a deadline
 	none      kind = "none"     // the traffic triples for two of every ten seconds, which all services can serve
 )
 
-var kinds = []kind{down, hangs, slow, overloaded, failing, throttled, flood, badPod, cut, twoFaults, optional, decoy, join, cycle, none}
+var kinds = []kind{down, hangs, slow, overloaded, failing, throttled, flood, badPod, cut, twoFaults, optional, decoy, join, cycle, crashLoop, rolling, hangUp, none}
 
 // The timeline. Except for warmUp, times count from the start of the fault.
 const (
@@ -40,6 +43,10 @@ const (
 	askAt       = 15 * time.Second // when every member is asked for the root causes
 	faultEnds   = 30 * time.Second
 	worldEnds   = faultEnds + 15*time.Second // when every member is asked again
+
+	restartTime   = 3 * time.Second // in a rolling restart, a pod is down for that long, and then up before the next
+	crashLoopDown = 6 * time.Second
+	crashLoopUp   = 2 * time.Second
 )
 
 // A plan is an application and its faults.

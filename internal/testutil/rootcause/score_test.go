@@ -67,6 +67,11 @@ func (w *world) score() *score {
 			x.members[c] = members
 		}
 	}
+	if agrees, applies := w.reportAgrees(); applies {
+		var report share
+		report.add(agrees)
+		x.members[inReport] = report
+	}
 	return x
 }
 

@@ -23,6 +23,7 @@ func (w *world) transcript() string {
 	w.writeStatements(&b)
 	for _, p := range w.pods() {
 		w.writeAnswers(&b, p)
+		w.writeIncidents(&b, p)
 	}
 	return b.String()
 }

@@ -1,6 +1,7 @@
 package rootcause
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -15,7 +16,7 @@ type view string
 
 const (
 	inLog       view = "log"       // the warnings of all processes
-	inRecords   view = "records"   // the summary of each incident record, with its most frequent cause chain
+	inRecords   view = "records"   // the sentence of each incident record
 	inMurmurctl view = "murmurctl" // the lines of "murmurctl incidents" for all records
 	inStatus    view = "status"    // Status.Summary, which is also the console's headline for a service
 	inExplain   view = "Explain"   // the summary, and the lines about endpoints
@@ -79,11 +80,9 @@ func (p *pod) record(r failover.Incident) {
 	if !p.running.Load() {
 		return
 	}
-	text := r.Summary
-	if len(r.Because) > 0 && len(r.Because[0].Services) > 0 {
-		text += "; because=" + strings.Join(r.Because[0].Services, " > ")
-	}
-	p.says(inRecords, r.Service, text)
+	text := cmp.Or(r.RootCause.Says, r.Summary)
+	p.says(inRecords, cmp.Or(r.RootCause.Service, r.Service), text)
+	p.w.locked(func() { p.incidents = append(p.incidents, r) })
 	p.w.locked(func() { p.w.records = append(p.w.records, r) })
 }
 

@@ -75,7 +75,8 @@ type pod struct {
 	clients []func(context.Context) error // in the order of calls
 	closers []func()
 
-	answers []answer // one for each second; only watch writes them
+	answers   []answer            // one for each second; only watch writes them
+	incidents []failover.Incident // guarded by world.mu
 }
 
 func (p *pod) addr() string { return p.ip + servicePort }
@@ -257,6 +258,13 @@ func (w *world) connections() []*conn {
 	return slices.Clone(w.conns)
 }
 
+// restart stops the server of a pod that is no member for the given time.
+func (p *pod) restart(down time.Duration) {
+	p.stopServer()
+	time.Sleep(down)
+	p.listen()
+}
+
 // strike causes and ends the symptoms that are not in a handler.
 func (p *pod) strike() {
 	w, f := p.w, p.fault()
@@ -270,6 +278,14 @@ func (p *pod) strike() {
 		}
 		w.sleepUntil(faultEnds)
 		p.listen()
+	case crashLoop:
+		for w.now() < faultEnds {
+			p.restart(min(crashLoopDown, faultEnds-w.now()))
+			time.Sleep(crashLoopUp)
+		}
+	case rolling:
+		time.Sleep(time.Duration(slices.Index(p.pods, p)) * 2 * restartTime)
+		p.restart(restartTime)
 	case cut:
 		if f.isolated {
 			w.gossip.Split(p.ip + gossipPort)

@@ -90,6 +90,13 @@ func (r *Record) AdmitsProbe(now time.Duration, k probing.Kind, ejectionProbe bo
 	return t.probes.Admits(now, k, a.FleetSize, ejectionProbe), t.probes.Unresponsive()
 }
 
+// FailureEndsCall reports whether a call of the given kind would probably be lost if it failed at the endpoint.
+func (r *Record) FailureEndsCall(now time.Duration, k probing.Kind) bool {
+	t := r.lockTrouble()
+	defer r.unlockTrouble(t, now)
+	return t.probes.EndsCall(k)
+}
+
 // BypassEvidence returns why AdmitsProbe withholds calls; see probing.Schedule.Evidence.
 func (r *Record) BypassEvidence(now time.Duration) (_ model.Evidence, age time.Duration) {
 	t := r.lockTrouble()

@@ -4,6 +4,7 @@ package handover
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -37,20 +38,16 @@ func Read(b []byte, now time.Time) *incident.Record {
 	r.Began = r.Began.UTC()
 	r.Ended = r.Ended.UTC()
 	r.Course = nil
+	r.Details = nil
+	r.RootCause.Paths = nil
 	lasted := r.Ended.Sub(r.Began)
 	if r.Began.Unix() <= 0 || lasted < 0 || r.Ended.After(now.Add(maxClockSkew)) {
 		return nil
 	}
-	if !r.Decided.IsZero() {
-		r.Decided = r.Decided.UTC()
-		if r.Decided.Before(r.Began) || r.Decided.After(r.Ended) {
-			return nil
-		}
-	}
-	for _, d := range []time.Duration{r.Dimmed, r.Recovery, r.BreakerOpen, r.Avoided} {
-		if d < 0 || d > lasted {
-			return nil
-		}
+	r.Decided = r.Decided.UTC()
+	r.Recovered = r.Recovered.UTC()
+	if !fitsItsTimes(&r) {
+		return nil
 	}
 	if r.LowestPhi < 0 || r.LowestPhi > 1 {
 		return nil
@@ -59,7 +56,10 @@ func Read(b []byte, now time.Time) *incident.Record {
 	if r.Borrowed < 0 || e.Reporters < 0 || e.Window < 0 || e.Latency < 0 || e.Baseline < 0 || e.Demand < 0 {
 		return nil
 	}
-	if coord.CheckName(r.Service) != nil || coord.CheckName(r.Endpoint) != nil {
+	if coord.CheckName(r.Service) != nil {
+		return nil
+	}
+	if (r.Endpoint != "" || !incident.HasRootCause(&r)) && coord.CheckName(r.Endpoint) != nil {
 		return nil
 	}
 	if r.Member == "" || !strings.HasPrefix(r.ID, r.Member+"/") {
@@ -79,6 +79,8 @@ func Read(b []byte, now time.Time) *incident.Record {
 	}
 	texts = append(texts, string(r.Culprit.Kind), r.Culprit.Endpoint)
 	texts = append(texts, r.Culprit.Chain...)
+	c := &r.RootCause
+	texts = slices.Concat(texts, c.Affected, c.Through, []string{string(c.Kind), string(c.Cause), c.Service, c.Endpoint, c.Program, c.Member, c.Addr, c.LookAt, c.Says})
 	for _, text := range texts {
 		if strings.ContainsFunc(text, unicode.IsControl) {
 			return nil
@@ -86,6 +88,24 @@ func Read(b []byte, now time.Time) *incident.Record {
 	}
 	maskNames(&r)
 	return &r
+}
+
+// maxOverhang is by how much a restriction can begin before the fault of a root cause, or outlast it.
+const maxOverhang = 24 * time.Hour
+
+// fitsItsTimes reports whether the other times and the durations of a record agree with its start and end.
+func fitsItsTimes(r *incident.Record) bool {
+	from, to := r.Began, r.Ended
+	if incident.HasRootCause(r) {
+		from = from.Add(-maxOverhang)
+		to = to.Add(maxOverhang)
+	}
+	isOutside := func(t time.Time) bool { return !t.IsZero() && (t.Before(from) || t.After(to)) }
+	if isOutside(r.Decided) || isOutside(r.Recovered) {
+		return false
+	}
+	durations := []time.Duration{r.Dimmed, r.Recovery, r.BreakerOpen, r.Avoided}
+	return slices.Min(durations) >= 0 && slices.Max(durations) <= to.Sub(from)
 }
 
 // maskNames removes the secrets from a record of an earlier release, which names an endpoint by its
@@ -96,7 +116,9 @@ func maskNames(r *incident.Record) {
 		r.Summary = strings.ReplaceAll(r.Summary, *name, public)
 		*name = public
 	}
-	mask(&r.Endpoint)
+	if r.Endpoint != "" {
+		mask(&r.Endpoint)
+	}
 	for i := range r.Callers.ServedBy {
 		mask(&r.Callers.ServedBy[i])
 	}

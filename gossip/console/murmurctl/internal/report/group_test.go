@@ -1,7 +1,6 @@
 package report
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -11,18 +10,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-var (
-	itself  = model.Culprit{Kind: model.CulpritService}
-	flood   = model.Culprit{Kind: model.CulpritFlood}
-	ownPath = model.Culprit{Kind: model.CulpritNetworkPath}
-)
+var itself = model.Culprit{Kind: model.CulpritService}
 
 func behind(chain ...string) model.Culprit {
 	return model.Culprit{Kind: model.CulpritDependency, Chain: chain}
-}
-
-func pod(name string) model.Culprit {
-	return model.Culprit{Kind: model.CulpritEndpoint, Endpoint: name}
 }
 
 // blaming is a member's record of 30 s in which its calls to a service have failed.
@@ -31,10 +22,6 @@ func blaming(member, service string, c model.Culprit) gossip.Incident {
 		Member: member, Service: service, Endpoint: service, Began: stall, Ended: stall.Add(30 * time.Second), LowestPhi: 1,
 		Summary: service + " is unresponsive", Cause: model.CauseUnresponsive, Culprit: c,
 		Calls: gossip.IncidentCalls{Wanted: 10, Attempts: 10, Failed: 10}, Callers: gossip.IncidentCallers{Failed: 10},
-	}
-	if c.Endpoint != "" {
-		r.Endpoint = c.Endpoint
-		r.Summary = c.Endpoint + " is unresponsive"
 	}
 	return r
 }
@@ -51,130 +38,76 @@ func later(d time.Duration, r gossip.Incident) gossip.Incident {
 	return r
 }
 
+// causedBy gives a record the root cause that a service hangs, with one affected program.
+func causedBy(service, program string, r gossip.Incident) gossip.Incident {
+	r.RootCause = model.RootCause{Kind: model.CulpritService, Service: service, LookAt: service, Cause: model.CauseUnresponsive, Affected: []string{program}}
+	r.Recovered = r.Ended.Add(3 * time.Second)
+	return r
+}
+
 func TestGroups(t *testing.T) {
-	const bank = "bank is unresponsive; calls fail (30 s)"
-	job := blaming("vm-1", "bank", flood)
-	job.Program, job.Addr = "batch", "10.0.0.9:7960"
-	long := blaming("m", "mail", itself)
-	long.Ended = stall.Add(2 * time.Hour)
+	const bank = "bank was unresponsive; that affected orders: look at bank (30 s; calls were back to normal 3 s later)"
+	direct := causedBy("bank", "orders", blaming("o", "bank", itself))
+	bystander := causedBy("bank", "orders", gossip.Incident{Member: "b", Service: "bank", Began: stall, Ended: direct.Ended})
+	left := direct
+	left.Ended, left.Recovered, left.Cut = stall.Add(5*time.Second), time.Time{}, true
+	ongoing := direct
+	ongoing.Recovered, ongoing.Ongoing = time.Time{}, true
+	detailed := direct
+	detailed.Details = []gossip.Incident{blaming("o", "stock", behind("bank"))}
 	for _, tt := range []struct {
 		name    string
 		records []gossip.Incident
+		calls   uint64
 		want    []string
 	}{
+		{"a caller and a bystander", []gossip.Incident{direct, bystander}, 10, []string{bank}},
+		{"only a bystander", []gossip.Incident{bystander}, 0, []string{bank}},
+		{"details count", []gossip.Incident{detailed}, 20, []string{bank}},
+		{"a member has left meanwhile", []gossip.Incident{left, bystander}, 10, []string{bank}},
+		{"it is not over", []gossip.Incident{ongoing}, 10, []string{"bank was unresponsive; that affected orders: look at bank (ongoing, 30 s so far)"}},
 		{
-			"a hang in four tiers",
-			[]gossip.Incident{blaming("w", "orders", behind("payments", "bank")), blaming("o", "payments", behind("bank")), blaming("p", "bank", itself)},
-			[]string{bank + "; that also affected the calls to orders and payments"},
+			"several tiers", []gossip.Incident{direct, causedBy("bank", "web", blaming("w", "orders", behind("bank")))}, 20,
+			[]string{strings.Replace(bank, "orders", "orders and web", 1)},
 		},
 		{
-			"short chains, and a member that has received none",
-			[]gossip.Incident{blaming("w", "orders", behind("payments")), blaming("v", "orders", itself), blaming("o", "payments", behind("bank")), blaming("p", "bank", itself)},
-			[]string{bank + "; that also affected the calls to orders and payments"},
-		},
-		{
-			"earlier releases",
-			[]gossip.Incident{released("w", "orders", "payments"), blaming("o", "payments", behind("bank")), released("p", "bank")},
-			[]string{bank + "; that also affected the calls to orders and payments"},
-		},
-		{
-			"a culprit without a record",
-			[]gossip.Incident{blaming("w", "orders", behind("payments")), blaming("o", "payments", behind("bank"))},
-			[]string{"bank was failing (30 s), according to the records of the calls to orders and payments: look at bank"},
-		},
-		{
-			"two faults behind one service",
-			[]gossip.Incident{blaming("w", "orders", behind("bank")), blaming("v", "orders", behind("stock")), blaming("o", "bank", itself)},
-			[]string{bank + "; that also affected the calls to orders", "stock was failing (30 s), according to the records of the calls to orders: look at stock"},
-		},
-		{
-			"a victim has its own fault later, during an unrelated incident",
-			[]gossip.Incident{blaming("w", "orders", behind("bank")), blaming("o", "bank", itself), long, later(time.Hour, blaming("w", "orders", itself))},
-			[]string{bank + "; that also affected the calls to orders", "mail is unresponsive; calls fail (2 h)", "orders is unresponsive; calls fail (30 s)"},
-		},
-		{
-			"the same fault twice",
-			[]gossip.Incident{blaming("o", "bank", itself), later(time.Minute, blaming("o", "bank", itself))},
+			"the same fault twice", []gossip.Incident{direct, causedBy("bank", "orders", later(time.Minute, direct))}, 20,
 			[]string{bank, bank},
 		},
 		{
-			"a cycle",
-			[]gossip.Incident{blaming("o", "bank", behind("orders")), later(time.Second, blaming("b", "orders", behind("bank")))},
-			[]string{"orders is unresponsive; calls fail (31 s); that also affected the calls to bank"},
+			"two faults at once", []gossip.Incident{direct, causedBy("mail", "orders", later(time.Second, blaming("o", "mail", itself)))}, 20,
+			[]string{bank, strings.ReplaceAll(bank, "bank", "mail")},
 		},
 		{
-			"an unnamed dependency",
-			[]gossip.Incident{blaming("o", "bank", behind())},
-			[]string{"bank is unresponsive; calls fail, because of a downstream dependency, which its own log may name (30 s)"},
-		},
-		{
-			"one pod",
-			[]gossip.Incident{blaming("o", "bank", pod("b1")), blaming("w", "orders", behind("bank"))},
-			[]string{"bank: b1 is unresponsive; calls fail (30 s); that also affected the calls to orders"},
-		},
-		{
-			"two pods",
-			[]gossip.Incident{blaming("o", "bank", pod("b1")), blaming("p", "bank", pod("b2"))},
-			[]string{bank},
-		},
-		{
-			"a flood",
-			[]gossip.Incident{blaming("o", "bank", itself), blaming("batch-1", "bank", flood), released("old", "bank"), blaming("w", "orders", behind("bank"))},
-			[]string{"batch-1 flooded bank with several times its usual traffic (30 s); that also affected the calls to orders: look at batch-1"},
-		},
-		{
-			"a flood by a member whose program is known",
-			[]gossip.Incident{job},
-			[]string{"vm-1 (10.0.0.9:7960) of batch flooded bank with several times its usual traffic (30 s): look at vm-1 (10.0.0.9:7960) of batch"},
-		},
-		{
-			"a flood by several members",
-			[]gossip.Incident{blaming("batch-1", "bank", flood), blaming("batch-2", "bank", flood)},
-			[]string{"several replicas flooded bank with several times their usual traffic (30 s): look at batch-1 and batch-2"},
-		},
-		{
-			"a broken network path",
-			[]gossip.Incident{blaming("o-1", "bank", ownPath), blaming("o-1", "stock", ownPath), blaming("w", "orders", behind("bank"))},
-			[]string{"o-1 could not reach bank and stock, although other replicas could (30 s); that also affected the calls to orders: look at o-1 and its network path"},
+			"records without a root cause are grouped by service",
+			[]gossip.Incident{released("w", "orders", "bank"), later(time.Second, blaming("o", "bank", itself)), later(time.Second, released("p", "bank"))}, 30,
+			[]string{"orders is unresponsive; calls fail, because its calls to bank fail: look at bank (30 s)", "bank is unresponsive; calls fail (30 s)"},
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var got []string
 			var calls uint64
-			for _, g := range Groups(Merge(tt.records)) {
+			for _, g := range Groups(tt.records) {
 				got = append(got, g.Headline())
 				calls += g.Wanted()
 			}
-			if !slices.Equal(got, tt.want) {
-				t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(tt.want, "\n"))
-			}
-			if want := uint64(10 * len(tt.records)); calls != want {
-				t.Errorf("the groups have %d of %d calls", calls, want)
+			if !slices.Equal(got, tt.want) || calls != tt.calls {
+				t.Errorf("got %d calls and\n%s\nwant %d and\n%s", calls, strings.Join(got, "\n"), tt.calls, strings.Join(tt.want, "\n"))
 			}
 		})
 	}
 }
 
-// TestManyFaultsAtOnce has more faults than culprit.Roots lists.
-func TestManyFaultsAtOnce(t *testing.T) {
-	const faults = 20
-	var records []gossip.Incident
-	for i := range faults {
-		db := fmt.Sprint("db", i)
-		records = append(records, blaming("a", db, itself), blaming("a", fmt.Sprint("api", i), behind(db)))
-	}
-	if groups := Groups(Merge(records)); len(groups) != faults {
-		t.Errorf("%d groups", len(groups))
-	}
-}
-
 // TestReportBeginsWithTheCulprit has a victim that was recorded first.
 func TestReportBeginsWithTheCulprit(t *testing.T) {
-	records := []gossip.Incident{blaming("w", evil+"\x1b", behind("bank")), later(time.Second, blaming("o", "bank", itself))}
+	records := []gossip.Incident{
+		causedBy("bank", evil+"\x1b", blaming("w", evil+"\x1b", behind("bank"))),
+		causedBy("bank", "orders", blaming("o", "bank", itself)),
+	}
 	text, page := write(t, New(now.AddDate(0, 0, -14), now, records, nil))
 	for _, output := range []string{text, page} {
-		rest := output
-		for _, want := range []string{"14:02:11: bank is unresponsive", "There was 1 incident of 2 services", "14:02:12 The calls to bank:", "14:02:11 As a result, "} {
+		rest := strings.Join(strings.Fields(output), " ")
+		for _, want := range []string{"14:02:11: bank was unresponsive", "There was 1 incident of 2 services", "bank is unresponsive; calls fail:", " is unresponsive; calls fail:"} {
 			var found bool
 			if _, rest, found = strings.Cut(rest, want); !found {
 				t.Fatalf("%q is missing or out of order:\n%s", want, output)

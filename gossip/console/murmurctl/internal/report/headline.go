@@ -11,14 +11,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/culprit"
 	"github.com/murmuration-go/murmuration/internal/monitor"
 )
-
-// Headline summarizes an incident: what was wrong, what callers experienced if that is known, for
-// how long, and where to look.
-func (x *Incident) Headline() string {
-	return x.headline(x.culprit(), duration(x.Ended.Sub(x.Began), x.Ongoing()))
-}
 
 // duration says how long an incident has lasted.
 func duration(lasted time.Duration, ongoing bool) string {
@@ -28,8 +23,31 @@ func duration(lasted time.Duration, ongoing bool) string {
 	return clock.Format(lasted)
 }
 
-// headline is Headline for a given culprit and duration.
-func (x *Incident) headline(found model.Culprit, lasted string) string {
+// culprit returns the culprit of the longest record that names one. Records of early releases name none, so
+// their failed responses are the evidence.
+func (x *Incident) culprit() (found model.Culprit) {
+	var all culprit.Endpoint
+	longest := time.Duration(-1)
+	for i := range x.Records {
+		r := &x.Records[i]
+		all.Responses = append(all.Responses, r.Because...)
+		if lasted := r.Ended.Sub(r.Began); r.Culprit.Kind != "" && lasted > longest {
+			found = r.Culprit
+			longest = lasted
+		}
+	}
+	if found.Kind != "" {
+		return found
+	}
+	failed := model.FailedAttempts{Other: x.Enforcing.Failed + x.Shadow.Failed}
+	return culprit.Find(&culprit.Evidence{Service: x.Service, Failed: failed, Endpoints: []culprit.Endpoint{all}})
+}
+
+// Headline summarizes records that have no root cause: what was wrong, what callers experienced if that is
+// known, for how long, and where to look.
+func (x *Incident) Headline() string {
+	found := x.culprit()
+	lasted := duration(x.Ended.Sub(x.Began), x.Ongoing())
 	downstream := found.Kind == model.CulpritDependency
 	if summary := x.summary(); summary != "" {
 		unnamedEndpoint := found.Kind == model.CulpritEndpoint && !strings.Contains(summary, found.Endpoint+" is ")

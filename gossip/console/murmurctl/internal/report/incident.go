@@ -1,5 +1,5 @@
-// Package report merges the members' incident records by service and time, groups them by their root
-// cause, and renders them as a text or HTML report.
+// Package report groups the members' incident records by their root cause, merges the records of their
+// endpoints by service, and renders the result as a text or HTML report.
 package report
 
 import (

@@ -226,8 +226,8 @@ func TestMany(t *testing.T) {
 		}
 	}
 	r := New(now.AddDate(0, 0, -14), now, all, nil)
-	if len(r.Incidents) != 1000 {
-		t.Errorf("%d incidents", len(r.Incidents))
+	if len(r.Groups) != 1000 {
+		t.Errorf("%d incidents", len(r.Groups))
 	}
 	_, page := write(t, r)
 	if n := strings.Count(page, "<svg"); n != maxPlotted || len(page) > 5<<20 {
@@ -259,7 +259,8 @@ func TestAnyNumbers(t *testing.T) {
 		}
 		r := New(now.AddDate(0, 0, -14), now, all, nil)
 		records := 0
-		for _, x := range r.Incidents {
+		for _, g := range r.Groups {
+			x := g.Parts[0]
 			records += len(x.Records)
 			if len(x.Story()) == 0 {
 				t.Errorf("no story of %+v", x)

@@ -1,0 +1,109 @@
+package monitor
+
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// This file follows how recent the evidence for a fault is. The status of a service remembers failures for
+// up to half a minute, and restrictions are lifted gradually, but a finding needs fresh failures.
+
+const (
+	// staleAfter is the shortest time without failures after which successes show that a fault is over.
+	staleAfter = 2 * time.Second
+	// staleGaps is how many times the usual number of successes between two failures that takes.
+	staleGaps = 5
+	// minStaleSuccesses is the least number of them.
+	minStaleSuccesses = 3
+
+	// starvedTimeoutsFor is for how long after a shortage of CPU timeouts are still put down to it.
+	starvedTimeoutsFor = 3 * time.Second
+)
+
+// freshness is the evidence since the trouble of a service began.
+type freshness struct {
+	faultAt time.Time // the last tick that showed the fault; zero if none has
+	lostAt  time.Time // the last tick in which many calls failed or waited
+
+	ok, unsuccessful uint64 // attempts up to faultAt
+	okSince          uint64 // successes after it
+	failed           uint64 // attempts that were sent and have failed
+	endedElsewhere   bool   // another member has seen the fault end after it
+
+	starvedAt time.Time // the last tick in which this process was short of CPU
+	starved   bool      // that explains the latest failed attempts
+}
+
+// add takes the status and the census of one tick.
+func (f *freshness) add(now time.Time, st *model.ServiceStatus, c *census) {
+	f.followStarvation(now, st, &c.tick)
+	if c.tick.significant(c.tick.calls.Failed + c.tick.calls.Waited) {
+		f.lostAt = now
+	}
+	f.okSince += c.tick.ok
+	f.failed += c.tick.timedOut + c.tick.failed
+	if f.showsFault(st, c) {
+		f.faultAt = now
+		f.ok += f.okSince
+		f.unsuccessful += max(c.tick.unsuccessful()+c.tick.late, 1)
+		f.okSince = 0
+		f.endedElsewhere = false
+	}
+}
+
+// showsFault reports whether a tick has evidence that the fault goes on. Rejections are none in an outage,
+// since breakers and limits are lifted only some time after it.
+func (f *freshness) showsFault(st *model.ServiceStatus, c *census) bool {
+	if c.faultyFailed || c.tick.significant(c.tick.timedOut+c.tick.failed+c.tick.late) {
+		return true
+	}
+	switch st.Cause {
+	case "", model.CauseFailing, model.CauseUnresponsive, model.CauseRecovering:
+		return false
+	case model.CauseOverride, model.CauseHealthCheck:
+		return true
+	case model.CauseOverloaded: // This is also the cause while traffic returns after an outage.
+		return f.ok >= f.failed && c.tick.significant(c.tick.calls.Failed+c.tick.calls.Waited)
+	default:
+		slowPod := st.Cause == model.CauseSlow && c.ejected
+		return slowPod || c.tick.significant(c.tick.calls.Failed+c.tick.calls.Waited)
+	}
+}
+
+// noteEndElsewhere is called while another member says that the fault is over. This one may make too few calls
+// to notice.
+func (f *freshness) noteEndElsewhere(now time.Time) {
+	f.endedElsewhere = !f.faultAt.IsZero() && now.Sub(f.faultAt) >= 2*staleAfter
+}
+
+// isStale reports whether attempts have succeeded since the fault last showed.
+func (f *freshness) isStale(now time.Time, st *model.ServiceStatus, c *census) bool {
+	switch {
+	case now.Sub(f.faultAt) < staleAfter:
+		return false
+	case f.faultAt.IsZero(): // Calls hang for a while before any fails. But errors come at once, if at all.
+		return st.Cause == model.CauseFailing && !model.AffectsCallers(st)
+	case f.endedElsewhere && st.Culprit.Kind != model.CulpritNetworkPath:
+		return true
+	case st.Culprit.Kind == model.CulpritEndpoint: // The successes of its siblings say nothing.
+		return c.down == 0 && now.Sub(f.faultAt) >= 2*staleAfter
+	}
+	podsStayDown := c.down > 0 && f.faultAt.Sub(f.lostAt) > staleAfter // They fail only their rare probes.
+	return !podsStayDown && f.okSince >= max(staleGaps*f.ok/f.unsuccessful, minStaleSuccesses)
+}
+
+// followStarvation decides whether a shortage of CPU explains the latest failed attempts. It causes timeouts
+// at any service and pod, but not their errors. The breakers that it has opened stay open for a while.
+func (f *freshness) followStarvation(now time.Time, st *model.ServiceStatus, tick *counts) {
+	if st.SchedulingDelay > 0 {
+		f.starvedAt = now
+	}
+	timeouts := tick.timedOut + tick.late
+	switch {
+	case tick.failed > timeouts, st.Cause == model.CauseThrottling:
+		f.starved = false
+	case timeouts > 0, f.faultAt.IsZero(): // Calls can hang or wait before any attempt has failed.
+		f.starved = now.Sub(f.starvedAt) <= starvedTimeoutsFor
+	}
+}

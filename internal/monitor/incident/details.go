@@ -1,0 +1,126 @@
+package incident
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/model/culprit"
+)
+
+// This file builds the record of an incident from its root cause and the records of single endpoints.
+
+// MaxDetails is how many endpoints a record describes.
+const MaxDetails = 32
+
+// Add adds the record of an endpoint to the incident. Beyond MaxDetails, the least affected one is dropped.
+func (x *Open) Add(detail *Record) { x.details = x.mostAffected(append(x.details, *detail)) }
+
+// mostAffected sorts the records of endpoints, those of the culprit first, and returns MaxDetails of them.
+func (x *Open) mostAffected(details []Record) []Record {
+	c := &x.culprit().latest
+	slices.SortStableFunc(details, func(a, b Record) int {
+		return cmp.Or(
+			cmp.Compare(closeness(c, b.Service, b.Endpoint), closeness(c, a.Service, a.Endpoint)),
+			cmp.Compare(b.Calls.Failed+b.Calls.Refused, a.Calls.Failed+a.Calls.Refused),
+		)
+	})
+	return details[:min(len(details), MaxDetails)]
+}
+
+// Record returns the record of the incident so far, in which the caller must still fill in the member.
+// interim has the records of endpoints that are still affected.
+func (x *Open) Record(interim []Record) *Record {
+	c := x.culprit().total
+	c.Since = recordTime(x.began)
+	c.Says = culprit.Recap(&c)
+	r := Record{
+		Version: Version, Service: c.Service, Endpoint: c.Endpoint, Summary: c.Says, Cause: c.Cause, LowestPhi: 1,
+		Culprit: model.Culprit{Kind: c.Kind, Endpoint: c.Endpoint},
+	}
+	if details := x.mostAffected(slices.Concat(x.details, interim)); len(details) > 0 {
+		r = details[0]
+		r.Course = shiftCourse(r.Course, r.Began.Sub(c.Since))
+		for _, d := range details[1:] {
+			d.Course = nil // Log lines have the details, and must stay short.
+			r.Details = append(r.Details, d)
+		}
+	}
+	ended, recovered := x.times()
+	r.RootCause = c
+	r.Began = c.Since
+	r.Ended = later(recordTime(ended), r.Began) // The wall clock may have been set.
+	r.Cut = recovered.IsZero()
+	if !r.Cut {
+		r.Recovered = later(recordTime(recovered), r.Ended)
+	}
+	return &r
+}
+
+// recordTime returns a time in the zone and at the precision of records.
+func recordTime(t time.Time) time.Time { return t.Round(0).Truncate(time.Millisecond).UTC() }
+
+// shiftCourse returns a time series whose times count from an origin that lies earlier by the given time.
+func shiftCourse(course []Point, by time.Duration) (shifted []Point) {
+	if by > 0 && len(course) > 0 {
+		shifted = append(shifted, Point{At: by, Phi: 1})
+	}
+	for _, p := range course {
+		p.At += by
+		if p.At > 0 {
+			shifted = append(shifted, p)
+		}
+	}
+	return shifted
+}
+
+// HasRootCause reports whether the record is the history of a root cause. Otherwise it describes only the
+// restriction of one endpoint.
+func HasRootCause(r *Record) bool { return r.RootCause.Kind != "" }
+
+// Endpoints returns a record for each endpoint at which the incident has affected the process.
+func Endpoints(r *Record) []Record {
+	if HasRootCause(r) && r.Calls == (Calls{}) {
+		return r.Details
+	}
+	first := *r
+	first.Details = nil
+	return append([]Record{first}, r.Details...)
+}
+
+// Identity is what the interim records of an incident and its final one have in common.
+type Identity struct {
+	member  string
+	subject Key
+	began   int64
+}
+
+// IdentityOf returns the identity of a record.
+func IdentityOf(r *Record) Identity {
+	subject := Key{service: r.Service, endpoint: r.Endpoint}
+	if HasRootCause(r) {
+		subject = KeyOf(&r.RootCause)
+	}
+	return Identity{r.Member, subject, r.Began.UnixMilli()}
+}
+
+// SameIncident reports whether two processes have recorded the same root cause at the same time.
+func SameIncident(a, b *Record) bool {
+	overlap := !a.Began.After(b.Ended) && !b.Began.After(a.Ended)
+	return overlap && HasRootCause(a) && KeyOf(&a.RootCause) == KeyOf(&b.RootCause)
+}
+
+// StandsAlone reports whether a restriction that no root cause explains is an incident. One that has hardly
+// affected calls is routine, as in a rolling restart, unless an operator, a health check or shadow mode is involved.
+func StandsAlone(r *Record) bool {
+	restricted := r.Dimmed+r.BreakerOpen+r.Avoided > 0 || r.Retries != coord.RetryAll
+	switch {
+	case r.Override != "", r.Cause == model.CauseHealthCheck:
+		return true
+	case !restricted && r.Cause == "":
+		return false // Only a few attempts have failed.
+	}
+	return r.Shadow || r.Callers.Impact != model.ImpactSucceeding
+}

@@ -1,0 +1,242 @@
+package incident
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/culprit"
+)
+
+// This file turns the changing root causes into incidents. Early in a fault, and while it clears, the
+// evidence can point to a neighbour of the culprit. Such root causes form one incident, whose culprit
+// is the one that was current for the longest time.
+
+const (
+	// sameFaultWithin is by how much the starts of two root causes can differ if they describe one fault.
+	sameFaultWithin = 10 * time.Second
+	// separateAfter is for how long two incidents must overlap to count as two faults.
+	separateAfter = 8 * time.Second
+	// maxReportLag is by how much a root cause can outlast the end that its witnesses report.
+	maxReportLag = 30 * time.Second
+
+	// maxOpen and maxSuspects bound the memory, whatever other members announce.
+	maxOpen     = 32
+	maxSuspects = 16
+)
+
+// History follows the root causes that one process knows. The zero History is ready for use.
+type History struct {
+	at   time.Time // of the last observation
+	open []*Open   // in the order in which they appeared
+}
+
+// Open is an incident whose record has not been emitted yet.
+type Open struct {
+	suspects []*suspect // at least one
+	began    time.Time
+	current  time.Time // when one of its root causes was last current
+	cleared  bool      // none of them is current now
+
+	// accompanied is for how long it has been current together with a related incident.
+	accompanied time.Duration
+
+	faultEnds map[string]time.Time // by service, as its callers report them
+	recovered time.Time            // the latest time at which a caller reports failed or waiting calls
+
+	details []Record
+}
+
+// Observe takes the current root causes, and the findings of the kind culprit.Ended. It returns the root
+// causes as they are to be shown, which is with a steady start and cause.
+func (h *History) Observe(now time.Time, causes []model.RootCause, ends []culprit.Finding) (shown []model.RootCause) {
+	took := now.Sub(cmp.Or(h.at, now))
+	h.at = now
+	for _, x := range h.open {
+		for _, s := range x.suspects {
+			s.isCurrent = false
+		}
+	}
+	for i := range causes {
+		shown = append(shown, h.suspectFor(now, &causes[i]).observe(now, took, &causes[i]))
+	}
+	for _, x := range h.open {
+		x.update(now, ends)
+	}
+	for _, x := range h.open {
+		if !x.cleared && slices.ContainsFunc(h.open, func(other *Open) bool { return other != x && !other.cleared && x.isRelated(other) }) {
+			x.accompanied += took
+		}
+	}
+	for _, x := range slices.Clone(h.open) {
+		if x.Over(now) {
+			h.merge(x)
+		}
+	}
+	return shown
+}
+
+// Settle merges the incidents that describe the same fault without waiting for their end.
+func (h *History) Settle() {
+	for _, x := range slices.Clone(h.open) {
+		h.merge(x)
+	}
+}
+
+// suspectFor returns the state of a root cause, for which it opens an incident if it is new.
+func (h *History) suspectFor(now time.Time, c *model.RootCause) *suspect {
+	for _, x := range h.open {
+		if i := slices.IndexFunc(x.suspects, func(s *suspect) bool { return KeyOf(&s.latest) == KeyOf(c) }); i >= 0 {
+			return x.suspects[i]
+		}
+	}
+	s := newSuspect(now, c)
+	if len(h.open) < maxOpen {
+		h.open = append(h.open, &Open{suspects: []*suspect{s}, began: earlier(c.Since, now), faultEnds: map[string]time.Time{}})
+	}
+	return s
+}
+
+// merge adds an incident to another one that describes the same fault, if there is one.
+func (h *History) merge(x *Open) {
+	i := slices.IndexFunc(h.open, func(other *Open) bool { return other != x && sameFault(x, other) })
+	if i < 0 {
+		return
+	}
+	into := h.open[i]
+	into.suspects = slices.Concat(into.suspects, x.suspects)
+	into.began = earlier(into.began, x.began)
+	into.cleared = into.cleared && x.cleared
+	into.current = later(into.current, x.current)
+	into.recovered = later(into.recovered, x.recovered)
+	for service, at := range x.faultEnds {
+		into.faultEnds[service] = later(into.faultEnds[service], at)
+	}
+	into.details = into.mostAffected(slices.Concat(into.details, x.details))
+	h.Remove(x)
+}
+
+// sameFault reports whether two incidents began together at related services, and have hardly overlapped.
+func sameFault(a, b *Open) bool {
+	overlap := min(a.accompanied, b.accompanied)
+	if overlap >= separateAfter || len(a.suspects)+len(b.suspects) > maxSuspects {
+		return false
+	}
+	together := a.began.Sub(b.began).Abs() <= sameFaultWithin || a.isEpisodeOf(b) || b.isEpisodeOf(a)
+	return together && a.isRelated(b)
+}
+
+func (x *Open) isRelated(other *Open) bool {
+	return slices.ContainsFunc(x.suspects, func(s *suspect) bool { return slices.ContainsFunc(other.suspects, s.isRelated) })
+}
+
+// isEpisodeOf reports whether the incident has only singled out an endpoint for a moment during another one.
+func (x *Open) isEpisodeOf(other *Open) bool {
+	s := x.culprit()
+	during := x.began.After(other.began) && x.began.Before(other.current)
+	return during && s.latest.Kind == model.CulpritEndpoint && s.shown < separateAfter
+}
+
+// update notes whether the incident is current, and what its witnesses say about its end.
+func (x *Open) update(now time.Time, ends []culprit.Finding) {
+	x.cleared = !slices.ContainsFunc(x.suspects, func(s *suspect) bool { return s.isCurrent })
+	if !x.cleared {
+		x.current = now
+	}
+	for i := range ends {
+		if f := &ends[i]; x.involves(f.Service) {
+			x.faultEnds[f.Service] = later(x.faultEnds[f.Service], f.Since)
+			x.recovered = later(x.recovered, f.Since.Add(f.Recovery))
+		}
+	}
+}
+
+func (x *Open) involves(service string) bool {
+	return slices.ContainsFunc(x.suspects, func(s *suspect) bool { return s.involves(service) })
+}
+
+// culprit returns the root cause that has been current for the longest time. Time in which it has affected
+// calls counts double.
+func (x *Open) culprit() *suspect {
+	return slices.MaxFunc(x.suspects, func(a, b *suspect) int { return cmp.Compare(a.shown+a.affecting, b.shown+b.affecting) })
+}
+
+// Over reports whether none of its root causes has been current for QuietPeriod.
+func (x *Open) Over(now time.Time) bool { return now.Sub(x.current) >= QuietPeriod }
+
+// Open returns the incidents whose records have not been emitted.
+func (h *History) Open() []*Open { return slices.Clone(h.open) }
+
+// IsSymptom reports whether an incident is no longer current, and will become part of a longer one.
+func (h *History) IsSymptom(x *Open) bool {
+	return x.cleared && slices.ContainsFunc(h.open, func(other *Open) bool { return other.culprit().shown > x.culprit().shown && sameFault(x, other) })
+}
+
+// Remove forgets an incident.
+func (h *History) Remove(x *Open) {
+	h.open = slices.DeleteFunc(h.open, func(other *Open) bool { return other == x })
+}
+
+// Explaining returns the incident that explains what happens at an endpoint, or nil.
+func (h *History) Explaining(service, endpoint string) (best *Open) {
+	bestRank := 0
+	for _, x := range h.open {
+		rank := 0
+		if x.involves(service) {
+			rank = 1 + closeness(&x.culprit().latest, service, endpoint)
+		}
+		if rank > bestRank {
+			best = x
+			bestRank = rank
+		}
+	}
+	return best
+}
+
+// closeness is 2 for the culprit's endpoint, 1 for another endpoint of its service, and otherwise 0.
+func closeness(c *model.RootCause, service, endpoint string) int {
+	switch {
+	case c.Service != service:
+		return 0
+	case c.Endpoint != endpoint:
+		return 1
+	}
+	return 2
+}
+
+// times returns when the fault ended, and when calls were back to normal. The second is zero if they are not.
+func (x *Open) times() (ended, recovered time.Time) {
+	s := x.culprit()
+	reported := x.faultEnds[s.latest.Service]
+	switch isKnown := s.current.Sub(reported) <= maxReportLag && !reported.Before(x.began); {
+	case isKnown && (x.cleared || x.onlyLeftovers(s)):
+		ended = earlier(reported, x.current)
+	case x.cleared:
+		ended = x.current
+	default:
+		return x.current, time.Time{}
+	}
+	return ended, later(ended, earlier(x.recovered, x.current))
+}
+
+// onlyLeftovers reports whether the culprit is gone, and the root causes that are still current affect no call.
+func (x *Open) onlyLeftovers(main *suspect) bool {
+	return !slices.ContainsFunc(x.suspects, func(s *suspect) bool {
+		return s.isCurrent && (s == main || len(s.latest.Affected) > 0)
+	})
+}
+
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}

@@ -1,0 +1,145 @@
+package incident_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/culprit"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
+)
+
+var noon = time.Date(2027, 1, 9, 12, 0, 0, 0, time.UTC)
+
+func second(n int) time.Time { return noon.Add(time.Duration(n) * time.Second) }
+
+// A showing is a root cause that is current from one second until just before another.
+type showing struct {
+	from, to int
+	cause    model.RootCause
+}
+
+// failing returns the root cause that the last service of a path has been failing since the given second.
+func failing(since int, path ...string) model.RootCause {
+	service := path[len(path)-1]
+	return model.RootCause{
+		Kind: model.CulpritService, Service: service, LookAt: service, Cause: model.CauseFailing, Since: second(since),
+		Affected: path[:1], Through: path[1 : len(path)-1], Paths: [][]string{path}, Members: 2,
+	}
+}
+
+func badPod(since int, service, pod string) model.RootCause {
+	return model.RootCause{Kind: model.CulpritEndpoint, Service: service, Endpoint: pod, LookAt: pod, Since: second(since), Members: 2}
+}
+
+// replay returns the records that a History has made after five minutes.
+func replay(showings []showing, ends func(at int) []culprit.Finding) (records []*incident.Record) {
+	var h incident.History
+	for at := range 300 {
+		var causes []model.RootCause
+		for _, s := range showings {
+			if s.from <= at && at < s.to {
+				causes = append(causes, s.cause)
+			}
+		}
+		h.Observe(second(at), causes, ends(at))
+		for _, x := range h.Open() {
+			if x.Over(second(at)) {
+				h.Remove(x)
+				records = append(records, x.Record(nil))
+			}
+		}
+	}
+	return records
+}
+
+func noEnds(int) []culprit.Finding { return nil }
+
+func TestOneFaultIsOneIncident(t *testing.T) {
+	db, orders := failing(0, "web", "orders", "db"), failing(0, "web", "orders")
+	for _, tt := range []struct {
+		name     string
+		showings []showing
+		want     []string
+	}{
+		{"a victim is blamed first", []showing{{2, 5, orders}, {5, 30, db}}, []string{"db"}},
+		{"and for a moment beside the culprit", []showing{{2, 30, db}, {2, 5, orders}, {28, 33, orders}}, []string{"db"}},
+		{"a pod is left over", []showing{{2, 30, db}, {30, 45, badPod(0, "db", "db-1")}}, []string{"db"}},
+		{"a relapse", []showing{{2, 10, db}, {18, 30, db}}, []string{"db"}},
+		{"the same fault twice", []showing{{2, 10, db}, {40, 50, failing(38, "web", "orders", "db")}}, []string{"db", "db"}},
+		{"two faults on one path", []showing{{2, 30, db}, {2, 31, orders}}, []string{"db", "orders"}},
+		{"two unrelated faults", []showing{{2, 5, failing(0, "web", "mail")}, {5, 30, db}}, []string{"mail", "db"}},
+		{"an outage beside an old bad pod", []showing{{2, 100, badPod(0, "db", "db-1")}, {100, 105, failing(99, "orders", "db")}}, []string{"db-1", "db"}},
+	} {
+		var got []string
+		for _, r := range replay(tt.showings, noEnds) {
+			got = append(got, r.RootCause.LookAt)
+		}
+		if !slices.Equal(got, tt.want) {
+			t.Errorf("%s: the culprits are %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestIncidentHasTheTimesThatItsWitnessesReport(t *testing.T) {
+	ends := func(at int) []culprit.Finding {
+		if at < 27 || at > 31 {
+			return nil
+		}
+		return []culprit.Finding{
+			{Service: "db", Since: second(20), Recovery: time.Second},
+			{Service: "orders", Since: second(22), Recovery: 2 * time.Second},
+			{Service: "mail", Since: second(26)},
+		}
+	}
+	records := replay([]showing{{3, 15, failing(0, "web", "orders", "db")}, {15, 28, failing(1, "orders", "db")}}, ends)
+	if len(records) != 1 {
+		t.Fatalf("there are %d records", len(records))
+	}
+	r := records[0]
+	if got, want := []time.Time{r.Began, r.Ended, r.Recovered}, []time.Time{second(0), second(20), second(24)}; !slices.Equal(got, want) {
+		t.Errorf("the times are %v, want %v", got, want)
+	}
+	if want := "db was failing; that affected orders and web, through orders: look at db"; r.Summary != want || r.Cut {
+		t.Errorf("the record is %+v, want the summary %q", r, want)
+	}
+}
+
+func TestRootCauseKeepsItsStartAndWording(t *testing.T) {
+	var h incident.History
+	says := func(at, since int, cause model.Cause) string {
+		c := failing(since, "web", "db")
+		c.Cause = cause
+		return h.Observe(second(at), []model.RootCause{c}, nil)[0].Says
+	}
+	first := says(2, 0, model.CauseUnresponsive)
+	for at := 3; at < 40; at++ {
+		cause := model.CauseUnresponsive
+		if at%10 >= 7 {
+			cause = model.CauseOverloaded
+		}
+		if got := says(at, at%3, cause); got != first {
+			t.Fatalf("after %d s the sentence is %q, but it was %q", at, got, first)
+		}
+	}
+	if got := says(60, 0, model.CauseFailing); got == first {
+		t.Errorf("the sentence is still %q, although the fault has changed", got)
+	}
+}
+
+func TestIncidentsAreBounded(t *testing.T) {
+	var h incident.History
+	for at := range 1000 {
+		name := second(at).String()
+		h.Observe(noon, []model.RootCause{failing(0, "web", name)}, nil)
+	}
+	x := h.Open()[0]
+	for range 1000 {
+		x.Add(&incident.Record{Service: "db", Course: []incident.Point{{At: time.Second}}})
+	}
+	r := x.Record(nil)
+	if len(h.Open()) > 100 || len(r.Details) != incident.MaxDetails-1 || r.Details[0].Course != nil {
+		t.Errorf("%d incidents are open, and one has %d details", len(h.Open()), len(r.Details))
+	}
+}

@@ -1,0 +1,127 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"log/slog"
+	"slices"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/culprit"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
+)
+
+// This file keeps the history of the root causes, and emits the record of each incident.
+
+// FollowRootCauses must be called in each tick, with the current root causes, the findings of the kind
+// culprit.Ended, and all endpoints in use. It returns the root causes as they are to be shown.
+func (w *Watcher) FollowRootCauses(causes []model.RootCause, ends []culprit.Finding, endpoints iter.Seq[*Endpoint]) []model.RootCause {
+	w.ends = ends
+	shown := w.history.Observe(w.at, causes, ends)
+	for _, x := range w.history.Open() {
+		if x.Over(w.at) {
+			w.conclude(x, endpoints)
+		}
+	}
+	return shown
+}
+
+// FollowOwnFindings is FollowRootCauses for a process without a cluster.
+func (w *Watcher) FollowOwnFindings(endpoints iter.Seq[*Endpoint]) {
+	var reports []culprit.Report
+	for _, f := range w.Findings() {
+		reports = append(reports, culprit.Report{Member: w.Member.Name, Finding: f})
+	}
+	w.FollowRootCauses(culprit.Roots(reports), culprit.Ends(reports), endpoints)
+}
+
+// EndIncidents emits the records of all incidents, because the ticks stop. End must have been called for
+// each endpoint.
+func (w *Watcher) EndIncidents() {
+	w.history.Settle()
+	for _, x := range w.history.Open() {
+		w.history.Remove(x)
+		w.emit(x.Record(nil))
+	}
+}
+
+// conclude emits the record of an incident. It does not wait for restrictions that are lifted gradually.
+func (w *Watcher) conclude(x *incident.Open, endpoints iter.Seq[*Endpoint]) {
+	for e := range endpoints {
+		if r := w.interim(e); r != nil && w.explaining(r) == x {
+			w.file(e, e.history.incidents.Conclude())
+		}
+	}
+	w.history.Remove(x)
+	w.emit(x.Record(nil))
+}
+
+// file adds the final record of an endpoint to the incident that explains it, or else emits it. r may be nil.
+func (w *Watcher) file(e *Endpoint, r *incident.Record) {
+	if r == nil {
+		return
+	}
+	w.complete(e, r)
+	if x := w.explaining(r); x != nil {
+		x.Add(r)
+	} else if incident.StandsAlone(r) && !e.history.incidents.IsRemainder(r) {
+		w.emit(r)
+	}
+}
+
+// explaining returns the incident that explains the record of an endpoint, or nil.
+func (w *Watcher) explaining(r *incident.Record) *incident.Open {
+	return cmp.Or(w.history.Explaining(r.Service, r.Endpoint), w.history.Explaining(r.Culprit.Dependency(), ""))
+}
+
+// Ongoing returns an interim record of each incident whose final record has not been emitted.
+func (w *Watcher) Ongoing(endpoints iter.Seq[*Endpoint]) (all []incident.Record) {
+	details := map[*incident.Open][]incident.Record{}
+	for e := range endpoints {
+		r := w.interim(e)
+		if r == nil {
+			continue
+		}
+		if x := w.explaining(r); x != nil {
+			details[x] = append(details[x], *r)
+		} else if incident.StandsAlone(r) && !e.history.incidents.IsRemainder(r) {
+			r.ID = r.Member + "/ongoing/" + r.Service + "/" + r.Endpoint
+			all = append(all, *r)
+		}
+	}
+	for _, x := range slices.DeleteFunc(w.history.Open(), w.history.IsSymptom) {
+		r := x.Record(details[x])
+		w.sign(r)
+		r.ID = fmt.Sprint(r.Member, "/ongoing/", r.RootCause.Service, "/", r.RootCause.LookAt, "/", r.Began.Unix())
+		r.Ongoing = true
+		r.Cut = false
+		all = append(all, *r)
+	}
+	return all
+}
+
+// sign fills in the process that has made a record.
+func (w *Watcher) sign(r *incident.Record) {
+	r.Member = w.Member.Name
+	r.Program = w.Member.Program
+	if w.Member.Addr != nil {
+		r.Addr = w.Member.Addr()
+	}
+	r.Zone = w.Zone
+	r.Alone = w.Cluster == nil
+}
+
+// emit passes the record of a finished incident to the log and the hook.
+func (w *Watcher) emit(r *incident.Record) {
+	w.sign(r)
+	r.ID = fmt.Sprint(w.Member.Name, "/", w.Member.records.Add(1))
+	if w.Log != nil {
+		level := w.Level
+		if r.Shadow { // these records are what shadow mode is run for
+			level = slog.LevelInfo
+		}
+		w.log(level, "record of an incident of an endpoint", r.Attrs()...)
+	}
+	w.Record(r)
+}
