@@ -26,7 +26,7 @@ type application struct {
 	children  []*program.Process
 	pods      [tierCount][]processSet
 	frontends []*grpc.ClientConn
-	hangsUp bool // see scenario.hangsUp
+	hangsUp   bool // see scenario.hangsUp
 }
 
 // start starts the tiers, beginning with the leaves. Call close even if it fails.

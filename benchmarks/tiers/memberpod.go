@@ -33,7 +33,7 @@ var memberClient = client{name: "default-cluster", policy: withDefaults, cluster
 type view struct {
 	RootCauses []gossip.RootCause
 	Statuses   []failover.Status // of the services that it calls
-	Incidents []gossip.Incident // only their root causes and times
+	Incidents  []gossip.Incident // only their root causes and times
 }
 
 // A memberPod is the state of such a pod. All of it lasts as long as the process.

@@ -13,7 +13,7 @@ type scenario struct {
 	culprit   string // a service, a pod or the job; empty if nothing is wrong
 	throttles bool   // the leaves call the provider for each request, and the fault lowers its limit
 	unguarded bool   // the leaves call the database without a group, so no member can name it
-	hangsUp bool // the clients have no deadline, but cancel their requests after that time
+	hangsUp   bool   // the clients have no deadline, but cancel their requests after that time
 	job       jobKind
 }
 

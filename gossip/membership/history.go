@@ -56,8 +56,8 @@ type Point struct {
 //	Recovered time.Time
 //	// RootCause has the culprit, and all programs that were affected at any time.
 //	RootCause RootCause
-//	// Details has the records of up to 31 further endpoints, without their Course. It is empty in a record
-//	// that was received from another member.
+//	// Details has the records of up to 11 further endpoints, without their Course. The counts of any others are
+//	// added to the last ones. It is empty in a record that was received from another member.
 //	Details []Incident
 //	// Summary states in one sentence what was wrong and what callers experienced, such as "eu is
 //	// unresponsive; calls go to us and succeed". Records of earlier releases lack this field and

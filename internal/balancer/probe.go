@@ -51,13 +51,16 @@ const (
 // FreeProbes paces the probes of an ejected endpoint that should not cost their calls. It is safe for concurrent use.
 type FreeProbes struct{ last atomic.Int64 }
 
-// Due reports whether a call may be such a probe now. If so, it starts a new interval. callers is the number of
-// replicas that call the service.
+// Due reports whether a call may be such a probe now. callers is the number of replicas that call the service.
 func (p *FreeProbes) Due(now, ejectedFor time.Duration, callers int) bool {
 	interval := min(max(ejectedFor/freeProbeAgeDivisor, minFreeProbeInterval), maxFreeProbeInterval)
 	interval *= time.Duration(max(callers/freeProbeCallers, 1))
-	last := p.last.Load()
-	return min(now-time.Duration(last), ejectedFor) >= interval && p.last.CompareAndSwap(last, int64(now))
+	return min(now-time.Duration(p.last.Load()), ejectedFor) >= interval
+}
+
+// Take starts a new interval. Of the concurrent calls that have found a probe due, it returns true for one.
+func (p *FreeProbes) Take(now time.Duration) bool {
+	return now-time.Duration(p.last.Swap(int64(now))) >= minFreeProbeInterval
 }
 
 // earlyProbeInterval is the shortest time between two early probes by a member. It limits the load

@@ -12,13 +12,15 @@ import (
 
 // This file builds the record of an incident from its root cause and the records of single endpoints.
 
-// MaxDetails is how many endpoints a record describes.
-const MaxDetails = 32
+// MaxDetails is how many endpoints a record describes. It keeps a log line below the 16 KiB at which container
+// runtimes split it.
+const MaxDetails = 12
 
-// Add adds the record of an endpoint to the incident. Beyond MaxDetails, the least affected one is dropped.
+// Add adds the record of an endpoint to the incident.
 func (x *Open) Add(detail *Record) { x.details = x.mostAffected(append(x.details, *detail)) }
 
 // mostAffected sorts the records of endpoints, those of the culprit first, and returns MaxDetails of them.
+// The counts of the others are added to the last of those, preferably to one of the same service.
 func (x *Open) mostAffected(details []Record) []Record {
 	c := &x.culprit().latest
 	slices.SortStableFunc(details, func(a, b Record) int {
@@ -27,14 +29,25 @@ func (x *Open) mostAffected(details []Record) []Record {
 			cmp.Compare(b.Calls.Failed+b.Calls.Refused, a.Calls.Failed+a.Calls.Refused),
 		)
 	})
-	return details[:min(len(details), MaxDetails)]
+	kept := details[:min(len(details), MaxDetails)]
+	for i := len(kept); i < len(details); i++ {
+		into := &kept[len(kept)-1]
+		for j := range kept {
+			if kept[j].Service == details[i].Service && kept[j].Shadow == details[i].Shadow {
+				into = &kept[j]
+			}
+		}
+		AddCalls(&into.Calls, &details[i].Calls)
+		AddWould(&into.Would, &details[i].Would)
+	}
+	return kept
 }
 
 // Record returns the record of the incident so far, in which the caller must still fill in the member.
 // interim has the records of endpoints that are still affected.
 func (x *Open) Record(interim []Record) *Record {
 	c := x.culprit().total
-	c.Since = recordTime(x.began)
+	c.Since = recordTime(x.began())
 	c.Says = culprit.Recap(&c)
 	r := Record{
 		Version: Version, Service: c.Service, Endpoint: c.Endpoint, Summary: c.Says, Cause: c.Cause, LowestPhi: 1,
@@ -44,7 +57,7 @@ func (x *Open) Record(interim []Record) *Record {
 		r = details[0]
 		r.Course = shiftCourse(r.Course, r.Began.Sub(c.Since))
 		for _, d := range details[1:] {
-			d.Course = nil // Log lines have the details, and must stay short.
+			d.Course = nil // Log lines have the details.
 			r.Details = append(r.Details, d)
 		}
 	}

@@ -18,8 +18,10 @@ const (
 	sameFaultWithin = 10 * time.Second
 	// separateAfter is for how long two incidents must overlap to count as two faults.
 	separateAfter = 8 * time.Second
-	// maxReportLag is by how much a root cause can outlast the end that its witnesses report.
-	maxReportLag = 30 * time.Second
+	// maxReportLag is by how much a root cause can outlast the end that its witnesses report. An earlier end is
+	// only that of some of them. One that affects no call lasts longer, since few attempts can show its end.
+	maxReportLag         = 12 * time.Second
+	maxHarmlessReportLag = 30 * time.Second
 
 	// maxOpen and maxSuspects bound the memory, whatever other members announce.
 	maxOpen     = 32
@@ -28,16 +30,16 @@ const (
 
 // History follows the root causes that one process knows. The zero History is ready for use.
 type History struct {
-	at   time.Time // of the last observation
-	open []*Open   // in the order in which they appeared
+	at     time.Time  // of the last observation
+	open   []*Open    // in the order in which they appeared
+	closed []*suspect // the last maxOpen root causes whose records have been emitted
 }
 
 // Open is an incident whose record has not been emitted yet.
 type Open struct {
 	suspects []*suspect // at least one
-	began    time.Time
-	current  time.Time // when one of its root causes was last current
-	cleared  bool      // none of them is current now
+	current  time.Time  // when one of its root causes was last current
+	cleared  bool       // none of them is current now
 
 	// accompanied is for how long it has been current together with a related incident.
 	accompanied time.Duration
@@ -92,8 +94,13 @@ func (h *History) suspectFor(now time.Time, c *model.RootCause) *suspect {
 		}
 	}
 	s := newSuspect(now, c)
+	for _, old := range h.closed {
+		if KeyOf(&old.latest) == KeyOf(c) {
+			s.notBefore = old.current // Its witnesses may have kept their start while another root cause hid it.
+		}
+	}
 	if len(h.open) < maxOpen {
-		h.open = append(h.open, &Open{suspects: []*suspect{s}, began: earlier(c.Since, now), faultEnds: map[string]time.Time{}})
+		h.open = append(h.open, &Open{suspects: []*suspect{s}, faultEnds: map[string]time.Time{}})
 	}
 	return s
 }
@@ -106,7 +113,6 @@ func (h *History) merge(x *Open) {
 	}
 	into := h.open[i]
 	into.suspects = slices.Concat(into.suspects, x.suspects)
-	into.began = earlier(into.began, x.began)
 	into.cleared = into.cleared && x.cleared
 	into.current = later(into.current, x.current)
 	into.recovered = later(into.recovered, x.recovered)
@@ -114,7 +120,7 @@ func (h *History) merge(x *Open) {
 		into.faultEnds[service] = later(into.faultEnds[service], at)
 	}
 	into.details = into.mostAffected(slices.Concat(into.details, x.details))
-	h.Remove(x)
+	h.open = slices.DeleteFunc(h.open, func(other *Open) bool { return other == x })
 }
 
 // sameFault reports whether two incidents began together at related services, and have hardly overlapped.
@@ -123,7 +129,7 @@ func sameFault(a, b *Open) bool {
 	if overlap >= separateAfter || len(a.suspects)+len(b.suspects) > maxSuspects {
 		return false
 	}
-	together := a.began.Sub(b.began).Abs() <= sameFaultWithin || a.isEpisodeOf(b) || b.isEpisodeOf(a)
+	together := a.began().Sub(b.began()).Abs() <= sameFaultWithin || a.isEpisodeOf(b) || b.isEpisodeOf(a)
 	return together && a.isRelated(b)
 }
 
@@ -131,11 +137,12 @@ func (x *Open) isRelated(other *Open) bool {
 	return slices.ContainsFunc(x.suspects, func(s *suspect) bool { return slices.ContainsFunc(other.suspects, s.isRelated) })
 }
 
-// isEpisodeOf reports whether the incident has only singled out an endpoint for a moment during another one.
+// isEpisodeOf reports whether the incident has only singled out an endpoint for a moment during a wider fault.
 func (x *Open) isEpisodeOf(other *Open) bool {
 	s := x.culprit()
-	during := x.began.After(other.began) && x.began.Before(other.current)
-	return during && s.latest.Kind == model.CulpritEndpoint && s.shown < separateAfter
+	during := x.began().After(other.began()) && x.began().Before(other.current)
+	brief := s.latest.Kind == model.CulpritEndpoint && s.shown < separateAfter
+	return during && brief && other.culprit().latest.Kind != model.CulpritEndpoint
 }
 
 // update notes whether the incident is current, and what its witnesses say about its end.
@@ -162,6 +169,11 @@ func (x *Open) culprit() *suspect {
 	return slices.MaxFunc(x.suspects, func(a, b *suspect) int { return cmp.Compare(a.shown+a.affecting, b.shown+b.affecting) })
 }
 
+// began returns the earliest start of its root causes.
+func (x *Open) began() time.Time {
+	return slices.MinFunc(x.suspects, func(a, b *suspect) int { return a.start().Compare(b.start()) }).start()
+}
+
 // Over reports whether none of its root causes has been current for QuietPeriod.
 func (x *Open) Over(now time.Time) bool { return now.Sub(x.current) >= QuietPeriod }
 
@@ -173,8 +185,10 @@ func (h *History) IsSymptom(x *Open) bool {
 	return x.cleared && slices.ContainsFunc(h.open, func(other *Open) bool { return other.culprit().shown > x.culprit().shown && sameFault(x, other) })
 }
 
-// Remove forgets an incident.
+// Remove forgets an incident whose record has been emitted.
 func (h *History) Remove(x *Open) {
+	h.closed = append(h.closed, x.suspects...)
+	h.closed = slices.Delete(h.closed, 0, max(len(h.closed)-maxOpen, 0))
 	h.open = slices.DeleteFunc(h.open, func(other *Open) bool { return other == x })
 }
 
@@ -209,7 +223,11 @@ func closeness(c *model.RootCause, service, endpoint string) int {
 func (x *Open) times() (ended, recovered time.Time) {
 	s := x.culprit()
 	reported := x.faultEnds[s.latest.Service]
-	switch isKnown := s.current.Sub(reported) <= maxReportLag && !reported.Before(x.began); {
+	maxLag := maxReportLag
+	if len(s.latest.Affected) == 0 {
+		maxLag = maxHarmlessReportLag
+	}
+	switch isKnown := s.current.Sub(reported) <= maxLag && !reported.Before(x.began()); {
 	case isKnown && (x.cleared || x.onlyLeftovers(s)):
 		ended = earlier(reported, x.current)
 	case x.cleared:

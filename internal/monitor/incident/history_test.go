@@ -70,6 +70,7 @@ func TestOneFaultIsOneIncident(t *testing.T) {
 		{"the same fault twice", []showing{{2, 10, db}, {40, 50, failing(38, "web", "orders", "db")}}, []string{"db", "db"}},
 		{"two faults on one path", []showing{{2, 30, db}, {2, 31, orders}}, []string{"db", "orders"}},
 		{"two unrelated faults", []showing{{2, 5, failing(0, "web", "mail")}, {5, 30, db}}, []string{"mail", "db"}},
+		{"a second bad pod", []showing{{2, 200, badPod(0, "db", "db-1")}, {100, 106, badPod(97, "db", "db-2")}}, []string{"db-2", "db-1"}},
 		{"an outage beside an old bad pod", []showing{{2, 100, badPod(0, "db", "db-1")}, {100, 105, failing(99, "orders", "db")}}, []string{"db-1", "db"}},
 	} {
 		var got []string
@@ -106,6 +107,21 @@ func TestIncidentHasTheTimesThatItsWitnessesReport(t *testing.T) {
 	}
 }
 
+func TestIncidentsOfOneCulpritDoNotOverlap(t *testing.T) {
+	db := failing(0, "web", "db")
+	records := replay([]showing{{0, 20, db}, {35, 60, db}}, noEnds)
+	if len(records) != 2 || records[1].Began.Before(records[0].Ended) {
+		t.Errorf("the records are %+v", records)
+	}
+}
+
+func TestLaterWitnessesCorrectAWrongClock(t *testing.T) {
+	records := replay([]showing{{2, 3, failing(-3600, "web", "db")}, {3, 20, failing(0, "web", "db")}}, noEnds)
+	if len(records) != 1 || !records[0].Began.Equal(noon) {
+		t.Errorf("the records are %+v", records)
+	}
+}
+
 func TestRootCauseKeepsItsStartAndWording(t *testing.T) {
 	var h incident.History
 	says := func(at, since int, cause model.Cause) string {
@@ -136,10 +152,17 @@ func TestIncidentsAreBounded(t *testing.T) {
 	}
 	x := h.Open()[0]
 	for range 1000 {
-		x.Add(&incident.Record{Service: "db", Course: []incident.Point{{At: time.Second}}})
+		x.Add(&incident.Record{Service: "db", Calls: incident.Calls{Wanted: 1}, Course: []incident.Point{{At: time.Second}}})
 	}
 	r := x.Record(nil)
 	if len(h.Open()) > 100 || len(r.Details) != incident.MaxDetails-1 || r.Details[0].Course != nil {
 		t.Errorf("%d incidents are open, and one has %d details", len(h.Open()), len(r.Details))
+	}
+	var sum incident.Calls
+	for _, e := range incident.Endpoints(r) {
+		incident.AddCalls(&sum, &e.Calls)
+	}
+	if sum.Wanted != 1000 {
+		t.Errorf("the record counts %d of 1000 calls", sum.Wanted)
 	}
 }

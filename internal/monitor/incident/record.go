@@ -52,8 +52,8 @@ type Record struct {
 
 	// RootCause has the culprit, and all programs that were affected at any time.
 	RootCause model.RootCause `json:"root_cause,omitzero"`
-	// Details has the records of up to 31 further endpoints, without their Course. It is empty in a record
-	// that was received from another member.
+	// Details has the records of up to 11 further endpoints, without their Course. The counts of any others are
+	// added to the last ones. It is empty in a record that was received from another member.
 	Details []Record `json:"details,omitempty"`
 
 	// Summary states in one sentence what was wrong and what callers experienced, such as "eu is

@@ -42,11 +42,12 @@ type suspect struct {
 	shown     time.Duration // for how long it has been current
 	affecting time.Duration // for how much of that calls have failed or waited
 
+	notBefore, appeared   time.Time // the bounds of its start
 	causeFrom, causeUntil time.Time // when the cause in latest was first and last reported
 }
 
 func newSuspect(now time.Time, c *model.RootCause) *suspect {
-	return &suspect{latest: *c, causeFrom: now, causeUntil: now}
+	return &suspect{latest: *c, appeared: now, causeFrom: now, causeUntil: now}
 }
 
 // observe takes the root cause as the members report it now, and returns it as it is to be shown.
@@ -67,6 +68,9 @@ func (s *suspect) observe(now time.Time, took time.Duration, reported *model.Roo
 	}
 	return c
 }
+
+// start returns when its fault began, as far as the reports of other clocks are plausible.
+func (s *suspect) start() time.Time { return later(earlier(s.latest.Since, s.appeared), s.notBefore) }
 
 // steadyCause returns the cause to show. Another one takes over only when it has lasted as long, since the
 // symptom of one fault changes as breakers and limits respond to it.

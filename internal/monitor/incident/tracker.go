@@ -191,9 +191,15 @@ func (t *Tracker) Conclude() *Record {
 	return t.split()
 }
 
-// IsRemainder reports whether a record has only the rest of a restriction whose incident has been concluded.
+// maxRemainder is how long it can take to lift the restrictions of an incident.
+const maxRemainder = 2 * time.Minute
+
+// IsRemainder reports whether a record has only the gradual end of a restriction whose incident has been concluded.
 func (t *Tracker) IsRemainder(r *Record) bool {
-	return r.Override == "" && r.Began.Equal(recordTime(t.concludedAt))
+	if !r.Began.Equal(recordTime(t.concludedAt)) || r.Ended.Sub(r.Began) > maxRemainder {
+		return false
+	}
+	return r.Override == "" && r.Cause != model.CauseHealthCheck && r.Callers.Impact != model.ImpactFailing
 }
 
 // Ongoing returns an interim record of the incident that is not over yet, or nil if there is none. It

@@ -90,11 +90,11 @@ func (r *Record) AdmitsProbe(now time.Duration, k probing.Kind, ejectionProbe bo
 	return t.probes.Admits(now, k, a.FleetSize, ejectionProbe), t.probes.Unresponsive()
 }
 
-// FailureEndsCall reports whether a call of the given kind would probably be lost if it failed at the endpoint.
+// FailureEndsCall reports whether a call of the given kind would probably be lost if it failed as a probe.
 func (r *Record) FailureEndsCall(now time.Duration, k probing.Kind) bool {
 	t := r.lockTrouble()
 	defer r.unlockTrouble(t, now)
-	return t.probes.EndsCall(k)
+	return t.probes.ProbeEndsCall(k)
 }
 
 // BypassEvidence returns why AdmitsProbe withholds calls; see probing.Schedule.Evidence.

@@ -61,7 +61,8 @@ func splitByTime(records []*gossip.Incident) (runs [][]*gossip.Incident) {
 	slices.SortStableFunc(records, func(a, b *gossip.Incident) int { return a.Began.Compare(b.Began) })
 	var until time.Time
 	for _, r := range records {
-		if r.Began.Sub(until) > mergeGap {
+		if len(runs) == 0 || r.Began.Sub(until) > mergeGap {
+			until = r.Ended
 			runs = append(runs, nil)
 		}
 		runs[len(runs)-1] = append(runs[len(runs)-1], r)
@@ -134,7 +135,9 @@ func (g *Group) Headline() string {
 		return g.Parts[0].Headline()
 	}
 	lasted := duration(g.Ended.Sub(g.Began), g.ongoing)
-	if lag := g.Recovered.Sub(g.Ended); lag >= time.Second {
+	if g.Recovered.IsZero() && !g.ongoing {
+		lasted += " or longer"
+	} else if lag := g.Recovered.Sub(g.Ended); lag >= time.Second {
 		lasted += "; calls were back to normal " + clock.Format(lag) + " later"
 	}
 	return g.cause.Says + " (" + lasted + ")"

@@ -65,6 +65,7 @@ func TestGroups(t *testing.T) {
 		{"only a bystander", []gossip.Incident{bystander}, 0, []string{bank}},
 		{"details count", []gossip.Incident{detailed}, 20, []string{bank}},
 		{"a member has left meanwhile", []gossip.Incident{left, bystander}, 10, []string{bank}},
+		{"all members have left", []gossip.Incident{left}, 10, []string{"bank was unresponsive; that affected orders: look at bank (5 s or longer)"}},
 		{"it is not over", []gossip.Incident{ongoing}, 10, []string{"bank was unresponsive; that affected orders: look at bank (ongoing, 30 s so far)"}},
 		{
 			"several tiers", []gossip.Incident{direct, causedBy("bank", "web", blaming("w", "orders", behind("bank")))}, 20,

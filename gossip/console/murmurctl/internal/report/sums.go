@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
 // Sums has the call totals of several members.
@@ -104,16 +105,7 @@ func (s *GroupSums) add(c *gossip.IncidentCalls, members map[string]bool) {
 		s.members = map[string]bool{}
 	}
 	maps.Copy(s.members, members)
-	s.Wanted += c.Wanted
-	s.Attempts += c.Attempts
-	s.Failed += c.Failed
-	s.Retries += c.Retries
-	s.Refused += c.Refused
-	s.ByBreaker += c.ByBreaker
-	s.Held += c.Held
-	s.Denied += c.Denied
-	s.Diverted += c.Diverted
-	addClasses(&s.ByClass, &c.ByClass)
+	incident.AddCalls(&s.IncidentCalls, c)
 }
 
 // record adds what one member has recorded.
@@ -129,7 +121,7 @@ func (s *Sums) record(r *gossip.Incident) {
 		s.Overridden += clampedSub(r.Calls.Refused, r.Calls.ByBreaker)
 	}
 	s.rejecters |= rejectersOf(r)
-	s.would(&r.Would)
+	incident.AddWould(&s.Would, &r.Would)
 	if r.Calls.Attempts > 0 {
 		s.wouldHaveFailed += uint64(math.Round(float64(r.Would.Miss.Sent) * min(float64(r.Calls.Failed)/float64(r.Calls.Attempts), 1)))
 	} else {
@@ -143,7 +135,7 @@ func (s *Sums) add(o *Sums) {
 	s.Shadow.add(&o.Shadow.IncidentCalls, o.Shadow.members)
 	s.Enforcing.RejectedWhileDown += o.Enforcing.RejectedWhileDown
 	s.Shadow.RejectedWhileDown += o.Shadow.RejectedWhileDown
-	s.would(&o.Would)
+	incident.AddWould(&s.Would, &o.Would)
 	s.Overridden += o.Overridden
 	s.Callers.Add(o.Callers)
 	s.rejecters |= o.rejecters
@@ -169,24 +161,6 @@ func rejectedWhileDown(r *gossip.Incident) uint64 {
 		from = p.At
 	}
 	return min(uint64(n), r.Calls.Refused)
-}
-
-func (s *Sums) would(w *gossip.IncidentWould) {
-	s.Would.Refuse.OK += w.Refuse.OK
-	s.Would.Refuse.Failed += w.Refuse.Failed
-	s.Would.Hold.OK += w.Hold.OK
-	s.Would.Hold.Failed += w.Hold.Failed
-	s.Would.Divert += w.Divert
-	s.Would.Miss.Sent += w.Miss.Sent
-	s.Would.Miss.Lost += w.Miss.Lost
-	addClasses(&s.Would.ByClass, &w.ByClass)
-}
-
-func addClasses(to, n *gossip.ClassCounts) {
-	to.CriticalPlus += n.CriticalPlus
-	to.Critical += n.Critical
-	to.SheddablePlus += n.SheddablePlus
-	to.Sheddable += n.Sheddable
 }
 
 // Members returns how many members have recorded anything.
