@@ -172,25 +172,17 @@ linters:
           files:
             - "!$test"
             - "${config-path}/gossip/**"
-            - "${config-path}/otel/**"
             - "${config-path}/internal/cluster/member/**"
             - "${config-path}/internal/cluster/wire/**"
           deny:
             - pkg: github.com/murmuration-go/murmuration/internal/quota/client
             - pkg: github.com/murmuration-go/murmuration/internal/quota/quotaqueue
-        membership-needs-no-cluster: # otel imports it, and a program with telemetry need not have a cluster
+        inspect-needs-nothing: # every package imports it, and so may a program that only reads records
           files:
             - "!$test"
-            - "${config-path}/gossip/membership/**"
-          deny:
-            - pkg: github.com/murmuration-go/murmuration/gossip
-            - pkg: github.com/murmuration-go/murmuration/internal/cluster/member
-            - pkg: github.com/murmuration-go/murmuration/internal/cluster/wire
-            - pkg: github.com/murmuration-go/murmuration/internal/quota/client
-            - pkg: github.com/murmuration-go/murmuration/internal/quota/quotaqueue
-            - pkg: github.com/murmuration-go/murmuration/internal/quota/retryshare
-            - pkg: github.com/murmuration-go/murmuration/internal/cluster/network
-            - pkg: github.com/hashicorp
+            - "${config-path}/inspect/**"
+          allow:
+            - $gostd
         memberlist-only-in-gossip: # only gossip and its transports import memberlist
           files:
             - "!$test"

@@ -6,8 +6,8 @@ import (
 	failsafebudget "github.com/failsafe-go/failsafe-go/budget"
 	"golang.org/x/time/rate"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
 
@@ -17,7 +17,7 @@ var budgets = []subject{
 	{"murmuration", func(tb testing.TB) func() {
 		a := budget.New(clock.Now(), budget.Rules{Ratio: 2}, nil)
 		return func() {
-			a.FirstAttemptFast(coord.RetryAll)
+			a.FirstAttemptFast(inspect.RetryAll)
 			if _, ok := a.Take(clock.Now(), budget.Retry{}, .5); !ok {
 				tb.Error("not granted")
 			}
@@ -25,7 +25,7 @@ var budgets = []subject{
 	}},
 	{"murmuration-first-try", func(testing.TB) func() { // the common case, with a full bucket
 		a := budget.New(clock.Now(), budget.Rules{}, nil)
-		return func() { a.FirstAttemptFast(coord.RetryAll) }
+		return func() { a.FirstAttemptFast(inspect.RetryAll) }
 	}},
 	{"failsafe", func(tb testing.TB) func() {
 		b := failsafebudget.NewBuilder().WithMaxRate(1).Build().(concurrencyBudget)

@@ -13,8 +13,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
@@ -79,7 +79,7 @@ var refused = []subject{
 		// Keep the advice for a stalled endpoint in force.
 		s := clustertest.Of(upstream.NewService("svc"))
 		g := group(tb, failover.Config{Cluster: s})
-		s.Service.Endpoint("primary").Publish(model.Advice{Mode: coord.RetryNone, Tag: 1, Source: model.SourceCluster})
+		s.Service.Endpoint("primary").Publish(model.Advice{Mode: inspect.RetryNone, Tag: 1, Source: inspect.SourceCluster})
 		// By default the call would wait in the queue. This case measures the rejection itself.
 		ctx, fn := retry.WithFailFast(context.Background()), func(context.Context, failover.Endpoint) error { return nil }
 		return mustRefuse(tb, func() error { return g.Do(ctx, fn) })

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -29,20 +29,20 @@ func TestThrottlingAdmitsAFraction(t *testing.T) {
 	for _, phi := range []float64{0, .01, .25, .9} {
 		c := newAdvisor()
 		b := breaker.New("a", in(c))
-		c.publish(model.Advice{AdmitRatio: model.RatioOf(phi), Mode: coord.RetryNone, Source: model.SourceCluster})
+		c.publish(model.Advice{AdmitRatio: model.RatioOf(phi), Mode: inspect.RetryNone, Source: inspect.SourceCluster})
 		ran := times(n, b, nil)
 		if got := float64(ran) / n; math.Abs(got-phi) > 6*math.Sqrt(phi*(1-phi)/n)+1e-4 {
 			t.Errorf("phi %v let %v through", phi, got)
 		}
 		s := c.endpoint().Sample()
-		if s.Totals.Demand != n || s.Totals.OK != uint64(ran) || s.Tagged.Sent != uint64(ran) {
+		if s.Totals.Demand != n || s.Totals.OK != uint64(ran) || s.TaggedSent != uint64(ran) {
 			t.Errorf("of %d wanted and %d run, %+v was counted", n, ran, s)
 		}
 		state := breaker.Dimmed
 		if phi == 0 {
 			state = breaker.Open
 		}
-		if b.State() != state || b.Status().Phi != model.RatioOf(phi).Float() {
+		if b.State() != state || b.Status().AdmitRatio != model.RatioOf(phi).Float() {
 			t.Errorf("the status is %+v", b.Status())
 		}
 	}
@@ -50,10 +50,10 @@ func TestThrottlingAdmitsAFraction(t *testing.T) {
 
 func TestRefusalHasSourceAndEvidence(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		evidence := breaker.Evidence{Steward: "m3", State: "dim", Failures: 9, Outcomes: 10, Reporters: 4}
+		evidence := inspect.Evidence{Aggregator: "m3", State: "dim", Failures: 9, Outcomes: 10, Reporters: 4}
 		for _, early := range []bool{false, true} { // early: the advice is published before the breaker exists
 			c := newAdvisor()
-			a := model.Advice{Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: evidence, AsOf: clock.Now() - 3*time.Second}
+			a := model.Advice{Mode: inspect.RetryNone, Source: inspect.SourceCluster, Evidence: evidence, AsOf: clock.Now() - 3*time.Second}
 			if early {
 				c.publish(a)
 			}
@@ -66,10 +66,10 @@ func TestRefusalHasSourceAndEvidence(t *testing.T) {
 			if !errors.As(err, &e) || !errors.Is(err, breaker.ErrOpen) {
 				t.Fatalf("published early %v: refused with %v", early, err)
 			}
-			if e.Service != "svc" || e.Endpoint != "a" || e.Source != breaker.SourceCluster || e.Age != 3*time.Second || e.Evidence != evidence || e.Retry {
+			if e.Service != "svc" || e.Endpoint != "a" || e.Source != inspect.SourceCluster || e.Age != 3*time.Second || e.Evidence != evidence || e.Retry {
 				t.Errorf("published early %v: the refusal is %+v", early, e)
 			}
-			if st := b.Status(); st.Source != breaker.SourceCluster || st.Age != 3*time.Second || st.Evidence != evidence || st.Retries != breaker.RetryNone {
+			if st := b.Status(); st.Source != inspect.SourceCluster || st.Age != 3*time.Second || st.Evidence != evidence || st.Retries != inspect.RetryNone {
 				t.Errorf("the status is %+v", st)
 			}
 		}
@@ -80,9 +80,9 @@ func TestRefusalHasSourceAndEvidence(t *testing.T) {
 // force, and restarts with empty counts when the advice ends.
 func TestAdviceBypassesLocalBreaker(t *testing.T) {
 	for _, a := range []model.Advice{
-		{AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio, Source: model.SourceCluster},
-		{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster},
-		{AdmitRatio: model.AdmitAll, Source: model.SourceOperator}, // forced closed by an override
+		{AdmitRatio: model.AdmitAll, Mode: inspect.RetryRatio, Source: inspect.SourceCluster},
+		{AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone, Source: inspect.SourceCluster},
+		{AdmitRatio: model.AdmitAll, Source: inspect.SourceOperator}, // forced closed by an override
 	} {
 		c := newAdvisor()
 		b := breaker.New("a", in(c))
@@ -95,7 +95,7 @@ func TestAdviceBypassesLocalBreaker(t *testing.T) {
 		if got := times(row-1, b, errDown); got != row-1 || b.State() != breaker.Closed {
 			t.Errorf("%v: what came before or under the advice was counted: %d ran", a.Mode, got)
 		}
-		if got := times(row-1, b, errDown); got != 1 || b.State() != breaker.Open || b.Status().Phi != 0 {
+		if got := times(row-1, b, errDown); got != 1 || b.State() != breaker.Open || b.Status().AdmitRatio != 0 {
 			t.Errorf("%v: then %d ran, %v", a.Mode, got, b.State())
 		}
 		c.publish(a) // advice also overrules an open local breaker
@@ -157,13 +157,13 @@ func TestRetriesUnderAdvice(t *testing.T) {
 	for _, tc := range []struct {
 		advice  model.Advice
 		goes    bool
-		mode    breaker.Mode
-		refused breaker.Source
+		mode    inspect.RetryMode
+		refused inspect.Source
 	}{
-		{advice: model.Advice{AdmitRatio: model.AdmitAll}, goes: true, mode: breaker.RetryAll},
-		{advice: model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio, Source: model.SourceCluster}, goes: true, mode: breaker.RetryRatio},
-		{advice: model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster}, mode: breaker.RetryNone, refused: breaker.SourceCluster},
-		{advice: model.Advice{AdmitRatio: model.RatioOf(.9), Mode: coord.RetryNone, Source: model.SourceOperator}, mode: breaker.RetryNone, refused: breaker.SourceOperator},
+		{advice: model.Advice{AdmitRatio: model.AdmitAll}, goes: true, mode: inspect.RetryAll},
+		{advice: model.Advice{AdmitRatio: model.AdmitAll, Mode: inspect.RetryRatio, Source: inspect.SourceCluster}, goes: true, mode: inspect.RetryRatio},
+		{advice: model.Advice{AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone, Source: inspect.SourceCluster}, mode: inspect.RetryNone, refused: inspect.SourceCluster},
+		{advice: model.Advice{AdmitRatio: model.RatioOf(.9), Mode: inspect.RetryNone, Source: inspect.SourceOperator}, mode: inspect.RetryNone, refused: inspect.SourceOperator},
 	} {
 		c := newAdvisor()
 		b := breaker.New("a", in(c))
@@ -173,7 +173,7 @@ func TestRetriesUnderAdvice(t *testing.T) {
 			t.Errorf("%+v: retryable %v, %v", tc.advice, mode, err)
 		}
 		ran := false
-		err = b.DoAttempt(t.Context(), 2, func(context.Context) error { ran = true; return nil })
+		err = breaker.DoAttempt(t.Context(), b, 2, func(context.Context) error { ran = true; return nil })
 		var e *breaker.OpenError
 		if ran != tc.goes || ran == errors.As(err, &e) {
 			t.Errorf("%+v: a retry ran: %v; %v", tc.advice, ran, err)
@@ -194,7 +194,7 @@ func TestRetriesUnderARetryLoop(t *testing.T) {
 	b := breaker.New("a", in(c))
 	err := retry.Do(t.Context(), retry.Policy{BaseDelay: -1}, func(ctx context.Context) error {
 		return b.Do(ctx, func(context.Context) error {
-			c.publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster})
+			c.publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone, Source: inspect.SourceCluster})
 			return errDown
 		})
 	})
@@ -207,11 +207,11 @@ func TestRetriesUnderARetryLoop(t *testing.T) {
 func TestAllowUnderAdvice(t *testing.T) {
 	c := newAdvisor()
 	b := breaker.New("a", in(c))
-	c.publish(model.Advice{Mode: coord.RetryNone, Source: model.SourceCluster})
+	c.publish(model.Advice{Mode: inspect.RetryNone, Source: inspect.SourceCluster})
 	if done, err := b.Allow(); !errors.Is(err, breaker.ErrOpen) || done != nil {
 		t.Errorf("allowed under phi 0: %v", err)
 	}
-	c.publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone})
+	c.publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone})
 	done, err := b.Allow()
 	if err != nil {
 		t.Fatal(err)

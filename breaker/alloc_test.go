@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
@@ -29,7 +29,7 @@ func TestCallsDoNotAllocate(t *testing.T) {
 		"dimmed by the cluster": breaker.New("a", in(dimmed)),
 		"no room":               breaker.New("a", in(full)),
 	} {
-		dimmed.publish(model.Advice{Mode: coord.RetryNone, Source: model.SourceCluster})
+		dimmed.publish(model.Advice{Mode: inspect.RetryNone, Source: inspect.SourceCluster})
 		refused := name == "open" || name == "dimmed by the cluster" || name == "no room"
 		if name == "open" {
 			times(1, b, errDown)

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // TestClose checks that a breaker holds its endpoint until it is closed. Afterwards, calls
@@ -16,7 +16,7 @@ func TestClose(t *testing.T) {
 	c := newCluster()
 	first, second := breaker.New("a", in(c)), breaker.New("a", in(c))
 	e := c.Service.Endpoints()[0]
-	e.Publish(model.Advice{Mode: coord.RetryNone, Source: model.SourceCluster})
+	e.Publish(model.Advice{Mode: inspect.RetryNone, Source: inspect.SourceCluster})
 	first.Close()
 	first.Close() // does not close the second
 	c.Service.Forget(clock.Now())

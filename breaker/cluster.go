@@ -3,6 +3,7 @@ package breaker
 import (
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/publicname"
@@ -36,7 +37,7 @@ func (b *Breaker) logChange(c change) {
 	if c.to == Open {
 		phi = 0
 	}
-	b.log.Add(model.Decision{At: time.Now(), Endpoint: publicname.Of(b.config.Load().Service, b.endpoint), Source: SourceLocal, State: c.to.String(), Phi: phi, Retries: RetryAll, Evidence: c.evidence})
+	b.log.Add(model.Decision{At: time.Now(), Endpoint: publicname.Of(b.config.Load().Service, b.endpoint), Source: inspect.SourceLocal, State: c.to.String(), AdmitRatio: phi, Retries: inspect.RetryAll, Evidence: c.evidence})
 }
 
 // Pushback returns how long all members pause their retries at the endpoint's request, or 0 if

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -18,19 +18,19 @@ import (
 func TestHasten(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		b := breaker.New("a", breaker.Config{OpenTimeout: 10 * time.Second})
-		if b.Hasten() {
+		if breaker.RecordOf(b).Hasten(false) {
 			t.Error("a closed breaker has a probe to hasten")
 		}
 		times(row, b, errDown)
 		time.Sleep(500 * time.Millisecond)
-		if b.Hasten() || times(5, b, nil) != 0 {
+		if breaker.RecordOf(b).Hasten(false) || times(5, b, nil) != 0 {
 			t.Error("a probe went too soon")
 		}
 		time.Sleep(1)
 		if got := times(5, b, nil); got != 0 {
 			t.Errorf("%d calls ran that nobody had hastened", got)
 		}
-		if !b.Hasten() {
+		if !breaker.RecordOf(b).Hasten(false) {
 			t.Fatal("no probe after half a second")
 		}
 		if got := times(5, b, errDown); got != 1 || b.State() != breaker.Open {
@@ -40,7 +40,7 @@ func TestHasten(t *testing.T) {
 		if got := times(5, b, nil); got != 0 {
 			t.Errorf("%d calls ran before the open time was over", got)
 		}
-		if !b.Hasten() || times(5, b, nil) != 5 || b.State() != breaker.Closed {
+		if !breaker.RecordOf(b).Hasten(false) || times(5, b, nil) != 5 || b.State() != breaker.Closed {
 			t.Errorf("a probe that went well left it %v", b.State())
 		}
 	})
@@ -50,7 +50,7 @@ func TestHasten(t *testing.T) {
 // decided.
 func TestHastenRespectsAdvice(t *testing.T) {
 	for name, a := range map[string]model.Advice{
-		"retries are off": {AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster},
+		"retries are off": {AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone, Source: inspect.SourceCluster},
 		"frozen":          {AdmitRatio: model.AdmitAll, Frozen: true},
 	} {
 		virtualtime.Test(t, func(t *testing.T) {
@@ -59,7 +59,7 @@ func TestHastenRespectsAdvice(t *testing.T) {
 			times(row, b, errDown)
 			time.Sleep(2 * time.Second)
 			cl.endpoint().Publish(a)
-			if b.Hasten() {
+			if breaker.RecordOf(b).Hasten(false) {
 				t.Errorf("%s: hastened", name)
 			}
 		})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -30,7 +31,7 @@ func TestOpenErrorOfTheLocalMachine(t *testing.T) {
 			t.Errorf("%v does not say that nothing was sent", wrapped)
 		case !errors.As(wrapped, &netErr) || netErr.Timeout():
 			t.Error("a refusal passes for a timeout")
-		case e.Service != "payments" || e.Endpoint != "eu" || e.Source != breaker.SourceLocal || e.Phi != 0 || e.Retry:
+		case e.Service != "payments" || e.Endpoint != "eu" || e.Source != inspect.SourceLocal || e.AdmitRatio != 0 || e.Retry:
 			t.Errorf("the error is %+v", e)
 		case e.Age != 6*time.Second || e.RetryIn < 54*time.Second || e.RetryIn > 60*time.Second:
 			t.Errorf("age %v, retry in %v", e.Age, e.RetryIn)
@@ -70,29 +71,29 @@ func TestOpenErrorNamesTheRule(t *testing.T) {
 }
 
 func TestOpenErrorMessages(t *testing.T) {
-	evidence := breaker.Evidence{Steward: "m7", Failures: 30, Outcomes: 40, Window: 5 * time.Second, Reporters: 4}
+	evidence := inspect.Evidence{Aggregator: "m7", Failures: 30, Outcomes: 40, Window: 5 * time.Second, Reporters: 4}
 	for _, tc := range []struct {
 		err  breaker.OpenError
 		want string
 	}{
 		{breaker.OpenError{Endpoint: "eu", RetryIn: 1500 * time.Millisecond},
 			"breaker: call to eu refused: local circuit breaker is open: too many attempts failed; next probe in about 1.5 s"},
-		{breaker.OpenError{Service: "pay", Endpoint: "eu", Age: 2 * time.Second, Evidence: breaker.Evidence{Reporters: 1, Failures: 6, Outcomes: 10, Window: 10 * time.Second}},
+		{breaker.OpenError{Service: "pay", Endpoint: "eu", Age: 2 * time.Second, Evidence: inspect.Evidence{Reporters: 1, Failures: 6, Outcomes: 10, Window: 10 * time.Second}},
 			"breaker: call to pay/eu refused: local circuit breaker is open: 6 of 10 attempts failed within 10 s (2 s ago)"},
-		{breaker.OpenError{Service: "pay", Endpoint: "eu", Age: 2 * time.Second, Evidence: breaker.Evidence{Reporters: 1, Failures: 10, Outcomes: 10, Window: 10 * time.Second}},
+		{breaker.OpenError{Service: "pay", Endpoint: "eu", Age: 2 * time.Second, Evidence: inspect.Evidence{Reporters: 1, Failures: 10, Outcomes: 10, Window: 10 * time.Second}},
 			"breaker: call to pay/eu refused: local circuit breaker is open: the last 10 attempts failed (2 s ago)"},
-		{breaker.OpenError{Service: "pay", Endpoint: "eu", Age: 2 * time.Second, Evidence: breaker.Evidence{Reporters: 1, Failures: 1, Outcomes: 1, Window: 10 * time.Second}},
+		{breaker.OpenError{Service: "pay", Endpoint: "eu", Age: 2 * time.Second, Evidence: inspect.Evidence{Reporters: 1, Failures: 1, Outcomes: 1, Window: 10 * time.Second}},
 			"breaker: call to pay/eu refused: local circuit breaker is open: the last probe failed (2 s ago)"},
 		{breaker.OpenError{Service: "pay"}, "breaker: call to pay refused: local circuit breaker is open: too many attempts failed"},
-		{breaker.OpenError{Service: "pay", Endpoint: "eu", Source: breaker.SourceCluster, Phi: .25, Age: time.Second, Evidence: evidence},
+		{breaker.OpenError{Service: "pay", Endpoint: "eu", Source: inspect.SourceCluster, AdmitRatio: .25, Age: time.Second, Evidence: evidence},
 			"breaker: call to pay/eu refused by the cluster: only 25% of first attempts are admitted (30 of 40 attempts failed within 5 s)"},
-		{breaker.OpenError{Service: "pay", Endpoint: "eu", Phi: .25, Window: 12, Evidence: breaker.Evidence{Reporters: 1, Failures: 30, Outcomes: 40, Window: 5 * time.Second}},
+		{breaker.OpenError{Service: "pay", Endpoint: "eu", AdmitRatio: .25, Window: 12, Evidence: inspect.Evidence{Reporters: 1, Failures: 30, Outcomes: 40, Window: 5 * time.Second}},
 			"breaker: call to pay/eu refused: local concurrency limit of 12 reached (30 of 40 attempts failed within 5 s)"},
-		{breaker.OpenError{Service: "pay", Endpoint: "eu", Phi: 1, Window: 1, Retry: true, Evidence: breaker.Evidence{Reporters: 1, Failures: 3, Silent: 3, Outcomes: 4, Window: 5 * time.Second}},
+		{breaker.OpenError{Service: "pay", Endpoint: "eu", AdmitRatio: 1, Window: 1, Retry: true, Evidence: inspect.Evidence{Reporters: 1, Failures: 3, TimedOut: 3, Outcomes: 4, Window: 5 * time.Second}},
 			"breaker: retry to pay/eu refused: local concurrency limit of 1 leaves no capacity for retries (3 of 4 attempts timed out)"},
-		{breaker.OpenError{Service: "pay", Endpoint: "eu", Surge: true, Phi: .25, Classes: breaker.ClassShares{CriticalPlus: .25, Critical: .25, SheddablePlus: .25, Sheddable: .25}},
+		{breaker.OpenError{Service: "pay", Endpoint: "eu", Surge: true, AdmitRatio: .25},
 			"breaker: call to pay/eu refused: local traffic spike while the service is overloaded, so only 25% of calls are admitted"},
-		{breaker.OpenError{Service: "pay", Endpoint: "eu", Source: breaker.SourceOperator, Retry: true},
+		{breaker.OpenError{Service: "pay", Endpoint: "eu", Source: inspect.SourceOperator, Retry: true},
 			"breaker: retry to pay/eu refused by an operator: retries are off"},
 	} {
 		if got := tc.err.Error(); got != tc.want {
@@ -115,8 +116,8 @@ func TestRefusalIsNeutral(t *testing.T) {
 // TestByVerdict checks that a caller that could retry elsewhere learns whether other
 // members would refuse too.
 func TestByVerdict(t *testing.T) {
-	for source, want := range map[breaker.Source]bool{
-		breaker.SourceLocal: false, breaker.SourceCluster: true, breaker.SourceOperator: true,
+	for source, want := range map[inspect.Source]bool{
+		inspect.SourceLocal: false, inspect.SourceCluster: true, inspect.SourceOperator: true,
 	} {
 		if got := (&breaker.OpenError{Source: source}).ByVerdict(); got != want {
 			t.Errorf("decided by %v: by verdict %v, want %v", source, got, want)

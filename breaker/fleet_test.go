@@ -12,6 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 )
@@ -92,7 +93,7 @@ func TestIdleBreakerLearnsOfOutage(t *testing.T) {
 	inBreakerFleet(t, 5, func(t testing.TB, f *breakerFleet) {
 		f.down.Store(true)
 		f.run(2 * time.Second)
-		if st := f.idle.Status(); st.State != breaker.Open || st.Source != breaker.SourceCluster {
+		if st := f.idle.Status(); st.State != breaker.Open || st.Source != inspect.SourceCluster {
 			t.Fatalf("2 s into the outage the idle member has %+v", st)
 		}
 		f.requests.Store(0)
@@ -106,7 +107,7 @@ func TestIdleBreakerLearnsOfOutage(t *testing.T) {
 			t.Errorf("the idle member sends %d of its first 10 calls, want at most one probe", sent)
 		}
 		var open *breaker.OpenError
-		if !errors.As(err, &open) || !open.Outage || open.Source != breaker.SourceCluster || open.Evidence.Reporters < 2 {
+		if !errors.As(err, &open) || !open.Outage || open.Source != inspect.SourceCluster || open.Evidence.Reporters < 2 {
 			t.Errorf("its calls are rejected with %#v", err)
 		}
 	})

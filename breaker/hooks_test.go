@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -98,7 +99,7 @@ func TestClusterReadsLocalState(t *testing.T) {
 		want("when a probe may go", "half-open", 0, 1)
 		c.endpoint().Publish(model.Advice{AdmitRatio: model.AdmitAll, Frozen: true})
 		want("frozen by an operator", "open", 0, 1)
-		c.endpoint().Publish(model.Advice{AdmitRatio: model.RatioOf(.5), Tag: 1, Source: model.SourceCluster})
+		c.endpoint().Publish(model.Advice{AdmitRatio: model.RatioOf(.5), Tag: 1, Source: inspect.SourceCluster})
 		want("while the cluster decides", "closed", model.RatioOf(.5).Float(), 2)
 		times(20, b, nil)
 		want("after the first call that the cluster lets through", "closed", model.RatioOf(.5).Float(), 2)
@@ -121,7 +122,7 @@ func TestDecisionIsLoggedBeforeRefusal(t *testing.T) {
 				}
 			},
 		}})
-		b.LogTo(&log)
+		breaker.LogTo(b, &log)
 		var wg sync.WaitGroup
 		for range 4 {
 			wg.Go(func() { times(5, b, errDown) })

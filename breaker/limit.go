@@ -3,6 +3,7 @@ package breaker
 import (
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 	"github.com/murmuration-go/murmuration/internal/limiter"
 )
@@ -21,8 +22,8 @@ func (m *machine) LimitError(now time.Duration, surge, retry bool) error {
 	err := b.reject(cache, nil, now, func() OpenError {
 		w := b.shared.LimiterState(now)
 		e := OpenError{
-			Source: SourceLocal, Surge: surge, Retry: retry,
-			Phi: max(w.AdmitRatio, .01), Evidence: b.limitEvidence(&w), causeHint: b.shared.CauseHint(now),
+			Source: inspect.SourceLocal, Surge: surge, Retry: retry,
+			AdmitRatio: max(w.AdmitRatio, .01), Evidence: b.limitEvidence(&w), causeHint: b.shared.CauseHint(now),
 		}
 		if !surge { // Other replicas have no spike, and ByVerdict must not say that they refuse the call too.
 			e.Window = max(int(w.Limit), 1)
@@ -37,12 +38,12 @@ func (m *machine) LimitError(now time.Duration, surge, retry bool) error {
 
 // limitEvidence returns the evidence behind the concurrency limit. If no attempt has ended
 // recently, it counts the attempts that timed out earlier or have been missed.
-func (b *Breaker) limitEvidence(w *limiter.State) Evidence {
+func (b *Breaker) limitEvidence(w *limiter.State) inspect.Evidence {
 	v, n := b.shared.LocalEvidence(), uint64(w.Missed)
 	if v.Outcomes == 0 {
 		v.Outcomes = n
 		v.Failures = n
-		v.Silent = n
+		v.TimedOut = n
 	}
 	return v
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -63,7 +64,7 @@ func begin(t *testing.T, b *breaker.Breaker, n int) (end func()) {
 func TestConcurrencyLimit(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		b := strained(t)
-		fits := b.Status().Window
+		fits := b.Status().Limit
 		if fits < 2 || fits > 9 {
 			t.Fatalf("ten calls were late, and %d may be under way", fits)
 		}
@@ -73,14 +74,14 @@ func TestConcurrencyLimit(t *testing.T) {
 		if !errors.As(err, &open) {
 			t.Fatalf("one more call ended with %v", err)
 		}
-		if open.Service != "svc" || open.Endpoint != "a" || open.Source != breaker.SourceLocal || open.Window != fits || open.Phi <= .9 || open.Phi >= 1 ||
+		if open.Service != "svc" || open.Endpoint != "a" || open.Source != inspect.SourceLocal || open.Window != fits || open.AdmitRatio <= .9 || open.AdmitRatio >= 1 ||
 			open.Retry || open.Surge || !open.ByVerdict() || open.RetryIn != 0 || open.Evidence.Outcomes != 10 {
 			t.Errorf("the refusal is %+v", open)
 		}
 		if want := fmt.Sprintf("breaker: call to svc/a refused: local concurrency limit of %d reached (", fits); !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("it says %q", err)
 		}
-		if st := b.Status(); st.State != breaker.Dimmed || st.UnderWay != fits || st.Source != breaker.SourceLocal || st.Phi != open.Phi {
+		if st := b.Status(); st.State != breaker.Dimmed || st.InFlight != fits || st.Source != inspect.SourceLocal || st.AdmitRatio != open.AdmitRatio {
 			t.Errorf("the status is %+v", st)
 		}
 		time.Sleep(time.Millisecond)
@@ -116,7 +117,7 @@ func TestLimitEvidenceWithoutOutcomes(t *testing.T) {
 			_, err = b.Allow()
 		}
 		var open *breaker.OpenError
-		if !errors.As(err, &open) || open.Evidence.Silent == 0 || open.Evidence.Silent != open.Evidence.Outcomes || b.Status().Evidence != open.Evidence {
+		if !errors.As(err, &open) || open.Evidence.TimedOut == 0 || open.Evidence.TimedOut != open.Evidence.Outcomes || b.Status().Evidence != open.Evidence {
 			t.Errorf("one more call ended with %v", err)
 		}
 	})
@@ -127,14 +128,14 @@ func TestLimitEvidenceWithoutOutcomes(t *testing.T) {
 func TestRetriesUseHalfTheLimit(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		b := strained(t)
-		end := begin(t, b, b.Status().Window/2)
+		end := begin(t, b, b.Status().Limit/2)
 		defer end()
-		err := b.DoAttempt(t.Context(), 2, func(context.Context) error { return nil })
+		err := breaker.DoAttempt(t.Context(), b, 2, func(context.Context) error { return nil })
 		var open *breaker.OpenError
 		if !errors.As(err, &open) || !open.Retry || open.Window == 0 || !strings.HasPrefix(err.Error(), "breaker: retry to svc/a refused: local concurrency limit") {
 			t.Errorf("a retry ended with %v", err)
 		}
-		if err := b.DoAttempt(t.Context(), 1, func(context.Context) error { return nil }); err != nil {
+		if err := breaker.DoAttempt(t.Context(), b, 1, func(context.Context) error { return nil }); err != nil {
 			t.Errorf("a first attempt ended with %v", err)
 		}
 	})
@@ -152,10 +153,10 @@ func TestLongPollsAreExemptFromLimit(t *testing.T) {
 			}()
 		}
 		synctest.Wait()
-		if n := b.Status().UnderWay; n != 0 {
+		if n := b.Status().InFlight; n != 0 {
 			t.Errorf("%d of them take up room", n)
 		}
-		begin(t, b, b.Status().Window)()
+		begin(t, b, b.Status().Limit)()
 		close(news)
 		for range 50 {
 			if err := <-over; err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -49,7 +50,7 @@ func (e *OpenError) mayBeHealthy() bool {
 	if e.Surge {
 		return true
 	}
-	return e.Source != SourceOperator && e.Evidence.State == "closed" // the aggregator's state, not this breaker's
+	return e.Source != inspect.SourceOperator && e.Evidence.State == "closed" // the aggregator's state, not this breaker's
 }
 
 func (m *machine) Made(rejection error) bool {
@@ -145,7 +146,7 @@ func (b *Breaker) frozen(l *local, a *model.Advice) error {
 	}
 	now := clock.Now()
 	return b.reject(&l.refusal, a, now, func() OpenError {
-		return OpenError{Source: SourceOperator, Override: a.Override, Age: max(now-a.AsOf, 0), Evidence: l.evidence()}
+		return OpenError{Source: inspect.SourceOperator, Override: a.Override, Age: max(now-a.AsOf, 0), Evidence: l.evidence()}
 	})
 }
 

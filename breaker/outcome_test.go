@@ -124,8 +124,8 @@ func TestOutcomes(t *testing.T) {
 				if got := (counts{s.Totals.OK, s.Totals.FailSlow, s.Totals.FailFast}); got != tc.want || s.Totals.Demand != 1 {
 					t.Errorf("counted %+v of %d wanted; want %+v of 1", got, s.Totals.Demand, tc.want)
 				}
-				if s.Tagged.Sent != s.Tagged.Resolved() {
-					t.Errorf("%d sent, %d resolved", s.Tagged.Sent, s.Tagged.Resolved())
+				if resolved := s.Totals.OK + s.Totals.FailSlow + s.Totals.FailFast; s.TaggedSent != resolved {
+					t.Errorf("%d sent, %d resolved", s.TaggedSent, resolved)
 				}
 			})
 		})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -76,11 +77,11 @@ func TestPushbackRefusesNoCall(t *testing.T) {
 		if ran := times(100, b, nil); ran != 100 {
 			t.Errorf("%d of 100 first tries went", ran)
 		}
-		if mode, err := b.Retryable(); mode != breaker.RetryAll || err != nil {
+		if mode, err := b.Retryable(); mode != inspect.RetryAll || err != nil {
 			t.Errorf("retries %v: %v", mode, err)
 		}
 		st := b.Status()
-		if b.Pushback() != 9*time.Second || b.Failing() != 32 || st.Pushback != 9*time.Second || st.Failing != 32 || st.Source != breaker.SourceLocal {
+		if b.Pushback() != 9*time.Second || st.Pushback != 9*time.Second || st.Source != inspect.SourceLocal {
 			t.Errorf("the status is %+v", st)
 		}
 		times(row, b, errors.New("down"))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/limiter"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // This file makes Hooks.StateChange follow Breaker.State, whatever caused the change.
@@ -63,7 +64,7 @@ func (b *Breaker) notifyChange(c change) {
 		return
 	}
 	unlimited := limiter.State{AdmitRatio: 1} // observe reports what the concurrency limit does
-	c.to = stateNamed(b.shared.Restriction(clock.Now(), b.shared.Advice(), unlimited, c.to.String()).State)
+	c.to = model.StateNamed(b.shared.Restriction(clock.Now(), b.shared.Advice(), unlimited, c.to.String()).State)
 	if b.notifier.record(c.to) {
 		b.deliver()
 	}
@@ -76,7 +77,7 @@ func (b *Breaker) observe() bool {
 	}
 	a, now := b.shared.Advice(), clock.Now()
 	w := b.shared.LimiterState(now)
-	state := stateNamed(b.shared.Restriction(now, a, w, b.current.Load().stateAt(a, now).String()).State)
+	state := model.StateNamed(b.shared.Restriction(now, a, w, b.current.Load().stateAt(a, now).String()).State)
 	if state == HalfOpen && b.notifier.state() == Open {
 		// An early probe may come twice a second, so only one that succeeds is reported.
 		return false

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -91,53 +92,29 @@ type ActivePassive struct {
 var ErrStandby = errors.New("failover: the endpoint is a standby")
 
 // Active says which entry of an active/passive group is in use, since when, and why.
-//
-//	Service   string
-//	Endpoint  string         // the configured entry that receives all calls
-//	Previous  string         // the entry that was active before the last switch
-//	Endpoints []string       // all entries, in order of preference
-//	Epoch     uint64         // increases with each switch
-//	Since     time.Time      // when the switch was decided
-//	Reason    SwitchReason   // why the switch was made
-//	Source    breaker.Source // who decided the switch
-//	Pinned    bool           // an operator's override forbids a switch
-//	Blocked   SwitchBlock    // why there is no switch although calls fail
-//	Deposed   []string       // the entries to which a one-way group does not return
-type Active = model.Active
+type Active struct {
+	Service   string               `json:"service"`
+	Endpoint  string               `json:"endpoint"`           // the configured entry that receives all calls
+	Previous  string               `json:"previous,omitempty"` // the entry that was active before the last switch
+	Endpoints []string             `json:"endpoints"`          // all entries, in order of preference
+	Epoch     uint64               `json:"epoch"`              // increases with each switch
+	Since     time.Time            `json:"since"`              // when the switch was decided
+	Reason    inspect.SwitchReason `json:"reason"`             // why the switch was made
+	Source    inspect.Source       `json:"source"`             // who decided the switch
+	Pinned    bool                 `json:"pinned,omitempty"`   // an operator's override forbids a switch
+	Blocked   inspect.SwitchBlock  `json:"blocked,omitempty"`  // why there is no switch although calls fail
+	Deposed   []string             `json:"deposed,omitempty"`  // the entries to which a one-way group does not return
+}
 
-// SwitchReason says why an endpoint has become active.
-type SwitchReason = model.SwitchReason
-
-// The reasons for a switch.
-const (
-	SwitchInitial         = model.SwitchInitial         // there has been no switch
-	SwitchFailure         = model.SwitchFailure         // the previous endpoint was down
-	SwitchFailback        = model.SwitchFailback        // see ActivePassive.FailbackAfter
-	SwitchOverride        = model.SwitchOverride        // an operator has placed a prefer or drain override
-	SwitchUnknownEndpoint = model.SwitchUnknownEndpoint // the chosen entry is not in Config.Endpoints, so the first one is used
-	SwitchUndone          = model.SwitchUndone          // a failover has produced no success, and the old endpoint works again
-)
-
-// SwitchBlock says why there is no switch although the calls of this process fail.
-type SwitchBlock = model.SwitchBlock
-
-// The conditions that block a switch.
-const (
-	BlockedByOwnPath   = model.BlockedByOwnPath   // other replicas reach the endpoint
-	BlockedUnconfirmed = model.BlockedUnconfirmed // no other replica has seen a failure yet
-	BlockedNoStandby   = model.BlockedNoStandby   // the other entries are down, drained, or have just failed
-	BlockedByMajority  = model.BlockedByMajority  // see ActivePassive.FleetSize
-	BlockedByOverride  = model.BlockedByOverride  // an operator has pinned the endpoint
-	BlockedOneWay      = model.BlockedOneWay      // only deposed entries are left; see ActivePassive.TwoWay
-	BlockedNoChoice    = model.BlockedNoChoice    // calls wait until this replica knows which server the fleet uses
-)
+// String describes the state in one or two sentences, without the time. It masks the secrets in addresses.
+func (a Active) String() string { return model.Active(a).String() }
 
 // Active returns which entry is in use. It returns false if the group has no Config.ActivePassive.
 func (g *Group) Active() (Active, bool) {
 	if g.switcher == nil {
 		return Active{}, false
 	}
-	return g.switcher.status(), true
+	return Active(g.switcher.status()), true
 }
 
 const (

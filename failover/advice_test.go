@@ -12,9 +12,9 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
@@ -27,7 +27,7 @@ func TestThrottledCallIsRefusedAtOnce(t *testing.T) {
 		c, s := grouptest.InCluster("a", "b")
 		g := grouptest.New(t, c)
 		a := grouptest.AllRejected
-		a.AsOf, a.Evidence = clock.Now()-time.Second, model.Evidence{Steward: "m1", Reporters: 5}
+		a.AsOf, a.Evidence = clock.Now()-time.Second, inspect.Evidence{Aggregator: "m1", Reporters: 5}
 		grouptest.Advise(s, "a", a)
 		grouptest.Advise(s, "b", grouptest.AllRejected)
 		went, err := call(t, g)
@@ -35,7 +35,7 @@ func TestThrottledCallIsRefusedAtOnce(t *testing.T) {
 		if len(went) > 0 || !errors.As(err, &e) {
 			t.Fatalf("went to %q: %v", went, err)
 		}
-		if e.Source != breaker.SourceCluster || e.Endpoint != "a" || (e.Age-e.Waited.Duration).Round(time.Second) != time.Second || e.Evidence.Steward != "m1" {
+		if e.Source != inspect.SourceCluster || e.Endpoint != "a" || (e.Age-e.Waited.Duration).Round(time.Second) != time.Second || e.Evidence.Aggregator != "m1" {
 			t.Errorf("the refusal is %+v", e)
 		}
 		grouptest.Advise(s, "a", grouptest.Healthy)
@@ -55,7 +55,7 @@ func TestRetryAvoidsEndpointsWithRetriesOff(t *testing.T) {
 	_, err := call(t, g, "a")
 	var e *retry.Error
 	var o *breaker.OpenError
-	if !errors.As(err, &e) || e.Attempts != 1 || !errors.As(e.Stop, &o) || !o.Retry || o.Source != breaker.SourceCluster {
+	if !errors.As(err, &e) || e.Attempts != 1 || !errors.As(e.Stop, &o) || !o.Retry || o.Source != inspect.SourceCluster {
 		t.Errorf("with retries off everywhere the error is %v", err)
 	}
 	if got := g.Explain().BudgetTokens; got > 0 {
@@ -155,7 +155,7 @@ func TestExplain(t *testing.T) {
 		c.Endpoints[0].Capacity = 50
 		g := grouptest.New(t, c)
 		grouptest.Trip(g, "b")
-		a := model.Advice{AdmitRatio: model.RatioOf(.25), Mode: coord.RetryNone, Source: model.SourceCluster, AsOf: clock.Now(), Evidence: model.Evidence{Steward: "m2"}}
+		a := model.Advice{AdmitRatio: model.RatioOf(.25), Mode: inspect.RetryNone, Source: inspect.SourceCluster, AsOf: clock.Now(), Evidence: inspect.Evidence{Aggregator: "m2"}}
 		grouptest.Advise(s, "c", a)
 		time.Sleep(3 * time.Second)
 		if err := g.Drain("d"); err != nil {
@@ -167,23 +167,23 @@ func TestExplain(t *testing.T) {
 		}
 		for i, want := range []struct {
 			state   breaker.State
-			source  breaker.Source
+			source  inspect.Source
 			phi     float64
-			retries breaker.Mode
+			retries inspect.RetryMode
 			age     time.Duration
 			drained bool
 		}{
-			{breaker.Closed, breaker.SourceLocal, 1, breaker.RetryAll, 0, false},
-			{breaker.Open, breaker.SourceLocal, 0, breaker.RetryNone, 3 * time.Second, false},
-			{breaker.Dimmed, breaker.SourceCluster, a.AdmitRatio.Float(), breaker.RetryNone, 3 * time.Second, false},
-			{breaker.Closed, breaker.SourceLocal, 1, breaker.RetryAll, 0, true},
+			{breaker.Closed, inspect.SourceLocal, 1, inspect.RetryAll, 0, false},
+			{breaker.Open, inspect.SourceLocal, 0, inspect.RetryNone, 3 * time.Second, false},
+			{breaker.Dimmed, inspect.SourceCluster, a.AdmitRatio.Float(), inspect.RetryNone, 3 * time.Second, false},
+			{breaker.Closed, inspect.SourceLocal, 1, inspect.RetryAll, 0, true},
 		} {
 			e := x.Endpoints[i]
-			if e.State != want.state || e.Source != want.source || e.Phi != want.phi || e.Retries != want.retries || e.Age != want.age || e.Drained != want.drained {
+			if e.State != want.state || e.Source != want.source || e.AdmitRatio != want.phi || e.Retries != want.retries || e.Age != want.age || e.Drained != want.drained {
 				t.Errorf("endpoint %s is %+v", e.Name, e)
 			}
 		}
-		if x.Endpoints[0].Capacity != 50 || x.Endpoints[1].Evidence.Failures == 0 || x.Endpoints[2].Evidence.Steward != "m2" {
+		if x.Endpoints[1].Evidence.Failures == 0 || x.Endpoints[2].Evidence.Aggregator != "m2" {
 			t.Error("the explanation has lost the endpoint or the evidence")
 		}
 	})

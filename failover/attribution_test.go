@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
 	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
@@ -100,10 +101,10 @@ func TestAServerNamesTheCallThatHasMadeItsRequestFail(t *testing.T) {
 		work, latency time.Duration
 		status        int
 		named         bool
-		culprit       failover.CulpritKind
+		culprit       inspect.CulpritKind
 	}{
-		{"throttles", 50 * ms, 0, 50 * ms, http.StatusTooManyRequests, true, failover.CulpritService},
-		{"is-slow", 900 * ms, 0, 1100 * ms, http.StatusOK, true, failover.CulpritService},
+		{"throttles", 50 * ms, 0, 50 * ms, http.StatusTooManyRequests, true, inspect.CulpritService},
+		{"is-slow", 900 * ms, 0, 1100 * ms, http.StatusOK, true, inspect.CulpritService},
 		{"has-too-little-time", 600 * ms, 450 * ms, 600 * ms, http.StatusOK, false, ""},
 		{"has-no-time", 50 * ms, 960 * ms, 50 * ms, http.StatusOK, false, ""},
 	} {
@@ -187,7 +188,7 @@ func newTwoPods(t *testing.T) *twoPods {
 }
 
 // wants makes calls for some time, and then checks the kind of the culprit.
-func (p *twoPods) wants(after time.Duration, kind failover.CulpritKind) {
+func (p *twoPods) wants(after time.Duration, kind inspect.CulpritKind) {
 	p.t.Helper()
 	for end := time.Now().Add(after); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		_ = testbed.Get(p.t.Context(), p.client, "http://orders/")
@@ -202,7 +203,7 @@ func TestAPodThatAloneBlamesADependencyIsTheCulprit(t *testing.T) {
 		p := newTwoPods(t)
 		p.wants(5*time.Second, "")
 		p.aFails.Store(true)
-		p.wants(8*time.Second, failover.CulpritEndpoint)
+		p.wants(8*time.Second, inspect.CulpritEndpoint)
 	})
 }
 
@@ -213,9 +214,9 @@ func TestTheRecoveryOfOnePodDoesNotClearTheDependencyAtOnce(t *testing.T) {
 		p.wants(5*time.Second, "")
 		p.aFails.Store(true)
 		p.bFails.Store(true)
-		p.wants(5*time.Second, failover.CulpritDependency)
+		p.wants(5*time.Second, inspect.CulpritDependency)
 		p.bFails.Store(false)
-		p.wants(15*time.Second, failover.CulpritDependency)
-		p.wants(time.Minute, failover.CulpritEndpoint) // It takes a failed probe.
+		p.wants(15*time.Second, inspect.CulpritDependency)
+		p.wants(time.Minute, inspect.CulpritEndpoint) // It takes a failed probe.
 	})
 }

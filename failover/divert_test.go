@@ -11,9 +11,9 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
@@ -56,7 +56,7 @@ func (d diversion) check(t *testing.T, arrange func(*failover.Config)) {
 	if !slices.Equal(went, d.went) || (err == nil) != d.ok {
 		t.Errorf("went to %q: %v; want %q, well %v", went, err, d.went, d.ok)
 	}
-	if spent := before - g.Explain().BudgetTokens; spent != d.tokens && d.a.Mode != coord.RetryNone {
+	if spent := before - g.Explain().BudgetTokens; spent != d.tokens && d.a.Mode != inspect.RetryNone {
 		t.Errorf("%v tokens spent, want %v", spent, d.tokens)
 	}
 	if to != d.to || (from == "a") != (d.to != "") {

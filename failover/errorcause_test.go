@@ -10,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -21,22 +22,22 @@ import (
 // If a call spilled over and failed there too, the error says why it left its preferred endpoint:
 // because of the cluster's verdict, or only because its first attempt had failed.
 func TestDivertedErrorSaysWhy(t *testing.T) {
-	why := model.Evidence{Steward: "m", Reporters: 5, Failures: 30, Outcomes: 40}
+	why := inspect.Evidence{Aggregator: "m", Reporters: 5, Failures: 30, Outcomes: 40}
 	cluster := func(a model.Advice) model.Advice {
-		a.Source, a.Evidence = model.SourceCluster, why
+		a.Source, a.Evidence = inspect.SourceCluster, why
 		return heard(a)
 	}
-	ownTry := model.Evidence{Reporters: 1, Failures: 1, Outcomes: 1}
+	ownTry := inspect.Evidence{Reporters: 1, Failures: 1, Outcomes: 1}
 	for name, test := range map[string]struct {
 		home     model.Advice
-		source   breaker.Source
+		source   inspect.Source
 		age      time.Duration
 		phi      float64
-		evidence model.Evidence
+		evidence inspect.Evidence
 	}{
-		"fails at home":           {grouptest.Healthy, breaker.SourceLocal, 0, 1, ownTry},
-		"retries are off at home": {cluster(grouptest.RetriesOff), breaker.SourceCluster, time.Second, 1, why},
-		"dimmed at home":          {cluster(grouptest.AllRejected), breaker.SourceCluster, time.Second, 0, why},
+		"fails at home":           {grouptest.Healthy, inspect.SourceLocal, 0, 1, ownTry},
+		"retries are off at home": {cluster(grouptest.RetriesOff), inspect.SourceCluster, time.Second, 1, why},
+		"dimmed at home":          {cluster(grouptest.AllRejected), inspect.SourceCluster, time.Second, 0, why},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
@@ -57,7 +58,7 @@ func TestDivertedErrorSaysWhy(t *testing.T) {
 					t.Fatalf("went to %q: %v; the hook was told %v", went, err, told)
 				}
 				want := failover.DivertedError{
-					Service: "svc", From: "a", To: "b", Source: test.source, Age: diverted.Age, Phi: test.phi, Evidence: test.evidence,
+					Service: "svc", From: "a", To: "b", Source: test.source, Age: diverted.Age, AdmitRatio: test.phi, Evidence: test.evidence,
 				}
 				if *diverted != want || diverted.Age.Round(100*time.Millisecond) != test.age {
 					t.Errorf("%+v, want %+v of %v ago", *diverted, want, test.age)
@@ -67,7 +68,7 @@ func TestDivertedErrorSaysWhy(t *testing.T) {
 					t.Errorf("the call was sent, and its last attempt failed: %v", err)
 				}
 				why := "svc/a is unhealthy"
-				if test.source == breaker.SourceLocal {
+				if test.source == inspect.SourceLocal {
 					why = "it had failed at svc/a"
 				}
 				if text := err.Error(); !strings.Contains(text, "the call went to b because "+why) {

@@ -13,8 +13,9 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -44,7 +45,7 @@ func TestExplainReportsDecisions(t *testing.T) {
 					return grouptest.ErrDown
 				})
 			}
-			if d := g.Explain().Decisions; len(d) != 0 {
+			if d := grouptest.Decisions(g); len(d) != 0 {
 				t.Errorf("before anything was decided: %+v", d)
 			}
 			call()
@@ -57,19 +58,19 @@ func TestExplainReportsDecisions(t *testing.T) {
 			call()
 			want := []string{"local open 0 3/3", "local half-open 1 0/0", "local closed 1 0/0"}
 			if clustered {
-				why := model.Evidence{Steward: "m", Reporters: 5, Failures: 30, Outcomes: 40}
-				service.Endpoint("a").Publish(model.Advice{AdmitRatio: model.RatioOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, Tag: 1, Evidence: why})
+				why := inspect.Evidence{Aggregator: "m", Reporters: 5, Failures: 30, Outcomes: 40}
+				service.Endpoint("a").Publish(model.Advice{AdmitRatio: model.RatioOf(.2), Mode: inspect.RetryNone, Source: inspect.SourceCluster, Tag: 1, Evidence: why})
 				service.Endpoint("a").Publish(model.Advice{AdmitRatio: model.AdmitAll, Tag: 2, Generation: 1})
 				want = append(want, "cluster dimmed 0.2 40/30", "local closed 1 0/0")
 			}
 			var got []string
 			last := time.Time{}
-			for _, d := range g.Explain().Decisions {
+			for _, d := range grouptest.Decisions(g) {
 				if d.Endpoint != "a" || d.At.Before(last) {
 					t.Errorf("%+v comes after %v", d, last)
 				}
 				last = d.At
-				got = append(got, fmt.Sprintf("%v %s %.3g %d/%d", d.Source, d.State, d.Phi, d.Evidence.Outcomes, d.Evidence.Failures))
+				got = append(got, fmt.Sprintf("%v %s %.3g %d/%d", d.Source, d.State, d.AdmitRatio, d.Evidence.Outcomes, d.Evidence.Failures))
 			}
 			if !slices.Equal(got, want) {
 				t.Errorf("in a cluster %v: decided were %q, want %q", clustered, got, want)
@@ -95,10 +96,10 @@ func TestExplainReportsBudgetEarnings(t *testing.T) {
 			t.Errorf("%+v: %v is earned, want %v", tt.budget, x.BudgetEarns, tt.earns)
 		}
 		off := grouptest.Healthy
-		off.RetriesOff = &model.Override{Kind: model.RetriesOff}
+		off.RetriesOff = &inspect.Override{Kind: inspect.RetriesOff}
 		grouptest.Advise(service, "a", off)
 		grouptest.Advise(service, "b", off)
-		if x := g.Explain(); x.BudgetEarns != 0 || x.Endpoints[0].RetriesOff == nil {
+		if x := g.Explain(); x.BudgetEarns != 0 || x.Endpoints[0].Override == nil {
 			t.Errorf("with retries off by order %v is earned", x.BudgetEarns)
 		}
 	}
@@ -107,32 +108,28 @@ func TestExplainReportsBudgetEarnings(t *testing.T) {
 // TestExplanationString checks that the text of an Explanation has each decision with its source,
 // evidence and time.
 func TestExplanationString(t *testing.T) {
-	local := breaker.Evidence{State: "dim", Reporters: 1, Failures: 41, Outcomes: 60, Window: 500 * time.Millisecond}
-	cluster := breaker.Evidence{Steward: "m1", State: "dim", Reporters: 5, Outcomes: 60, Window: 500 * time.Millisecond, Latency: 210 * time.Millisecond, Baseline: 23 * time.Millisecond}
-	order := &breaker.Override{Kind: model.ForceOpen, Author: "ann", Reason: "deploy", Expires: time.Unix(0, 0)}
-	state := func(name string, st breaker.Status) failover.EndpointState {
-		return failover.EndpointState{Endpoint: failover.Endpoint{Name: name}, Status: st}
-	}
-	x := failover.Explanation{
-		Service: "payments", BudgetTokens: 3.7, BudgetEarns: .1, Shadow: true,
-		Endpoints: []failover.EndpointState{
-			state("a", breaker.Status{State: breaker.Closed, Phi: 1}),
-			state("a2", breaker.Status{State: breaker.Closed, Phi: 1, Surge: .3}),
-			state("b", breaker.Status{State: breaker.Dimmed, Phi: .4, Retries: breaker.RetryNone, Age: 8 * time.Millisecond, Evidence: local}),
-			state("c", breaker.Status{State: breaker.Closed, Phi: 1, Retries: breaker.RetryRatio, Source: breaker.SourceCluster, Evidence: cluster}),
-			state("d", breaker.Status{State: breaker.Open, Age: time.Second, Evidence: breaker.Evidence{Reporters: 1, Failures: 10, Outcomes: 10, Window: 10 * time.Second}}),
-			state("f", breaker.Status{State: breaker.Dimmed, Phi: .5, Classes: breaker.ClassShares{CriticalPlus: 1, Critical: .5}, Source: breaker.SourceCluster}),
-			state("g", breaker.Status{State: breaker.Closed, Phi: 1, Window: 12, UnderWay: 3, LimitReason: "lowered because the endpoint did not respond"}),
-			state("e", breaker.Status{State: breaker.Open, Source: breaker.SourceOperator, Override: order}),
+	local := inspect.Evidence{State: "dim", Reporters: 1, Failures: 41, Outcomes: 60, Window: 500 * time.Millisecond}
+	cluster := inspect.Evidence{Aggregator: "m1", State: "dim", Reporters: 5, Outcomes: 60, Window: 500 * time.Millisecond, Latency: 210 * time.Millisecond, Baseline: 23 * time.Millisecond}
+	order := &inspect.Override{Kind: inspect.ForceOpen, Author: "ann", Reason: "deploy", Expires: time.Unix(0, 0)}
+	type state = inspect.Endpoint
+	x := failover.Explanation{Service: "payments", BudgetTokens: 3.7, BudgetEarns: .1, Shadow: true}.WithDetails(
+		[]model.EndpointDetails{
+			{Endpoint: state{Name: "a", AdmitRatio: 1}, Shadow: &model.Advice{Source: inspect.SourceCluster, AdmitRatio: model.RatioOf(.4), AsOf: clock.Now() + time.Hour}},
+			{Endpoint: state{Name: "a2", AdmitRatio: 1}, SpikeAdmitRatio: .3},
+			{Endpoint: state{Name: "b", State: breaker.Dimmed, AdmitRatio: .4, Retries: inspect.RetryNone, Age: 8 * time.Millisecond, Evidence: local}},
+			{Endpoint: state{Name: "c", AdmitRatio: 1, Retries: inspect.RetryNone, Source: inspect.SourceCluster, Evidence: cluster}},
+			{Endpoint: state{Name: "d", State: breaker.Open, Age: time.Second, Evidence: inspect.Evidence{Reporters: 1, Failures: 10, Outcomes: 10, Window: 10 * time.Second}}},
+			{Endpoint: state{Name: "f", State: breaker.Dimmed, AdmitRatio: .5, Source: inspect.SourceCluster}, Classes: model.ClassShares{CriticalPlus: 1, Critical: .5}},
+			{Endpoint: state{Name: "g", AdmitRatio: 1, Limit: 12, InFlight: 3}, LimitReason: "lowered because the endpoint did not respond"},
+			{Endpoint: state{Name: "e", State: breaker.Open, Source: inspect.SourceOperator, Override: order}},
 		},
-		Decisions: []failover.Decision{{At: time.Date(2026, 3, 1, 2, 0, 0, 0, time.UTC), Endpoint: "b", State: "dimmed", Phi: .4, Retries: breaker.RetryNone, Evidence: local}},
-	}
-	x.Endpoints[0].Would = "40% of first attempts are admitted (decided by the cluster)"
+		[]model.Decision{{At: time.Date(2026, 3, 1, 2, 0, 0, 0, time.UTC), Endpoint: "b", State: "dimmed", AdmitRatio: .4, Retries: inspect.RetryNone, Evidence: local}},
+	)
 	const want = `payments has 3.7 tokens for retries, and the next first attempt earns 0.1; it is in shadow mode
-a: all calls are admitted; without shadow mode: 40% of first attempts are admitted (decided by the cluster)
+a: all calls are admitted; without shadow mode: 40% of first attempts are admitted, and no retries (decided by the cluster)
 a2: all calls are admitted; this process admits 30% of its first attempts because of a traffic spike
 b: 40% of first attempts are admitted, and no retries (decided by this process: 41 of 60 attempts failed within 500 ms, 8 ms ago)
-c: all first attempts are admitted, and only as many retries as they earn (decided by the cluster: 0 of 60 attempts failed within 500 ms, successes take 210 ms, usually 23 ms)
+c: all first attempts are admitted, and no retries (decided by the cluster: 0 of 60 attempts failed within 500 ms, successes take 210 ms, usually 23 ms)
 d: its breaker is open (decided by this process: 10 of 10 attempts failed within 10 s, 1 s ago)
 f: 50% of first attempts are admitted (by class: critical-plus 100%, critical 50%, sheddable-plus 0%, sheddable 0%) (decided by the cluster)
 g: all calls are admitted; 3 requests are in flight, with a concurrency limit of 12 (lowered because the endpoint did not respond)
@@ -146,12 +143,13 @@ e: 0% of first attempts are admitted (decided by an operator: force-open by ann 
 // TestFailingEndpointIsNotReportedAsBusy checks that the text does not attribute the reduced
 // traffic of an ejected or failing endpoint to its load.
 func TestFailingEndpointIsNotReportedAsBusy(t *testing.T) {
-	all := make([]failover.EndpointState, 3)
-	all[0].Avoided = breaker.Avoidance{Share: .99, Age: time.Second}
-	all[1].Retries = breaker.RetryRatio
+	all := make([]model.EndpointDetails, 3)
+	all[0].Ejected = true
+	all[0].Ejection = model.Avoidance{Share: .99, Age: time.Second}
+	all[1].Retries = inspect.RetryNone
 	for i, says := range []bool{false, false, true} {
 		all[i].Part = .16
-		if text := (failover.Explanation{Endpoints: all[i : i+1]}).String(); strings.Contains(text, "more loaded than its siblings") != says {
+		if text := (failover.Explanation{}).WithDetails(all[i:i+1], nil).String(); strings.Contains(text, "more loaded than its siblings") != says {
 			t.Errorf("it says %s", text)
 		}
 	}
@@ -167,7 +165,7 @@ func TestExplainReportsLatencyIncrease(t *testing.T) {
 	b.Speed = model.Speed{Lately: 5 * time.Millisecond, Usually: 4 * time.Millisecond}
 	grouptest.Advise(service, "a", a)
 	grouptest.Advise(service, "b", b)
-	if got := grouptest.State(t, g, "a").Speed; got != a.Speed {
+	if got := g.Explain().Details()[0].Speed; got != a.Speed {
 		t.Errorf("a has %+v", got)
 	}
 	if text := g.Explain().String(); !strings.Contains(text, "successes take 24 ms, usually 4 ms") || strings.Count(text, "usually") != 1 {
@@ -201,11 +199,11 @@ func TestExplainReportsReasonForLimit(t *testing.T) {
 		expect := func(when, reason string) {
 			t.Helper()
 			x := g.Explain()
-			e := x.Endpoints[0]
+			e := x.Details()[0]
 			if e.LimitReason != reason {
 				t.Errorf("%s: got the reason %q, want %q", when, e.LimitReason, reason)
 			}
-			text := fmt.Sprintf("a concurrency limit of %d (%s)", e.Window, reason)
+			text := fmt.Sprintf("a concurrency limit of %d (%s)", e.Limit, reason)
 			if strings.Contains(x.String(), text) != (reason != "") {
 				t.Errorf("%s: got the explanation %s", when, x)
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -63,9 +64,9 @@ func (p *watchedPair) run(t *testing.T, lasts time.Duration) []error {
 }
 
 func TestViewsShowAnExcludedEndpoint(t *testing.T) {
-	for cause, inject := range map[failover.Cause]func(*watchedPair){
-		failover.CauseHealthCheck: func(p *watchedPair) { p.checks.Store("eu", grouptest.ErrDown) },
-		failover.CauseThrottling: func(p *watchedPair) {
+	for cause, inject := range map[inspect.Cause]func(*watchedPair){
+		inspect.CauseHealthCheck: func(p *watchedPair) { p.checks.Store("eu", grouptest.ErrDown) },
+		inspect.CauseThrottling: func(p *watchedPair) {
 			p.calls.Store("eu", retry.After(breaker.Neutral(grouptest.ErrDown), time.Second))
 		},
 	} {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/murmuration-go/murmuration/internal/base/address"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // LogValue implements slog.LogValuer. The value has the same fields and the same text as x, with
@@ -20,7 +21,7 @@ func (x loggedExplanation) String() string { return Explanation(x).String() }
 func (x Explanation) public() Explanation {
 	x.Status = toPublic.Status(x.Status)
 	if x.Active != nil {
-		x.Active = new(toPublic.Active(*x.Active))
+		x.Active = new(Active(toPublic.Active(model.Active(*x.Active))))
 	}
 	x.FailingChecks = slices.Clone(x.FailingChecks)
 	for i, f := range x.FailingChecks {
@@ -28,18 +29,7 @@ func (x Explanation) public() Explanation {
 	}
 	x.Endpoints = slices.Clone(x.Endpoints)
 	for i := range x.Endpoints {
-		e := &x.Endpoints[i]
-		e.Name = toPublic(x.Service, e.name())
-		if e.URL != e.Name {
-			e.URL = address.Quote(e.URL)
-		}
-		e.Override = toPublic.Override(e.Override)
-		e.RetriesOff = toPublic.Override(e.RetriesOff)
-		e.Routing = toPublic.Override(e.Routing)
-	}
-	x.Decisions = slices.Clone(x.Decisions)
-	for i := range x.Decisions {
-		x.Decisions[i] = toPublic.Decision(x.Service, x.Decisions[i])
+		x.Endpoints[i] = toPublic.Endpoint(x.Service, x.Endpoints[i])
 	}
 	x.Lookups = slices.Clone(x.Lookups)
 	for i := range x.Lookups {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/call"
 )
 
@@ -20,14 +20,14 @@ func (c *snapshot) explainPolicy() string {
 		count += ", plus probes while a call waits"
 	}
 	if l.Timeout > 0 {
-		timeout = "a timeout of " + clock.Format(l.Timeout) + " each"
+		timeout = "a timeout of " + inspect.FormatDuration(l.Timeout) + " each"
 	}
 	waiting := "off (a negative Queue.MaxWait or Await, or Shadow without a Cluster)"
 	if l.Queue {
-		waiting = fmt.Sprintf("through %s of an outage, and %s in all", clock.Format(l.MaxOutage), clock.Format(l.Wait))
+		waiting = fmt.Sprintf("through %s of an outage, and %s in all", inspect.FormatDuration(l.MaxOutage), inspect.FormatDuration(l.Wait))
 	}
 	if l.Await > 0 {
-		waiting += "; for an unreachable server: " + clock.Format(l.Await) + " (Await)"
+		waiting += "; for an unreachable server: " + inspect.FormatDuration(l.Await) + " (Await)"
 	}
 	if l.SlotWait > l.Wait {
 		waiting += "; for a slot: " + explainSlotWait(&l)
@@ -37,10 +37,10 @@ func (c *snapshot) explainPolicy() string {
 	}
 	least := ""
 	if l.Backoff.Min > 0 {
-		least = "at least " + clock.Format(l.Backoff.Min) + "; "
+		least = "at least " + inspect.FormatDuration(l.Backoff.Min) + "; "
 	}
 	policy := fmt.Sprintf("attempts: %s, with %s\ndelays: %sup to %s at first, doubling to %s\nwaiting: %s", count, timeout, least,
-		clock.Format(l.Backoff.Longest(1, 0)), clock.Format(l.Backoff.Longest(l.Attempts-1, 0)), waiting)
+		inspect.FormatDuration(l.Backoff.Longest(1, 0)), inspect.FormatDuration(l.Backoff.Longest(l.Attempts-1, 0)), waiting)
 	if c.ActivePassive != nil {
 		policy += "\nswitching: " + c.ActivePassive.explainDirection()
 	}
@@ -63,9 +63,9 @@ func (p ActivePassive) explainDirection() string {
 
 // explainSlotWait says how long an unsent call may wait at the concurrency limit of a responsive endpoint.
 func explainSlotWait(l *call.Limits) string {
-	byDefault := ", or " + clock.Format(call.DefaultMaxWait) + " without a deadline"
+	byDefault := ", or " + inspect.FormatDuration(call.DefaultMaxWait) + " without a deadline"
 	if l.Timeout <= 0 {
 		return "until the deadline" + byDefault
 	}
-	return "up to " + clock.Format(l.SlotWait) + byDefault
+	return "up to " + inspect.FormatDuration(l.SlotWait) + byDefault
 }

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/call"
-	"github.com/murmuration-go/murmuration/internal/quota/limits"
-	"github.com/murmuration-go/murmuration/retry"
+	"github.com/murmuration-go/murmuration/internal/quota/acquire"
 )
 
 // hedges reports whether the retry policy of the group has a Hedge.
@@ -48,7 +48,7 @@ func attemptWithHedge[T any](ctx context.Context, terms *attempts.Terms, g *Grou
 	v, hedge, _ := call.Hedged(ctx, h, &count, func(ctx context.Context, c *call.Count) (v T, _ attempts.Result) {
 		t, terms := r.targets[at], terms
 		result := &results[c.Sent]
-		var ticket limits.Ticket
+		var ticket acquire.Ticket
 		if c.Sent > 0 { // this is the hedge, which has its own Terms
 			var err error
 			t, terms = r.targets[other], attempts.Of(ctx)
@@ -57,7 +57,7 @@ func attemptWithHedge[T any](ctx context.Context, terms *attempts.Terms, g *Grou
 			}
 			defer endTicket(ticket) // in case fn panics
 		} else if g.hasQuotas() { // The first attempt must not keep its slot while the hedge streams.
-			ticket = limits.TicketOf(ctx)
+			ticket = acquire.TicketOf(ctx)
 		}
 		v = attempt(ctx, terms, t, c, &attemptOptions{timeout: config.Retry.AttemptTimeout}, fn, result)
 		settleTicket(ticket, &result.Result)
@@ -79,13 +79,13 @@ func (r *endpointTable) hedgeRoute(at int) (int, call.Route) {
 	other, ok := r.Hedge(r, at)
 	to := r.retryRoute(other)
 	if !ok || !r.targets[at].fullyHealthy() || !r.targets[other].fullyHealthy() {
-		to.Mode = retry.ModeNone
+		to.Mode = inspect.RetryNone
 	}
 	return other, to
 }
 
 // fullyHealthy reports whether the endpoint's breaker is closed and nothing restricts its retries.
 func (t *target) fullyHealthy() bool {
-	s := t.breaker.Status()
-	return s.State == breaker.Closed && s.Retries == retry.ModeAll && !t.unresolved()
+	s := t.Restriction()
+	return s.State == breaker.Closed && s.Retries == inspect.RetryAll && !t.unresolved()
 }

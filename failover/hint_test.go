@@ -10,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/access"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -22,7 +23,7 @@ func drainedGroup(t *testing.T, drained ...string) *failover.Group {
 	g := grouptest.New(t, c)
 	t.Cleanup(func() { g.Close() })
 	for _, name := range drained {
-		grouptest.Advise(shared, name, grouptest.Overridden(model.Overrides{Routing: grouptest.Override(model.Drain)}))
+		grouptest.Advise(shared, name, grouptest.Overridden(model.Overrides{Routing: grouptest.Override(inspect.Drain)}))
 	}
 	return g
 }

@@ -3,6 +3,7 @@ package failover
 import (
 	"context"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts/lifetime"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/call"
@@ -53,7 +54,7 @@ func awaitValueEnd[T any](v T) error {
 func (g *Group) reportEjection(ctx context.Context, t *target) {
 	if a := t.Advice().Ejected(clock.Now()); a.Share > 0 {
 		g.current().Retry.Hooks.Decided(ctx, retry.Decision{
-			Kind: retry.DecisionEjected, Service: g.service, Endpoint: t.Name,
+			Kind: inspect.DecisionEjected, Service: g.service, Endpoint: t.Name,
 			Age: a.Age, Reporters: a.Evidence.Reporters, Failures: a.Evidence.Failures, Outcomes: a.Evidence.Outcomes,
 		})
 	}

@@ -6,15 +6,12 @@ import (
 	"reflect"
 
 	"github.com/murmuration-go/murmuration/failover/internal/standalone"
-	"github.com/murmuration-go/murmuration/internal/monitor/incident"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // Incident is this process's record of an incident, which follows Status.Culprit. It is over when the
 // culprit has been gone for 10 seconds, or when the process has made no call to the service for that long.
-//
-// See gossip/membership.Incident for its fields, and docs/telemetry.md#incident-records for the
-// JSON encoding and the log line.
-type Incident = incident.Record
+type Incident = inspect.Incident
 
 // Logger receives the log lines of a Group. *slog.Logger implements it.
 type Logger interface {

@@ -15,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
@@ -43,12 +44,12 @@ func TestOneOfManyPodsIsUnresponsive(t *testing.T) {
 			time.Sleep(time.Second)
 			avoid := map[string]int{} // counts members; a single one may be wrong, since it has seen few calls
 			for _, c := range s.callers {
-				for _, e := range c.Explain().Endpoints {
-					if e.Name == bad || e.Avoided.Age <= 5*time.Second {
+				for _, e := range c.Explain().Details() {
+					if e.Name == bad || e.Ejection.Age <= 5*time.Second {
 						continue
 					}
 					if avoid[e.Name]++; avoid[e.Name] > 1 {
-						t.Errorf("%s is well, but for %d members %v", e.Name, avoid[e.Name], e.Avoided)
+						t.Errorf("%s is well, but for %d members %v", e.Name, avoid[e.Name], e.Ejection)
 					}
 				}
 			}
@@ -212,8 +213,8 @@ func (s *shop) until(t *testing.T, what string, limit time.Duration, ok func(*ca
 // avoids reports whether the member has ejected the pod for most first attempts, or does not use
 // it.
 func (c *caller) avoids(pod string) bool {
-	return !slices.ContainsFunc(c.Explain().Endpoints, func(e failover.EndpointState) bool {
-		return e.Name == pod && e.Avoided.Share < .5
+	return !slices.ContainsFunc(c.Explain().Details(), func(e model.EndpointDetails) bool {
+		return e.Name == pod && e.Ejection.Share < .5
 	})
 }
 

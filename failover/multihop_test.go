@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -18,7 +19,7 @@ import (
 // That does not happen if only this process's own breaker refuses.
 func TestRefusalsDiscourageByVerdict(t *testing.T) {
 	operator := grouptest.AllRejected
-	operator.Source = model.SourceOperator
+	operator.Source = inspect.SourceOperator
 	for _, tc := range []struct {
 		name   string
 		advice model.Advice

@@ -13,6 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/access"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/random"
@@ -64,7 +65,7 @@ func TestOutlierIsEjectedWithoutCluster(t *testing.T) {
 			defer mu.Unlock()
 			return at
 		}
-		avoided := func() breaker.Avoidance { return grouptest.State(t, g, "a").Avoided }
+		avoided := func() model.Avoidance { return ejectionOf(g, "a") }
 
 		run(10 * time.Second)
 		if a := avoided(); a.Share > 0 {
@@ -76,7 +77,7 @@ func TestOutlierIsEjectedWithoutCluster(t *testing.T) {
 		if n := run(20 * time.Second); n > 20 {
 			t.Errorf("it gets %d attempts in the 20 s after it hangs", n)
 		}
-		if a := avoided(); a.Share < .9 || a.Source != breaker.SourceLocal || a.Age > 20*time.Second {
+		if a := avoided(); a.Share < .9 || a.Source != inspect.SourceLocal || a.Age > 20*time.Second {
 			t.Errorf("20 s after it hangs: %v", a)
 		}
 		if n := run(30 * time.Second); n > 40 { // of 3,000 calls, of which it got 300 before
@@ -89,18 +90,18 @@ func TestOutlierIsEjectedWithoutCluster(t *testing.T) {
 		if n := run(20 * time.Second); n < 140 || avoided().Share > 0 {
 			t.Errorf("two minutes after its recovery it gets %d attempts in 20 s, want about 200: %v", n, avoided())
 		}
-		log := slices.DeleteFunc(g.Explain().Decisions, func(d failover.Decision) bool { return d.Avoided == nil }) // others are about retries
+		log := slices.DeleteFunc(grouptest.Decisions(g), func(d model.Decision) bool { return d.Ejection == nil }) // others are about retries
 		if len(log) != 2 {
 			t.Fatalf("%d decisions: %+v", len(log), log)
 		}
 		for i, d := range log {
-			a := d.Avoided
-			if d.Endpoint != "a" || d.Source != breaker.SourceLocal || d.State != "closed" || d.Phi != 1 || a == nil || a.Fault == breaker.FaultNone || (a.Share > 0) != (i == 0) {
+			a := d.Ejection
+			if d.Endpoint != "a" || d.Source != inspect.SourceLocal || d.State != "closed" || d.AdmitRatio != 1 || a == nil || a.Fault == inspect.FaultNone || (a.Share > 0) != (i == 0) {
 				t.Errorf("decision %d is %+v: %v", i, d, a)
 			}
 		}
-		if lasted := log[1].At.Sub(log[0].At); log[0].Avoided.Age != 0 || log[1].Avoided.Age.Round(time.Second) != lasted.Round(time.Second) {
-			t.Errorf("avoided for %v by the first decision and %v by the second, which came %v later", log[0].Avoided.Age, log[1].Avoided.Age, lasted)
+		if lasted := log[1].At.Sub(log[0].At); log[0].Ejection.Age != 0 || log[1].Ejection.Age.Round(time.Second) != lasted.Round(time.Second) {
+			t.Errorf("avoided for %v by the first decision and %v by the second, which came %v later", log[0].Ejection.Age, log[1].Ejection.Age, lasted)
 		}
 	})
 }
@@ -125,7 +126,7 @@ func TestLastPodIsNotEjected(t *testing.T) {
 			_, _ = call(t, g, "a")
 			time.Sleep(10 * time.Millisecond)
 		}
-		if a := grouptest.State(t, g, "a").Avoided; a.Share == 0 || a.Fault != breaker.FaultFails {
+		if a := ejectionOf(g, "a"); a.Share == 0 || a.Fault != breaker.FaultFails {
 			t.Fatalf("while it fails: %v", a)
 		}
 		if err := g.Update(c.Endpoints[:1]); err != nil {
@@ -135,10 +136,10 @@ func TestLastPodIsNotEjected(t *testing.T) {
 			_, _ = call(t, g)
 			time.Sleep(time.Second)
 		}
-		if a := grouptest.State(t, g, "a").Avoided; a.Share > 0 {
+		if a := ejectionOf(g, "a"); a.Share > 0 {
 			t.Errorf("without the others: %v", a)
 		}
-		if log := g.Explain().Decisions; len(log) != 2 || log[1].Avoided == nil || log[1].Avoided.Share > 0 {
+		if log := grouptest.Decisions(g); len(log) != 2 || log[1].Ejection == nil || log[1].Ejection.Share > 0 {
 			t.Errorf("decisions %+v", log)
 		}
 	})
@@ -160,18 +161,18 @@ func TestLocalEjectionInTheDecisionLog(t *testing.T) {
 		run()
 		run("a") // detected by this process only
 		led := grouptest.Healthy
-		led.Eject, led.Fault, led.Ejection = model.RatioOf(.9), model.FaultFails, &model.Ejection{EjectedOn: model.Evidence{Steward: "m1", Reporters: 5}, EjectedAt: clock.Now()}
+		led.Eject, led.Fault, led.Ejection = model.RatioOf(.9), inspect.FaultFails, &model.Ejection{EjectedOn: inspect.Evidence{Aggregator: "m1", Reporters: 5}, EjectedAt: clock.Now()}
 		grouptest.Advise(s, "a", led)
 		run("a")
-		if a := grouptest.State(t, g, "a").Avoided; a.Source != breaker.SourceCluster || a.Evidence.Reporters != 5 || a.Age != 3*time.Second {
+		if a := ejectionOf(g, "a"); a.Source != inspect.SourceCluster || a.Evidence.Reporters != 5 || a.Age != 3*time.Second {
 			t.Errorf("while both avoid it: %+v", a)
 		}
 		grouptest.Advise(s, "a", grouptest.Healthy)
 		run("a")
 
 		var got []string
-		for _, d := range g.Explain().Decisions {
-			got = append(got, fmt.Sprintf("%v: %v %v %d", d.Source, d.Avoided.Source, d.Avoided.Share > 0, d.Evidence.Reporters))
+		for _, d := range grouptest.Decisions(g) {
+			got = append(got, fmt.Sprintf("%v: %v %v %d", d.Source, d.Ejection.Source, d.Ejection.Share > 0, d.Evidence.Reporters))
 		}
 		if want := []string{"local: local true 0", "cluster: cluster true 5", "local: cluster false 0", "local: local true 0"}; !slices.Equal(got, want) {
 			t.Errorf("decided were %q, want %q", got, want)
@@ -201,7 +202,7 @@ func TestDrainOfEjectedPod(t *testing.T) {
 				}
 				if led {
 					avoided := grouptest.Healthy
-					avoided.Eject, avoided.Fault = model.RatioOf(.99), model.FaultFails
+					avoided.Eject, avoided.Fault = model.RatioOf(.99), inspect.FaultFails
 					grouptest.Advise(s, "a", avoided)
 				}
 				run()
@@ -229,12 +230,12 @@ func TestOverrideOutranksLocalEjection(t *testing.T) {
 				_, _ = call(t, g, "a")
 				time.Sleep(10 * time.Millisecond)
 			}
-			return grouptest.State(t, g, "a").Avoided.Share
+			return ejectionOf(g, "a").Share
 		}
 		if avoided() == 0 {
 			t.Fatal("it is not avoided while it fails")
 		}
-		order := model.Overrides{Admission: grouptest.Override(model.ForceClosed)}
+		order := model.Overrides{Admission: grouptest.Override(inspect.ForceClosed)}
 		grouptest.Advise(s, "a", order.Apply(grouptest.Healthy, grouptest.Healthy, clock.Now()))
 		if share := avoided(); share > 0 {
 			t.Errorf("%.2f of its calls avoid it against the order", share)
@@ -290,7 +291,7 @@ func TestProbesOfEjectedPodsAreShort(t *testing.T) {
 		run(10 * time.Second)
 		hangs.Store(true)
 		for range 40 { // three calls time out before it is ejected, and few go there
-			if run(5 * time.Second); grouptest.State(t, g, "a").Avoided.Share > 0 {
+			if run(5 * time.Second); ejectionOf(g, "a").Share > 0 {
 				break
 			}
 		}
@@ -315,9 +316,9 @@ func TestSubscribersMoveTogether(t *testing.T) {
 		run := func() {
 			for began := time.Now(); time.Since(began) < 10*time.Second; time.Sleep(50 * time.Millisecond) {
 				_ = g.Do(t.Context(), func(context.Context, failover.Endpoint) error { time.Sleep(5 * time.Millisecond); return nil })
-				for _, e := range g.Explain().Endpoints {
-					if e.Avoided.Share > 0 {
-						t.Fatalf("%s: %v", e.Name, e.Avoided)
+				for _, e := range g.Explain().Details() {
+					if e.Ejection.Share > 0 {
+						t.Fatalf("%s: %v", e.Name, e.Ejection)
 					}
 				}
 			}
@@ -368,9 +369,9 @@ func TestDependencyFailsForOneOfTwo(t *testing.T) {
 			if failed > tc.most || sent < 2000 {
 				t.Errorf("%s: %d of 2000 calls failed, and %d were sent", tc.name, failed, sent)
 			}
-			for _, e := range g.Explain().Endpoints {
-				if len(tc.bad) == 2 && (e.State != breaker.Closed || e.Avoided.Share > 0) {
-					t.Errorf("both fail, and %s is %v, %v", e.Name, e.State, e.Avoided)
+			for _, e := range g.Explain().Details() {
+				if len(tc.bad) == 2 && (e.State != breaker.Closed || e.Ejection.Share > 0) {
+					t.Errorf("both fail, and %s is %v, %v", e.Name, e.State, e.Ejection)
 				}
 			}
 		})
@@ -412,4 +413,10 @@ func TestResponsesFailMidway(t *testing.T) {
 			}
 		})
 	}
+}
+
+// ejectionOf describes the ejection of an endpoint.
+func ejectionOf(g *failover.Group, endpoint string) model.Avoidance {
+	all := g.Explain().Details()
+	return all[slices.IndexFunc(all, func(e model.EndpointDetails) bool { return e.Name == endpoint })].Ejection
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
@@ -23,12 +24,12 @@ func TestOperatorRoutes(t *testing.T) {
 	c.Cluster = clustertest.Of(svc)
 	g := grouptest.New(t, c)
 	wants(t, g, true, []string{"a"})
-	grouptest.Advise(svc, "a", grouptest.Overridden(model.Overrides{Routing: grouptest.Override(model.Drain)}))
+	grouptest.Advise(svc, "a", grouptest.Overridden(model.Overrides{Routing: grouptest.Override(inspect.Drain)}))
 	wants(t, g, true, []string{"b"})
 	if s := grouptest.State(t, g, "a"); !s.Drained || s.Routing == nil || s.Routing.Author != "ada" {
 		t.Errorf("a: %+v", s)
 	}
-	grouptest.Advise(svc, "c", grouptest.Overridden(model.Overrides{Routing: grouptest.Override(model.Prefer)}))
+	grouptest.Advise(svc, "c", grouptest.Overridden(model.Overrides{Routing: grouptest.Override(inspect.Prefer)}))
 	wants(t, g, true, []string{"c"})
 	if err := g.Update(c.Endpoints); err != nil { // does not end the override
 		t.Fatal(err)
@@ -41,7 +42,7 @@ func TestOperatorRoutes(t *testing.T) {
 		t.Errorf("a: %+v", s)
 	}
 	var said []string
-	for _, d := range g.Explain().Decisions {
+	for _, d := range grouptest.Decisions(g) {
 		if d.Routing != nil {
 			said = append(said, d.Endpoint+" "+d.Routing.Kind.String())
 		}
@@ -51,7 +52,7 @@ func TestOperatorRoutes(t *testing.T) {
 	}
 
 	g2 := grouptest.New(t, c) // the override is older than the group
-	grouptest.Advise(svc, "b", grouptest.Overridden(model.Overrides{Routing: grouptest.Override(model.Prefer)}))
+	grouptest.Advise(svc, "b", grouptest.Overridden(model.Overrides{Routing: grouptest.Override(inspect.Prefer)}))
 	wants(t, g2, true, []string{"b"})
 	if err := g.Close(); err != nil {
 		t.Fatal(err)
@@ -70,7 +71,7 @@ func TestOperatorDrainsAll(t *testing.T) {
 	if err := g.Drain("a"); err != nil {
 		t.Fatal(err)
 	}
-	drain := model.Overrides{Routing: grouptest.Override(model.Drain)}
+	drain := model.Overrides{Routing: grouptest.Override(inspect.Drain)}
 	for _, e := range []string{"b", "c"} {
 		grouptest.Advise(svc, e, drain.Apply(model.Advice{AdmitRatio: model.AdmitAll}, model.Advice{}, 0))
 	}
@@ -89,7 +90,7 @@ func TestOverrideBeforeTheGroup(t *testing.T) {
 		svc.BeginWith(func(e *upstream.Endpoint) model.Advice {
 			var o model.Overrides
 			if e.Name() == "a" {
-				o.Routing = grouptest.Override(model.Drain)
+				o.Routing = grouptest.Override(inspect.Drain)
 			}
 			return grouptest.Overridden(o)
 		})
@@ -114,7 +115,7 @@ func TestSiblingsOfAForcedOpen(t *testing.T) {
 	for _, e := range []string{"b", "c"} {
 		grouptest.Advise(svc, e, grouptest.Healthy)
 	}
-	grouptest.Advise(svc, "a", grouptest.Overridden(model.Overrides{Admission: grouptest.Override(model.ForceOpen)}))
+	grouptest.Advise(svc, "a", grouptest.Overridden(model.Overrides{Admission: grouptest.Override(inspect.ForceOpen)}))
 	for range 100 {
 		wants(t, g, true, []string{"b"})
 	}
@@ -127,7 +128,7 @@ func TestRetriesOffByOverride(t *testing.T) {
 	c := grouptest.Quick("a", "b")
 	c.Cluster = clustertest.Of(svc)
 	g := grouptest.New(t, c)
-	off := model.Overrides{Retries: grouptest.Override(model.RetriesOff)}
+	off := model.Overrides{Retries: grouptest.Override(inspect.RetriesOff)}
 	alone := func(endpoint string) {
 		grouptest.Advise(svc, endpoint, off.Apply(model.Advice{AdmitRatio: model.AdmitAll}, model.Advice{}, clock.Now()))
 	}
@@ -135,12 +136,12 @@ func TestRetriesOffByOverride(t *testing.T) {
 	alone("b")
 	went, err := call(t, g, "a", "b")
 	var refused *breaker.OpenError
-	if !slices.Equal(went, []string{"a", "b"}) || !errors.As(err, &refused) || !refused.Retry || refused.Source != breaker.SourceOperator || refused.Override.Kind != model.RetriesOff {
+	if !slices.Equal(went, []string{"a", "b"}) || !errors.As(err, &refused) || !refused.Retry || refused.Source != inspect.SourceOperator || refused.Override.Kind != inspect.RetriesOff {
 		t.Fatalf("went to %q: %v", went, err)
 	}
 	grouptest.Trip(g, "a")
 	wants(t, g, true, []string{"b"}, "a")
-	if s := grouptest.State(t, g, "a"); s.State != breaker.Open || s.Source != breaker.SourceLocal || s.Retries != breaker.RetryNone || s.RetriesOff == nil {
+	if s := grouptest.State(t, g, "a"); s.State != breaker.Open || s.Source != inspect.SourceLocal || s.Retries != inspect.RetryNone || s.Override == nil {
 		t.Errorf("a: %+v", s)
 	}
 	grouptest.Advise(svc, "a", grouptest.Overridden(off))
@@ -158,7 +159,7 @@ func TestFreeze(t *testing.T) {
 	grouptest.Trip(g, "a")
 	freeze := func(endpoint string) {
 		alone := model.Advice{AdmitRatio: model.AdmitAll}
-		o := model.Overrides{Admission: grouptest.Override(model.Freeze)}
+		o := model.Overrides{Admission: grouptest.Override(inspect.Freeze)}
 		grouptest.Advise(svc, endpoint, o.Apply(alone, alone, clock.Now()))
 	}
 	freeze("a")
@@ -199,7 +200,7 @@ func TestOperatorDrainIsGradual(t *testing.T) {
 			advice model.Advice
 			want   []int
 		}{
-			{grouptest.Overridden(model.Overrides{Routing: grouptest.Override(model.Drain)}), []int{1000, 750, 500, 250, 0}},
+			{grouptest.Overridden(model.Overrides{Routing: grouptest.Override(inspect.Drain)}), []int{1000, 750, 500, 250, 0}},
 			{grouptest.Healthy, []int{0, 250, 500, 750, 1000}},
 		} {
 			grouptest.Advise(svc, "a", way.advice)
@@ -220,14 +221,14 @@ func TestOperatorForcesOpen(t *testing.T) {
 	c := grouptest.Quick("a", "b")
 	c.Cluster = clustertest.Of(svc)
 	g := grouptest.New(t, c)
-	open := model.Overrides{Admission: grouptest.Override(model.ForceOpen)}
+	open := model.Overrides{Admission: grouptest.Override(inspect.ForceOpen)}
 	grouptest.Advise(svc, "a", open.Apply(model.Advice{AdmitRatio: model.AdmitAll}, model.Advice{}, clock.Now()))
 	wants(t, g, true, []string{"b"})
 	grouptest.Advise(svc, "a", grouptest.Overridden(open))
 	grouptest.Advise(svc, "b", grouptest.Overridden(open))
 	_, err := call(t, g)
 	var refused *breaker.OpenError
-	if !errors.As(err, &refused) || refused.Source != breaker.SourceOperator || refused.Override.Author != "ada" || refused.Age < 0 {
+	if !errors.As(err, &refused) || refused.Source != inspect.SourceOperator || refused.Override.Author != "ada" || refused.Age < 0 {
 		t.Fatalf("%+v", err)
 	}
 	for _, part := range []string{"operator", "force-open", "ada", "the deploy went wrong", "svc/a"} {
@@ -235,7 +236,7 @@ func TestOperatorForcesOpen(t *testing.T) {
 			t.Errorf("%q is not in: %v", part, err)
 		}
 	}
-	if s := grouptest.State(t, g, "a"); s.State != breaker.Open || s.Override == nil || s.Source != breaker.SourceOperator {
+	if s := grouptest.State(t, g, "a"); s.State != breaker.Open || s.Override == nil || s.Source != inspect.SourceOperator {
 		t.Errorf("a: %+v", s)
 	}
 	grouptest.Advise(svc, "b", grouptest.Healthy)
@@ -249,11 +250,11 @@ func TestOperatorKeepsClosed(t *testing.T) {
 	c := grouptest.Quick("a", "b")
 	c.Cluster = clustertest.Of(svc)
 	g := grouptest.New(t, c)
-	closed := model.Overrides{Admission: grouptest.Override(model.ForceClosed)}
+	closed := model.Overrides{Admission: grouptest.Override(inspect.ForceClosed)}
 	grouptest.Advise(svc, "a", closed.Apply(grouptest.AllRejected, model.Advice{}, clock.Now()))
 	grouptest.Trip(g, "a")
 	wants(t, g, true, []string{"a"})
-	if s := grouptest.State(t, g, "a"); s.State != breaker.Closed || s.Source != breaker.SourceOperator || s.Override == nil {
+	if s := grouptest.State(t, g, "a"); s.State != breaker.Closed || s.Source != inspect.SourceOperator || s.Override == nil {
 		t.Errorf("a: %+v", s)
 	}
 }

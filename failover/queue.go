@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
@@ -68,8 +69,8 @@ func (l *retryLoop) holdNewCall(ctx context.Context) bool {
 	switch {
 	case holds:
 		rejection = &breaker.OpenError{
-			Service: g.service, Endpoint: t.Name, Source: breaker.SourceLocal, Age: age,
-			Evidence: breaker.Evidence{Reporters: 1, Failures: uint64(failed), Outcomes: uint64(failed)},
+			Service: g.service, Endpoint: t.Name, Source: inspect.SourceLocal, Age: age,
+			Evidence: inspect.Evidence{Reporters: 1, Failures: uint64(failed), Outcomes: uint64(failed)},
 		}
 		t.AddLastError(rejection)
 	case stalledUntil != 0:

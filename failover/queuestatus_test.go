@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -30,7 +31,7 @@ func TestWaitingCallsAreVisible(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		x := first.Explain()
-		if x.Waiting != 1 || x.WaitReason != retry.WaitThrottled || x.LongestWait != 2*time.Second {
+		if x.Waiting != 1 || x.WaitReason != inspect.WaitThrottled || x.LongestWait != 2*time.Second {
 			t.Errorf("%d calls wait for reason %v, the oldest for %v", x.Waiting, x.WaitReason, x.LongestWait)
 		}
 		const want = "calls in the wait queue: 1, for up to 2 s, because the server was rejecting requests"

@@ -8,7 +8,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/balancer"
+	"github.com/murmuration-go/murmuration/internal/quota/acquire"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
 // An attempt acquires its quotas before it reaches the breaker. The wait for a quota therefore
@@ -18,7 +20,7 @@ import (
 func (g *Group) hasQuotas() bool { return len(g.current().Quotas) > 0 || g.current().QuotasOf != nil }
 
 // quotasFor returns the quotas that an attempt at an endpoint needs.
-func (g *Group) quotasFor(t *target) []*limits.Limiter {
+func (g *Group) quotasFor(t *target) []*quota.Limiter {
 	if g.current().QuotasOf == nil {
 		return g.current().Quotas
 	}
@@ -26,7 +28,7 @@ func (g *Group) quotasFor(t *target) []*limits.Limiter {
 }
 
 // allQuotas returns the quotas of all endpoints, without duplicates.
-func (g *Group) allQuotas() []*limits.Limiter {
+func (g *Group) allQuotas() []*quota.Limiter {
 	all := slices.Clone(g.current().Quotas)
 	if g.current().QuotasOf != nil {
 		for _, t := range g.table.Load().targets {
@@ -42,17 +44,17 @@ func (g *Group) allQuotas() []*limits.Limiter {
 
 // acquireQuotasNow acquires the quotas for a hedge, and returns the context for it. It does not
 // wait for capacity, since a delayed hedge would not help. The Ticket is nil if the hedge needs no quota.
-func (g *Group) acquireQuotasNow(ctx context.Context, t *target) (context.Context, limits.Ticket, error) {
+func (g *Group) acquireQuotasNow(ctx context.Context, t *target) (context.Context, acquire.Ticket, error) {
 	if !g.hasQuotas() {
 		return ctx, nil, nil
 	}
-	return limits.Begin(limits.WithoutWait(ctx), g.quotasFor(t))
+	return acquire.Begin(limits.WithoutWait(ctx), g.quotasFor(t))
 }
 
 // innerQuotas are the quotas that a call has found to be enforced inside its attempts, for example
-// by a quotahttp.Transport under the group; see limits.FullError.
+// by a quotahttp.Transport under the group; see acquire.FullError.
 type innerQuotas struct {
-	of      map[*target][]*limits.Limiter
+	of      map[*target][]*quota.Limiter
 	planned balancer.Step // the current attempt, before it was moved to an endpoint with quota
 }
 
@@ -64,19 +66,19 @@ const maxInnerQuotaEndpoints = 4
 // know of at t. If so, the attempt does not count, and is repeated once the group has acquired that
 // quota itself.
 func (l *retryLoop) noteInnerQuotaFull(t *target, err error) bool {
-	f, ok := err.(*limits.FullError)
+	f, ok := err.(*acquire.FullError)
 	if !ok || l.innerQuotas.at(t) != nil {
 		return false
 	}
 	if l.innerQuotas == nil {
-		l.innerQuotas = &innerQuotas{of: map[*target][]*limits.Limiter{}, planned: l.step}
+		l.innerQuotas = &innerQuotas{of: map[*target][]*quota.Limiter{}, planned: l.step}
 	}
 	l.innerQuotas.of[t], l.step = f.Quotas, l.innerQuotas.planned
 	return true
 }
 
 // at returns the known inner quotas of an endpoint.
-func (b *innerQuotas) at(t *target) []*limits.Limiter {
+func (b *innerQuotas) at(t *target) []*quota.Limiter {
 	if b == nil {
 		return nil
 	}
@@ -84,7 +86,7 @@ func (b *innerQuotas) at(t *target) []*limits.Limiter {
 }
 
 // quotasAt returns the quotas that an attempt at an endpoint is known to need.
-func (l *retryLoop) quotasAt(endpoint int) []*limits.Limiter {
+func (l *retryLoop) quotasAt(endpoint int) []*quota.Limiter {
 	t := l.targets[endpoint]
 	return append(slices.Clip(l.group.quotasFor(t)), l.innerQuotas.at(t)...)
 }
@@ -96,19 +98,19 @@ func (l *retryLoop) acquireQuotas(ctx context.Context) (attemptCtx context.Conte
 	}
 	attemptCtx, l.ticket, err = l.acquireAtAnyEndpoint(ctx)
 	if paid := l.innerQuotas.at(l.targets[l.step.At]); paid != nil {
-		attemptCtx = context.WithValue(attemptCtx, limits.PaidKey{}, paid)
+		attemptCtx = context.WithValue(attemptCtx, acquire.PaidKey{}, paid)
 	}
 	return attemptCtx, err
 }
 
 // acquireAtAnyEndpoint acquires the quotas for an attempt. If endpoints have their own quotas, it
 // may move the attempt to an endpoint that has quota left.
-func (l *retryLoop) acquireAtAnyEndpoint(ctx context.Context) (attemptCtx context.Context, ticket limits.Ticket, err error) {
+func (l *retryLoop) acquireAtAnyEndpoint(ctx context.Context) (attemptCtx context.Context, ticket acquire.Ticket, err error) {
 	planned := l.quotasAt(l.step.At)
 	sameEverywhere := l.group.current().QuotasOf == nil && l.innerQuotas == nil
 	cannotMove := len(l.targets) == 1 || l.step.For == balancer.Diverted
 	if sameEverywhere || cannotMove {
-		return limits.Begin(ctx, planned)
+		return acquire.Begin(ctx, planned)
 	}
 	at, ok := l.course.FindQuota(&l.Table, l.endpointTable, l.step.At, func(endpoint int) (wait time.Duration, ok bool) {
 		needs := planned
@@ -128,7 +130,7 @@ func (l *retryLoop) acquireAtAnyEndpoint(ctx context.Context) (attemptCtx contex
 				return math.MaxInt64, false
 			}
 		}
-		attemptCtx, ticket, wait, err = limits.Try(ctx, needs)
+		attemptCtx, ticket, wait, err = acquire.Try(ctx, needs)
 		return wait, err == nil
 	})
 	if at != l.step.At {
@@ -137,7 +139,7 @@ func (l *retryLoop) acquireAtAnyEndpoint(ctx context.Context) (attemptCtx contex
 	if ok {
 		return attemptCtx, ticket, nil
 	}
-	return limits.Begin(ctx, l.quotasAt(at))
+	return acquire.Begin(ctx, l.quotasAt(at))
 }
 
 // mayReturnTo reports whether a call that finds no quota elsewhere may return to an endpoint that has
@@ -158,7 +160,7 @@ func (l *retryLoop) moveForQuota(endpoint int) {
 
 // settleTicket ends the ticket from acquireQuotas. An attempt that was refused or did not reach its
 // endpoint is refunded.
-func settleTicket(c limits.Ticket, r *attempts.Result) {
+func settleTicket(c acquire.Ticket, r *attempts.Result) {
 	switch {
 	case c == nil:
 	case !r.Ran(), r.Unreached:
@@ -169,7 +171,7 @@ func settleTicket(c limits.Ticket, r *attempts.Result) {
 	endTicket(c)
 }
 
-func endTicket(c limits.Ticket) {
+func endTicket(c acquire.Ticket) {
 	if c != nil {
 		c.End()
 	}

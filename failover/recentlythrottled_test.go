@@ -7,9 +7,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -21,8 +21,8 @@ func TestRecentlyThrottledPods(t *testing.T) {
 		c.Endpoints[1].Priority, c.Endpoints[1].Zone = c.Endpoints[0].Priority, c.Endpoints[0].Zone
 		g := grouptest.New(t, c)
 		held := model.Advice{
-			AdmitRatio: 1, Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3, AsOf: clock.Now(),
-			Evidence: model.Evidence{Steward: "steward", Outcomes: 10},
+			AdmitRatio: 1, Mode: inspect.RetryNone, Source: inspect.SourceCluster, FreshVerdicts: 3, AsOf: clock.Now(),
+			Evidence: inspect.Evidence{Aggregator: "steward", Outcomes: 10},
 		}
 		well, shaky := model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3}, model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, RecentlyThrottled: &held}
 		refused := func() (n int) {
@@ -44,7 +44,7 @@ func TestRecentlyThrottledPods(t *testing.T) {
 		grouptest.Advise(s, "a", shaky)
 		went, err := call(t, g, "a", "b")
 		var open *breaker.OpenError
-		if len(went) != 1 || !errors.As(err, &open) || !open.Retry || open.Source != breaker.SourceCluster || open.Evidence.Steward != "steward" {
+		if len(went) != 1 || !errors.As(err, &open) || !open.Retry || open.Source != inspect.SourceCluster || open.Evidence.Aggregator != "steward" {
 			t.Errorf("a call that fails went to %q: %v", went, err)
 		}
 		grouptest.Advise(s, "a", well)

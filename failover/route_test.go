@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -155,8 +156,8 @@ func TestRoutesInCluster(t *testing.T) {
 	c.Cluster = all
 	g := grouptest.New(t, c)
 	reports := g.Route("reports")
-	grouptest.Advise(all["svc/reports"], "a", model.Advice{AdmitRatio: 0, Mode: coord.RetryNone, Source: model.SourceCluster})
-	grouptest.Advise(all["svc/reports"], "b", model.Advice{AdmitRatio: 0, Mode: coord.RetryNone, Source: model.SourceCluster})
+	grouptest.Advise(all["svc/reports"], "a", model.Advice{AdmitRatio: 0, Mode: inspect.RetryNone, Source: inspect.SourceCluster})
+	grouptest.Advise(all["svc/reports"], "b", model.Advice{AdmitRatio: 0, Mode: inspect.RetryNone, Source: inspect.SourceCluster})
 	wants(t, g, true, []string{"a"})
 	var open *breaker.OpenError
 	if _, err := call(t, reports); !errors.As(err, &open) || open.Service != "svc/reports" {
@@ -165,7 +166,7 @@ func TestRoutesInCluster(t *testing.T) {
 	grouptest.Advise(all["svc/reports"], "a", grouptest.Healthy)
 	grouptest.Advise(all["svc/reports"], "b", grouptest.Healthy)
 	wants(t, reports, true, []string{"a"})
-	grouptest.Advise(all["svc"], "a", grouptest.Overridden(model.Overrides{Routing: grouptest.Override(model.Drain)}))
+	grouptest.Advise(all["svc"], "a", grouptest.Overridden(model.Overrides{Routing: grouptest.Override(inspect.Drain)}))
 	wants(t, g, true, []string{"b"})
 	wants(t, reports, true, []string{"b"})
 	wants(t, g.Route("late"), true, []string{"b"})

@@ -16,9 +16,9 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -54,7 +54,7 @@ func TestShadowActsStandalone(t *testing.T) {
 			for step := range steps {
 				if rng.IntN(3) == 0 {
 					grouptest.Advise(s, []string{"near", "far"}[rng.IntN(2)], model.Advice{
-						AdmitRatio: model.RatioOf(rng.Float64() * 2), Mode: coord.Mode(rng.IntN(3)), Source: model.SourceCluster, FreshVerdicts: rng.IntN(4),
+						AdmitRatio: model.RatioOf(rng.Float64() * 2), Mode: inspect.RetryMode(rng.IntN(3)), Source: inspect.SourceCluster, FreshVerdicts: rng.IntN(4),
 						RecentlyCoordinated: rng.IntN(2) == 0, FailingMembers: rng.IntN(9),
 					})
 					s.SetLoad(clock.Now(), rng.Uint64N(100), 1+rng.IntN(9))
@@ -87,7 +87,7 @@ func TestShadowActsStandalone(t *testing.T) {
 // with its prediction in shadow mode. In shadow mode its own breaker sends nearly all calls
 // elsewhere. Following the cluster costs calls only if that restricts the other endpoint too.
 func TestShadowPredictsFailures(t *testing.T) {
-	for name, spare := range map[string]coord.Mode{"another endpoint takes calls": coord.RetryAll, "no other endpoint takes calls": coord.RetryNone} {
+	for name, spare := range map[string]inspect.RetryMode{"another endpoint takes calls": inspect.RetryAll, "no other endpoint takes calls": inspect.RetryNone} {
 		t.Run(name, func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
 				lost := func(shadow bool) (n int, told model.Tally) {
@@ -96,8 +96,8 @@ func TestShadowPredictsFailures(t *testing.T) {
 					endpoints := grouptest.Named("near", "far")
 					endpoints[1].Priority = 1
 					g := grouptest.New(t, failover.Config{Endpoints: endpoints, Cluster: clustertest.Of(s), Retry: retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}})
-					grouptest.Advise(s, "near", model.Advice{AdmitRatio: model.RatioOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3, RecentlyCoordinated: true})
-					grouptest.Advise(s, "far", model.Advice{AdmitRatio: model.AdmitAll, Mode: spare, Source: model.SourceCluster, FreshVerdicts: 3, RecentlyCoordinated: true})
+					grouptest.Advise(s, "near", model.Advice{AdmitRatio: model.RatioOf(.2), Mode: inspect.RetryNone, Source: inspect.SourceCluster, FreshVerdicts: 3, RecentlyCoordinated: true})
+					grouptest.Advise(s, "far", model.Advice{AdmitRatio: model.AdmitAll, Mode: spare, Source: inspect.SourceCluster, FreshVerdicts: 3, RecentlyCoordinated: true})
 					for range 1000 {
 						if g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
 							if e.Name == "near" {
@@ -114,7 +114,7 @@ func TestShadowPredictsFailures(t *testing.T) {
 				watched, told := lost(true)
 				followed, _ := lost(false)
 				foretold := int(told.WouldMiss.Sent + told.WouldMiss.Lost) // near fails every call
-				if more := followed - watched; watched > 50 || (more < 100) != (spare == coord.RetryAll) || foretold < more-80 || foretold > more+80 {
+				if more := followed - watched; watched > 50 || (more < 100) != (spare == inspect.RetryAll) || foretold < more-80 || foretold > more+80 {
 					t.Errorf("%d calls failed in shadow mode and %d without it; foretold were %d more", watched, followed, foretold)
 				}
 			})
@@ -181,14 +181,14 @@ func TestShadowThrottlesLocally(t *testing.T) {
 		}
 		x.hangs.Store(true)
 		var open *breaker.OpenError
-		if err := x.run(t, 5*time.Second); !errors.As(err, &open) || open.Source != breaker.SourceLocal || open.Phi == 0 || open.Phi > .5 || open.Evidence.Outcomes == 0 {
+		if err := x.run(t, 5*time.Second); !errors.As(err, &open) || open.Source != inspect.SourceLocal || open.AdmitRatio == 0 || open.AdmitRatio > .5 || open.Evidence.Outcomes == 0 {
 			t.Errorf("while it hangs: %v", err)
 		}
 		reported := func() (sent, wanted uint64) { s := e.Sample(); return s.Flow.Sent, s.Totals.Demand }
 		if sent, wanted := reported(); sent != uint64(x.served.Load()) || wanted != 1000 || e.Tally().Refused+e.Tally().ByBreaker != wanted-sent {
 			t.Errorf("of %d calls %d were reported as sent; the server got %d, and %+v", wanted, sent, x.served.Load(), e.Tally())
 		}
-		grouptest.Advise(x.service, "a", model.Advice{AdmitRatio: model.RatioOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "m1", Failures: 41, Outcomes: 60}})
+		grouptest.Advise(x.service, "a", model.Advice{AdmitRatio: model.RatioOf(.5), Mode: inspect.RetryNone, Source: inspect.SourceCluster, Evidence: inspect.Evidence{Aggregator: "m1", Failures: 41, Outcomes: 60}})
 		if says := x.group.Explain().String(); !strings.Contains(says, "decided by this process: ") || !strings.Contains(says, "without shadow mode: 50% of first attempts are admitted, and no retries (decided by the cluster: 41 of 60 attempts failed") {
 			t.Errorf("explained:\n%s", says)
 		}
@@ -230,7 +230,7 @@ func TestShadowUnderLoad(t *testing.T) {
 			})
 			done.Go(func() {
 				for range 100 {
-					grouptest.Advise(x.service, "a", model.Advice{AdmitRatio: model.RatioOf([]float64{.5, 1}[i%2]), Source: model.SourceCluster})
+					grouptest.Advise(x.service, "a", model.Advice{AdmitRatio: model.RatioOf([]float64{.5, 1}[i%2]), Source: inspect.SourceCluster})
 					time.Sleep(time.Duration(3+i) * 31 * time.Millisecond)
 				}
 			})

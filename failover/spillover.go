@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
@@ -75,7 +76,7 @@ func (t *target) checkSpillover() error {
 	if t.spillover.bucket.TokensAt(now) >= 1 {
 		return nil
 	}
-	err := &breaker.OpenError{Service: t.group.service, Endpoint: t.Name, Source: breaker.SourceLocal, Spillover: limit}
+	err := &breaker.OpenError{Service: t.group.service, Endpoint: t.Name, Source: inspect.SourceLocal, Spillover: limit}
 	t.AddLastError(err)
 	return err
 }

@@ -76,8 +76,6 @@ func TestIsolatedMemberActsStandalone(t *testing.T) {
 					r.Fatalf("after call %d: %v tokens, alone %v", i, y.BudgetTokens, x.BudgetTokens)
 				}
 				for k := range x.Endpoints {
-					x.Endpoints[k].Speed = y.Endpoints[k].Speed // comes from the cluster, and this one sends nothing
-					x.Endpoints[k].Would = ""                   // what the group would do by itself if it were not in shadow mode
 					if x.Endpoints[k] != y.Endpoints[k] {
 						r.Fatalf("after call %d: %+v, alone %+v", i, y.Endpoints[k], x.Endpoints[k])
 					}

@@ -15,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
@@ -99,7 +100,7 @@ func TestIncidentWithoutCluster(t *testing.T) {
 			}
 			r := records[0]
 			if r.Version != incident.Version || r.Member == "" || r.ID != r.Member+"/"+r.ID[len(r.Member)+1:] || r.Zone != "eu-1a" || r.Service != "svc" || r.Endpoint != "eu" ||
-				r.FoundBy != breaker.SourceLocal || r.Cut || r.Shadow || r.LowestPhi > .5 || r.Evidence.Failures == 0 || r.Evidence.Steward != "" || len(r.Course) == 0 {
+				r.FoundBy != inspect.SourceLocal || r.Cut || r.Shadow || r.LowestAdmitRatio > .5 || r.Evidence.Failures == 0 || r.Evidence.Aggregator != "" || len(r.Course) == 0 {
 				t.Errorf("shadow mode %v: the record is %+v", shadow, r)
 			}
 			if c := r.Calls; c.Refused < 100 || c.ByBreaker > 0 || c.Failed == 0 || c.Attempts+c.Refused < c.Wanted {

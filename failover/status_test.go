@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -56,7 +57,7 @@ func TestStatusCountsFailedCalls(t *testing.T) {
 					t.Errorf("the call ended with %v, and the status has %+v", err, calls)
 				}
 				time.Sleep(time.Minute)
-				if s := g.Status(); s.Impact != failover.ImpactIdle {
+				if s := g.Status(); s.Impact != inspect.ImpactIdle {
 					t.Errorf("a minute later: %+v", s)
 				}
 			})
@@ -81,10 +82,10 @@ func TestStatusCountsBrokenResponses(t *testing.T) {
 			}
 			return g.Status()
 		}
-		if s := run(breaker.Neutral(errors.New("not found"))); s.Impact != failover.ImpactSucceeding || s.Calls.Failed > 0 {
+		if s := run(breaker.Neutral(errors.New("not found"))); s.Impact != inspect.ImpactSucceeding || s.Calls.Failed > 0 {
 			t.Errorf("with neutral errors: %+v", s)
 		}
-		if s := run(errors.New("unexpected EOF")); s.Impact != failover.ImpactFailing || s.Calls.Succeeded > 0 {
+		if s := run(errors.New("unexpected EOF")); s.Impact != inspect.ImpactFailing || s.Calls.Succeeded > 0 {
 			t.Errorf("with broken bodies: %+v", s)
 		}
 	})
@@ -103,7 +104,7 @@ func TestCauseExpires(t *testing.T) {
 		}
 		during := g.Status().Cause
 		time.Sleep(2 * time.Minute)
-		if after := g.Status(); during != failover.CauseUnresponsive || after.Cause != "" {
+		if after := g.Status(); during != inspect.CauseUnresponsive || after.Cause != "" {
 			t.Errorf("the cause was %v, and two minutes later the status is %+v", during, after)
 		}
 	})

@@ -6,7 +6,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/attempts/lifetime"
-	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/internal/quota/acquire"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
 	"github.com/murmuration-go/murmuration/retry"
@@ -23,7 +23,7 @@ func streamAttempt[T any](ctx, attemptCtx context.Context, t *target, at *health
 	responded := func() {
 		open = t.inFlight.Open()
 		t.endAttempt(ctx, at, &sent, nil, &success)
-		if ticket := limits.TicketOf(ctx); ticket != nil {
+		if ticket := acquire.TicketOf(ctx); ticket != nil {
 			ticket.Answered(nil, false) // The rest of the response is not its latency.
 		}
 	}

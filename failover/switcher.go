@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/address"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/random"
@@ -35,9 +36,9 @@ type switcher struct {
 	log     Logger          // may be nil
 	life    context.Context //nolint:containedctx // it ends the goroutines of the switcher
 	stop    context.CancelFunc
-	pending chan Active     // switches that Hooks.Switched has yet to receive
-	changed syncutil.Signal // the machine may have output
-	epoch   time.Time       // the wall time at which clock.Now was 0
+	pending chan model.Active // switches that Hooks.Switched has yet to receive
+	changed syncutil.Signal   // the machine may have output
+	epoch   time.Time         // the wall time at which clock.Now was 0
 
 	// Only the goroutine of run uses these.
 	peers    *switchover.Peers
@@ -46,8 +47,8 @@ type switcher struct {
 
 	mu      sync.Mutex // if both are held, Group.mu is locked first
 	machine *switchover.Machine
-	inUse   string // the entry whose endpoints the group has; written with Group.mu held too
-	current Active // the state that was last published
+	inUse   string       // the entry whose endpoints the group has; written with Group.mu held too
+	current model.Active // the state that was last published
 
 	callers evidence.CallerTimeouts // guarded by mu
 
@@ -70,7 +71,7 @@ func newSwitcher(g *Group) (*switcher, error) {
 	c := &g.current().Config
 	s := &switcher{
 		group: g, config: c.ActivePassive.withDefaults(), log: c.listeners().Log, epoch: time.Now().Add(-clock.Now()),
-		pending: make(chan Active, maxPendingSwitches), changed: syncutil.NewSignal(),
+		pending: make(chan model.Active, maxPendingSwitches), changed: syncutil.NewSignal(),
 	}
 	if cluster, ok := coord.As[peerlink.Cluster](c.Cluster); ok {
 		var err error
@@ -214,19 +215,19 @@ func (s *switcher) view() switchover.View {
 	s.mu.Lock()
 	is, _ := s.machine.Status(clock.Now())
 	s.mu.Unlock()
-	var prefer *model.Override
+	var prefer *inspect.Override
 	for _, name := range is.Endpoints {
 		orders := s.link.Orders(name)
 		switch o := orders.Routing; {
-		case orders.Admission != nil && orders.Admission.Kind == model.ForceOpen:
+		case orders.Admission != nil && orders.Admission.Kind == inspect.ForceOpen:
 			v.Drained = append(v.Drained, name)
 		case o == nil:
-		case o.Kind == model.Drain:
+		case o.Kind == inspect.Drain:
 			v.Drained = append(v.Drained, name)
 		case prefer == nil || cmp.Or(o.Issued.Compare(prefer.Issued), cmp.Compare(o.ID, prefer.ID)) > 0: // the newest wins
 			prefer, v.Prefer = o, name
 		}
-		if name == is.Endpoint && orders.Admission != nil && orders.Admission.Kind == model.Freeze {
+		if name == is.Endpoint && orders.Admission != nil && orders.Admission.Kind == inspect.Freeze {
 			v.Frozen = true
 		}
 	}
@@ -239,7 +240,7 @@ func (s *switcher) applyOutput() bool {
 	s.mu.Lock()
 	out, was := s.machine.TakeOutbox(), s.current
 	is, since := s.machine.Status(clock.Now())
-	joined := s.machine.Consulted() || is.Blocked == BlockedNoChoice
+	joined := s.machine.Consulted() || is.Blocked == inspect.BlockedNoChoice
 	moves := is.Endpoint != s.inUse || s.machine.Ready() == s.holds() // or a hold must begin or end
 	warnings := s.machine.TakeWarnings()
 	s.mu.Unlock()
@@ -250,7 +251,7 @@ func (s *switcher) applyOutput() bool {
 		s.useActiveEntry()
 	}
 	if is.Endpoint != cmp.Or(was.Endpoint, is.Endpoint) {
-		failedOver := is.Reason == SwitchFailure
+		failedOver := is.Reason == inspect.SwitchFailure
 		old := s.tenure.Swap(newTenure(failedOver))
 		if failedOver {
 			old.end() // This cancels the attempts that hang at the old entry; see untilFailover.
@@ -267,7 +268,7 @@ func (s *switcher) applyOutput() bool {
 	return joined
 }
 
-func sameState(a, b *Active) bool {
+func sameState(a, b *model.Active) bool {
 	return a.Endpoint == b.Endpoint && a.Epoch == b.Epoch && a.Reason == b.Reason && a.Source == b.Source && a.Pinned == b.Pinned &&
 		a.Blocked == b.Blocked && slices.Equal(a.Endpoints, b.Endpoints) && slices.Equal(a.Deposed, b.Deposed)
 }
@@ -289,7 +290,7 @@ func (s *switcher) useActiveEntry() {
 }
 
 // publish makes a new state visible. was is zero for the first one.
-func (s *switcher) publish(is, was *Active) {
+func (s *switcher) publish(is, was *model.Active) {
 	s.mu.Lock()
 	s.current = *is
 	s.mu.Unlock()
@@ -312,12 +313,12 @@ func (s *switcher) publish(is, was *Active) {
 		s.pending <- event
 	case is.Blocked != was.Blocked && is.Blocked != "":
 		s.write(slog.LevelWarn, is)
-	case !slices.Equal(is.Deposed, was.Deposed), was.Blocked == BlockedNoChoice:
+	case !slices.Equal(is.Deposed, was.Deposed), was.Blocked == inspect.BlockedNoChoice:
 		s.write(slog.LevelInfo, is)
 	}
 }
 
-func (s *switcher) write(level slog.Level, a *Active) {
+func (s *switcher) write(level slog.Level, a *model.Active) {
 	if s.log != nil {
 		a := toPublic.Active(*a)
 		s.log.LogAttrs(context.Background(), level, "failover: "+a.Service+": "+a.String(),
@@ -335,12 +336,12 @@ func (s *switcher) runHook() {
 		case <-s.life.Done():
 			return
 		case a := <-s.pending:
-			s.group.current().Hooks.Switched(a)
+			s.group.current().Hooks.Switched(Active(a))
 		}
 	}
 }
 
-func (s *switcher) status() Active {
+func (s *switcher) status() model.Active {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a := s.current

@@ -14,8 +14,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 	"github.com/murmuration-go/murmuration/internal/call"
-	"github.com/murmuration-go/murmuration/internal/quota/limits"
 	"github.com/murmuration-go/murmuration/internal/upstream"
+	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
 // transportAccess implements access.Group, which documents the methods. It is a separate type to
@@ -30,7 +30,7 @@ func (a transportAccess) HasQuotas() bool {
 	return a.group.hasQuotas()
 }
 
-func (a transportAccess) QuotasAt(match func(name, url string) bool) []*limits.Limiter {
+func (a transportAccess) QuotasAt(match func(name, url string) bool) []*quota.Limiter {
 	g := a.group
 	for _, t := range g.table.Load().targets {
 		if match(t.Name, t.URL) {
@@ -40,7 +40,7 @@ func (a transportAccess) QuotasAt(match func(name, url string) bool) []*limits.L
 	return g.current().Quotas
 }
 
-func (a transportAccess) AlwaysCharges(quota *limits.Limiter) bool {
+func (a transportAccess) AlwaysCharges(quota *quota.Limiter) bool {
 	g := a.group
 	targets := g.table.Load().targets
 	for _, t := range targets {

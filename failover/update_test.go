@@ -12,9 +12,9 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -29,7 +29,7 @@ func TestUpdateKeepsBreakers(t *testing.T) {
 	if err := g.Update(list); err != nil {
 		t.Fatal(err)
 	}
-	if !opened(t, g, "a") || opened(t, g, "d") || grouptest.State(t, g, "a").Weight != 3 {
+	if !opened(t, g, "a") || opened(t, g, "d") || g.ConfiguredWeight("a") != 3 {
 		t.Errorf("after the update: %+v", g.Explain().Endpoints)
 	}
 	_ = g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
@@ -163,7 +163,7 @@ func TestConcurrentUse(t *testing.T) {
 	c.Breaker.Hooks.StateChange = func(string, string, breaker.State, breaker.State) {}
 	g := grouptest.New(t, c)
 	lists := [][]failover.Endpoint{grouptest.Named("a", "b"), grouptest.Named("b", "c", "d"), grouptest.Named("a", "c")}
-	advice := []model.Advice{grouptest.Healthy, grouptest.RetriesOff, {AdmitRatio: model.RatioOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster}}
+	advice := []model.Advice{grouptest.Healthy, grouptest.RetriesOff, {AdmitRatio: model.RatioOf(.5), Mode: inspect.RetryNone, Source: inspect.SourceCluster}}
 	var wg sync.WaitGroup
 	for w := range 4 {
 		wg.Go(func() {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model/causechain"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
 	"github.com/murmuration-go/murmuration/internal/model/dependence"
@@ -18,8 +18,7 @@ import (
 // no response while it waits for a dependency.
 //
 // A member announces up to four findings, and only while calls fail or an endpoint is unhealthy. Calls
-// that no request needs do not excuse their server; see tolerates. Members of earlier releases
-// announce their failing dependency, but no cause, flood or bad pod.
+// that no request needs do not excuse their server; see tolerates.
 
 const (
 	// maxAnnouncers is about how many replicas of a program announce the same. In a large fleet all of
@@ -101,7 +100,7 @@ func (d *driver) mayAnnounce(now time.Duration, findings []culprit.Finding) bool
 func failingDependency(findings []culprit.Finding) string {
 	for i := range findings {
 		f := &findings[i]
-		if f.Affected && !f.Tolerated && f.Culprit.Kind != model.CulpritNetworkPath {
+		if f.Affected && !f.Tolerated && f.Culprit.Kind != inspect.CulpritNetworkPath {
 			return causechain.Of(f.Path())
 		}
 	}

@@ -9,12 +9,14 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
 
 func TestOverridesExpireAfterClose(t *testing.T) {
 	nettest.SkipUnderRace(t)
-	for kind, endpoint := range map[OverrideKind]string{
+	for kind, endpoint := range map[inspect.OverrideKind]string{
 		Freeze: "eu", ForceClosed: "eu", Prefer: "eu", ForceOpen: "us", Drain: "us", RetriesOff: "", LocalRules: "",
 	} {
 		for mode, activePassive := range map[string]*failover.ActivePassive{"ordinary": nil, "active-passive": {}} {
@@ -25,7 +27,7 @@ func TestOverridesExpireAfterClose(t *testing.T) {
 	}
 }
 
-func overrideExpiresAfterClose(t testing.TB, kind OverrideKind, endpoint string, activePassive *failover.ActivePassive) {
+func overrideExpiresAfterClose(t testing.TB, kind inspect.OverrideKind, endpoint string, activePassive *failover.ActivePassive) {
 	key, operators := operator(1)
 	m := join(t, Config{Operators: operators})
 	g, err := failover.New("payments", failover.Config{
@@ -51,7 +53,7 @@ func overrideExpiresAfterClose(t testing.TB, kind OverrideKind, endpoint string,
 	}
 
 	time.Sleep(time.Minute)
-	if len(m.Overrides()) != 0 || m.Health().Overrides != 0 {
+	if len(m.Overrides()) != 0 || diagnostics.Of(m).Health().Overrides != 0 {
 		t.Error("the override is still listed")
 	}
 	if g.Explain().Shadow {

@@ -56,14 +56,13 @@ func TestConfigValidate(t *testing.T) {
 		{"program with a space", func(c *Config) { c.Program = "the shop" }, []string{"Program"}},
 		{"program with an escape", func(c *Config) { c.Program = "shop\x1b[2J" }, []string{"Program"}},
 		{"program not UTF-8", func(c *Config) { c.Program = "\xff" }, []string{"Program"}},
-		{"members", func(c *Config) { c.MaxMembers = -1 }, []string{"MaxMembers"}},
 		{"seeds required but none", func(c *Config) { c.RequireSeeds = true }, []string{"RequireSeeds"}},
 		{"seeds required but not awaited", func(c *Config) {
 			c.RequireSeeds, c.Seeds, c.JoinTimeout = true, []string{"a:1"}, -1
 		}, []string{"JoinTimeout"}},
 		{"all at once", func(c *Config) {
-			*c = Config{Bind: "x", Advertise: "y", Seeds: []string{"z"}, Keys: [][]byte{{1}}, Zone: "\xff", MaxMembers: -1}
-		}, []string{"Cluster", "Bind", "Advertise", "Seeds[0]", "Keys[0]", "Zone", "MaxMembers"}},
+			*c = Config{Bind: "x", Advertise: "y", Seeds: []string{"z"}, Keys: [][]byte{{1}}, Zone: "\xff"}
+		}, []string{"Cluster", "Bind", "Advertise", "Seeds[0]", "Keys[0]", "Zone"}},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

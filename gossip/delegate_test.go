@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/override"
@@ -140,7 +141,7 @@ func TestOverridesAndVerdictsAlternate(t *testing.T) {
 func TestLargestBroadcastFits(t *testing.T) {
 	name := func(n int) string { return strings.Repeat("x", n) }
 	big := verdictsBy(t, name(wire.MaxMember), 1<<63, wire.VerdictRow{
-		Service: name(coord.MaxName), Endpoint: name(coord.MaxName), Mode: coord.RetryNone, State: wire.Throttled,
+		Service: name(coord.MaxName), Endpoint: name(coord.MaxName), Mode: inspect.RetryNone, State: wire.Throttled,
 		L0: wire.MaxSpan, SlowFrom: wire.MaxSpan, Latency: wire.MaxSpan, Window: wire.MaxSpan,
 		Demand: wire.MaxCount, Reporters: wire.MaxCount, Failures: wire.MaxCount, Outcomes: wire.MaxCount,
 	})

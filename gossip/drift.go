@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
@@ -21,7 +22,7 @@ func policyText(hash uint32) string {
 
 // checkDrift sets the policy drift in h. It also logs when this member's policy begins to differ
 // from that of most replicas of its program.
-func (w *watcher) checkDrift(now time.Duration, k *driverState, h *Health) {
+func (w *watcher) checkDrift(now time.Duration, k *driverState, h *diagnostics.Health) {
 	for x := range k.node.Drifts(now) {
 		if s := k.used.Get(x.Service); s != nil && x.Program == w.c.cfg.Program {
 			if x.IsOdd() && !s.driftLogged {
@@ -35,7 +36,7 @@ func (w *watcher) checkDrift(now time.Duration, k *driverState, h *Health) {
 		}
 	}
 	h.Drifting = len(h.PolicyDrift)
-	slices.SortFunc(h.PolicyDrift, func(a, b Drift) int {
+	slices.SortFunc(h.PolicyDrift, func(a, b diagnostics.Drift) int {
 		if a.Own != b.Own { // this member's own come first, because the list may be truncated
 			if a.Own {
 				return -1
@@ -47,8 +48,8 @@ func (w *watcher) checkDrift(now time.Duration, k *driverState, h *Health) {
 	h.PolicyDrift = h.PolicyDrift[:min(h.Drifting, maxListed)]
 }
 
-func driftOf(d *member.Drift) Drift {
-	return Drift{
+func driftOf(d *member.Drift) diagnostics.Drift {
+	return diagnostics.Drift{
 		Service: d.Service, Program: d.Program, Own: d.IsOdd(), Members: d.Members, Odd: d.Odd,
 		Policy: policyText(d.Policy), OwnPolicy: policyText(d.Own),
 	}
@@ -56,7 +57,7 @@ func driftOf(d *member.Drift) Drift {
 
 // comparePolicies returns the services for which the replicas of a program have different policies.
 // policies holds each member's reported policies, by member name.
-func comparePolicies(policies map[string][]wire.PolicyOf, members []Member) (all []Drift) {
+func comparePolicies(policies map[string][]wire.PolicyOf, members []diagnostics.Member) (all []diagnostics.Drift) {
 	type use struct{ service, program string }
 	users := map[use]map[string]coord.PolicyHashes{} // by member
 	for _, m := range members {
@@ -77,7 +78,7 @@ func comparePolicies(policies map[string][]wire.PolicyOf, members []Member) (all
 			all = append(all, d)
 		}
 	}
-	slices.SortFunc(all, func(a, b Drift) int {
+	slices.SortFunc(all, func(a, b diagnostics.Drift) int {
 		return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Program, b.Program))
 	})
 	return all
@@ -85,7 +86,7 @@ func comparePolicies(policies map[string][]wire.PolicyOf, members []Member) (all
 
 // driftAmong compares the replicas' policies for one service with the most common one. As in the
 // aggregators, the smaller hash wins a tie.
-func driftAmong(users map[string]coord.PolicyHashes) (d Drift) {
+func driftAmong(users map[string]coord.PolicyHashes) (d diagnostics.Drift) {
 	count := map[coord.PolicyHashes]int{}
 	for _, p := range users {
 		count[p]++

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/retry"
@@ -56,7 +57,7 @@ func policyDrift(t testing.TB) {
 		call()
 		named := 0
 		for _, m := range all {
-			d := m.Health().PolicyDrift
+			d := diagnostics.Of(m).Health().PolicyDrift
 			if len(d) != 1 || d[0].Service != "payments" || d[0].Program != "gossip.test" || d[0].Members != 1 || d[0].Own != (m == odd) || (d[0].OwnPolicy != d[0].Policy) != d[0].Own {
 				return false
 			}
@@ -73,7 +74,7 @@ func policyDrift(t testing.TB) {
 	use(odd, 2)
 	clustertest.Poll(t, "the end of the drift", func() bool {
 		call()
-		return !slices.ContainsFunc(all, func(m *hooked) bool { return m.Health().Drifting > 0 })
+		return !slices.ContainsFunc(all, func(m *hooked) bool { return diagnostics.Of(m).Health().Drifting > 0 })
 	})
 	if n := odd.log.count(line); n != 1 {
 		t.Errorf("%d lines:\n%s", n, odd.log)
@@ -122,7 +123,7 @@ func programsHaveTheirOwnSettings(t testing.TB) {
 		}
 		own, know := 0, 0
 		for _, m := range all {
-			for _, d := range m.Health().PolicyDrift {
+			for _, d := range diagnostics.Of(m).Health().PolicyDrift {
 				if d.Service != "mail" || d.Program != "checkout" || d.Members != 1 || d.Own && slices.Contains(nightly, m) {
 					t.Fatalf("a member of %s knows of %+v", m.cfg.Program, d)
 				}
@@ -143,9 +144,9 @@ func programsHaveTheirOwnSettings(t testing.TB) {
 	for _, m := range nightly {
 		// Probe uses UDP and waits only briefly, so a member on a busy machine may respond too
 		// late.
-		var p Probed
+		var p diagnostics.Probed
 		clustertest.Poll(t, "a probe that all other members answer", func() bool {
-			if p = m.Probe(t.Context()); len(p.Ahead) != len(all)-1 {
+			if p = diagnostics.Of(m).Probe(t.Context()); len(p.Ahead) != len(all)-1 {
 				t.Logf("an incomplete probe found %+v", p)
 				return false
 			}

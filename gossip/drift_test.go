@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -57,7 +58,7 @@ func (b *hearing) hear(services int, policy uint32, drift uint64) {
 	}
 }
 
-func (b *hearing) health() (h Health) {
+func (b *hearing) health() (h diagnostics.Health) {
 	b.checkDrift(b.now, &b.driverState, &h)
 	return h
 }
@@ -77,7 +78,7 @@ func TestDriftIsLoggedOnce(t *testing.T) {
 	b.hear(1, 0xabc, 1)
 	check("this member is", 1, 1)
 	check("still", 1, 1)
-	want := Drift{Service: "svc-00", Own: true, Members: 1, Policy: "00000abc", OwnPolicy: "00000005"}
+	want := diagnostics.Drift{Service: "svc-00", Own: true, Members: 1, Policy: "00000abc", OwnPolicy: "00000005"}
 	if d := b.health().PolicyDrift[0]; d.Service != want.Service || !d.Own || d.Members != 1 || d.Odd != nil || d.Policy != want.Policy || d.OwnPolicy != want.OwnPolicy {
 		t.Errorf("got %+v, want %+v", d, want)
 	}

@@ -4,8 +4,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/random"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
@@ -47,7 +49,7 @@ func testMembersActAsOne(t testing.TB) {
 	}
 	// The first verdict may rest on one member's report, if the others arrive a tick later.
 	pooled := func(adv *model.Advice) bool {
-		return adv.Source == model.SourceCluster && adv.FreshVerdicts >= 2 && adv.Evidence.Reporters >= 2
+		return adv.Source == inspect.SourceCluster && adv.FreshVerdicts >= 2 && adv.Evidence.Reporters >= 2
 	}
 	clustertest.Poll(t, "all members to throttle on pooled evidence", func() bool {
 		throttled := 0
@@ -83,10 +85,10 @@ func testMembersActAsOne(t testing.TB) {
 			call(good[i], true)
 			call(bad[i], false)
 		}
-		h := m.Health()
+		h := diagnostics.Of(m).Health()
 		return h.Endpoints == 2 && h.Coverage == 1 && h.Mode == ModeCoordinated
 	})
-	h := m.Health()
+	h := diagnostics.Of(m).Health()
 	if h.Sent == 0 || h.Received == 0 || h.Cast == 0 || h.SendErrors > 0 || h.PacketsIn == 0 || h.PacketsOut == 0 {
 		t.Errorf("health %+v", h)
 	}

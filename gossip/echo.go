@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/murmuration-go/murmuration/internal/base/random"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 )
 
@@ -62,7 +63,7 @@ type echoResponse struct {
 
 // echo sends a request to a member in a datagram of the given size. It returns nil if no response
 // arrives in time.
-func (c *cluster) echo(ctx context.Context, m Member, request wire.Echo, bytes int) *echoResponse {
+func (c *cluster) echo(ctx context.Context, m diagnostics.Member, request wire.Echo, bytes int) *echoResponse {
 	e := &request
 	e.Member = c.name
 	e.Nonce = random.Uint64()
@@ -122,9 +123,9 @@ func (d *driver) handleEcho(e *wire.Echo, bytes int) {
 		reply()
 		return
 	}
-	to := Member{Name: e.Member, Addr: addr}
+	to := diagnostics.Member{Name: e.Member, Addr: addr}
 	if e.To != "" {
-		to = Member{Name: e.To, Addr: d.addrs[e.To]}
+		to = diagnostics.Member{Name: e.To, Addr: d.addrs[e.To]}
 		if to.Addr == "" {
 			reply()
 			return

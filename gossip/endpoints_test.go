@@ -9,6 +9,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
@@ -41,7 +43,7 @@ func TestEndpointsComeAndGo(t *testing.T) {
 				t.Fatal(err)
 			}
 			groups = append(groups, g)
-			m.History("", time.Time{})
+			diagnostics.Of(m).History("", time.Time{})
 		}
 		load := func() {
 			for _, g := range groups {
@@ -65,19 +67,19 @@ func TestEndpointsComeAndGo(t *testing.T) {
 			load()
 			for _, m := range f.members {
 				heard := 0
-				for _, e := range m.Endpoints() {
+				for _, e := range diagnostics.Of(m).Endpoints() {
 					if e.Service == "carts" && e.Fresh == 3 {
 						heard++
 					}
 				}
-				if heard != n || len(m.Endpoints()) != n+1 { // one more belongs to the fleet's own service
+				if heard != n || len(diagnostics.Of(m).Endpoints()) != n+1 { // one more belongs to the fleet's own service
 					return false
 				}
 			}
 			return true
 		})
 		for _, m := range f.members {
-			if h, kept := m.Health(), len(m.History("", time.Time{}).Series); h.Dropped[dropEndpoints] != 0 || kept != n+1 {
+			if h, kept := diagnostics.Of(m).Health(), len(diagnostics.Of(m).History("", time.Time{}).Series); h.Dropped[dropEndpoints] != 0 || kept != n+1 {
 				t.Errorf("%d endpoints were refused; %d histories are kept", h.Dropped[dropEndpoints], kept)
 			}
 		}
@@ -94,11 +96,11 @@ func TestTooManyEndpoints(t *testing.T) {
 		refused := func(want uint64) {
 			t.Helper()
 			time.Sleep(2 * tick)
-			h := m.Health()
+			h := diagnostics.Of(m).Health()
 			if got := h.Dropped[dropEndpoints]; got != want || log.count("too many endpoints") != min(int(want), 1) {
 				t.Errorf("%d endpoints were refused, want %d\n%s", got, want, log)
 			}
-			if n := len(m.Endpoints()); n != model.MaxEndpoints || h.Dropped[member.DropFull.String()] != 0 {
+			if n := len(diagnostics.Of(m).Endpoints()); n != model.MaxEndpoints || h.Dropped[member.DropFull.String()] != 0 {
 				t.Errorf("%d endpoints are in use; the node had no room for %d", n, h.Dropped[member.DropFull.String()])
 			}
 		}
@@ -155,7 +157,7 @@ func TestConcurrencyLimitIsReported(t *testing.T) {
 		m := single(t, &lines{})
 		b := breaker.New("a", breaker.Config{Service: "svc", Cluster: m, AttemptTimeout: time.Second})
 		var hangs atomic.Bool
-		look := func(d time.Duration) Endpoint {
+		look := func(d time.Duration) diagnostics.Endpoint {
 			for range d / (50 * time.Millisecond) {
 				go func() {
 					ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -170,24 +172,24 @@ func TestConcurrencyLimitIsReported(t *testing.T) {
 				}()
 				time.Sleep(50 * time.Millisecond)
 			}
-			return m.Endpoints()[0]
+			return diagnostics.Of(m).Endpoints()[0]
 		}
-		if e := look(10 * time.Second); e.Window != 0 || e.UnderWay != 0 || e.Reason != "well" || e.Phi != 1 {
+		if e := look(10 * time.Second); e.Limit != 0 || e.InFlight != 0 || e.Reason != "well" || e.AdmitRatio != 1 {
 			t.Errorf("while all is well: %+v", e)
 		}
 		hangs.Store(true)
-		if e := look(900 * time.Millisecond); e.UnderWay < 5 {
+		if e := look(900 * time.Millisecond); e.InFlight < 5 {
 			t.Errorf("calls hang: %+v", e)
 		}
-		if e := look(5 * time.Second); e.Window != 1 || e.UnderWay > 1 || e.Reason != "nobody is answered" || e.Phi > .5 || e.DecidedBy != "local" {
+		if e := look(5 * time.Second); e.Limit != 1 || e.InFlight > 1 || e.Reason != "nobody is answered" || e.AdmitRatio > .5 || e.DecidedBy != "local" {
 			t.Errorf("nobody is answered: %+v", e)
 		}
 		hangs.Store(false)
-		if e := look(20 * time.Second); e.UnderWay != 0 || e.Reason != "well" || e.Phi != 1 {
+		if e := look(20 * time.Second); e.InFlight != 0 || e.Reason != "well" || e.AdmitRatio != 1 {
 			t.Errorf("afterwards: %+v", e)
 		}
-		upstream.Resolve(m, "svc").Endpoint("a").Publish(model.Advice{AdmitRatio: 0, Source: model.SourceOperator})
-		if e := m.Endpoints()[0]; e.Reason != "an operator decides" || e.Phi != 0 {
+		upstream.Resolve(m, "svc").Endpoint("a").Publish(model.Advice{AdmitRatio: 0, Source: inspect.SourceOperator})
+		if e := diagnostics.Of(m).Endpoints()[0]; e.Reason != "an operator decides" || e.AdmitRatio != 0 {
 			t.Errorf("by order: %+v", e)
 		}
 	})

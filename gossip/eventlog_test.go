@@ -5,8 +5,9 @@ import (
 	"sync"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -14,16 +15,16 @@ import (
 type eventLog struct {
 	mu      sync.Mutex
 	lines   []line
-	decided map[int]int    // number of decisions recorded, by process
-	health  map[int]Health // the Health last recorded, by process
-	stalled bool           // the server has stalled at least once
+	decided map[int]int                // number of decisions recorded, by process
+	health  map[int]diagnostics.Health // the Health last recorded, by process
+	stalled bool                       // the server has stalled at least once
 }
 
 // line is a signal from the coordination, or a request that failed because of it.
 type line struct {
 	id       int
 	what     string // mode, members, health, decision or failure
-	health   Health
+	health   diagnostics.Health
 	decision model.Decision
 	refusal  *breaker.OpenError
 	alone    bool // fewer than two aggregators had fresh verdicts when it failed
@@ -44,7 +45,7 @@ func (l *eventLog) look(p *process) {
 		l.lines = append(l.lines, line{id: p.id, what: "decision", decision: d})
 	}
 	l.decided[p.id] = len(all)
-	h := p.cluster.Health()
+	h := diagnostics.Of(p.cluster).Health()
 	if was := l.health[p.id]; h.Mode != was.Mode || h.Coverage != was.Coverage || h.Members != was.Members ||
 		h.Missing != was.Missing || h.SplitSuspected != was.SplitSuspected || !slices.Equal(h.Disagreements, was.Disagreements) {
 		l.health[p.id] = h
@@ -97,7 +98,7 @@ func (s *scene) check() {
 					s.t.Errorf("member %d, line %d: not told that stewards are not heard, for which %v", id, i, l.refusal)
 				}
 			}
-			if by := l.refusal.Evidence.Steward; by != "" && !slices.Contains(s.stewarded, by) {
+			if by := l.refusal.Evidence.Aggregator; by != "" && !slices.Contains(s.stewarded, by) {
 				taken++
 				if !told(func(m line) bool { return m.what == "members" && m.late }) {
 					s.t.Errorf("member %d, line %d: not told that members are gone, for which another steward decides: %v", id, i, l.refusal)
@@ -120,13 +121,13 @@ func (l *line) explains(e *breaker.OpenError) bool {
 	switch {
 	case d.Endpoint != e.Endpoint || d.Source != e.Source:
 		return false
-	case e.Source == breaker.SourceLocal:
+	case e.Source == inspect.SourceLocal:
 		return d.State == "open" || d.State == "half-open"
 	case e.Retry:
-		return d.Retries == coord.RetryNone
+		return d.Retries == inspect.RetryNone
 	}
-	return d.Phi == e.Phi
+	return d.AdmitRatio == e.AdmitRatio
 }
 
 // short reports whether Health shows fewer than two fresh verdicts.
-func short(h Health) bool { return h.Mode != ModeCoordinated || h.Coverage < .6 }
+func short(h diagnostics.Health) bool { return h.Mode != ModeCoordinated || h.Coverage < .6 }

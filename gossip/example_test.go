@@ -122,7 +122,7 @@ func Example() {
 	defer func() { _ = payments.Close() }()
 
 	for _, e := range cluster.Endpoints() {
-		fmt.Printf("%s/%s is %s, with admit ratio %v\n", e.Service, e.Name, e.State, e.Phi)
+		fmt.Printf("%s/%s is %s, with admit ratio %v\n", e.Service, e.Name, e.State, e.AdmitRatio)
 	}
 	// Output: payments/eu is closed, with admit ratio 1
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
@@ -72,7 +73,7 @@ func (f *fleet) until(t *testing.T, what string, limit time.Duration, ok func() 
 	for !ok() {
 		if time.Since(began) > limit {
 			for _, m := range f.members {
-				h := m.Health()
+				h := diagnostics.Of(m).Health()
 				if h.Mode == ModeCoordinated && h.Members == len(f.members) {
 					continue
 				}

@@ -14,11 +14,10 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
-	"github.com/murmuration-go/murmuration/gossip/membership"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
-	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/retry/quota"
@@ -59,7 +58,7 @@ func peerIP(i int) net.IP { return net.IPv4(127, 1+byte(i>>16), byte(i>>8), byte
 // peerMeta returns the metadata of a peer that runs one of two versions of the program.
 func peerMeta(version int) roster.Meta {
 	uses := roster.UsesOf([]string{"service pods", "quota rate", fmt.Sprint("service ", version%2)})
-	return roster.Meta{Program: "shop", Shares: true, Pools: true, Uses: uses}
+	return roster.Meta{Program: "shop", Uses: uses}
 }
 
 func (f *crowd) join() {
@@ -99,7 +98,7 @@ func (f *crowd) step() {
 // useServices opens 50 services with retry budgets and both kinds of quota. One service has 20
 // endpoints at the addresses of peers.
 func (f *crowd) useServices() {
-	cluster := membership.Of(f.c)
+	cluster := &Cluster{f.c}
 	open := func(service string, pods int) *failover.Group {
 		config := failover.Config{Cluster: cluster, Logger: slog.New(slog.DiscardHandler)}
 		for i := range pods {
@@ -145,7 +144,7 @@ func (f *crowd) replacePeers() {
 
 func (f *crowd) deployPeers() {
 	for range changesPerTick {
-		f.announce(f.peers[0], roster.Meta{Program: "shop", Shares: true, Pools: true, Leaving: true})
+		f.announce(f.peers[0], roster.Meta{Program: "shop", Leaving: true})
 		f.receive()
 		f.removeOldest()
 		f.receive()
@@ -159,7 +158,7 @@ func (f *crowd) announceOutage() {
 	for i := range changesPerTick {
 		m := peerMeta(i)
 		since := time.Unix(1e9+int64(f.now/tick), 0)
-		m.Findings = roster.EncodeFindings([]culprit.Finding{{Service: "pods", Culprit: model.Culprit{Kind: model.CulpritService}, Since: since, Affected: true}})
+		m.Findings = roster.EncodeFindings([]culprit.Finding{{Service: "pods", Culprit: inspect.Culprit{Kind: inspect.CulpritService}, Since: since, Affected: true}})
 		f.announce(f.peers[(int(f.now/tick)+i)%maxAnnouncers], m)
 		f.receive()
 	}
@@ -259,11 +258,6 @@ func TestMetadataKeepAggregators(t *testing.T) {
 	if len(f.c.Health().RootCauses) != 1 {
 		t.Errorf("root causes %+v, want one", f.c.Health().RootCauses)
 	}
-	f.announce(f.peers[0], roster.Meta{Program: "shop"})
-	f.receive()
-	if live, _, _ := f.membership.Sharers("rate"); live != 29 {
-		t.Errorf("%d members share quotas, want 29", live)
-	}
 }
 
 // TestLeaveWithinOneTick checks that an active/passive group takes a peer that has crashed for lost,
@@ -275,7 +269,7 @@ func TestLeaveWithinOneTick(t *testing.T) {
 		t.Fatal(err)
 	}
 	leaves, crashes := f.peers[0], f.peers[1]
-	m := roster.Meta{CanSwitch: true, Switchovers: roster.UsesOf([]string{"db"})}
+	m := roster.Meta{Switchovers: roster.UsesOf([]string{"db"})}
 	f.announce(leaves, m)
 	f.announce(crashes, m)
 	f.receive()

@@ -10,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident/handover"
 )
 
@@ -109,7 +110,7 @@ func (x *incidents) appendTo(state []byte) []byte {
 	x.mu.Unlock()
 	limit := min(maxState, len(state)+maxIncidentState)
 	for _, r := range all {
-		b := r.Hand()
+		b := incident.Brief(r)
 		if len(b) == 0 {
 			continue
 		}

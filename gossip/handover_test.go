@@ -8,14 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/cluster/override"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
-	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -55,7 +54,7 @@ func TestNewcomerFollowsAtOnce(t *testing.T) {
 		bad, other := s.Endpoint("eu"), s.Endpoint("us")
 		began := time.Now()
 		for i := range 4 * int(time.Second/tick) { // no gap when the driver takes over from the first advice
-			if a := bad.Advice(); a.AdmitRatio == model.AdmitAll || a.Mode != coord.RetryNone || a.Evidence.Steward == "" {
+			if a := bad.Advice(); a.AdmitRatio == model.AdmitAll || a.Mode != inspect.RetryNone || a.Evidence.Aggregator == "" {
 				t.Fatalf("%v after it has joined: %+v", time.Since(began), *a)
 			}
 			if i%8 == 0 { // low traffic, so that it follows the cluster's verdicts
@@ -90,7 +89,7 @@ func TestVerdictsInState(t *testing.T) {
 	}
 	from.restrictions.Store(&restrictionSnapshot{[]member.Restriction{restriction}})
 	plain := from.overrides.state()
-	from.incidents.add(&incident.Record{
+	from.incidents.add(&inspect.Incident{
 		Version: 1, ID: "a/1", Member: "a", Service: "payments", Endpoint: "eu", Began: time.Unix(1e9, 0).UTC(), Ended: time.Unix(1e9+9, 0).UTC(),
 	})
 	state := from.appendHandover(bytes.Clone(plain))

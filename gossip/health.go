@@ -6,15 +6,16 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// Reasons for Health.Dropped, in addition to those of member.Drop.
+// Reasons for diagnostics.Health.Dropped, in addition to those of member.Drop.
 const (
 	dropOverflow   = "overflow"           // a message: the queue of incoming messages was full
 	dropOversized  = "oversized"          // a message: it was longer than any valid one
@@ -24,7 +25,7 @@ const (
 	dropBroadcasts = "cast-overflow"      // a broadcast: it was too long, or the outgoing queue was full
 )
 
-func (c *cluster) setHealth(h Health, s member.Stats, pruned uint64) {
+func (c *cluster) setHealth(h diagnostics.Health, s member.Stats, pruned uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.health = h
@@ -32,7 +33,7 @@ func (c *cluster) setHealth(h Health, s member.Stats, pruned uint64) {
 	c.pruned = pruned
 }
 
-func (c *cluster) Health() Health {
+func (c *cluster) Health() diagnostics.Health {
 	c.mu.Lock()
 	h := c.health
 	stats := c.stats
@@ -43,7 +44,7 @@ func (c *cluster) Health() Health {
 	h.RootCauses = cloneRootCauses(h.RootCauses)
 	h.Key = c.keys.Current()
 	h.Shadow = c.shadowReason()
-	h.Seeds = append([]Seed(nil), r.seeds...)
+	h.Seeds = append([]diagnostics.Seed(nil), r.seeds...)
 	if r.err != nil {
 		h.SeedError = r.err.Error()
 	}
@@ -82,34 +83,30 @@ func (c *cluster) Health() Health {
 }
 
 // checkTimeouts sets h.TimeoutFaults.
-func (w *watcher) checkTimeouts(k *driverState, h *Health) {
+func (w *watcher) checkTimeouts(k *driverState, h *diagnostics.Health) {
 	for _, s := range k.used.All() {
 		if m := s.svc.Timing().Mismatch(); m != (upstream.TimeoutMismatch{}) && len(h.TimeoutFaults) < maxListed {
-			h.TimeoutFaults = append(h.TimeoutFaults, TimeoutFault{Service: s.name, AttemptTimeout: m.Timeout, CallersWait: m.CallerTimeout, AnswersTake: m.Latency})
+			h.TimeoutFaults = append(h.TimeoutFaults, diagnostics.TimeoutFault{Service: s.name, AttemptTimeout: m.Timeout, CallersWait: m.CallerTimeout, AnswersTake: m.Latency})
 		}
 	}
 }
 
-func opinion(ratio model.Ratio, m coord.Mode) Opinion {
-	return Opinion{Phi: ratio.Float(), Retries: m.String()}
-}
-
 // retryMode returns which retries a verdict allows. An open shared breaker allows none.
-func retryMode(v *member.Verdict) coord.Mode {
+func retryMode(v *member.Verdict) inspect.RetryMode {
 	if v.Row.Outage.Down() {
-		return coord.RetryNone
+		return inspect.RetryNone
 	}
 	return v.Row.Mode
 }
 
-func differ(o, p Opinion) bool {
+func differ(o, p diagnostics.Opinion) bool {
 	if o.Retries != p.Retries {
 		return true
 	}
-	if (o.Phi < 1) != (p.Phi < 1) {
+	if (o.AdmitRatio < 1) != (p.AdmitRatio < 1) {
 		return true // Only one of them throttles.
 	}
-	return o.Phi > p.Phi*disagreementFactor || p.Phi > o.Phi*disagreementFactor
+	return o.AdmitRatio > p.AdmitRatio*disagreementFactor || p.AdmitRatio > o.AdmitRatio*disagreementFactor
 }
 
 const (
@@ -123,7 +120,7 @@ const (
 // verdictSummary accumulates the ages of verdicts and their disagreements for Health.
 type verdictSummary struct {
 	ages          []time.Duration
-	disagreements []Disagreement
+	disagreements []diagnostics.Disagreement
 }
 
 // add records all verdicts about one endpoint.
@@ -134,7 +131,7 @@ type verdictSummary struct {
 func (t *verdictSummary) add(service, endpoint string, verdicts []member.Verdict) {
 	counts := func(v *member.Verdict) bool { return v.Fresh && !v.Elsewhere }
 	ratios := make([]model.Ratio, 0, quorum.Aggregators)
-	modes := make([]coord.Mode, 0, quorum.Aggregators)
+	modes := make([]inspect.RetryMode, 0, quorum.Aggregators)
 	for i := range verdicts {
 		v := &verdicts[i]
 		t.ages = append(t.ages, v.Age)
@@ -148,11 +145,11 @@ func (t *verdictSummary) add(service, endpoint string, verdicts []member.Verdict
 	}
 	slices.Sort(ratios)
 	slices.Sort(modes)
-	agreed := opinion(ratios[1], modes[len(modes)-2]) // the second most restrictive of each
+	agreed := diagnostics.OpinionOf(ratios[1], modes[len(modes)-2]) // the second most restrictive of each
 	for i := range verdicts {
 		v := &verdicts[i]
-		if says := opinion(v.Row.Phi, retryMode(v)); counts(v) && differ(says, agreed) {
-			t.disagreements = append(t.disagreements, Disagreement{Service: service, Endpoint: endpoint, Steward: v.Origin.Member, Says: says, InForce: agreed})
+		if says := diagnostics.OpinionOf(v.Row.Phi, retryMode(v)); counts(v) && differ(says, agreed) {
+			t.disagreements = append(t.disagreements, diagnostics.Disagreement{Service: service, Endpoint: endpoint, Aggregator: v.Origin.Member, Says: says, InForce: agreed})
 		}
 	}
 }
@@ -165,11 +162,11 @@ func (t *verdictSummary) percentile(p float64) time.Duration {
 	return t.ages[max(int(math.Ceil(p*float64(len(t.ages)))), 1)-1]
 }
 
-func (t *verdictSummary) fillHealth(h *Health) {
+func (t *verdictSummary) fillHealth(h *diagnostics.Health) {
 	slices.Sort(t.ages)
 	h.VerdictAgeP50, h.VerdictAgeP99 = t.percentile(.5), t.percentile(.99)
-	slices.SortFunc(t.disagreements, func(a, b Disagreement) int {
-		return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Endpoint, b.Endpoint), cmp.Compare(a.Steward, b.Steward))
+	slices.SortFunc(t.disagreements, func(a, b diagnostics.Disagreement) int {
+		return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Endpoint, b.Endpoint), cmp.Compare(a.Aggregator, b.Aggregator))
 	})
 	h.Disagree = len(t.disagreements)
 	h.Disagreements = t.disagreements[:min(len(t.disagreements), maxListed)]

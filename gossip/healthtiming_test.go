@@ -5,11 +5,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/gossip/membership"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -25,9 +25,9 @@ func (onPublish) State() string { return model.StateClosed }
 func TestHealthUpdatesBeforeAdvice(t *testing.T) {
 	const one, other = "one", "other"
 	d := bench(t, one, other)
-	svc := upstream.Resolve(membership.Of(d.c), "payments")
+	svc := upstream.Resolve(&Cluster{d.c}, "payments")
 	ep := svc.Endpoint("eu")
-	var told []Health
+	var told []diagnostics.Health
 	ep.Join(onPublish(func() {
 		if ep.Advice().AdmitRatio < model.AdmitAll {
 			told = append(told, d.c.Health())
@@ -55,7 +55,7 @@ func TestHealthUpdatesBeforeAdvice(t *testing.T) {
 		t.Fatalf("before the trouble: %+v", h)
 	}
 
-	verdicts(at, uint64(at)+1, wire.VerdictRow{Phi: model.RatioOf(.2), Mode: coord.RetryNone, State: wire.Throttled, Reporters: 3})
+	verdicts(at, uint64(at)+1, wire.VerdictRow{Phi: model.RatioOf(.2), Mode: inspect.RetryNone, State: wire.Throttled, Reporters: 3})
 	if len(told) != 1 || told[0].Disagree != 1 {
 		t.Fatalf("this member's own verdict lets everything go; told before the first call was dimmed: %+v", told)
 	}
@@ -75,7 +75,7 @@ func TestHealthUpdatesBeforeAdvice(t *testing.T) {
 func TestMassFailureDoesNotSwampTheWatcher(t *testing.T) {
 	const one, other = "one", "other"
 	d := bench(t, one, other)
-	svc := upstream.Resolve(membership.Of(d.c), "payments")
+	svc := upstream.Resolve(&Cluster{d.c}, "payments")
 	for i := range model.MaxEndpoints {
 		call(svc.Endpoint(fmt.Sprint("pod-", i)), true)
 	}
@@ -83,7 +83,7 @@ func TestMassFailureDoesNotSwampTheWatcher(t *testing.T) {
 	d.tick(now)
 	looks, last := 0, d.c.Health().Repeated
 	for i := range model.MaxEndpoints {
-		row := wire.VerdictRow{Service: "payments", Endpoint: fmt.Sprint("pod-", i), Phi: model.RatioOf(.2), Mode: coord.RetryNone, State: wire.Throttled, Reporters: 3}
+		row := wire.VerdictRow{Service: "payments", Endpoint: fmt.Sprint("pod-", i), Phi: model.RatioOf(.2), Mode: inspect.RetryNone, State: wire.Throttled, Reporters: 3}
 		for _, m := range []string{one, one, other} { // one is repeated, so that Health shows by its count when it was written
 			d.handle(now, verdictsBy(t, m, uint64(i)+1, row))
 		}

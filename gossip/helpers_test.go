@@ -13,7 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/murmuration-go/murmuration/gossip/membership"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
@@ -43,7 +43,7 @@ func joinOpen(ctx context.Context, c Config) (*opened, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &opened{membership.Of(cl), insides{cl}}, nil
+	return &opened{&Cluster{cl}, insides{cl}}, nil
 }
 
 // hooked is a member under test, with its log and a signal from its hooks.
@@ -115,7 +115,7 @@ func (m *hooked) wait(t testing.TB, what string, ok func() bool) {
 		select {
 		case <-news:
 		case <-deadline.C:
-			t.Fatalf("waited in vain for %s; health %+v\n%s", what, m.Health(), m.log)
+			t.Fatalf("waited in vain for %s; health %+v\n%s", what, diagnostics.Of(m).Health(), m.log)
 		}
 	}
 }

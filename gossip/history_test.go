@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
@@ -57,17 +58,17 @@ func TestHistoryOfAnOpenBreaker(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		m := single(t, &lines{})
 		b := breaker.New("a", breaker.Config{Service: "svc", Cluster: m, ConsecutiveFailures: 1, OpenTimeout: time.Minute})
-		m.History("", time.Time{})
-		last := func() Point {
+		diagnostics.Of(m).History("", time.Time{})
+		last := func() diagnostics.Point {
 			time.Sleep(3 * time.Second)
-			points := m.History("svc", time.Time{}).Series[0].Points
+			points := diagnostics.Of(m).History("svc", time.Time{}).Series[0].Points
 			return points[len(points)-1]
 		}
-		if p := last(); p.Phi != 1 {
+		if p := last(); p.AdmitRatio != 1 {
 			t.Errorf("at first %+v", p)
 		}
 		_ = b.Do(t.Context(), func(context.Context) error { return errors.New("down") })
-		if p, e := last(), m.Endpoints()[0]; p.Phi != 0 || e.Phi != 1 || e.Breaker != "open" {
+		if p, e := last(), diagnostics.Of(m).Endpoints()[0]; p.AdmitRatio != 0 || e.AdmitRatio != 1 || e.Breaker != "open" {
 			t.Errorf("with an open breaker %+v, %+v", p, e)
 		}
 	})
@@ -93,12 +94,12 @@ func TestHistory(t *testing.T) {
 		if pasts := m.history.series; pasts != nil {
 			t.Errorf("recorded unasked: %d", len(pasts))
 		}
-		if h := m.History("", time.Time{}); len(h.Series) != 0 || h.Without != 0 {
+		if h := diagnostics.Of(m).History("", time.Time{}); len(h.Series) != 0 || h.Without != 0 {
 			t.Errorf("at first: %+v", h)
 		}
 		began := time.Now()
 		load(21 * time.Second)
-		h := m.History("payments", time.Time{})
+		h := diagnostics.Of(m).History("payments", time.Time{})
 		if len(h.Series) != 1 || h.Series[0].Service != "payments" || h.Series[0].Endpoint != "eu" {
 			t.Fatalf("history %+v", h)
 		}
@@ -110,18 +111,18 @@ func TestHistory(t *testing.T) {
 			if i > 0 && (p.At.Sub(points[i-1].At) < 900*time.Millisecond || p.At.Sub(points[i-1].At) > 1100*time.Millisecond) || !p.At.After(began) {
 				t.Errorf("point %d at %v", i, p.At.Sub(began))
 			}
-			if p.Phi < 0 || p.Phi > 1 || p.Wanted < 15 || p.Wanted > 25 || p.OK+p.Failed < 15 || p.Failed < 3 || p.Retries != 0 {
+			if p.AdmitRatio < 0 || p.AdmitRatio > 1 || p.Wanted < 15 || p.Wanted > 25 || p.OK+p.Failed < 15 || p.Failed < 3 || p.Retries != 0 {
 				t.Errorf("point %d: %+v", i, p)
 			}
 		}
 		if d := points[len(points)-1].Demand; d < 45 || d > 75 {
 			t.Errorf("the cluster's demand is %v, want about 60", d)
 		}
-		if got := m.History("", points[len(points)-2].At).Series[0].Points; len(got) != 1 || got[0] != points[len(points)-1] {
+		if got := diagnostics.Of(m).History("", points[len(points)-2].At).Series[0].Points; len(got) != 1 || got[0] != points[len(points)-1] {
 			t.Errorf("since the last but one: %+v", got)
 		}
 	})
-	if h := (*Cluster)(nil).History("", time.Time{}); h.Series != nil || h.Without != 0 {
+	if h := diagnostics.Of((*Cluster)(nil)).History("", time.Time{}); h.Series != nil || h.Without != 0 {
 		t.Errorf("of no cluster: %+v", h)
 	}
 }

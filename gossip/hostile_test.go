@@ -20,13 +20,13 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/murmuration-go/murmuration/gossip/membership"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/random"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
@@ -90,21 +90,20 @@ func reportBy(t testing.TB, member string, seq uint64, rows ...wire.ReportRow) [
 }
 
 func lies(t testing.TB, member string, seq uint64) [][]byte {
-	dim := wire.VerdictRow{Service: "payments", Endpoint: "eu", Phi: 100, Mode: coord.RetryNone, State: wire.Throttled, SlowFrom: time.Second, Demand: 1 << 40}
+	dim := wire.VerdictRow{Service: "payments", Endpoint: "eu", Phi: 100, Mode: inspect.RetryNone, State: wire.Throttled, SlowFrom: time.Second, Demand: 1 << 40}
 	other := dim
 	other.Service, other.Endpoint = "elsewhere", "us"
 	bad := wire.ReportRow{Service: "payments", Health: 255, Sample: model.Sample{
 		Endpoint: "eu", AdmitRatio: model.AdmitAll, Timeout: time.Second,
-		Totals: model.Totals{Demand: 1 << 50, FailSlow: 1 << 50}, Tagged: model.TagCounts{Sent: 1 << 50, FailSlow: 1 << 50},
+		Totals: model.Totals{Demand: 1 << 50, FailSlow: 1 << 50}, TaggedSent: 1 << 50,
 	}}
 	worse := bad
 	worse.Service, worse.Endpoint = "elsewhere", "us"
-	loan := &wire.Loan{Origin: wire.Origin{Member: member, Incarnation: 1, Seq: seq}, Service: "payments", Nonce: seq, Amount: wire.MaxLoan}
-	ask, err := wire.AppendLoan(nil, wire.KindAsk, loan)
+	ask, err := wire.AppendEcho(nil, &wire.Echo{Member: member, Nonce: seq}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	unasked, err := wire.AppendLoan(nil, wire.KindLoan, loan)
+	unasked, err := wire.AppendEcho(nil, &wire.Echo{Response: true, Member: member, Nonce: seq}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,7 +156,7 @@ func (f *forger) next() []byte {
 
 // tally counts what must become of the messages. It works this out without the node.
 type tally struct {
-	checks                    uint64 // results of health checks, which do not go to the node
+	checks                    uint64 // results of health checks and echoes, which do not go to the node
 	oversized, stranger, rows uint64
 	orders                    uint64 // messages that claim to be overrides
 	malformed                 [wire.NumErrorKinds]uint64
@@ -176,12 +175,15 @@ func (y *tally) add(b []byte, members map[string]bool, self string) {
 		y.checks++
 		return
 	}
+	if _, ok := wire.DecodeEcho(b); ok {
+		y.checks++
+		return
+	}
 	m, err := wire.Decode(b)
 	var e *wire.Error
 	switch {
 	case errors.As(err, &e):
 		y.malformed[e.Kind]++
-	case m.Loan != nil: // loans are no longer supported
 	case m.Kind == wire.KindReport && !members[m.Report.Origin.Member], m.Kind == wire.KindVerdicts && !members[m.Verdicts.Origin.Member]:
 		y.stranger++
 	case m.Kind == wire.KindReport && m.Report.Origin.Member == self, m.Kind == wire.KindVerdicts && m.Verdicts.Origin.Member == self:
@@ -204,7 +206,7 @@ func TestHostileMessages(t *testing.T) {
 	const liar, honest = "the-liar", "an-honest-member"
 	d := bench(t, liar, honest)
 	self := d.c.name
-	svc := upstream.Resolve(membership.Of(d.c), "payments")
+	svc := upstream.Resolve(&Cluster{d.c}, "payments")
 	ep := svc.Endpoint("eu")
 	well := wire.VerdictRow{Service: "payments", Endpoint: "eu", Phi: model.AdmitAll}
 	last := clock.Now()
@@ -322,7 +324,7 @@ func TestOwnReportsGetThrough(t *testing.T) {
 		t.Error("no limit of names")
 	}
 	for i := range member.MaxUsed {
-		call(upstream.Resolve(membership.Of(d.c), fmt.Sprint("own-", i)).Endpoint("eu"), true)
+		call(upstream.Resolve(&Cluster{d.c}, fmt.Sprint("own-", i)).Endpoint("eu"), true)
 	}
 	d.tick(clock.Now())
 	if got := d.node.Stats().Reports - before.Reports; got != member.MaxUsed { // with two members, each is an aggregator of every service
@@ -381,7 +383,7 @@ func testHostileDatagrams(t testing.TB) {
 			}
 		}
 		clustertest.Poll(t, "the datagrams to be counted", func() bool {
-			h := a.Health()
+			h := diagnostics.Of(a).Health()
 			if len(keys) > 0 {
 				return h.DecryptFailures > n/10 && h.LabelMismatches > strangers/2 && h.Received == 0
 			}
@@ -392,7 +394,7 @@ func testHostileDatagrams(t testing.TB) {
 			return malformed > n/20 && h.LabelMismatches > strangers/2 && h.Received > n/10
 		})
 		for _, m := range []*hooked{a, b} {
-			if h := m.Health(); h.Members != 2 || h.Mode != ModeCoordinated {
+			if h := diagnostics.Of(m).Health(); h.Members != 2 || h.Mode != ModeCoordinated {
 				t.Errorf("health %+v", h)
 			}
 		}

@@ -16,6 +16,8 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 )
 
@@ -122,7 +124,7 @@ func TestIncidentIsReportedOnClose(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := breaker.New("eu", breaker.Config{Service: "payments", Cluster: m, ConsecutiveFailures: 2})
-	clustertest.Poll(t, "the driver to see the service", func() bool { return m.Health().Services == 1 })
+	clustertest.Poll(t, "the driver to see the service", func() bool { return diagnostics.Of(m).Health().Services == 1 })
 	for range 7 {
 		_ = b.Do(t.Context(), func(context.Context) error { return errors.New("no") }) // two fail, and five are refused
 	}
@@ -134,7 +136,7 @@ func TestIncidentIsReportedOnClose(t *testing.T) {
 	}
 	r := told[0]
 	if r.ID != m.name+"/1" || r.Member != m.name || r.Zone != "z" || r.Service != "payments" || r.Endpoint != "eu" || !r.Cut ||
-		r.FoundBy != breaker.SourceLocal || !r.Decided.IsZero() || r.Evidence.Failures != 2 || r.Calls.Refused != 5 || r.Calls.ByBreaker != 5 {
+		r.FoundBy != inspect.SourceLocal || !r.Decided.IsZero() || r.Evidence.Failures != 2 || r.Calls.Refused != 5 || r.Calls.ByBreaker != 5 {
 		t.Errorf("%+v", r)
 	}
 	if all := m.Incidents(); !reflect.DeepEqual(all, told) {

@@ -16,6 +16,9 @@ func (c *cluster) Incidents() []Incident {
 }
 
 func (c *cluster) OngoingIncidents() []Incident {
+	if c.Closed() {
+		return nil
+	}
 	c.incidents.mu.Lock()
 	defer c.incidents.mu.Unlock()
 	return slices.Clone(c.incidents.ongoing)

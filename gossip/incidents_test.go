@@ -10,10 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
-	"github.com/murmuration-go/murmuration/internal/model/criticality"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -46,7 +45,7 @@ func TestFleetRecordsIncident(t *testing.T) {
 				a, spread := ep.Advice(), rng.Uint32()
 				c := made{at: time.Now()}
 				if c.refused = !ep.Admit(a.AdmitRatio, spread); c.refused {
-					ep.Refused(criticality.Critical, spread)
+					ep.Refused(inspect.Critical, spread)
 				} else {
 					ep.CountDemand(spread)
 					at := ep.Send(a, 200*time.Millisecond, false, spread)
@@ -90,14 +89,14 @@ func TestFleetRecordsIncident(t *testing.T) {
 				t.Fatalf("member %d has %d records", i, len(all))
 			}
 			r := all[0]
-			if r.Member != m.name || r.Service != "payments" || r.Endpoint != "eu" || r.Cut || r.FoundBy != model.SourceCluster ||
-				r.Evidence.Steward == "" || r.Evidence.Failures == 0 || r.LowestPhi > .5 || r.Retries != coord.RetryNone || r.Recovery == 0 || len(r.Course) == 0 {
+			if r.Member != m.name || r.Service != "payments" || r.Endpoint != "eu" || r.Cut || r.FoundBy != inspect.SourceCluster ||
+				r.Evidence.Aggregator == "" || r.Evidence.Failures == 0 || r.LowestAdmitRatio > .5 || r.Retries != inspect.RetryNone || r.Recovery == 0 || len(r.Course) == 0 {
 				t.Errorf("member %d: %+v", i, r)
 			}
 			if lasted := r.Ended.Sub(r.Began); r.RootCause.Service != "payments" || (lasted-20*time.Second).Abs() > 2*time.Second || r.Recovered.Before(r.Ended) {
 				t.Errorf("member %d: the incident has lasted %v, and has the root cause %+v", i, lasted, r.RootCause)
 			}
-			var want IncidentCalls
+			var want inspect.IncidentCalls
 			from, to := restrictedPeriod(&r)
 			for _, c := range calls[i] {
 				switch {
@@ -187,7 +186,7 @@ func TestHostileIncidents(t *testing.T) {
 // restrictedPeriod returns the time that the counts of a record cover.
 func restrictedPeriod(r *Incident) (from, to time.Time) {
 	from = r.Began
-	if first := r.Course[0]; first == (IncidentPoint{At: first.At, Phi: 1}) {
+	if first := r.Course[0]; first == (inspect.IncidentPoint{At: first.At, AdmitRatio: 1}) {
 		from = from.Add(first.At)
 	}
 	return from, r.Began.Add(r.Course[len(r.Course)-1].At)

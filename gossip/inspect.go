@@ -3,6 +3,7 @@ package gossip
 import (
 	"slices"
 
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/monitor"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -11,33 +12,33 @@ func (c *cluster) Name() string {
 	return c.cfg.Cluster
 }
 
-func (c *cluster) Decisions(n int) []Decision {
-	var all []Decision
+func (c *cluster) Decisions(n int) []diagnostics.Decision {
+	var all []diagnostics.Decision
 	for _, s := range c.openServices() {
 		for _, d := range s.Log().Decisions() {
-			all = append(all, Decision{Service: s.Name(), Decision: d})
+			all = append(all, diagnostics.Decision{Service: s.Name(), Decision: d})
 		}
 	}
 	slices.Reverse(all) // so that of two decisions at the same instant the later one comes first
-	slices.SortStableFunc(all, func(a, b Decision) int { return b.At.Compare(a.At) })
+	slices.SortStableFunc(all, func(a, b diagnostics.Decision) int { return b.At.Compare(a.At) })
 	return slices.Clip(all[:max(min(n, len(all)), 0)])
 }
 
-func (c *cluster) Budgets() []Budget {
-	var all []Budget
+func (c *cluster) Budgets() []diagnostics.Budget {
+	var all []diagnostics.Budget
 	for _, s := range c.openServices() {
 		if b, ok := s.Budget(); ok {
-			all = append(all, Budget{Service: s.Name(), BudgetStats: b, Burns: s.Burns()})
+			all = append(all, diagnostics.Budget{Service: s.Name(), BudgetStats: b, Burns: s.Burns()})
 		}
 	}
 	return all
 }
 
-func (c *cluster) Queues() []Queue {
-	var all []Queue
+func (c *cluster) Queues() []diagnostics.Queue {
+	var all []diagnostics.Queue
 	for _, s := range c.openServices() {
 		if q := s.QueueStatus(); q.Waiting > 0 {
-			all = append(all, Queue{
+			all = append(all, diagnostics.Queue{
 				Service: s.Name(), Waiting: q.Waiting, Reason: q.Reason().String(), LongestWait: q.Longest,
 			})
 		}

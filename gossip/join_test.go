@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/balancer/subset"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
@@ -65,7 +66,7 @@ func testMembersMeetAndPart(t testing.TB) {
 	a.waitMembers(t, 2)
 	c.waitMembers(t, 2)
 	for _, m := range []*hooked{a, c} {
-		if h := m.Health(); h.Missing != 0 || h.SplitSuspected {
+		if h := diagnostics.Of(m).Health(); h.Missing != 0 || h.SplitSuspected {
 			t.Errorf("who left in good order is missing: %+v", h)
 		}
 	}
@@ -116,7 +117,7 @@ func TestClosed(t *testing.T) {
 	if upstream.Resolve(m, "payments") != nil {
 		t.Error("a service of a closed cluster")
 	}
-	if h := m.Health(); h.Mode != ModeAlone || !strings.Contains(h.Reason, "closed") {
+	if h := diagnostics.Of(m).Health(); h.Mode != ModeAlone || !strings.Contains(h.Reason, "closed") {
 		t.Errorf("health %v %q", h.Mode, h.Reason)
 	}
 	l, err := net.Listen("tcp", addr)
@@ -133,13 +134,10 @@ func TestClosed(t *testing.T) {
 
 func TestNilCluster(t *testing.T) {
 	var c *Cluster
-	if upstream.Resolve(c, "x") != nil || c.Members() != nil || c.Endpoints() != nil || c.Addr() != "" || c.Zone() != "" || c.Leave(t.Context()) != nil || c.Close() != nil {
+	if upstream.Resolve(c, "x") != nil || c.Members() != nil || diagnostics.Of(c).Endpoints() != nil || c.Addr() != "" || c.Zone() != "" || c.Leave(t.Context()) != nil || c.Close() != nil {
 		t.Error("a nil cluster does something")
 	}
-	if self, fleet := c.CoordMembers(); self != "" || fleet != nil || c.CoordSubset() != nil {
-		t.Errorf("%q is one of %v", self, fleet)
-	}
-	if h := c.Health(); h.Mode != ModeAlone || h.Reason == "" {
+	if h := diagnostics.Of(c).Health(); h.Mode != ModeAlone || h.Reason == "" {
 		t.Errorf("health %+v", h)
 	}
 	if upstream.Resolve(c, "x") != nil || upstream.Resolve(nil, "x") != nil {
@@ -162,7 +160,7 @@ func TestServicesAreBounded(t *testing.T) {
 			t.Errorf("service %q", bad)
 		}
 	}
-	if n := m.Health().Dropped[dropServices]; n != 1 {
+	if n := diagnostics.Of(m).Health().Dropped[dropServices]; n != 1 {
 		t.Errorf("%d refused, want 1", n)
 	}
 }
@@ -202,7 +200,7 @@ func TestStandalone(t *testing.T) {
 				self := join(t, test.self)
 				clustertest.Poll(t, "a reason", func() bool { return strings.Contains(self.Health().Reason, test.reason) })
 				clustertest.Poll(t, "a log line", func() bool { return self.log.count(test.reason) > 0 })
-				h := self.Health()
+				h := diagnostics.Of(self).Health()
 				if h.Mode != ModeAlone || h.Members != 1 || h.Coverage != 0 || h.SeedError == "" {
 					t.Errorf("health %+v", h)
 				}
@@ -213,7 +211,7 @@ func TestStandalone(t *testing.T) {
 					t.Errorf("%d lines, want 1:\n%s", n, self.log)
 				}
 				clustertest.Poll(t, "the peer to count it", func() bool {
-					p := peer.Health()
+					p := diagnostics.Of(peer).Health()
 					return p.DecryptFailures > 0 == test.decrypt && p.LabelMismatches > 0 == test.label
 				})
 
@@ -275,11 +273,11 @@ func TestPortTaken(t *testing.T) {
 
 func TestHealthIsJSON(t *testing.T) {
 	m := join(t, Config{})
-	b, err := json.Marshal(m.Health())
+	b, err := json.Marshal(diagnostics.Of(m).Health())
 	if err != nil {
 		t.Fatal(err)
 	}
-	var h Health
+	var h diagnostics.Health
 	if err := json.Unmarshal(b, &h); err != nil {
 		t.Fatal(err)
 	}
@@ -287,7 +285,7 @@ func TestHealthIsJSON(t *testing.T) {
 		t.Errorf("%s", b)
 	}
 	later := bytes.Replace(b, []byte(`"mode":"alone"`), []byte(`"mode":"united"`), 1)
-	h = Health{Mode: ModeCoordinated}
+	h = diagnostics.Health{Mode: ModeCoordinated}
 	if err := json.Unmarshal(later, &h); err != nil || h.Mode != ModeAlone || h.Members != 1 {
 		t.Errorf("of a later release: %+v, %v", h, err)
 	}

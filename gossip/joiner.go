@@ -13,6 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/internal/keychain"
 	"github.com/murmuration-go/murmuration/gossip/internal/memberlistlog"
 	"github.com/murmuration-go/murmuration/internal/base/random"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 )
 
 const (
@@ -56,7 +57,7 @@ var errSelfJoin = errors.New("the seed leads back to this member")
 
 // round is the result of one round of joining.
 type round struct {
-	seeds   []Seed
+	seeds   []diagnostics.Seed
 	tried   int   // addresses contacted, excluding those that lead to this member
 	untried int   // addresses that the first pass through the seeds has yet to contact
 	err     error // the last error, if no seed responded

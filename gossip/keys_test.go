@@ -13,6 +13,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip/internal/keychain"
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/monitor"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
@@ -65,7 +66,7 @@ func replaceAll(t testing.TB, fleet []*hooked, keys [][]byte) {
 		}
 		keysMeet(t, "everybody to see everybody", nil, fleet...)
 		for _, m := range fleet {
-			if h := m.Health(); h.Missing > 0 || h.DecryptFailures > 0 {
+			if h := diagnostics.Of(m).Health(); h.Missing > 0 || h.DecryptFailures > 0 {
 				t.Errorf("after member %d: %d missing, %d packets not decrypted\n%s", i, h.Missing, h.DecryptFailures, m.log)
 			}
 		}
@@ -126,7 +127,7 @@ func testSetKeysRotates(t testing.TB) {
 	late := join(t, Config{Keys: onlyNew, Seeds: []string{fleet[0].Addr()}})
 	keysMeet(t, "a newcomer with the new key", newKey, append(fleet, late)...)
 	for _, m := range fleet {
-		if h := m.Health(); h.Missing > 0 || h.DecryptFailures > 0 {
+		if h := diagnostics.Of(m).Health(); h.Missing > 0 || h.DecryptFailures > 0 {
 			t.Errorf("%d missing, %d packets not decrypted\n%s", h.Missing, h.DecryptFailures, m.log)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
@@ -47,7 +48,7 @@ func TestNewcomerSparesLaggard(t *testing.T) {
 				time.Sleep(10 * time.Second)
 				newcomer := start(onlyNew)
 				for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(time.Second) {
-					if h := laggard.Health(); h.Members < size || h.Mode != ModeCoordinated {
+					if h := diagnostics.Of(laggard).Health(); h.Members < size || h.Mode != ModeCoordinated {
 						t.Fatalf("the laggard is %v with %d members: %s", h.Mode, h.Members, h.Reason)
 					}
 				}
@@ -59,7 +60,7 @@ func TestNewcomerSparesLaggard(t *testing.T) {
 				}
 				time.Sleep(time.Minute)
 				for i, m := range f.members {
-					if h := m.Health(); h.Members != size+1 || h.Key != hexOf(newKey) {
+					if h := diagnostics.Of(m).Health(); h.Members != size+1 || h.Key != hexOf(newKey) {
 						t.Errorf("member %d sees %d members and uses the key %s", i, h.Members, h.Key)
 					}
 				}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 )
 
 // usesStableAfter is how long the set of services and quotas must be unchanged before it is
@@ -73,7 +74,7 @@ func (c *cluster) CoordPeersCall(service string) bool {
 }
 
 // checkUnrelated sets h.Strangers, and logs the list when it changes.
-func (w *watcher) checkUnrelated(k *driverState, h *Health) {
+func (w *watcher) checkUnrelated(k *driverState, h *diagnostics.Health) {
 	h.Strangers = k.unrelated.names[:min(len(k.unrelated.names), maxListed)]
 	if slices.Equal(h.Strangers, w.unrelated) {
 		return

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -31,7 +32,7 @@ func TestTwoEnvironments(t *testing.T) {
 		f.until(t, "a warning everywhere", 30*time.Second, func() bool {
 			load(true)
 			for _, m := range f.members {
-				h := m.Health()
+				h := diagnostics.Of(m).Health()
 				if len(h.MixedEndpoints) != 1 || h.MixedEndpoints[0] != "payments/eu" || !strings.Contains(h.Reason, "two environments") {
 					return false
 				}
@@ -46,7 +47,7 @@ func TestTwoEnvironments(t *testing.T) {
 				}
 			}
 		}
-		if h := f.members[0].Health(); h.Mode != ModeCoordinated {
+		if h := diagnostics.Of(f.members[0]).Health(); h.Mode != ModeCoordinated {
 			t.Errorf("production is %v: %s", h.Mode, h.Reason)
 		}
 	})

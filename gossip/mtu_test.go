@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -16,11 +17,11 @@ func TestMTUBlackHole(t *testing.T) {
 		f.until(t, "complete lists", 3*time.Minute, f.complete(5))
 		f.net.Narrow(f.members[0].Addr(), 1000)
 		said := func() bool {
-			h := f.members[0].Health()
+			h := diagnostics.Of(f.members[0]).Health()
 			return len(h.Unreachable) == 1 && h.Unreachable[0].Bytes > 1000 && strings.Contains(h.Reason, "let packets of 1,280 bytes through")
 		}
 		f.until(t, "the narrow path in Health", 2*time.Minute, said)
 		f.net.Narrow(f.members[0].Addr(), 1<<16)
-		f.until(t, "its end", time.Minute, func() bool { return len(f.members[0].Health().Unreachable) == 0 })
+		f.until(t, "its end", time.Minute, func() bool { return len(diagnostics.Of(f.members[0]).Health().Unreachable) == 0 })
 	})
 }

@@ -4,9 +4,13 @@ import (
 	"crypto/ed25519"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/override"
-	"github.com/murmuration-go/murmuration/internal/model"
 )
+
+// Override is an operator's signed instruction about a service or one of its endpoints.
+type Override = inspect.Override
 
 // The kinds of override.
 //
@@ -19,28 +23,24 @@ import (
 const (
 	// Freeze keeps each member's current advice in force. Only the share of diverted calls may
 	// still fall.
-	Freeze = model.Freeze
+	Freeze = inspect.Freeze
 	// ForceClosed sends every first attempt, and retries as the budget allows.
-	ForceClosed = model.ForceClosed
+	ForceClosed = inspect.ForceClosed
 	// ForceOpen sends nothing to the endpoint.
-	ForceOpen = model.ForceOpen
+	ForceOpen = inspect.ForceOpen
 	// Drain moves calls to the other endpoints, over the period failover.Config.DrainOver.
-	Drain = model.Drain
+	Drain = inspect.Drain
 	// Prefer moves the first attempts of all members to this endpoint, over the same period.
-	Prefer = model.Prefer
+	Prefer = inspect.Prefer
 	// RetriesOff disables retries. A failed call may still be diverted to an endpoint with spare
 	// capacity.
-	RetriesOff = model.RetriesOff
+	RetriesOff = inspect.RetriesOff
 	// LocalRules makes members follow only their local rules, as after Suspend. It covers a whole
 	// service, or all services if Service is "*".
-	LocalRules = model.LocalRules
+	LocalRules = inspect.LocalRules
 )
 
-// MaxOverrideLife is the longest time for which an override can be in force.
-const MaxOverrideLife = model.MaxOverrideLife
-
-// OverrideRefusal is the reason why an override was refused. Its String is a key of
-// Health.OverridesRefused, one of
+// OverrideError is the error of PlaceOverride for an override that was refused. Its Refusal is one of
 //
 //	malformed      it cannot be read
 //	no-operators   this member has no operator keys configured
@@ -52,12 +52,13 @@ const MaxOverrideLife = model.MaxOverrideLife
 //	superseded     a newer version of it is known, or it was revoked
 //	full           there are too many overrides
 //	paced          too many came from other members within a short while, so it was not checked; members exchange it again
-type OverrideRefusal = override.Refusal
+type OverrideError struct {
+	Refusal string // the name of the reason
 
-// OverrideError is the error of PlaceOverride for an override that was refused.
-//
-//	Refusal OverrideRefusal // the reason
-type OverrideError = override.Error
+	text string
+}
+
+func (e *OverrideError) Error() string { return e.text }
 
 // SignOverride signs an override for the named cluster with an operator's private key, whose
 // public key is in Config.Operators. A new override needs no ID and no Version. Its times are cut
@@ -68,6 +69,9 @@ func SignOverride(key ed25519.PrivateKey, cluster string, o Override) ([]byte, e
 }
 
 func (c *cluster) PlaceOverride(signed []byte) (Override, error) {
+	if c.Closed() {
+		return Override{}, diagnostics.ErrNoMember
+	}
 	return c.overrides.accept(time.Now(), signed, override.Placed)
 }
 

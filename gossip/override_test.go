@@ -17,12 +17,12 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/murmuration-go/murmuration/gossip/membership"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/override"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
@@ -35,7 +35,7 @@ func operator(n byte) (ed25519.PrivateKey, []ed25519.PublicKey) {
 	return k, []ed25519.PublicKey{k.Public().(ed25519.PublicKey)}
 }
 
-func anOrder(kind OverrideKind) Override {
+func anOrder(kind inspect.OverrideKind) Override {
 	now := time.Now()
 	return Override{
 		Kind: kind, Service: "payments", Endpoint: "eu", Author: "ada", Reason: "the deploy went wrong",
@@ -86,7 +86,7 @@ func overrideReachesAll(t testing.TB) {
 	all := []*hooked{first, second, third}
 	clustertest.Poll(t, "the order to be in force", func() bool {
 		for _, m := range all {
-			if a := eu(m); a.AdmitRatio != 0 || a.Mode != coord.RetryNone || a.Source != model.SourceOperator || a.Override.ID != o.ID {
+			if a := eu(m); a.AdmitRatio != 0 || a.Mode != inspect.RetryNone || a.Source != inspect.SourceOperator || a.Override.ID != o.ID {
 				return false
 			}
 		}
@@ -96,10 +96,10 @@ func overrideReachesAll(t testing.TB) {
 		if us := upstream.Resolve(m, "payments").Endpoint("us").Advice(); us.InForce() {
 			t.Errorf("of the other endpoint: %+v", us)
 		}
-		if x := m.Overrides(); len(x) != 1 || x[0].Author != "ada" || m.Health().Overrides != 1 {
+		if x := m.Overrides(); len(x) != 1 || x[0].Author != "ada" || diagnostics.Of(m).Health().Overrides != 1 {
 			t.Errorf("%+v", x)
 		}
-		if e := m.Endpoints()[0]; e.DecidedBy != "operator" || e.Override == nil || e.Override.Reason != o.Reason {
+		if e := diagnostics.Of(m).Endpoints()[0]; e.DecidedBy != "operator" || e.Override == nil || e.Override.Reason != o.Reason {
 			t.Errorf("%+v", e)
 		}
 		if m.log.count("an operator has placed an override") != 1 {
@@ -141,7 +141,7 @@ func operatorsSetAnew(t testing.TB) {
 	}
 	clustertest.Poll(t, "the order to be over", phi(model.AdmitAll))
 	var refused *OverrideError
-	if _, err := m.PlaceOverride(signed(t, was, anOrder(ForceOpen))); !errors.As(err, &refused) || refused.Refusal.String() != "unknown-key" {
+	if _, err := m.PlaceOverride(signed(t, was, anOrder(ForceOpen))); !errors.As(err, &refused) || refused.Refusal != "unknown-key" {
 		t.Errorf("an order of the former operator: %v", err)
 	}
 	if _, err := m.PlaceOverride(signed(t, is, anOrder(ForceOpen))); err != nil {
@@ -178,7 +178,7 @@ func testStolenKey(t testing.TB) {
 	altered[len(altered)-12]++ // a byte of the reason
 	old := anOrder(ForceOpen)
 	old.Issued, old.Expires = time.Now().Add(-2*time.Hour), time.Now().Add(-time.Hour)
-	want := map[OverrideRefusal]uint64{override.UnknownKey: 2, override.BadSignature: 1, override.Superseded: 1, override.Expired: 1}
+	want := map[override.Refusal]uint64{override.UnknownKey: 2, override.BadSignature: 1, override.Superseded: 1, override.Expired: 1}
 	to := victim.ml.Load().LocalNode()
 	for _, x := range [][]byte{signed(t, thiefs, anOrder(ForceOpen)), altered, before, signed(t, k, old)} {
 		msg := wire.AppendOverride(nil, x)
@@ -187,11 +187,11 @@ func testStolenKey(t testing.TB) {
 		}
 	}
 	var refused *OverrideError
-	if _, err := victim.PlaceOverride(signed(t, thiefs, anOrder(Freeze))); !errors.As(err, &refused) || refused.Refusal != override.UnknownKey {
+	if _, err := victim.PlaceOverride(signed(t, thiefs, anOrder(Freeze))); !errors.As(err, &refused) || refused.Refusal != "unknown-key" {
 		t.Errorf("placed: %v", err)
 	}
 	clustertest.Poll(t, "the refusals", func() bool {
-		h := victim.Health()
+		h := diagnostics.Of(victim).Health()
 		for r, n := range want {
 			if h.OverridesRefused[r.String()] < n {
 				return false
@@ -199,7 +199,7 @@ func testStolenKey(t testing.TB) {
 		}
 		return true
 	})
-	if h := victim.Health(); h.Overrides != 0 || len(victim.Overrides()) != 0 || eu.Advice().InForce() {
+	if h := diagnostics.Of(victim).Health(); h.Overrides != 0 || len(victim.Overrides()) != 0 || eu.Advice().InForce() {
 		t.Errorf("in force: %+v, %+v", victim.Overrides(), eu.Advice())
 	}
 }
@@ -215,10 +215,10 @@ func TestUnknownKindsAreNotApplied(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	clustertest.Poll(t, "the order that is known", func() bool { return eu.Advice().RetryMode() == coord.RetryNone })
+	clustertest.Poll(t, "the order that is known", func() bool { return eu.Advice().RetryMode() == inspect.RetryNone })
 	all := m.Overrides()
-	if len(all) != 2 || all[0].Kind.Known() == all[1].Kind.Known() || m.Health().Overrides != 1 {
-		t.Errorf("%+v, and %d obeyed", all, m.Health().Overrides)
+	if len(all) != 2 || all[0].Kind.Known() == all[1].Kind.Known() || diagnostics.Of(m).Health().Overrides != 1 {
+		t.Errorf("%+v, and %d obeyed", all, diagnostics.Of(m).Health().Overrides)
 	}
 	if a := eu.Advice(); a.InForce() || a.Frozen || a.Routing != nil {
 		t.Errorf("in force: %+v", a)
@@ -229,7 +229,7 @@ func TestUnknownKindsAreNotApplied(t *testing.T) {
 }
 
 // laterOrder returns an override as a later release would sign it, with one more field.
-func laterOrder(t testing.TB, k ed25519.PrivateKey, kind OverrideKind) []byte {
+func laterOrder(t testing.TB, k ed25519.PrivateKey, kind inspect.OverrideKind) []byte {
 	t.Helper()
 	o := anOrder(kind)
 	o.ID, o.Version = override.NewID(), 1
@@ -255,8 +255,8 @@ func testExpiry(t testing.TB) {
 	if _, err := m.PlaceOverride(signed(t, k, o)); err != nil {
 		t.Fatal(err)
 	}
-	clustertest.Poll(t, "it to be in force", func() bool { return eu.Advice().RetryMode() == coord.RetryNone })
-	clustertest.Poll(t, "it to be over", func() bool { return eu.Advice().RetryMode() == coord.RetryAll })
+	clustertest.Poll(t, "it to be in force", func() bool { return eu.Advice().RetryMode() == inspect.RetryNone })
+	clustertest.Poll(t, "it to be over", func() bool { return eu.Advice().RetryMode() == inspect.RetryAll })
 	if m.log.count("has expired") != 1 {
 		t.Errorf("logged:\n%s", m.log)
 	}
@@ -366,13 +366,13 @@ func TestFreeze(t *testing.T) {
 	k, operators := operator(1)
 	d := bench(t)
 	d.c.overrides = newOverrideSet(Config{Cluster: "test", Operators: operators, Logger: d.c.cfg.Logger}, &d.c.queue)
-	ep := upstream.Resolve(membership.Of(d.c), "payments").Endpoint("eu")
+	ep := upstream.Resolve(&Cluster{d.c}, "payments").Endpoint("eu")
 	now := clock.Now()
 	d.tick(now)
 	s := d.used.Get("payments")
 	u := s.endpoints.Get("eu")
 	said := func(phi float64) {
-		d.advise(now, u, &model.Advice{AdmitRatio: model.RatioOf(phi), FreshVerdicts: 3, Source: model.SourceCluster, Mode: coord.RetryNone})
+		d.advise(now, u, &model.Advice{AdmitRatio: model.RatioOf(phi), FreshVerdicts: 3, Source: inspect.SourceCluster, Mode: inspect.RetryNone})
 	}
 	if _, err := d.c.overrides.accept(time.Now(), signed(t, k, anOrder(Freeze)), override.Gossiped); err != nil {
 		t.Fatal(err)
@@ -385,7 +385,7 @@ func TestFreeze(t *testing.T) {
 	tag := ep.Advice().Tag
 	said(.25)
 	said(1)
-	if a := ep.Advice(); a.AdmitRatio != model.RatioOf(.5) || a.Source != model.SourceOperator || a.Tag != tag {
+	if a := ep.Advice(); a.AdmitRatio != model.RatioOf(.5) || a.Source != inspect.SourceOperator || a.Tag != tag {
 		t.Errorf("%+v", a)
 	}
 	later := anOrder(ForceClosed)
@@ -394,14 +394,14 @@ func TestFreeze(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.enforceAll(now)
-	if a := ep.Advice(); a.AdmitRatio != model.AdmitAll || a.Mode != coord.RetryAll || a.Source != model.SourceOperator {
+	if a := ep.Advice(); a.AdmitRatio != model.AdmitAll || a.Mode != inspect.RetryAll || a.Source != inspect.SourceOperator {
 		t.Errorf("issued later: %+v", a)
 	}
 	if d.c.overrides.expire(time.Now().Add(2 * time.Hour)); len(d.c.overrides.active()) != 0 {
 		t.Fatal("in force for ever")
 	}
 	said(.125)
-	if a := ep.Advice(); a.AdmitRatio != model.RatioOf(.125) || a.Source != model.SourceCluster || a.Override != nil {
+	if a := ep.Advice(); a.AdmitRatio != model.RatioOf(.125) || a.Source != inspect.SourceCluster || a.Override != nil {
 		t.Errorf("afterwards: %+v", a)
 	}
 }
@@ -434,15 +434,14 @@ func TestOverridesEndWithTheCluster(t *testing.T) {
 	}
 }
 
-// TestRefusalsAreDocumented checks that the comment on OverrideRefusal lists all refusals, because
-// go doc does not show those of an internal type.
+// TestRefusalsAreDocumented checks that the comment on OverrideError lists all refusals.
 func TestRefusalsAreDocumented(t *testing.T) {
 	source, err := os.ReadFile("override.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for r := range OverrideRefusal(override.NumRefusals) {
-		_, why, _ := strings.Cut((&OverrideError{Refusal: r}).Error(), ": ")
+	for r := range override.Refusal(override.NumRefusals) {
+		_, why, _ := strings.Cut((&override.Error{Refusal: r}).Error(), ": ")
 		if line := fmt.Sprintf("//\t%-14s %s\n", r, why); !strings.Contains(string(source), line) {
 			t.Errorf("there is no line %q", line)
 		}

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/random"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -99,7 +99,7 @@ func (s *survivors) place(t *testing.T, n int) (took []time.Duration) {
 		clustertest.Poll(t, fmt.Sprintf("order %d to be in force", i), func() bool {
 			return !slices.ContainsFunc(s.members, func(m *hooked) bool {
 				a := upstream.Resolve(m, "payments").Endpoint("eu").Advice()
-				return revokes != (a.RetryMode() == coord.RetryAll) || revokes == (a.RetriesOff != nil)
+				return revokes != (a.RetryMode() == inspect.RetryAll) || revokes == (a.RetriesOff != nil)
 			})
 		})
 		took = append(took, time.Since(began).Round(time.Millisecond))

@@ -12,8 +12,10 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/override"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -32,7 +34,7 @@ type overrideSet struct {
 	loggedAt  [override.NumRefusals]time.Time // when a rejection was last logged, by reason
 	droppedAt time.Time                       // when the rate limit last dropped an override
 
-	inForce atomic.Pointer[[]*model.Override] // as of the last refresh; see active
+	inForce atomic.Pointer[[]*inspect.Override] // as of the last refresh; see active
 }
 
 func newOverrideSet(c Config, verdictQueue *memberlist.TransmitLimitedQueue) *overrideSet {
@@ -43,7 +45,7 @@ func newOverrideSet(c Config, verdictQueue *memberlist.TransmitLimitedQueue) *ov
 	o.queue.RetransmitMult = overrideRetransmitMult
 	o.queue.NumNodes = verdictQueue.NumNodes
 	o.queue.QueueBroadcast(queueAnchor{})
-	o.inForce.Store(&[]*model.Override{})
+	o.inForce.Store(&[]*inspect.Override{})
 	return o
 }
 
@@ -68,13 +70,13 @@ func (o *overrideSet) setOperators(keys []ed25519.PublicKey) {
 // It checks their expiry itself, because active/passive groups go on reading overrides after Close
 // has stopped the ticks. Ending them at Close instead could send the last writes of a process to a
 // server that an operator has drained.
-func (o *overrideSet) active() []*model.Override {
+func (o *overrideSet) active() []*inspect.Override {
 	all := *o.inForce.Load()
 	if len(all) == 0 {
 		return nil
 	}
 	now := time.Now()
-	expired := func(x *model.Override) bool { return !now.Before(x.Expires) }
+	expired := func(x *inspect.Override) bool { return !now.Before(x.Expires) }
 	if !slices.ContainsFunc(all, expired) {
 		return all
 	}
@@ -93,7 +95,7 @@ func (o *overrideSet) accept(now time.Time, signed []byte, source override.Sourc
 		to = o.verdictQueue
 	}
 	o.mu.Lock()
-	var ended []*model.Override
+	var ended []*inspect.Override
 	accepted, isNew, err := o.store.Accept(now, signed, source)
 	if err == nil && isNew {
 		to.QueueBroadcast(newBroadcast("override/"+accepted.ID, wire.AppendOverride(nil, signed), clock.Now()))
@@ -161,7 +163,7 @@ func (o *overrideSet) shouldLogRejection(now time.Time, err error) bool {
 
 // logOverride logs an event about an override. The caller must not hold the lock, because the
 // logger is user code.
-func (o *overrideSet) logOverride(what string, x *model.Override, more ...any) {
+func (o *overrideSet) logOverride(what string, x *inspect.Override, more ...any) {
 	o.log.Warn(what, append([]any{
 		"override", x.Kind.String(), "service", x.Service, "endpoint", toPublic(x.Service, x.Endpoint),
 		"author", x.Author, "key", x.Key, "reason", x.Reason, "issued", x.Issued, "expires", x.Expires, "id", x.ID,
@@ -170,13 +172,13 @@ func (o *overrideSet) logOverride(what string, x *model.Override, more ...any) {
 
 // conflictAttrs returns log attributes that name the overrides that a new one overrules, and those
 // that overrule it, as when two operators act at the same time.
-func (o *overrideSet) conflictAttrs(accepted *model.Override) (attrs []any) {
+func (o *overrideSet) conflictAttrs(accepted *inspect.Override) (attrs []any) {
 	var overrules, by []string
 	for _, x := range o.active() {
 		switch who := x.ID + " (" + x.Author + ")"; {
-		case accepted.Overrules(x):
+		case model.Overrules(accepted, x):
 			overrules = append(overrules, who)
-		case x.Overrules(accepted):
+		case model.Overrules(x, accepted):
 			by = append(by, who)
 		}
 	}
@@ -190,14 +192,14 @@ func (o *overrideSet) conflictAttrs(accepted *model.Override) (attrs []any) {
 }
 
 // refresh updates the overrides in force, and returns those that have ended.
-func (o *overrideSet) refresh(now time.Time) (ended []*model.Override) {
+func (o *overrideSet) refresh(now time.Time) (ended []*inspect.Override) {
 	was, is := *o.inForce.Load(), o.store.Active(now)
 	if slices.Equal(was, is) {
 		return nil
 	}
 	o.inForce.Store(&is)
 	o.changed.Notify()
-	return slices.DeleteFunc(slices.Clone(was), func(x *model.Override) bool { return slices.Contains(is, x) })
+	return slices.DeleteFunc(slices.Clone(was), func(x *inspect.Override) bool { return slices.Contains(is, x) })
 }
 
 // expire removes the overrides that have expired.
@@ -210,7 +212,7 @@ func (o *overrideSet) expire(now time.Time) {
 }
 
 // logExpired logs the overrides in ended that have reached their expiry time.
-func (o *overrideSet) logExpired(now time.Time, ended []*model.Override) {
+func (o *overrideSet) logExpired(now time.Time, ended []*inspect.Override) {
 	for _, x := range ended {
 		if !now.Before(x.Expires) {
 			o.logOverride("gossip: an operator's override has expired", x)
@@ -219,7 +221,7 @@ func (o *overrideSet) logExpired(now time.Time, ended []*model.Override) {
 }
 
 // fillHealth sets the override counters in h.
-func (o *overrideSet) fillHealth(h *Health) {
+func (o *overrideSet) fillHealth(h *diagnostics.Health) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	h.Overrides = 0

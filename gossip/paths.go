@@ -11,6 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/internal/reachability"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/random"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 )
 
 // pings implements memberlist.PingDelegate, which observes UDP probes.
@@ -34,7 +35,7 @@ const (
 )
 
 // checkPaths detects broken paths between this member and others, and sets h.Unreachable.
-func (w *watcher) checkPaths(now time.Duration, k *driverState, h *Health) {
+func (w *watcher) checkPaths(now time.Duration, k *driverState, h *diagnostics.Health) {
 	if now-w.faultsAt >= pathCheckInterval {
 		live := make([]reachability.Peer, 0, len(k.addrs))
 		for _, m := range k.members {
@@ -56,7 +57,7 @@ func (w *watcher) checkPaths(now time.Duration, k *driverState, h *Health) {
 // holes. Some tunnels drop large datagrams without an error, while the small ones of failure
 // detection still arrive. A fault is reported after two losses in a row, since one can be chance.
 func (c *cluster) probeMTU(ctx context.Context) {
-	var m Member
+	var m diagnostics.Member
 	for lost := 0; sleep(ctx, randomBetween(minMTUProbeInterval, maxMTUProbeInterval)); {
 		if all := c.members(); lost == 0 {
 			m = all[random.N(len(all))]

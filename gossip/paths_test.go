@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -17,14 +18,14 @@ func TestTranslatedAddresses(t *testing.T) {
 		for range 60 {
 			time.Sleep(time.Second)
 			for _, m := range f.members {
-				if h := m.Health(); len(h.Unreachable) > 0 {
+				if h := diagnostics.Of(m).Health(); len(h.Unreachable) > 0 {
 					t.Fatalf("unreachable although it answers: %+v", h.Unreachable)
 				}
 			}
 		}
 		f.net.Narrow(f.members[0].Addr(), 0)
 		f.until(t, "a closed path", time.Minute, func() bool {
-			faults := f.members[1].Health().Unreachable
+			faults := diagnostics.Of(f.members[1]).Health().Unreachable
 			return len(faults) == 1 && faults[0].Member == f.members[0].name && faults[0].Protocol == "udp"
 		})
 	})

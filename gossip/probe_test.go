@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/memberlistlog"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
@@ -43,8 +44,8 @@ func TestProbe(t *testing.T) {
 			use(m, services, .1)
 		}
 		time.Sleep(tick)
-		p := observer.Probe(t.Context())
-		if len(p.Unreachable)+len(p.PolicyDrift)+len(p.FirstRelease) > 0 || len(p.Ahead) != 3 {
+		p := diagnostics.Of(observer).Probe(t.Context())
+		if len(p.Unreachable)+len(p.PolicyDrift) > 0 || len(p.Ahead) != 3 {
 			t.Errorf("where all is well: %+v", p)
 		}
 		for member, ahead := range p.Ahead {
@@ -53,7 +54,7 @@ func TestProbe(t *testing.T) {
 			}
 		}
 		use(odd, services, .2)
-		p = observer.Probe(t.Context())
+		p = diagnostics.Of(observer).Probe(t.Context())
 		if len(p.Unreachable) > 0 || len(p.PolicyDrift) != services {
 			t.Fatalf("%d services, want %d; unreachable: %+v", len(p.PolicyDrift), services, p.Unreachable)
 		}
@@ -61,23 +62,23 @@ func TestProbe(t *testing.T) {
 			t.Errorf("got %+v", d)
 		}
 		f.net.Narrow(odd.Addr(), 1000)
-		if p = observer.Probe(t.Context()); len(p.Unreachable) != 1 {
+		if p = diagnostics.Of(observer).Probe(t.Context()); len(p.Unreachable) != 1 {
 			t.Fatalf("through a tunnel: %+v", p.Unreachable)
 		}
-		if want := (Unreachable{Member: odd.name, Addr: odd.Addr(), Protocol: "udp", Bytes: p.Unreachable[0].Bytes}); p.Unreachable[0] != want || want.Bytes < 1200 || len(p.PolicyDrift) != services {
+		if want := (diagnostics.Unreachable{Member: odd.name, Addr: odd.Addr(), Protocol: "udp", Bytes: p.Unreachable[0].Bytes}); p.Unreachable[0] != want || want.Bytes < 1200 || len(p.PolicyDrift) != services {
 			t.Errorf("through a tunnel: %+v and %d services, want %+v and %d", p.Unreachable, len(p.PolicyDrift), want, services)
 		}
 		f.net.Narrow(odd.Addr(), maxDatagram)
 		f.net.Refuse(observer.Addr())
-		p = observer.Probe(t.Context())
+		p = diagnostics.Of(observer).Probe(t.Context())
 		if len(p.Unreachable) != 3 || p.Unreachable[0].Protocol != "tcp" || !p.Unreachable[0].Inbound {
 			t.Errorf("nobody can connect to this member: %+v", p.Unreachable)
 		}
 		f.net.Split(odd.Addr())
-		p = observer.Probe(t.Context())
-		want := []Unreachable{{Member: odd.name, Protocol: "tcp"}, {Member: odd.name, Protocol: "udp"}}
+		p = diagnostics.Of(observer).Probe(t.Context())
+		want := []diagnostics.Unreachable{{Member: odd.name, Protocol: "tcp"}, {Member: odd.name, Protocol: "udp"}}
 		for _, w := range want {
-			if !slices.ContainsFunc(p.Unreachable, func(u Unreachable) bool {
+			if !slices.ContainsFunc(p.Unreachable, func(u diagnostics.Unreachable) bool {
 				return u.Member == w.Member && u.Protocol == w.Protocol && !u.Inbound && u.Bytes == 0 && u.Error != ""
 			}) {
 				t.Errorf("cut off: %+v lacks %+v", p.Unreachable, w)
@@ -100,24 +101,24 @@ func TestProbeSameHost(t *testing.T) {
 		}
 		f.members = append(f.members, observer)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(4))
-		inbound := func(protocol string) (all []Unreachable) {
+		inbound := func(protocol string) (all []diagnostics.Unreachable) {
 			for _, m := range f.members[1:3] {
-				all = append(all, Unreachable{Member: m.name, Addr: m.Addr(), Protocol: protocol, Inbound: true, To: beside.name})
+				all = append(all, diagnostics.Unreachable{Member: m.name, Addr: m.Addr(), Protocol: protocol, Inbound: true, To: beside.name})
 			}
-			slices.SortFunc(all, func(a, b Unreachable) int { return strings.Compare(a.Member, b.Member) })
+			slices.SortFunc(all, func(a, b diagnostics.Unreachable) int { return strings.Compare(a.Member, b.Member) })
 			return all
 		}
 		for _, test := range []struct {
 			what  string
 			close func()
-			want  []Unreachable
+			want  []diagnostics.Unreachable
 		}{
 			{"all is open", func() {}, nil},
 			{"UDP is closed", func() { f.net.Narrow(beside.Addr(), 0) }, inbound("udp")},
 			{"TCP is closed", func() { f.net.Refuse(beside.Addr()) }, inbound("tcp")},
 		} {
 			test.close()
-			got := slices.DeleteFunc(observer.Probe(t.Context()).Unreachable, func(u Unreachable) bool { return u.To == "" })
+			got := slices.DeleteFunc(diagnostics.Of(observer).Probe(t.Context()).Unreachable, func(u diagnostics.Unreachable) bool { return u.To == "" })
 			if !slices.Equal(got, test.want) {
 				t.Errorf("%s: got %+v\nwant %+v", test.what, got, test.want)
 			}
@@ -141,7 +142,7 @@ func TestProbeCompares(t *testing.T) {
 			{"from everywhere", func() { f.net.Split(other.Addr()) }, false},
 		} {
 			test.close()
-			p := observer.Probe(t.Context())
+			p := diagnostics.Of(observer).Probe(t.Context())
 			if len(p.Unreachable) != 2 {
 				t.Fatalf("%s: %+v, want TCP and UDP", test.what, p.Unreachable)
 			}
@@ -179,7 +180,7 @@ func TestProbeFillsDatagrams(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			for most, want := range map[int]int{maxDatagram: 0, maxDatagram - 1: 1} {
 				paths.Narrow(all[0].Addr(), most)
-				if p := all[1].Probe(t.Context()); len(p.Unreachable) != want {
+				if p := diagnostics.Of(all[1]).Probe(t.Context()); len(p.Unreachable) != want {
 					t.Errorf("with datagrams of at most %d bytes: %+v", most, p)
 				}
 			}
@@ -208,7 +209,7 @@ func testProbeSeeds(t testing.TB) {
 	key.resolver = names{a: map[string][]string{"shop": {"127.0.0.1", "::1"}}}
 	b := join(t, key)
 	b.waitMembers(t, 2)
-	if p := b.Probe(t.Context()); len(p.Seeds) != 1 || p.Seeds[0].Addr != elsewhere.Addr() || memberlistlog.Classify(p.Seeds[0].Error) != memberlistlog.HungUp {
+	if p := diagnostics.Of(b).Probe(t.Context()); len(p.Seeds) != 1 || p.Seeds[0].Addr != elsewhere.Addr() || memberlistlog.Classify(p.Seeds[0].Error) != memberlistlog.HungUp {
 		t.Errorf("got %+v, want only %s", p.Seeds, elsewhere.Addr())
 	}
 }
@@ -220,7 +221,7 @@ func TestComparePolicies(t *testing.T) {
 	say := func(p coord.PolicyHashes) []wire.PolicyOf { return []wire.PolicyOf{{Service: "pay", PolicyHashes: p}} }
 	for name, test := range map[string]struct {
 		members map[string][]wire.PolicyOf // those that run nightly have names that begin with n
-		want    []Drift
+		want    []diagnostics.Drift
 	}{
 		"nobody":         {},
 		"one":            {members: map[string][]wire.PolicyOf{"a": say(odd)}},
@@ -229,24 +230,24 @@ func TestComparePolicies(t *testing.T) {
 		"other services": {members: map[string][]wire.PolicyOf{"a": say(odd), "b": {{Service: "mail", PolicyHashes: usual}}}},
 		"one differs": {
 			members: map[string][]wire.PolicyOf{"a": say(odd), "b": say(usual), "c": say(usual)},
-			want:    []Drift{{Service: "pay", Members: 1, Odd: []string{"a"}, Policy: "00000005", Settings: []string{"Endpoints", "Retry", "DrainOver", "Breaker"}}},
+			want:    []diagnostics.Drift{{Service: "pay", Members: 1, Odd: []string{"a"}, Policy: "00000005", Settings: []string{"Endpoints", "Retry", "DrainOver", "Breaker"}}},
 		},
 		"one each": {
 			members: map[string][]wire.PolicyOf{"a": say(odd), "b": say(usual)},
-			want:    []Drift{{Service: "pay", Members: 1, Odd: []string{"b"}, Policy: "00000004", Settings: []string{"Endpoints", "Retry", "DrainOver", "Breaker"}}},
+			want:    []diagnostics.Drift{{Service: "pay", Members: 1, Odd: []string{"b"}, Policy: "00000004", Settings: []string{"Endpoints", "Retry", "DrainOver", "Breaker"}}},
 		},
 		"two programs": {members: map[string][]wire.PolicyOf{"a": say(odd), "b": say(odd), "n1": say(usual), "n2": say(usual)}},
 		"two programs, and replicas of both differ": {
 			members: map[string][]wire.PolicyOf{"a": say(odd), "b": say(usual), "n1": say(usual), "n2": say(usual), "n3": say(odd)},
-			want: []Drift{
+			want: []diagnostics.Drift{
 				{Service: "pay", Members: 1, Odd: []string{"b"}, Policy: "00000004", Settings: []string{"Endpoints", "Retry", "DrainOver", "Breaker"}},
 				{Service: "pay", Program: "nightly", Members: 1, Odd: []string{"n3"}, Policy: "00000005", Settings: []string{"Endpoints", "Retry", "DrainOver", "Breaker"}},
 			},
 		},
 	} {
-		var members []Member
+		var members []diagnostics.Member
 		for name := range test.members {
-			m := Member{Name: name}
+			m := diagnostics.Member{Name: name}
 			if name[0] == 'n' {
 				m.Program = "nightly"
 			}

@@ -79,7 +79,7 @@ func TestFleetSharesQuota(t *testing.T) {
 		check("rejoining", 10*time.Second, .45) // The shares of 50 members take as long to settle as at the start.
 		check("together again", time.Minute, .97)
 		s := parts[0].Explain(clock.Now())
-		if s.By != limits.ByStewards || s.Live != n || s.FleetWanted < 150 {
+		if s.By != limits.ByAggregators || s.Live != n || s.FleetWanted < 150 {
 			t.Errorf("it knows %+v", s)
 		}
 	})
@@ -120,9 +120,6 @@ func TestHoldQuota(t *testing.T) {
 		}
 		if q, _ := m.HoldQuota("late", aHundred); q != nil {
 			t.Error("a closed cluster gave a part")
-		}
-		if q, _ := (*Cluster)(nil).HoldQuota("none", aHundred); q != nil || (*Cluster)(nil).CoordQuotas() != nil {
-			t.Error("a nil cluster gave a part")
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -20,7 +21,7 @@ func TestRemovedEndpointIsLogged(t *testing.T) {
 			ep, done := s.Hold(name)
 			if name == "bad" {
 				ep.Join(nil).SetEjectionFunc(func(time.Duration) model.Avoidance {
-					return model.Avoidance{Share: .9, Fault: model.FaultFails, Source: model.SourceLocal, Age: time.Minute}
+					return model.Avoidance{Share: .9, Fault: inspect.FaultFails, Source: inspect.SourceLocal, Age: time.Minute}
 				})
 			}
 			time.Sleep(time.Minute)

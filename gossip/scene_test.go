@@ -16,6 +16,8 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -52,7 +54,7 @@ type process struct {
 
 // newScene starts n processes, which gossip over the network that ctx carries.
 func newScene(ctx context.Context, t testing.TB, n int) *scene {
-	s := &scene{t: t, stop: make(chan struct{}), log: eventLog{decided: map[int]int{}, health: map[int]Health{}}}
+	s := &scene{t: t, stop: make(chan struct{}), log: eventLog{decided: map[int]int{}, health: map[int]diagnostics.Health{}}}
 	s.server = nettest.NewServer(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		s.mu.Lock()
 		stalled := s.stalled
@@ -112,7 +114,7 @@ func (s *scene) serve(service string) {
 			case errors.As(c.Err, &open) && open.Retry: // a retry was refused; the breaker's hook is not called for that
 				s.failed(p, open)
 			case errors.Is(c.Err, retry.ErrRetriesOff):
-				s.failed(p, &breaker.OpenError{Endpoint: "a", Source: breaker.SourceCluster, Retry: true})
+				s.failed(p, &breaker.OpenError{Endpoint: "a", Source: inspect.SourceCluster, Retry: true})
 			}
 		}
 		g, err := failover.New(service, config)
@@ -128,7 +130,7 @@ func (s *scene) serve(service string) {
 		s.background(func(stop <-chan struct{}) { s.drive(p, stop) })
 	}
 	s.waitFor("stewards to be heard", func(p *process) bool {
-		h := p.cluster.Health()
+		h := diagnostics.Of(p.cluster).Health()
 		return h.Endpoints == 1 && h.Coverage == 1 && h.Mode == ModeCoordinated
 	})
 }

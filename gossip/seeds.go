@@ -13,6 +13,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/base/address"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 )
 
 const (
@@ -163,17 +164,17 @@ func lookup(ctx context.Context, r resolver, host string, port uint16) ([]netip.
 }
 
 // resolveAll looks up all seeds at the same time. It returns each address once.
-func resolveAll(ctx context.Context, r resolver, seeds []seed, own func(netip.AddrPort) bool) ([]netip.AddrPort, []Seed) {
+func resolveAll(ctx context.Context, r resolver, seeds []seed, own func(netip.AddrPort) bool) ([]netip.AddrPort, []diagnostics.Seed) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	found := make([][]netip.AddrPort, len(seeds))
-	status := make([]Seed, len(seeds))
+	status := make([]diagnostics.Seed, len(seeds))
 	var wg sync.WaitGroup
 	for i, s := range seeds {
 		wg.Go(func() {
 			addrs, err := s.resolve(ctx, r)
 			found[i] = slices.DeleteFunc(addrs, own)
-			status[i] = Seed{Seed: s.text, Addresses: len(found[i])}
+			status[i] = diagnostics.Seed{Seed: s.text, Addresses: len(found[i])}
 			if err != nil {
 				status[i].Error = err.Error()
 			}

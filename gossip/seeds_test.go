@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -164,12 +165,12 @@ func testSeedsAreLookedUpAgain(t testing.TB) {
 	}
 	r := &lateNames{after: 2, ip: netip.MustParseAddr(host)}
 	b := join(t, Config{Seeds: []string{"dns+shop:" + port}, resolver: r, RejoinInterval: time.Second})
-	if h := b.Health(); len(h.Seeds) != 1 || h.Seeds[0].Error == "" {
+	if h := diagnostics.Of(b).Health(); len(h.Seeds) != 1 || h.Seeds[0].Error == "" {
 		t.Errorf("seeds %+v", h.Seeds)
 	}
 	b.waitMembers(t, 2)
 	a.waitMembers(t, 2)
-	clustertest.Poll(t, "a good word about the seeds", func() bool { return b.Health().SeedError == "" })
+	clustertest.Poll(t, "a good word about the seeds", func() bool { return diagnostics.Of(b).Health().SeedError == "" })
 }
 
 // lateNames is a resolver that finds a name only after it has failed to do so several times.
@@ -303,7 +304,7 @@ func TestOwnAddressIsNoSeed(t *testing.T) {
 	addr := clustertest.RefusingAddr(t)
 	m := join(t, Config{Bind: addr, Seeds: []string{addr}})
 	clustertest.Poll(t, "a reason", func() bool { return strings.Contains(m.Health().Reason, "resolve only to this member") })
-	if h := m.Health(); h.Seeds[0].Addresses != 0 || h.Seeds[0].Error != "" {
+	if h := diagnostics.Of(m).Health(); h.Seeds[0].Addresses != 0 || h.Seeds[0].Error != "" {
 		t.Errorf("seeds %+v", h.Seeds)
 	}
 }

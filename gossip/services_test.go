@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
@@ -49,7 +50,7 @@ func TestServicesComeAndGo(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		log := &lines{}
 		m := single(t, log)
-		m.History("", time.Time{})
+		diagnostics.Of(m).History("", time.Time{})
 		for i := range 3 * member.MaxUsed {
 			if err := open(t, m, fmt.Sprint("brief-", i)).Close(); err != nil {
 				t.Fatal(err)
@@ -59,7 +60,7 @@ func TestServicesComeAndGo(t *testing.T) {
 			}
 		}
 		time.Sleep(keepIdle + 2*tick)
-		if n, kept := m.Health().Services, len(m.History("", time.Time{}).Series); n != 0 || kept != 0 {
+		if n, kept := diagnostics.Of(m).Health().Services, len(diagnostics.Of(m).History("", time.Time{}).Series); n != 0 || kept != 0 {
 			t.Errorf("%d services and %d histories are kept of closed groups", n, kept)
 		}
 
@@ -68,22 +69,22 @@ func TestServicesComeAndGo(t *testing.T) {
 			groups = append(groups, open(t, m, fmt.Sprint("lasting-", i)))
 		}
 		time.Sleep(2 * tick)
-		if h := m.Health(); h.Services != member.MaxUsed || h.Dropped[dropServices] != 0 || log.count("too many services") != 0 {
+		if h := diagnostics.Of(m).Health(); h.Services != member.MaxUsed || h.Dropped[dropServices] != 0 || log.count("too many services") != 0 {
 			t.Errorf("%d services, %d refused\n%s", h.Services, h.Dropped[dropServices], log)
 		}
 		for i := range 3 {
 			open(t, m, fmt.Sprint("refused-", i))
 		}
-		if h := m.Health(); h.Dropped[dropServices] != 3 || log.count("too many services") != 1 {
+		if h := diagnostics.Of(m).Health(); h.Dropped[dropServices] != 3 || log.count("too many services") != 1 {
 			t.Errorf("%d refused\n%s", h.Dropped[dropServices], log)
 		}
 		_ = groups[0].Close()
 		open(t, m, "taken")
 		time.Sleep(2 * tick)
-		if h := m.Health(); h.Services != member.MaxUsed || h.Dropped[dropServices] != 3 {
+		if h := diagnostics.Of(m).Health(); h.Services != member.MaxUsed || h.Dropped[dropServices] != 3 {
 			t.Errorf("%d services, %d refused", h.Services, h.Dropped[dropServices])
 		}
-		if n := m.Health().Dropped[member.DropFull.String()]; n != 0 {
+		if n := diagnostics.Of(m).Health().Dropped[member.DropFull.String()]; n != 0 {
 			t.Errorf("the node had no room %d times", n)
 		}
 	})
@@ -129,11 +130,11 @@ func TestServiceIsKeptWhileInUse(t *testing.T) {
 				test.use(t, m)
 				_ = g.Close()
 				time.Sleep(keepIdle - tick)
-				if m.Health().Services != 1 || known() != was {
+				if diagnostics.Of(m).Health().Services != 1 || known() != was {
 					t.Fatal("forgotten at once")
 				}
 				time.Sleep(keepIdle + 2*tick)
-				if kept := m.Health().Services == 1; kept != test.kept || kept != (known() == was) {
+				if kept := diagnostics.Of(m).Health().Services == 1; kept != test.kept || kept != (known() == was) {
 					t.Errorf("kept after ten seconds: %v", kept)
 				}
 			})

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
@@ -58,17 +59,17 @@ func TestSuspend(t *testing.T) {
 		if n := ep.Tally().WouldRefuse; n.Failed < 20 || n.OK != 0 {
 			t.Errorf("of 50 calls that failed the cluster would have refused %+v", n)
 		}
-		if h := m.Health(); !strings.Contains(h.Shadow, "suspended") || !strings.Contains(h.Reason, h.Shadow) || h.Mode != ModeCoordinated {
+		if h := diagnostics.Of(m).Health(); !strings.Contains(h.Shadow, "suspended") || !strings.Contains(h.Reason, h.Shadow) || h.Mode != ModeCoordinated {
 			t.Errorf("health: %+v", h)
 		}
-		if e := m.Endpoints()[0]; e.DecidedBy != "local" || e.Phi != 1 || e.Shadow == nil || e.Shadow.Phi > .5 {
+		if e := diagnostics.Of(m).Endpoints()[0]; e.DecidedBy != "local" || e.AdmitRatio != 1 || e.Shadow == nil || e.Shadow.AdmitRatio > .5 {
 			t.Errorf("endpoint: %+v", e)
 		}
 		if late := upstream.Resolve(m, "search").Endpoint("eu"); late.Advice().Shadow == nil {
 			t.Error("a service that is used later is not in shadow mode")
 		}
 		m.Resume()
-		if a := ep.Advice(); a.AdmitRatio.Float() > .5 || m.Health().Shadow != "" || m.Endpoints()[0].Shadow != nil {
+		if a := ep.Advice(); a.AdmitRatio.Float() > .5 || m.Health().Shadow != "" || diagnostics.Of(m).Endpoints()[0].Shadow != nil {
 			t.Errorf("after Resume: %+v", *a)
 		}
 	})
@@ -119,7 +120,7 @@ func testLocalRulesByOverride(t testing.TB) {
 	all.Service = "*"
 	place(all)
 	clustertest.Poll(t, "all in shadow mode", shadowed("search", true))
-	if h := b.Health(); !strings.Contains(h.Shadow, "an override") {
+	if h := diagnostics.Of(b).Health(); !strings.Contains(h.Shadow, "an override") {
 		t.Errorf("health: %q", h.Shadow)
 	}
 	place(first.Revocation("ada", "seen enough", time.Now()))
@@ -141,7 +142,7 @@ func TestSuspendedByEnvironment(t *testing.T) {
 	}
 	t.Setenv(SuspendVariable, "on")
 	m := join(t, Config{})
-	if h := m.Health(); !strings.Contains(h.Shadow, SuspendVariable) || m.log.count("suspended by the environment") != 1 {
+	if h := diagnostics.Of(m).Health(); !strings.Contains(h.Shadow, SuspendVariable) || m.log.count("suspended by the environment") != 1 {
 		t.Errorf("health: %q", h.Shadow)
 	}
 	if m.Resume(); m.Health().Shadow != "" {

@@ -9,10 +9,11 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
@@ -92,18 +93,18 @@ func TestSignalsOfAggregatorCrashes(t *testing.T) {
 func TestSignalsOfALiar(t *testing.T) {
 	testenv.SlowOnly(t, "takes some seconds of fleets on sockets")
 	for name, lie := range map[string]wire.VerdictRow{
-		"closed to all": {Phi: model.RatioOf(.001), Mode: coord.RetryNone, State: wire.Throttled, Reporters: 5, Failures: 90, Outcomes: 90, Window: time.Second},
+		"closed to all": {Phi: model.RatioOf(.001), Mode: inspect.RetryNone, State: wire.Throttled, Reporters: 5, Failures: 90, Outcomes: 90, Window: time.Second},
 		"all is well":   {Phi: model.AdmitAll, Reporters: 5, Outcomes: 90, Window: time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newScene(t.Context(), t, 4)
 			liar := s.lies(lie)
-			disagrees := func(h *Health) bool {
-				return slices.ContainsFunc(h.Disagreements, func(d Disagreement) bool { return d.Steward == liar })
+			disagrees := func(h *diagnostics.Health) bool {
+				return slices.ContainsFunc(h.Disagreements, func(d diagnostics.Disagreement) bool { return d.Aggregator == liar })
 			}
 			if lie.Phi < model.AdmitAll {
-				s.waitFor("the lie to be noticed", func(p *process) bool { h := p.cluster.Health(); return disagrees(&h) })
+				s.waitFor("the lie to be noticed", func(p *process) bool { h := diagnostics.Of(p.cluster).Health(); return disagrees(&h) })
 				if n := s.log.count(-1, func(l line) bool { return l.what == "failure" }); n > 0 {
 					t.Errorf("%d requests failed for what one steward says", n)
 				}

@@ -161,19 +161,19 @@ func (s *switchovers) deliver(m *switchover.Message, from *switchoverLink) {
 	}
 }
 
-func (c *cluster) Active() []Active {
+func (c *cluster) Active() []model.Active {
 	s := &c.switchovers
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var all []Active
+	var all []model.Active
 	for _, l := range slices.Backward(s.links) {
-		if a := l.active.Load(); a != nil && !slices.ContainsFunc(all, func(b Active) bool { return b.Service == l.service }) {
+		if a := l.active.Load(); a != nil && !slices.ContainsFunc(all, func(b model.Active) bool { return b.Service == l.service }) {
 			all = append(all, *a)
 			all[len(all)-1].Endpoints = slices.Clone(a.Endpoints)
 			all[len(all)-1].Deposed = slices.Clone(a.Deposed)
 		}
 	}
-	slices.SortFunc(all, func(a, b Active) int { return strings.Compare(a.Service, b.Service) })
+	slices.SortFunc(all, func(a, b model.Active) int { return strings.Compare(a.Service, b.Service) })
 	return all
 }
 

@@ -136,7 +136,9 @@ func record(t *testing.T) []*replay.Tape {
 	clustertest.Poll(t, "verdicts that dim", all(func(i int) bool { return advice(i).Coordinated() && advice(i).AdmitRatio < model.AdmitAll }))
 	dimmed := time.Since(began)
 	srv.stalled.Store(false)
-	clustertest.Poll(t, "all members to recover", all(func(i int) bool { return advice(i).AdmitRatio == model.AdmitAll && breakers[i].Status().Phi == 1 }))
+	clustertest.Poll(t, "all members to recover", all(func(i int) bool {
+		return advice(i).AdmitRatio == model.AdmitAll && breakers[i].Status().AdmitRatio == 1
+	}))
 	t.Logf("all dimmed after %v and back after %v", dimmed, time.Since(began))
 
 	stop()

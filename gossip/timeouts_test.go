@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/gossip/membership"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -12,7 +11,7 @@ import (
 func TestUnsuitableTimeouts(t *testing.T) {
 	d := bench(t)
 	for service, takes := range map[string]time.Duration{"reports": 900 * time.Millisecond, "payments": 14 * time.Millisecond, "stock": 14 * time.Millisecond} {
-		svc := upstream.Resolve(membership.Of(d.c), service)
+		svc := upstream.Resolve(&Cluster{d.c}, service)
 		svc.Endpoint("a").Join(nil).Configure(upstream.BreakerSettings{AttemptTimeout: time.Second})
 		wait := 10 * time.Second
 		if service == "payments" {

@@ -4,6 +4,8 @@ import (
 	"io"
 	"net"
 	"testing"
+
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 )
 
 // TestLabelMismatches checks that a connection that closes before naming its cluster is not counted
@@ -37,7 +39,7 @@ func TestLabelMismatches(t *testing.T) {
 		}
 		_, _ = io.Copy(io.Discard, c) // until the other side closes the connection
 		_ = c.Close()
-		if n := m.Health().LabelMismatches; n != test.strangers {
+		if n := diagnostics.Of(m).Health().LabelMismatches; n != test.strangers {
 			t.Errorf("after %q: %d strangers, want %d", test.says, n, test.strangers)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -40,7 +41,7 @@ func TestUnrelatedPrograms(t *testing.T) {
 			t.Helper()
 			time.Sleep(2 * time.Minute) // a packet may be lost
 			for program, m := range members {
-				if h := m.Health(); !slices.Equal(h.Strangers, want[program]) {
+				if h := diagnostics.Of(m).Health(); !slices.Equal(h.Strangers, want[program]) {
 					t.Errorf("%s names %q, want %q", program, h.Strangers, want[program])
 				}
 			}

@@ -5,8 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -82,7 +83,7 @@ func TestFleetThrottlesAndRecovers(t *testing.T) {
 		}
 		wellInformed := func(oldest time.Duration) {
 			for _, m := range f.members {
-				if h := m.Health(); h.Disagree > 0 || h.VerdictAgeP99 <= 0 || h.VerdictAgeP99 < h.VerdictAgeP50 || h.VerdictAgeP99 > oldest {
+				if h := diagnostics.Of(m).Health(); h.Disagree > 0 || h.VerdictAgeP99 <= 0 || h.VerdictAgeP99 < h.VerdictAgeP50 || h.VerdictAgeP99 > oldest {
 					t.Errorf("verdicts are %v and %v old; disagreements: %+v", h.VerdictAgeP50, h.VerdictAgeP99, h.Disagreements)
 				}
 			}
@@ -92,7 +93,7 @@ func TestFleetThrottlesAndRecovers(t *testing.T) {
 		healthy = false
 		f.until(t, "dimmed everywhere", 5*time.Second, func() bool {
 			load()
-			return count(func(a *model.Advice) bool { return a.AdmitRatio < model.AdmitAll && a.Mode == coord.RetryNone }) == n
+			return count(func(a *model.Advice) bool { return a.AdmitRatio < model.AdmitAll && a.Mode == inspect.RetryNone }) == n
 		})
 		f.until(t, "probes only", 20*time.Second, func() bool {
 			load()
@@ -115,7 +116,7 @@ func TestFleetThrottlesAndRecovers(t *testing.T) {
 			return count(func(a *model.Advice) bool { return !a.InForce() }) == n
 		})
 		for _, m := range f.members {
-			if h := m.Health(); h.Mode != ModeCoordinated || h.Coverage < .99 || h.Endpoints != 1 || h.LateTicks > 0 {
+			if h := diagnostics.Of(m).Health(); h.Mode != ModeCoordinated || h.Coverage < .99 || h.Endpoints != 1 || h.LateTicks > 0 {
 				t.Errorf("health %+v", h)
 			}
 		}
@@ -139,12 +140,12 @@ func TestSplitHeals(t *testing.T) {
 		f.until(t, "two halves", 3*time.Minute, f.complete(n/2))
 		time.Sleep(time.Second)
 		for _, m := range f.members {
-			if h := m.Health(); !h.SplitSuspected || h.Missing != n-n/2 && h.Missing != n/2 {
+			if h := diagnostics.Of(m).Health(); !h.SplitSuspected || h.Missing != n-n/2 && h.Missing != n/2 {
 				t.Errorf("in two halves: split suspected %v, %d missing", h.SplitSuspected, h.Missing)
 			}
 		}
 		time.Sleep(5 * time.Minute)
-		if h := f.members[0].Health(); h.SplitSuspected || h.Missing != 0 {
+		if h := diagnostics.Of(f.members[0]).Health(); h.SplitSuspected || h.Missing != 0 {
 			t.Errorf("after five minutes: split suspected %v, %d missing", h.SplitSuspected, h.Missing)
 		}
 		f.net.Split()
@@ -227,7 +228,7 @@ func TestAggregatorsCrash(t *testing.T) {
 			}
 			return true
 		})
-		steward := f.eps[0].Advice().Evidence.Steward
+		steward := f.eps[0].Advice().Evidence.Aggregator
 		for i, m := range f.members {
 			if m.name == steward {
 				dead = i
@@ -257,7 +258,7 @@ func TestAggregatorsCrash(t *testing.T) {
 			}
 		}
 		for _, ep := range alive {
-			if a := ep.Advice(); a.Evidence.Steward == steward || a.FreshVerdicts != 3 {
+			if a := ep.Advice(); a.Evidence.Aggregator == steward || a.FreshVerdicts != 3 {
 				t.Errorf("advice %+v", a)
 			}
 		}

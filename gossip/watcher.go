@@ -7,8 +7,10 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip/internal/reachability"
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/monitor"
@@ -42,7 +44,7 @@ type watcher struct {
 
 	endpoint    *monitor.Watcher
 	rootCauses  rootCauses
-	shownCauses []RootCause // Health.RootCauses
+	shownCauses []inspect.RootCause // Health.RootCauses
 
 	// extraScans limits the scans of all endpoints between two ticks. When thousands of endpoints
 	// fail at once, the scans would otherwise cost more than the coordination itself.
@@ -116,7 +118,7 @@ func (w *watcher) observe(now time.Duration, k *driverState) {
 	missing := w.c.roster.Missing(now)
 	members := max(len(k.members), 1)
 	delay := slices.Max(k.delays[:])
-	h := Health{
+	h := diagnostics.Health{
 		Name: w.c.name, Members: members, Services: k.used.Len(), Missing: missing, SplitSuspected: roster.IsSplit(missing, members),
 		Trust: trustOf(delay), TickDelay: delay, LateTicks: k.counted.lateTicks, LostTicks: k.counted.lostTicks,
 		Sent: k.counted.sent, Cast: k.counted.broadcasts, SendErrors: k.counted.sendErrors,
@@ -174,7 +176,7 @@ func (w *watcher) observe(now time.Duration, k *driverState) {
 
 // checkEndpoints sets the endpoint fields of h, and logs restrictions that begin or end. It returns
 // the number of endpoints in use with fewer than two fresh verdicts.
-func (w *watcher) checkEndpoints(now time.Duration, k *driverState, h *Health) (uncovered int) {
+func (w *watcher) checkEndpoints(now time.Duration, k *driverState, h *diagnostics.Health) (uncovered int) {
 	endpoints := 0
 	for _, s := range k.used.All() {
 		endpoints += s.endpoints.Len()

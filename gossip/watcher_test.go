@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/gossip/membership"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -20,7 +19,7 @@ func (unreachable) State() string { return "open" }
 // its calls fail over and only probes remain, but not after all calls have stopped.
 func TestOwnPathIsReportedBetweenProbes(t *testing.T) {
 	d := bench(t)
-	ep := upstream.Resolve(membership.Of(d.c), "payments").Endpoint("eu")
+	ep := upstream.Resolve(&Cluster{d.c}, "payments").Endpoint("eu")
 	ep.Join(unreachable{})
 	now := clock.Now()
 	told := func() bool {

@@ -3,6 +3,8 @@ package gossip
 import (
 	"testing"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 )
 
 func TestZeroClusterKnowsNothing(t *testing.T) {
@@ -10,7 +12,7 @@ func TestZeroClusterKnowsNothing(t *testing.T) {
 	if c.Name() != "" || c.Zone() != "" || c.SetKeys(nil) != nil {
 		t.Error("a zero cluster has a name, a zone or keys")
 	}
-	if n := len(c.Endpoints()) + len(c.Decisions(1)) + len(c.Budgets()) + len(c.Verdicts()) + len(c.Incidents()) + len(c.History("", time.Time{}).Series); n != 0 {
+	if n := len(diagnostics.Of(c).Endpoints()) + len(diagnostics.Of(c).Decisions(1)) + len(diagnostics.Of(c).Budgets()) + len(diagnostics.Of(c).Verdicts()) + len(c.Incidents()) + len(diagnostics.Of(c).History("", time.Time{}).Series); n != 0 {
 		t.Errorf("a zero cluster tells of %d things", n)
 	}
 }

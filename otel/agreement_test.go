@@ -24,6 +24,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/otel"
@@ -43,8 +45,8 @@ type incidentKind struct {
 	lasts     time.Duration
 	deadline  time.Duration // of calls
 
-	impact    failover.Impact
-	cause     failover.Cause
+	impact    inspect.Impact
+	cause     inspect.Cause
 	summary   string
 	logged    string // part of every warning; "" if there is none
 	errorType string // of failed attempts
@@ -59,32 +61,32 @@ func refuseConnection(context.Context) error {
 var incidentKinds = map[string]incidentKind{
 	"a hang": {
 		endpoints: []failover.Endpoint{{Name: "eu"}}, fault: hang, lasts: 90 * time.Second, deadline: 3 * time.Second,
-		impact: failover.ImpactFailing, cause: failover.CauseUnresponsive, errorType: "timeout",
+		impact: inspect.ImpactFailing, cause: inspect.CauseUnresponsive, errorType: "timeout",
 		summary: "payments is unresponsive; calls fail", logged: "payments has been unresponsive since",
 	},
 	"fast failures": {
 		endpoints: []failover.Endpoint{{Name: "eu"}}, fault: func(context.Context) error { return errDown }, lasts: 60 * time.Second, deadline: 3 * time.Second,
-		impact: failover.ImpactFailing, cause: failover.CauseFailing, errorType: "_OTHER",
+		impact: inspect.ImpactFailing, cause: inspect.CauseFailing, errorType: "_OTHER",
 		summary: "payments is failing; calls fail", logged: "payments has been failing since",
 	},
 	"a short outage that is waited out": {
 		endpoints: []failover.Endpoint{{Name: "eu"}}, fault: refuseConnection, lasts: 6 * time.Second, deadline: 30 * time.Second,
-		impact: failover.ImpactDelayed, cause: failover.CauseFailing, errorType: "connection_refused",
+		impact: inspect.ImpactDelayed, cause: inspect.CauseFailing, errorType: "connection_refused",
 		summary: "payments is failing; calls are delayed", logged: "calls had to wait in the queue",
 	},
 	"a working failover": {
 		endpoints: []failover.Endpoint{{Name: "eu"}, {Name: "us", Priority: 1}}, fault: hang, lasts: 3 * time.Minute, deadline: 3 * time.Second,
-		impact: failover.ImpactSucceeding, cause: failover.CauseUnresponsive, errorType: "timeout",
+		impact: inspect.ImpactSucceeding, cause: inspect.CauseUnresponsive, errorType: "timeout",
 		summary: "eu is unresponsive; calls go to us and succeed", logged: ": eu is unresponsive; calls go to us and succeed. 0 of ",
 	},
 	"one bad pod": {
 		endpoints: []failover.Endpoint{{Name: "eu"}, {Name: "b"}, {Name: "c"}, {Name: "d"}}, fault: refuseConnection, lasts: 60 * time.Second, deadline: 3 * time.Second,
-		impact: failover.ImpactSucceeding, cause: failover.CauseFailing, errorType: "connection_refused",
+		impact: inspect.ImpactSucceeding, cause: inspect.CauseFailing, errorType: "connection_refused",
 		summary: "eu is failing; calls go to the other endpoints and succeed", logged: ": look at eu. 0 of ",
 	},
 	"a quiet day": {
 		endpoints: []failover.Endpoint{{Name: "eu"}, {Name: "us", Priority: 1}}, lasts: 60 * time.Second, deadline: 3 * time.Second,
-		impact: failover.ImpactSucceeding, summary: "payments is healthy; calls succeed",
+		impact: inspect.ImpactSucceeding, summary: "payments is healthy; calls succeed",
 	},
 }
 
@@ -221,7 +223,7 @@ func runIncident(t testing.TB, k *incidentKind, members int) {
 
 // checkStatus compares Status with the expectation and with the rest of Explain.
 func (r *replica) checkStatus(k *incidentKind, s *failover.Status) {
-	if s.Impact != k.impact || s.Cause != k.cause || s.Summary != k.summary || s.FailedOver != (k.impact == failover.ImpactSucceeding && k.fault != nil) {
+	if s.Impact != k.impact || s.Cause != k.cause || s.Summary != k.summary || s.FailedOver != (k.impact == inspect.ImpactSucceeding && k.fault != nil) {
 		r.tb.Errorf("status: %+v", s)
 	}
 	x := r.group.Explain()
@@ -229,16 +231,12 @@ func (r *replica) checkStatus(k *incidentKind, s *failover.Status) {
 		r.tb.Errorf("Explain: %v", x)
 	}
 	for _, is := range x.Endpoints {
-		want := s.Endpoints[slices.IndexFunc(s.Endpoints, func(e failover.EndpointStatus) bool { return e.Name == is.Name })]
-		by := is.Source
-		if !want.Restricted() {
-			by = is.Avoided.Source
-		}
-		if is.State.String() != want.State || is.Phi != want.AdmitRatio || is.Retries != want.Retries || by != want.DecidedBy {
+		want := s.Endpoints[slices.IndexFunc(s.Endpoints, func(e inspect.Endpoint) bool { return e.Name == is.Name })]
+		if is.State != want.State || is.AdmitRatio != want.AdmitRatio || is.Retries != want.Retries || is.Source != want.Source {
 			r.tb.Errorf("Explain has %+v, and the status %+v", is, want)
 		}
 	}
-	if k.impact == failover.ImpactFailing && s.Endpoints[0].State != "half-open" && s.Endpoints[0].Retries != breaker.RetryNone {
+	if k.impact == inspect.ImpactFailing && s.Endpoints[0].State != inspect.HalfOpen && s.Endpoints[0].Retries != inspect.RetryNone {
 		r.tb.Errorf("retries are allowed while all calls fail: %+v", s)
 	}
 }
@@ -250,8 +248,8 @@ func (r *replica) checkConsole(s *failover.Status) {
 	w := httptest.NewRecorder()
 	console.Handler(r.cluster, console.Options{}).ServeHTTP(w, httptest.NewRequestWithContext(r.tb.Context(), http.MethodGet, "http://127.0.0.1/api/v1/snapshot", nil))
 	var page struct {
-		Services  []failover.Status `json:"services"`
-		Endpoints []gossip.Endpoint `json:"endpoints"`
+		Services  []failover.Status      `json:"services"`
+		Endpoints []diagnostics.Endpoint `json:"endpoints"`
 	}
 	if err := json.Unmarshal(w.Body.Bytes(), &page); err != nil || len(page.Services) != 1 || len(page.Endpoints) != len(s.Endpoints) {
 		r.tb.Fatalf("console: %v: %s", err, w.Body)
@@ -260,8 +258,8 @@ func (r *replica) checkConsole(s *failover.Status) {
 		r.tb.Errorf("the console has %s, and the status %s", got, want)
 	}
 	for _, is := range page.Endpoints {
-		want := s.Endpoints[slices.IndexFunc(s.Endpoints, func(e failover.EndpointStatus) bool { return e.Name == is.Name })]
-		if is.Retries != want.Retries.String() || is.DecidedBy != want.DecidedBy.String() {
+		want := s.Endpoints[slices.IndexFunc(s.Endpoints, func(e inspect.Endpoint) bool { return e.Name == is.Name })]
+		if is.Retries != want.Retries.String() || is.DecidedBy != want.Source.String() {
 			r.tb.Errorf("the console has %+v, and the status %+v", is, want)
 		}
 	}
@@ -281,7 +279,7 @@ func (r *replica) checkMetrics(s *failover.Status) {
 		}
 		want[fmt.Sprintf("endpoint.serving{endpoint=%s service=payments}", e.Name)] = serving
 		if e.Cause != "" {
-			want[fmt.Sprintf("endpoint.unhealthy{cause=%s decided_by=%v endpoint=%s service=payments}", string(e.Cause), e.DecidedBy, e.Name)] = "1 {endpoint}"
+			want[fmt.Sprintf("endpoint.unhealthy{cause=%s decided_by=%v endpoint=%s service=payments}", string(e.Cause), e.Source, e.Name)] = "1 {endpoint}"
 		}
 	}
 	for series, value := range want {
@@ -303,12 +301,12 @@ func (r *replica) checkLog(k *incidentKind) {
 		return
 	}
 	most := 1
-	if k.impact == failover.ImpactFailing { // another when calls begin to fail, and then one a minute
+	if k.impact == inspect.ImpactFailing { // another when calls begin to fail, and then one a minute
 		most = 2 + int(k.lasts/time.Minute)
 	}
 	n, all := len(r.warnings), strings.Join(r.warnings, "")
 	if n == 0 || n > most || strings.Count(all, k.logged) != n || strings.Count(all, " cause="+string(k.cause)+" ") != n ||
-		strings.Contains(all, "impact=failing") != (k.impact == failover.ImpactFailing) {
+		strings.Contains(all, "impact=failing") != (k.impact == inspect.ImpactFailing) {
 		r.tb.Errorf("want up to %d warnings with %q, got\n%s", most, k.logged, all)
 	}
 }
@@ -316,7 +314,7 @@ func (r *replica) checkLog(k *incidentKind) {
 func (r *replica) checkRecords(k *incidentKind) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if (k.fault == nil) != (len(r.records) == 0) || (r.failed > 0) != (k.impact == failover.ImpactFailing) {
+	if (k.fault == nil) != (len(r.records) == 0) || (r.failed > 0) != (k.impact == inspect.ImpactFailing) {
 		r.tb.Fatalf("%d calls failed, and the records are %+v", r.failed, r.records)
 	}
 	for _, x := range r.records {
@@ -349,7 +347,7 @@ func (r *replica) checkErrorsAndSpans(k *incidentKind) {
 			if text := s.Status().Description; !strings.HasPrefix(text, "breaker: call to payments/eu refused") || strings.Contains(text, "; aggregator ") || strings.Contains(text, "last error") {
 				r.tb.Errorf("the span of a rejected call says %q", text)
 			}
-		case s.Name() == "call payments" && failed && k.cause == failover.CauseUnresponsive, s.Name() == "attempt payments/eu" && failed:
+		case s.Name() == "call payments" && failed && k.cause == inspect.CauseUnresponsive, s.Name() == "attempt payments/eu" && failed:
 			if got := value("error.type"); got != k.errorType {
 				r.tb.Errorf("%s has error.type %s, want %s", s.Name(), got, k.errorType)
 			}
@@ -370,7 +368,7 @@ func (r *replica) checkErrorsAndSpans(k *incidentKind) {
 			r.tb.Errorf("%d errors, %d spans and %s in the metrics say %s", n, inSpans[by], got, by)
 		}
 	}
-	if k.impact == failover.ImpactFailing && 10*inErrors[r.records[0].DecidedBy.String()] <= 8*len(r.rejections) {
+	if k.impact == inspect.ImpactFailing && 10*inErrors[r.records[0].DecidedBy.String()] <= 8*len(r.rejections) {
 		r.tb.Errorf("the record says %v, and the errors %v", r.records[0].DecidedBy, inErrors)
 	}
 }

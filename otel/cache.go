@@ -5,13 +5,13 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/murmuration-go/murmuration/internal/retry/cacheconfig"
+	"github.com/murmuration-go/murmuration/retry/lastgood"
 )
 
 // InstrumentCache makes a lastgood.Cache count its results by their source, under the name of the
 // service whose responses it holds. c is a *lastgood.Config. Call it before lastgood.New. An
 // OnResult that is already set is still called.
-func (t *Telemetry) InstrumentCache(service string, c *cacheconfig.Config) {
+func (t *Telemetry) InstrumentCache(service string, c *lastgood.Config) {
 	options := map[string][]metric.AddOption{} // They are prepared, so that a hit allocates nothing.
 	for _, source := range []string{"fresh", "stale", "loaded", "shared", "failed"} {
 		options[source] = []metric.AddOption{metric.WithAttributes(serviceKey.String(service), outcomeKey.String(source))}

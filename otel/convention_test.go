@@ -240,7 +240,7 @@ func ownFaults(s sdktrace.ReadOnlySpan, told map[string]attribute.Value, failed 
 	has := func(key string) bool { _, ok := told[key]; return ok }
 	otherEvent := func(e sdktrace.Event) bool { return e.Name != "murmuration.queued" }
 	text := s.Status().Description
-	if rejection := strings.HasPrefix(text, "breaker: ") && !strings.Contains(text, evidence.Steward); text != "" && !rejection || slices.ContainsFunc(s.Events(), otherEvent) {
+	if rejection := strings.HasPrefix(text, "breaker: ") && !strings.Contains(text, evidence.Aggregator); text != "" && !rejection || slices.ContainsFunc(s.Events(), otherEvent) {
 		bad("messages of errors are told: %q, %v", s.Status().Description, s.Events())
 	}
 	explained := 0

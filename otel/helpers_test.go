@@ -17,6 +17,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/otel"
@@ -190,4 +191,4 @@ func (c advised) publish(endpoint string, a model.Advice) { c.Service.Endpoint(e
 
 // evidence is the evidence on which the tests' cluster decides. The name of its aggregator must not
 // appear in spans and metrics.
-var evidence = model.Evidence{Steward: "member-7", Reporters: 5, Failures: 30, Outcomes: 40}
+var evidence = inspect.Evidence{Aggregator: "member-7", Reporters: 5, Failures: 30, Outcomes: 40}

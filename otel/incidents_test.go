@@ -7,9 +7,8 @@ import (
 
 	"go.opentelemetry.io/otel/sdk/trace"
 
-	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -20,12 +19,12 @@ func TestIncident(t *testing.T) {
 	began := time.Date(2026, 12, 15, 14, 2, 11, 0, time.UTC)
 	r := gossip.Incident{
 		ID: "shop-1/7", Service: "payments", Endpoint: "https://user:secret@eu.example/x", Began: began, Ended: began.Add(90 * time.Second),
-		FoundBy: breaker.SourceCluster, LowestPhi: .25, Evidence: gossip.Evidence{Reporters: 5, Failures: 41, Outcomes: 60},
-		Calls: gossip.IncidentCalls{Wanted: 100, Attempts: 90, Failed: 40, Retries: 8, Refused: 18},
+		FoundBy: inspect.SourceCluster, LowestAdmitRatio: .25, Evidence: inspect.Evidence{Reporters: 5, Failures: 41, Outcomes: 60},
+		Calls: inspect.IncidentCalls{Wanted: 100, Attempts: 90, Failed: 40, Retries: 8, Refused: 18},
 	}
 	l.Gossip().Incident(r)
-	r.Shadow, r.ID, r.Avoided, r.Fault = true, "shop-1/8", time.Minute, model.FaultHangs
-	r.Would = gossip.IncidentWould{Refuse: gossip.Spared{OK: 2, Failed: 30}, Hold: gossip.Spared{OK: 1, Failed: 4}}
+	r.Shadow, r.ID, r.Ejected, r.Fault = true, "shop-1/8", time.Minute, inspect.FaultHangs
+	r.Would = inspect.ShadowCalls{Refuse: inspect.Spared{OK: 2, Failed: 30}, Hold: inspect.Spared{OK: 1, Failed: 4}}
 	l.Gossip().Incident(r)
 
 	const rests, common = "evidence.failures=41 evidence.outcomes=60 evidence.reporters=5 ", "incident.attempts=90 incident.calls=100 incident.failures=40"

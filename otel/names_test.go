@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/otel"
 	"github.com/murmuration-go/murmuration/retry"
@@ -42,7 +43,7 @@ func TestDescriptiveSpanNames(t *testing.T) {
 func TestRejectionTextHasNoSecrets(t *testing.T) {
 	l := newLab(t)
 	hooks := l.Retry()
-	err := &breaker.OpenError{Service: "svc", Endpoint: "https://user:secret@eu.example/v1", Source: breaker.SourceCluster, Outage: true, Evidence: evidence, Age: time.Second}
+	err := &breaker.OpenError{Service: "svc", Endpoint: "https://user:secret@eu.example/v1", Source: inspect.SourceCluster, Outage: true, Evidence: evidence, Age: time.Second}
 	hooks.CallEnd(hooks.CallStart(t.Context(), "svc"), retry.CallInfo{Service: "svc", Err: err})
 	wantLines(t, []string{l.rec.Ended()[0].Status().Description},
 		"breaker: call to svc/eu.example refused by the cluster: the shared circuit breaker is open")

@@ -12,7 +12,9 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
@@ -42,12 +44,12 @@ func TestObservedClusterHealth(t *testing.T) {
 	}
 	m := join(t, gossip.Config{Seeds: []string{other.Addr()}, Hooks: hooks})
 	<-met
-	for tick := time.NewTicker(10 * time.Millisecond); m.Health().PacketsIn == 0 || m.Health().PacketsOut == 0; {
+	for tick := time.NewTicker(10 * time.Millisecond); diagnostics.Of(m).Health().PacketsIn == 0 || diagnostics.Of(m).Health().PacketsOut == 0; {
 		<-tick.C
 	}
 	svc := upstream.Resolve(m, "svc")
 	svc.Endpoint("a").Publish(model.Advice{
-		AdmitRatio: model.RatioOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3,
+		AdmitRatio: model.RatioOf(.2), Mode: inspect.RetryNone, Source: inspect.SourceCluster, FreshVerdicts: 3,
 	})
 	svc.Endpoint("https://user:secret@b.example/x").Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3})
 
@@ -107,8 +109,8 @@ func TestObservedRestrictionsAtFullAdmitRatio(t *testing.T) {
 
 	var got map[string]string
 	clustertest.WithAdvice(upstream.Resolve(m, "svc"), map[string]model.Advice{
-		"off":     {AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster},
-		"limited": {AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio, Source: model.SourceCluster},
+		"off":     {AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone, Source: inspect.SourceCluster},
+		"limited": {AdmitRatio: model.AdmitAll, Mode: inspect.RetryRatio, Source: inspect.SourceCluster},
 		"asked":   {AdmitRatio: model.AdmitAll, PushbackUntil: clock.Now() + time.Hour},
 	}, func() { got = l.metrics() })
 	for endpoint, want := range map[string]struct{ all, ratio, none, open string }{

@@ -18,8 +18,8 @@ import (
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -240,7 +240,7 @@ func TestHooksDoNotAllocateWhenNothingRecords(t *testing.T) {
 		dimmed := advised{clustertest.Of(upstream.NewService("svc"))}
 		allocs := func(tel *otel.Telemetry) float64 {
 			g := hooked(t, tel, dimmed)
-			dimmed.publish("a", model.Advice{Mode: coord.RetryNone, Source: model.SourceCluster, Tag: 1})
+			dimmed.publish("a", model.Advice{Mode: inspect.RetryNone, Source: inspect.SourceCluster, Tag: 1})
 			return testing.AllocsPerRun(2000, func() { _ = cases()["healthy"](ctx, g) })
 		}
 		if without, with := allocs(nil), allocs(quiet(t)); with != without {

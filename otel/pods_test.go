@@ -11,9 +11,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -101,8 +101,8 @@ func TestObservedPods(t *testing.T) {
 	}
 	var got map[string]string
 	clustertest.WithAdvice(upstream.Resolve(m, "svc"), map[string]model.Advice{
-		"a": {AdmitRatio: 0, Mode: coord.RetryNone, Source: model.SourceCluster, Eject: model.RatioOf(.9), Fault: model.FaultHangs},
-		"b": {AdmitRatio: model.AdmitAll, Eject: model.RatioOf(.9), Fault: model.FaultHangs},
+		"a": {AdmitRatio: 0, Mode: inspect.RetryNone, Source: inspect.SourceCluster, Eject: model.RatioOf(.9), Fault: inspect.FaultHangs},
+		"b": {AdmitRatio: model.AdmitAll, Eject: model.RatioOf(.9), Fault: inspect.FaultHangs},
 	}, func() { got = l.metrics() })
 	const of = "{endpoint=Config.Discover "
 	for key, want := range map[string]string{

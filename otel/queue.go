@@ -8,12 +8,12 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
-	"github.com/murmuration-go/murmuration/retry"
 )
 
 // queued adds an event to the span of a call that has just left the wait queue.
-func (t *Telemetry) queued(ctx context.Context, _ string, w retry.QueueWait) {
+func (t *Telemetry) queued(ctx context.Context, _ string, w inspect.QueueWait) {
 	if c := t.call(ctx); c != nil {
 		c.span.AddEvent(queuedEvent, trace.WithAttributes(queueAttributes(w)...))
 		now := clock.Now()
@@ -23,7 +23,7 @@ func (t *Telemetry) queued(ctx context.Context, _ string, w retry.QueueWait) {
 
 // recordQueueWait records the total wait of a call that has ended. One measurement for each call,
 // rather than for each wait, makes the histogram comparable with that of call durations.
-func (t *Telemetry) recordQueueWait(ctx context.Context, service string, w retry.QueueWait) {
+func (t *Telemetry) recordQueueWait(ctx context.Context, service string, w inspect.QueueWait) {
 	if t.inst.queueWait.Enabled(ctx) {
 		attrs := t.targets.get(service, "").and(queueReasonKey.String(w.Reason.String()))
 		t.inst.queueWait.Record(ctx, w.Duration.Seconds(), attrs)
@@ -33,7 +33,7 @@ func (t *Telemetry) recordQueueWait(ctx context.Context, service string, w retry
 	}
 }
 
-func queueAttributes(w retry.QueueWait) []attribute.KeyValue {
+func queueAttributes(w inspect.QueueWait) []attribute.KeyValue {
 	return []attribute.KeyValue{
 		queueWaitKey.Float64(w.Duration.Seconds()),
 		queueReasonKey.String(w.Reason.String()),

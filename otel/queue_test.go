@@ -13,6 +13,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -47,7 +48,7 @@ func TestCallThatWaited(t *testing.T) {
 		var c failover.Config
 		var events []string
 		var total time.Duration
-		c.Retry.Hooks.Queued = func(_ context.Context, _ string, w retry.QueueWait) {
+		c.Retry.Hooks.Queued = func(_ context.Context, _ string, w inspect.QueueWait) {
 			total += w.Duration
 			events = append(events, fmt.Sprintf("murmuration.queued queue.reason=throttled queue.wait=%g", w.Duration.Seconds()))
 		}

@@ -7,14 +7,14 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
-func (o *observed) addQuota(l *limits.Limiter) { o.quotas.add(l, 0) }
+func (o *observed) addQuota(l *quota.Limiter) { o.quotas.add(l, 0) }
 
 // quotaState is the state of a quota, as one of its limiters reports it.
 type quotaState struct {
-	limits.State
+	quota.State
 	closed bool
 }
 
@@ -31,7 +31,7 @@ func (o *observed) quotaStates() map[string]quotaState {
 		s := l.Explain()
 		*used = max(*used, s.Sums.Used) // a counter must not fall if a call has cost less than expected
 		s.Sums.Used = *used
-		all[l.Name()] = quotaState{State: s, closed: limits.Closed(l)}
+		all[l.Name()] = quotaState{State: s, closed: l.Closed()}
 	}
 	return all
 }

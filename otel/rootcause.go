@@ -9,6 +9,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
@@ -25,10 +26,10 @@ const (
 
 // rootCauseGauge observes the root causes of the cluster, and those of the standalone groups with the
 // given statuses.
-func rootCauseGauge(m *meter) func(to metric.Observer, ofCluster []model.RootCause, standalone []model.ServiceStatus) {
+func rootCauseGauge(m *meter) func(to metric.Observer, ofCluster []inspect.RootCause, standalone []inspect.Service) {
 	gauge := m.intGauge("murmuration.root_cause", "{cause}" /* by service, culprit, culprit_kind, culprit_service, cause */, "1 for each pair of an affected service and a place where its failures begin. There is no series while all is healthy.")
 	host, _ := os.Hostname() // Without it, the attribute is omitted.
-	return func(to metric.Observer, ofCluster []model.RootCause, standalone []model.ServiceStatus) {
+	return func(to metric.Observer, ofCluster []inspect.RootCause, standalone []inspect.Service) {
 		for _, attrs := range rootCauseSeries(slices.Concat(ofCluster, standaloneRootCauses(host, standalone))) {
 			gauge(to, 1, attrs...)
 		}
@@ -36,7 +37,7 @@ func rootCauseGauge(m *meter) func(to metric.Observer, ofCluster []model.RootCau
 }
 
 // standaloneRootCauses returns the root causes that a process on the given host finds by itself.
-func standaloneRootCauses(host string, statuses []model.ServiceStatus) []model.RootCause {
+func standaloneRootCauses(host string, statuses []inspect.Service) []inspect.RootCause {
 	var reports []culprit.Report
 	for i := range statuses {
 		s := &statuses[i]
@@ -50,7 +51,7 @@ func standaloneRootCauses(host string, statuses []model.ServiceStatus) []model.R
 }
 
 // rootCauseSeries returns the attributes of each series. The limit cuts off the last root causes.
-func rootCauseSeries(all []model.RootCause) (series [][]attribute.KeyValue) {
+func rootCauseSeries(all []inspect.RootCause) (series [][]attribute.KeyValue) {
 	for i := range all {
 		c := &all[i]
 		for _, service := range affectedServices(c) {
@@ -65,7 +66,7 @@ func rootCauseSeries(all []model.RootCause) (series [][]attribute.KeyValue) {
 }
 
 // affectedServices returns the services whose failures a root cause explains.
-func affectedServices(c *model.RootCause) []string {
+func affectedServices(c *inspect.RootCause) []string {
 	services := append([]string{c.Service}, c.Through...)
 	for _, path := range c.Paths { // A replica with a broken network path can lose several services.
 		services = append(services, path[len(path)-1])
@@ -75,7 +76,7 @@ func affectedServices(c *model.RootCause) []string {
 }
 
 // culpritAttributes returns the attributes that say where to look.
-func culpritAttributes(c *model.RootCause) []attribute.KeyValue {
+func culpritAttributes(c *inspect.RootCause) []attribute.KeyValue {
 	attrs := []attribute.KeyValue{culpritKindKey.String(string(c.Kind)), culpritServiceKey.String(boundedName(c.Service))}
 	if name := culpritName(c); name != "" {
 		attrs = append(attrs, culpritKey.String(boundedName(name)))
@@ -84,7 +85,7 @@ func culpritAttributes(c *model.RootCause) []attribute.KeyValue {
 }
 
 // culpritName returns RootCause.LookAt in the form for telemetry.
-func culpritName(c *model.RootCause) string {
+func culpritName(c *inspect.RootCause) string {
 	switch {
 	case c.Endpoint != "":
 		return publicname.Label(c.Service, c.Endpoint)

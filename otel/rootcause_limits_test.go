@@ -7,16 +7,16 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 func TestRootCauseSeriesAreBounded(t *testing.T) {
 	long := "\n\xff" + strings.Repeat("界", 1000)
-	c := model.RootCause{Kind: model.CulpritService, Service: long, LookAt: long}
+	c := inspect.RootCause{Kind: inspect.CulpritService, Service: long, LookAt: long}
 	for i := range 2 * maxRootCauseSeries {
 		c.Through = append(c.Through, fmt.Sprint(i, long))
 	}
-	series := rootCauseSeries([]model.RootCause{c})
+	series := rootCauseSeries([]inspect.RootCause{c})
 	if len(series) != maxRootCauseSeries {
 		t.Errorf("there are %d series, want %d", len(series), maxRootCauseSeries)
 	}
@@ -28,11 +28,11 @@ func TestRootCauseSeriesAreBounded(t *testing.T) {
 }
 
 func TestBrokenNetworkPathAffectsEachLostService(t *testing.T) {
-	lost := model.Culprit{Kind: model.CulpritNetworkPath}
-	roots := standaloneRootCauses("gateway-1", []model.ServiceStatus{
-		{Service: "orders", Impact: model.ImpactFailing, Culprit: lost},
-		{Service: "search", Impact: model.ImpactFailing, Culprit: lost},
-		{Service: "stock", Impact: model.ImpactSucceeding},
+	lost := inspect.Culprit{Kind: inspect.CulpritNetworkPath}
+	roots := standaloneRootCauses("gateway-1", []inspect.Service{
+		{Service: "orders", Impact: inspect.ImpactFailing, Culprit: lost},
+		{Service: "search", Impact: inspect.ImpactFailing, Culprit: lost},
+		{Service: "stock", Impact: inspect.ImpactSucceeding},
 	})
 	if len(roots) != 1 || !slices.Equal(affectedServices(&roots[0]), []string{"orders", "search"}) {
 		t.Errorf("the root causes are %+v", roots)

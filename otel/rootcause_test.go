@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
 
@@ -206,14 +206,14 @@ func TestRecoveringPodIsNoFailure(t *testing.T) {
 }
 
 func TestIncidentSpanHasTheCulprit(t *testing.T) {
-	for want, culprit := range map[string]failover.Culprit{
+	for want, culprit := range map[string]inspect.Culprit{
 		"": {},
-		"culprit=orders culprit_kind=service culprit_service=orders ":                     {Kind: failover.CulpritService},
-		"because=payments > bank culprit=bank culprit_kind=service culprit_service=bank ": {Kind: failover.CulpritDependency, Chain: []string{"payments", "bank"}},
-		"culprit=orders culprit_kind=dependency culprit_service=orders ":                  {Kind: failover.CulpritDependency},
-		"culprit=eu.example culprit_kind=endpoint culprit_service=orders ":                {Kind: failover.CulpritEndpoint, Endpoint: "https://user:secret@eu.example/x"},
-		"culprit=shop-1 culprit_kind=flood culprit_service=orders ":                       {Kind: failover.CulpritFlood},
-		"culprit=shop-1 culprit_kind=network_path culprit_service=orders ":                {Kind: failover.CulpritNetworkPath},
+		"culprit=orders culprit_kind=service culprit_service=orders ":                     {Kind: inspect.CulpritService},
+		"because=payments > bank culprit=bank culprit_kind=service culprit_service=bank ": {Kind: inspect.CulpritDependency, Chain: []string{"payments", "bank"}},
+		"culprit=orders culprit_kind=dependency culprit_service=orders ":                  {Kind: inspect.CulpritDependency},
+		"culprit=eu.example culprit_kind=endpoint culprit_service=orders ":                {Kind: inspect.CulpritEndpoint, Endpoint: "https://user:secret@eu.example/x"},
+		"culprit=shop-1 culprit_kind=flood culprit_service=orders ":                       {Kind: inspect.CulpritFlood},
+		"culprit=shop-1 culprit_kind=network_path culprit_service=orders ":                {Kind: inspect.CulpritNetworkPath},
 	} {
 		l := newLab(t)
 		l.Gossip().Incident(gossip.Incident{Member: "shop-1", Service: "orders", Endpoint: "eu", Culprit: culprit})

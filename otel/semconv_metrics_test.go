@@ -12,6 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -57,7 +58,6 @@ var metricRules = map[string]metricRule{
 	"murmuration.endpoint.under_way":      {"{call}", gaugeInt, endpoint, nil},
 	"murmuration.endpoint.spill":          {"1", gauge, endpoint, nil},
 	"murmuration.endpoint.retry_mode":     {"1", gaugeInt, append(endpoint, "murmuration.retry_mode"), nil},
-	"murmuration.endpoint.grant":          {"{retry}", gauge, endpoint, nil},
 	"murmuration.endpoint.pushback":       {"s", gauge, endpoint, nil},
 	"murmuration.root_cause":              {"{cause}", gaugeInt, append(service, "murmuration.culprit", "murmuration.culprit_kind", "murmuration.culprit_service"), []string{"murmuration.cause"}},
 	"murmuration.service.impact":          {"1", gaugeInt, append(service, "murmuration.impact"), nil},
@@ -110,7 +110,7 @@ func TestMetricsFollowTheConventions(t *testing.T) {
 	h.Gossip().Incident(gossip.Incident{Service: "svc", Endpoint: "a", Shadow: true})
 	budget := retry.NewBudget(retry.BudgetConfig{Service: "svc", Hooks: h.Budget()})
 	h.Budget().Lent("svc", 1)
-	h.Retry().CallEnd(t.Context(), retry.CallInfo{Service: "svc", Waited: retry.QueueWait{Reason: retry.WaitUnavailable, Duration: 1}})
+	h.Retry().CallEnd(t.Context(), retry.CallInfo{Service: "svc", Waited: inspect.QueueWait{Reason: inspect.WaitUnavailable, Duration: 1}})
 	breaker.New("a", breaker.Config{Service: "svc", Hooks: h.Breaker()})
 
 	seen := map[string]bool{}

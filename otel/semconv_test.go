@@ -19,9 +19,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
@@ -109,11 +109,11 @@ func (h *httpLab) get(ctx context.Context, c *http.Client, path string) {
 
 // withAdvice returns a change of Config that adds a cluster with advice on endpoint a. Endpoint b
 // accepts spillover only if room is true.
-func withAdvice(phi float64, mode coord.Mode, room bool) func(*failover.Config) {
+func withAdvice(phi float64, mode inspect.RetryMode, room bool) func(*failover.Config) {
 	svc := upstream.NewService("svc")
 	a := model.Advice{AdmitRatio: model.RatioOf(phi), Mode: mode, FreshVerdicts: 3, AsOf: clock.Now()}
-	if a.AdmitRatio < model.AdmitAll || mode != coord.RetryAll {
-		a.Source, a.Evidence = model.SourceCluster, evidence
+	if a.AdmitRatio < model.AdmitAll || mode != inspect.RetryAll {
+		a.Source, a.Evidence = inspect.SourceCluster, evidence
 	}
 	if a.AdmitRatio < model.AdmitAll {
 		a.Tag = 1
@@ -121,7 +121,7 @@ func withAdvice(phi float64, mode coord.Mode, room bool) func(*failover.Config) 
 	svc.Endpoint("a").Publish(a)
 	b := model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3}
 	if !room {
-		b.AdmitRatio, b.Mode, b.Source, b.Evidence, b.AsOf, b.Tag = 0, coord.RetryNone, model.SourceCluster, evidence, clock.Now(), 1
+		b.AdmitRatio, b.Mode, b.Source, b.Evidence, b.AsOf, b.Tag = 0, inspect.RetryNone, inspect.SourceCluster, evidence, clock.Now(), 1
 	}
 	svc.Endpoint("b").Publish(b)
 	return func(c *failover.Config) { c.Cluster = advised{clustertest.Of(svc)} }
@@ -152,11 +152,11 @@ var scenarios = map[string]func() func(*failover.Config){
 	"own breaker, passed over": func() func(*failover.Config) {
 		return func(c *failover.Config) { c.Breaker.ConsecutiveFailures = 1 }
 	},
-	"dimmed":                     func() func(*failover.Config) { return withAdvice(0, coord.RetryNone, false) },
-	"dimmed and diverted":        func() func(*failover.Config) { return withAdvice(0, coord.RetryNone, true) },
-	"retries off":                func() func(*failover.Config) { return withAdvice(1, coord.RetryNone, false) },
-	"retries off, and diverted":  func() func(*failover.Config) { return withAdvice(1, coord.RetryNone, true) },
-	"fails at home, is diverted": func() func(*failover.Config) { return withAdvice(1, coord.RetryAll, true) },
+	"dimmed":                     func() func(*failover.Config) { return withAdvice(0, inspect.RetryNone, false) },
+	"dimmed and diverted":        func() func(*failover.Config) { return withAdvice(0, inspect.RetryNone, true) },
+	"retries off":                func() func(*failover.Config) { return withAdvice(1, inspect.RetryNone, false) },
+	"retries off, and diverted":  func() func(*failover.Config) { return withAdvice(1, inspect.RetryNone, true) },
+	"fails at home, is diverted": func() func(*failover.Config) { return withAdvice(1, inspect.RetryAll, true) },
 }
 
 // However HTTP requests end, with instrumentation inside and outside, the spans follow the conventions
@@ -230,7 +230,7 @@ func (l *lab) wantConventions(t *testing.T, keys ...string) {
 		}
 		for _, kv := range s.Attributes() {
 			seen[string(kv.Key)]++
-			if strings.Contains(kv.Value.Emit(), evidence.Steward) || s.SpanKind() == trace.SpanKindInternal && strings.Contains(kv.Value.Emit(), "secret") {
+			if strings.Contains(kv.Value.Emit(), evidence.Aggregator) || s.SpanKind() == trace.SpanKindInternal && strings.Contains(kv.Value.Emit(), "secret") {
 				t.Errorf("%s tells %s", s.Name(), kv.Value.Emit())
 			}
 		}

@@ -16,9 +16,9 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -89,16 +89,16 @@ func TestWaitIsRecordedOnNextAttempt(t *testing.T) {
 
 func TestSpanOfARefusedCall(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		for _, by := range []breaker.Source{breaker.SourceCluster, breaker.SourceOperator} {
+		for _, by := range []inspect.Source{inspect.SourceCluster, inspect.SourceOperator} {
 			l := newLab(t)
 			cluster := advised{clustertest.Of(upstream.NewService("svc"))}
 			g := l.group(func(c *failover.Config) { c.Cluster = cluster }, "a")
 			a := model.Advice{
-				AdmitRatio: 0, Mode: coord.RetryNone, Source: by, Tag: 1, Evidence: evidence, AsOf: clock.Now() - 250*time.Millisecond,
+				AdmitRatio: 0, Mode: inspect.RetryNone, Source: by, Tag: 1, Evidence: evidence, AsOf: clock.Now() - 250*time.Millisecond,
 			}
 			rests := " evidence.failures=30 evidence.outcomes=40 evidence.reporters=5"
-			if by == breaker.SourceOperator {
-				a.Evidence, a.Override, rests = model.Evidence{}, &model.Override{Kind: model.ForceOpen}, " override=force-open"
+			if by == inspect.SourceOperator {
+				a.Evidence, a.Override, rests = inspect.Evidence{}, &inspect.Override{Kind: inspect.ForceOpen}, " override=force-open"
 			}
 			cluster.publish("a", a)
 			if err := g.Do(t.Context(), inSequence()); !errors.Is(err, breaker.ErrOpen) {
@@ -116,7 +116,7 @@ func TestSpanOfARefusedCall(t *testing.T) {
 					t.Errorf("%s is %q", name, got[name])
 				}
 			}
-			if all := fmt.Sprint(l.spans(), got); strings.Contains(all, evidence.Steward) {
+			if all := fmt.Sprint(l.spans(), got); strings.Contains(all, evidence.Aggregator) {
 				t.Errorf("a member is named: %s", all)
 			}
 		}
@@ -130,10 +130,10 @@ func TestSpanHasInitialEvidence(t *testing.T) {
 		l := newLab(t)
 		cluster := advised{clustertest.Of(upstream.NewService("svc"))}
 		g := l.group(func(c *failover.Config) { c.Cluster = cluster }, "a")
-		a := model.Advice{AdmitRatio: 0, Mode: coord.RetryNone, Source: model.SourceCluster, Tag: 1, Evidence: evidence, AsOf: clock.Now()}
+		a := model.Advice{AdmitRatio: 0, Mode: inspect.RetryNone, Source: inspect.SourceCluster, Tag: 1, Evidence: evidence, AsOf: clock.Now()}
 		cluster.publish("a", a)
 		time.Sleep(20 * time.Second)
-		a.Evidence, a.AsOf = model.Evidence{Steward: "m", Reporters: 1, Failures: 1, Outcomes: 1}, clock.Now()
+		a.Evidence, a.AsOf = inspect.Evidence{Aggregator: "m", Reporters: 1, Failures: 1, Outcomes: 1}, clock.Now()
 		cluster.publish("a", a)
 		if err := g.Do(t.Context(), inSequence()); !errors.Is(err, breaker.ErrOpen) || !strings.Contains(err.Error(), "30 of 40") {
 			t.Fatal(err)
@@ -149,7 +149,7 @@ func TestRefusedForItsClass(t *testing.T) {
 		l := newLab(t)
 		cluster := advised{clustertest.Of(upstream.NewService("svc"))}
 		g := l.group(func(c *failover.Config) { c.Cluster = cluster }, "a")
-		cluster.publish("a", model.Advice{AdmitRatio: model.AdmitAll / 2, Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3, Mix: model.Mix{Plus: 64, Sheddable: 63}})
+		cluster.publish("a", model.Advice{AdmitRatio: model.AdmitAll / 2, Mode: inspect.RetryNone, Source: inspect.SourceCluster, FreshVerdicts: 3, Mix: model.Mix{Plus: 64, Sheddable: 63}})
 		if err := g.Do(priority.With(t.Context(), priority.Sheddable), inSequence()); !errors.Is(err, breaker.ErrOpen) {
 			t.Fatal(err)
 		}
@@ -313,7 +313,7 @@ func TestErrorTypeOfACallThatWasDeniedARetry(t *testing.T) {
 			l := newLab(t)
 			cluster := advised{clustertest.Of(upstream.NewService("svc"))}
 			g := l.group(func(c *failover.Config) { c.Cluster = cluster }, "a")
-			cluster.publish("a", model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: evidence, AsOf: clock.Now()})
+			cluster.publish("a", model.Advice{AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone, Source: inspect.SourceCluster, Evidence: evidence, AsOf: clock.Now()})
 			_ = g.Do(t.Context(), inSequence(errDown))
 			if got := call(t, l); got != "murmuration.call error.type=retries_off attempt_count=1 decided_by=cluster endpoint=a"+
 				" evidence.age=0 evidence.failures=30 evidence.outcomes=40 evidence.reporters=5 phi=1 refused_endpoint=a service=svc stop=retries_off Error" {

@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -16,7 +16,7 @@ import (
 // The call may have been throttled at its preferred endpoint, or have failed there before or after
 // the cluster detected the problem.
 func TestSpanOfASpilloverCall(t *testing.T) {
-	known := model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: evidence, FreshVerdicts: 3}
+	known := model.Advice{AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone, Source: inspect.SourceCluster, Evidence: evidence, FreshVerdicts: 3}
 	dims := known
 	dims.AdmitRatio, dims.Tag = 0, 1
 	const clusters = " evidence.age=0 evidence.failures=30 evidence.outcomes=40 evidence.reporters=5"

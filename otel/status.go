@@ -5,19 +5,19 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // impacts are the values of murmuration.impact, from the least to the most severe.
-var impacts = []failover.Impact{failover.ImpactIdle, failover.ImpactSucceeding, failover.ImpactDelayed, failover.ImpactFailing}
+var impacts = []inspect.Impact{inspect.ImpactIdle, inspect.ImpactSucceeding, inspect.ImpactDelayed, inspect.ImpactFailing}
 
 // unhealthySeries identifies a time series of murmuration.endpoint.unhealthy.
 type unhealthySeries struct {
 	name
-	cause     failover.Cause
-	decidedBy breaker.Source
+	cause     inspect.Cause
+	decidedBy inspect.Source
 }
 
 // statusGauges observes the status of services. metricName returns the name to record for an
@@ -41,7 +41,7 @@ func statusGauges(m *meter, metricName func(service, endpoint string) string) fu
 				}
 				healthy[n] += boolToInt(!model.IsFault(e.Cause) && e.Serving)
 				if model.IsFault(e.Cause) {
-					faults[unhealthySeries{n, e.Cause, e.DecidedBy}]++
+					faults[unhealthySeries{n, e.Cause, e.Source}]++
 				}
 			}
 		}

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -86,7 +86,7 @@ func TestNilBudgetNeverRefuses(t *testing.T) {
 	if got := spend(t, b, 50); got != 50 {
 		t.Errorf("50 failing calls made %d retries", got)
 	}
-	if !math.IsInf(b.Tokens(), 1) || b.Stats() != (retry.BudgetStats{}) || b.Service() != "" || b.Latency() != 0 {
+	if !math.IsInf(b.Tokens(), 1) || b.Stats() != (inspect.BudgetStats{}) || b.Service() != "" || b.Latency() != 0 {
 		t.Error("a nil budget has something")
 	}
 }
@@ -194,26 +194,15 @@ func TestVerdictEmptiesTheBudget(t *testing.T) {
 		b := retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl, Ratio: 1, Burst: 50, MaxMembers: 1})
 		p := retry.Policy{Budget: b}
 		time.Sleep(time.Minute)
-		e.Publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone})
+		e.Publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone})
 		if got := b.Tokens(); got != 0 {
 			t.Fatalf("%v tokens are left", got)
 		}
-		for range 10 { // as a failover.Group does, which knows the verdict on the endpoint
-			c := retry.Begin(&p)
-			c.FirstTry(retry.ModeNone)
-			if c.Next(t.Context(), errDown, retry.Route{Mode: retry.ModeNone}) || !errors.Is(c.Err(), retry.ErrRetriesOff) {
-				t.Fatalf("retries are not off: %v", c.Err())
+		for range 10 {
+			if err := retry.Do(t.Context(), p, func(context.Context) error { return errDown }); !errors.Is(err, retry.ErrRetriesOff) {
+				t.Fatalf("retries are not off: %v", err)
 			}
 			time.Sleep(time.Minute)
-		}
-		c := retry.Begin(&p)
-		c.FirstTry(retry.ModeNone)
-		e.Publish(model.Advice{AdmitRatio: model.AdmitAll})
-		if got := spend(t, retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl}), 10); got != 10 {
-			t.Errorf("10 first tries with ratio 1 paid for %d retries", got)
-		}
-		if got := b.Tokens(); got != 0 {
-			t.Errorf("%v tokens from a time without retries", got)
 		}
 	})
 }
@@ -228,12 +217,12 @@ func TestDoObeysTheVerdict(t *testing.T) {
 		err = retry.Do(t.Context(), p, func(context.Context) error { n++; return errDown })
 		return n, err
 	}
-	off := model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone}
+	off := model.Advice{AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone}
 	a.Publish(off)
 	if n, err := attempts(); n != 3 {
 		t.Errorf("with one endpoint left: %d attempts, %v", n, err)
 	}
-	b.Publish(model.Advice{AdmitRatio: model.AdmitAll / 2, Mode: coord.RetryNone, Tag: 1})
+	b.Publish(model.Advice{AdmitRatio: model.AdmitAll / 2, Mode: inspect.RetryNone, Tag: 1})
 	if n, err := attempts(); n != 1 || !errors.Is(err, retry.ErrRetriesOff) {
 		t.Errorf("with retries off everywhere: %d attempts, %v", n, err)
 	}

@@ -3,8 +3,8 @@ package retry
 import (
 	"math"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
 
@@ -23,52 +23,13 @@ type BudgetHooks struct {
 	Burned func(service string, tokens float64)
 }
 
-// BudgetStats accounts for all tokens of a budget since it was created:
-//
-//	Tokens   float64 // current balance; negative is a debt
-//	Start    float64 // initial balance
-//	Earned   float64 // earned by first attempts and by successful calls
-//	Minted   float64 // added at the base retry rate
-//	Borrowed float64 // borrowed from the fleet's pool
-//	Spent    float64 // spent on retries that were sent, or are about to be
-//	Lent     float64 // lent to the fleet's pool
-//	Burned   float64 // discarded because of the cluster's verdicts
-//	Cut      float64 // discarded because the bucket was full, and not lent
-//	Asked    uint64  // token requests sent to the aggregators
-//	Short    uint64  // token requests that were not granted in full
-//	// Earns is the number of tokens that the next first attempt earns, not counting the reward for
-//	// its success. It is 0 while retries are not allowed.
-//	Earns float64
-//	// Reserve is the part of Tokens that is spent only if the aggregators cannot be reached.
-//	Reserve float64
-//	// Fleet describes the budget that the replicas share.
-//	Fleet FleetBudget
-//
-// The numbers add up, except for changes while they are read:
-//
-//	Tokens = Start + Earned + Minted + Borrowed - Spent - Lent - Burned - Cut
-type BudgetStats = coord.BudgetStats
-
-// FleetBudget describes the retry budget that the replicas of a program share, as an aggregator
-// last reported it. It is zero without a cluster, and while this process makes no calls. The rates
-// are averages over about a second.
-//
-//	Members   int           // replicas that have reported within the last minute
-//	Tokens    float64       // tokens in the pool, excluding members' own allowances
-//	PerSecond float64       // BudgetConfig.PerSecond of most replicas; 0 if there is none
-//	LendRate  float64       // spare tokens per second across the replicas
-//	RetryRate float64       // tokens per second spent on retries
-//	DenyRate  float64       // retries per second denied for lack of tokens
-//	Age       time.Duration // age of these figures
-type FleetBudget = coord.FleetBudget
-
 // decimal removes the error that a binary fraction adds to a ratio.
 func decimal(t budget.Tokens) float64 { return math.Round(t.Float()*1e5) / 1e5 }
 
 // Stats returns the totals so far. For a nil Budget they are all zero.
-func (b *Budget) Stats() BudgetStats {
+func (b *Budget) Stats() inspect.BudgetStats {
 	if b == nil {
-		return BudgetStats{}
+		return inspect.BudgetStats{}
 	}
 	tokens := b.Tokens() // also brings the budget up to date
 	k := b.budget.Totals()
@@ -77,7 +38,7 @@ func (b *Budget) Stats() BudgetStats {
 	if excess := k.Balance() - budget.Of(tokens); excess > 0 && b.budget.Pooled() {
 		k.Lent += excess
 	}
-	return BudgetStats{
+	return inspect.BudgetStats{
 		Lent: k.Lent.Float(), Borrowed: k.Borrowed.Float(), Asked: asked, Short: short,
 		Reserve: min(b.budget.Reserve().Float(), max(tokens, 0)), Fleet: fleet,
 		Earns:  decimal(b.budget.Ratio()),

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/call"
@@ -15,31 +16,7 @@ import (
 
 // Decision describes how the cluster or an operator has affected a call, in ways that its error
 // does not show.
-//
-//	Kind      DecisionKind
-//	Service   string
-//	Endpoint  string        // empty if the decision is about the whole service
-//	Operator  bool          // the decision comes from an override, not from the cluster
-//	Wait      time.Duration // how long the call is delayed
-//	Age       time.Duration // age of the evidence
-//	Reporters int           // members that have reported the evidence; 0 if unknown
-//	Failures  uint64        // failed attempts
-//	Outcomes  uint64        // completed attempts
-//	Fleet     FleetBudget   // set for decisions about tokens
-type Decision = coord.Decision
-
-// DecisionKind identifies what a Decision is about.
-type DecisionKind = coord.DecisionKind
-
-// The kinds of decision.
-const (
-	DecisionRetriesOff   = coord.DecisionRetriesOff   // the call gets no retry
-	DecisionSharedPause  = coord.DecisionSharedPause  // its retry waits for a cluster-wide pause
-	DecisionOutageWait   = coord.DecisionOutageWait   // it backs off unsent; the shared breaker is open
-	DecisionTokenGranted = coord.DecisionTokenGranted // the fleet's budget pays for its retry
-	DecisionTokenDenied  = coord.DecisionTokenDenied  // the fleet's budget has no token for its retry
-	DecisionEjected      = coord.DecisionEjected      // it is redirected from an ejected outlier
-)
+type Decision = inspect.Decision
 
 // recordAttempt records an attempt of Do or Value that has ended with r. ctx is the caller's context.
 func (b *Budget) recordAttempt(ctx context.Context, c *call.Count, r *attempts.Result, took, timeout time.Duration) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model/causechain"
@@ -42,7 +43,7 @@ type Error struct {
 	// the call, and empty otherwise.
 	Endpoint string
 	// Waited is how long the call waited in the queue of a failover.Group, and why.
-	Waited QueueWait
+	Waited inspect.QueueWait
 	// Earlier is set if the last attempt was ended by a timeout, a cancellation or the rejection of
 	// a nested call. It is the error of the latest attempt that failed for another reason, or nil
 	// if there was none.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -224,7 +225,7 @@ func TestHedgedCallIsCancelled(t *testing.T) {
 func TestNoHedge(t *testing.T) {
 	cl := newCluster()
 	e := cl.Service.Endpoint("a")
-	restricted := func(m retry.Mode) func(*retry.Policy) {
+	restricted := func(m inspect.RetryMode) func(*retry.Policy) {
 		return func(p *retry.Policy) {
 			e.Publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: m})
 			p.Budget = retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl, Burst: 5})
@@ -244,9 +245,9 @@ func TestNoHedge(t *testing.T) {
 		{name: "an empty budget", change: func(p *retry.Policy) {
 			p.Budget = retry.NewBudget(retry.BudgetConfig{Ratio: -1, Burst: -1})
 		}},
-		{name: "all well", change: restricted(retry.ModeAll), hedged: true},
-		{name: "only what was earned", change: restricted(retry.ModeRatio)},
-		{name: "retries off", change: restricted(retry.ModeNone)},
+		{name: "all well", change: restricted(inspect.RetryAll), hedged: true},
+		{name: "only what was earned", change: restricted(inspect.RetryRatio)},
+		{name: "retries off", change: restricted(inspect.RetryNone)},
 		{name: "marked", ctx: retry.WithoutHedge},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -84,41 +84,6 @@ func TestPanics(t *testing.T) {
 	})
 }
 
-// drive makes a hedged call through the methods of Call. Its attempts take 50 ms.
-func drive(ctx context.Context, p *retry.Policy, to func() retry.Route) retry.Call {
-	c := retry.Begin(p)
-	_, _, _ = retry.Hedged(ctx, &c, nil, to, func(context.Context, *retry.Call) (int, error) {
-		time.Sleep(50 * ms)
-		return 0, nil
-	})
-	return c
-}
-
-// TestHedgeIsNotSent checks that a hedge costs nothing if it is not sent: because the first
-// attempt ended meanwhile, or because too little time is left.
-func TestHedgeIsNotSent(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
-		p := hedged()
-		slow := func() retry.Route { time.Sleep(time.Second); return retry.Route{} }
-		if c := drive(t.Context(), &p, slow); c.Number() != 1 || c.Sent() != 0 {
-			t.Errorf("too late: attempt %d, %d sent", c.Number(), c.Sent())
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), 100*ms)
-		defer cancel()
-		if c := drive(ctx, &p, func() retry.Route { return retry.Route{Latency: 90 * ms} }); c.Number() != 1 {
-			t.Error("it was sent although what the endpoint takes does not fit")
-		}
-		if got := p.Budget.Stats(); got.Spent != 0 || got.Tokens != 10 {
-			t.Errorf("%v tokens spent, %v left", got.Spent, got.Tokens)
-		}
-		ctx, cancel = context.WithTimeout(t.Context(), 100*ms)
-		defer cancel()
-		if c := drive(ctx, &p, func() retry.Route { return retry.Route{Latency: 89 * ms} }); c.Number() != 2 || c.Sent() != 1 {
-			t.Errorf("it fits: attempt %d, %d sent beside the one that counts", c.Number(), c.Sent())
-		}
-	})
-}
-
 // TestHedgesAreBoundedByTheBudget checks that hedges have the same limit as retries: with
 // less than a token, chance decides, and the debt is repaid first.
 func TestHedgesAreBoundedByTheBudget(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
@@ -35,7 +36,7 @@ type Hooks struct {
 	Wait func(ctx context.Context, a Attempt, err error, wait time.Duration)
 	// Queued is called each time that a call leaves the wait queue of a failover.Group, with
 	// the reason for that wait and its duration. CallInfo has the total.
-	Queued func(ctx context.Context, service string, w QueueWait)
+	Queued func(ctx context.Context, service string, w inspect.QueueWait)
 	// Decided is called when the cluster or an operator delays, redirects, permits or prevents an
 	// attempt. Rejections by a breaker go to the breaker's own hook instead.
 	Decided func(ctx context.Context, d Decision)
@@ -92,7 +93,7 @@ type CallInfo struct {
 	Attempts int // how many were sent
 	Err      error
 	Took     time.Duration
-	Waited   QueueWait // the part of Took that the call spent in a wait queue
+	Waited   inspect.QueueWait // the part of Took that the call spent in a wait queue
 }
 
 // end calls the CallEnd hook. ctx and start are what call.StartHook returned.

@@ -2,7 +2,6 @@ package retry_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -81,49 +80,6 @@ func TestContextCarriesTheAttempt(t *testing.T) {
 	if !slices.Equal(numbers, []int{1, 2, 3}) {
 		t.Errorf("attempts are numbered %v", numbers)
 	}
-}
-
-func TestCallByHand(t *testing.T) {
-	p := retry.Policy{BaseDelay: -1}
-	off := errors.New("off by order")
-	for _, tc := range []struct {
-		to   retry.Route
-		want error
-	}{
-		{retry.Route{Mode: retry.ModeNone}, retry.ErrRetriesOff},
-		{retry.Route{Mode: retry.ModeNone, Off: off}, off},
-	} {
-		c := retry.Begin(&p)
-		c.FirstTry(retry.ModeAll)
-		if c.Next(t.Context(), errDown, tc.to) || !errors.Is(c.Err(), tc.want) || !errors.Is(c.Err(), errDown) {
-			t.Errorf("stopped by %v, want %v", c.Err(), tc.want)
-		}
-	}
-	c := retry.Begin(&p)
-	if !c.Next(t.Context(), errDown, retry.Route{Mode: retry.ModeRatio}) || c.Number() != 2 || c.Sent() != 1 {
-		t.Errorf("attempt %d, %d sent", c.Number(), c.Sent())
-	}
-	c.Succeeded()
-	if c.Sent() != 2 {
-		t.Errorf("%d sent, want 2", c.Sent())
-	}
-}
-
-// TestNoTimeForATypicalResponse checks that there is no retry if the deadline leaves less time than
-// the endpoint's median latency.
-func TestNoTimeForATypicalResponse(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		p := retry.Policy{BaseDelay: -1}
-		c := retry.Begin(&p)
-		if c.Next(ctx, errDown, retry.Route{Latency: time.Second}) || !errors.Is(c.Err(), context.DeadlineExceeded) {
-			t.Errorf("begun: %v", c.Err())
-		}
-		if c = retry.Begin(&p); !c.Next(ctx, errDown, retry.Route{Latency: time.Second - 1}) {
-			t.Errorf("not begun: %v", c.Err())
-		}
-	})
 }
 
 // TestBackoffKnowsTheLatency checks that, with a budget, the base of the backoff is at

@@ -6,9 +6,9 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -16,7 +16,7 @@ import (
 // TestOverridesCreateNoTokens checks that operators' overrides, however often they change, never
 // allow more retries than first attempts have earned (guarantee G1).
 func TestOverridesCreateNoTokens(t *testing.T) {
-	kinds := []model.OverrideKind{0, model.Freeze, model.ForceClosed, model.ForceOpen, model.RetriesOff, model.Drain, model.Prefer}
+	kinds := []inspect.OverrideKind{0, inspect.Freeze, inspect.ForceClosed, inspect.ForceOpen, inspect.RetriesOff, inspect.Drain, inspect.Prefer}
 	property.Check(t, func(t *rapid.T) {
 		const ratio, most, debt = .5, 2, 1
 		cl := newCluster()
@@ -25,13 +25,13 @@ func TestOverridesCreateNoTokens(t *testing.T) {
 		attempts, calls := 0, 0
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
 			if kind := rapid.SampledFrom(kinds).Draw(t, "order"); rapid.Bool().Draw(t, "changes") {
-				a := model.Advice{AdmitRatio: model.Ratio(rapid.Uint16Min(1).Draw(t, "phi")), Mode: coord.Mode(rapid.IntRange(0, 2).Draw(t, "mode")), Source: model.SourceCluster}
+				a := model.Advice{AdmitRatio: model.Ratio(rapid.Uint16Min(1).Draw(t, "phi")), Mode: inspect.RetryMode(rapid.IntRange(0, 2).Draw(t, "mode")), Source: inspect.SourceCluster}
 				var o model.Overrides
-				switch x := (&model.Override{Kind: kind}); kind {
+				switch x := (&inspect.Override{Kind: kind}); kind {
 				case 0:
-				case model.RetriesOff:
+				case inspect.RetriesOff:
 					o.Retries = x
-				case model.Drain, model.Prefer:
+				case inspect.Drain, inspect.Prefer:
 					o.Routing = x
 				default:
 					o.Admission = x

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/retry/backoff"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
@@ -46,7 +47,7 @@ func TestPolicyText(t *testing.T) {
 
 // TestPolicyValues checks that exactly the settings that affect a call are reported to the cluster.
 func TestPolicyValues(t *testing.T) {
-	tell := func(p retry.Policy) string { return string(p.Values(nil)) }
+	tell := func(p retry.Policy) string { return string(call.PolicyValues(&p, nil)) }
 	plain := tell(retry.Policy{})
 	for _, p := range []retry.Policy{defaults, {Budget: retry.NewBudget(retry.BudgetConfig{}), Retryable: func(error) bool { return false }}} {
 		if tell(p) != plain {

@@ -2,14 +2,13 @@ package retry_test
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts/middleware"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -180,7 +179,7 @@ func TestReasonsToDiscourageTheCaller(t *testing.T) {
 	empty := func() *retry.Budget { return retry.NewBudget(retry.BudgetConfig{Burst: -1, Ratio: -1}) }
 	off := func() *retry.Budget {
 		cl := newCluster()
-		cl.Service.Endpoint("a").Publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone})
+		cl.Service.Endpoint("a").Publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone})
 		return retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl})
 	}
 	second := func(err error) func(int) error {
@@ -241,22 +240,6 @@ func TestTimedOutCall(t *testing.T) {
 				t.Errorf("%+v: discouraged %v (%v)", tc, got, err)
 			}
 		})
-	}
-}
-
-// TestRouteThatIsOff checks that Route.Off, the reason why there may be no retry, also
-// decides whether the client is discouraged.
-func TestRouteThatIsOff(t *testing.T) {
-	p := retry.Policy{BaseDelay: -1}
-	for _, tc := range []struct {
-		off  error
-		want bool
-	}{{nil, true}, {verdict{}, true}, {local{}, false}, {errors.New("by order"), false}} {
-		ctx := retry.WithPrevious(t.Context(), 0)
-		c := retry.Begin(&p)
-		if c.Next(ctx, errDown, retry.Route{Mode: retry.ModeNone, Off: tc.off}) || retry.Discouraged(ctx) != tc.want {
-			t.Errorf("off by %v: discouraged %v, want %v", tc.off, retry.Discouraged(ctx), tc.want)
-		}
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 // command's output follows:
 //
 //	```sh
-//	go run ./sim -markdown
+//	go run ./tiers -reps 2
 //	```
 //	<!-- figures 40m -->
 //	...

@@ -44,7 +44,7 @@ func TestCommandsExist(t *testing.T) {
 			}
 		}
 	}
-	for _, wrong := range []string{"go run ./soak -four 1m", "go run ./soaked", "go test -run NoSuchTest -v ."} {
+	for _, wrong := range []string{"go run ./tiers -four 1m", "go run ./tired", "go test -run NoSuchTest -v ."} {
 		m := mark{file: "../README.md", command: lookAtFlags(wrong)}
 		if o := m.run(t.Context(), io.Discard); o.err == nil {
 			t.Errorf("%s is taken:\n%s", wrong, o.text)

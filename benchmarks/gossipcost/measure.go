@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
@@ -82,7 +83,7 @@ func (l *lab) measure(ctx context.Context, n int, r *report) (err error) {
 func (f *fleet) late(began time.Time) float64 {
 	late := uint64(0)
 	for _, m := range f.Members() {
-		late += m.Health().LateTicks
+		late += diagnostics.Of(m).Health().LateTicks
 	}
 	return float64(late) / (4 * time.Since(began).Seconds() * float64(len(f.Members())))
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -65,7 +66,7 @@ func (w wideLoad) compare(t *testing.T) string {
 	within := w.cpuPercent(t, f, true)
 	dropped := uint64(0)
 	for _, m := range f.Members() {
-		dropped += m.Health().Dropped["cast-overflow"]
+		dropped += diagnostics.Of(m).Health().Dropped["cast-overflow"]
 	}
 	if dropped > 0 && !w.stalled {
 		t.Error("broadcasts are dropped although all is well")

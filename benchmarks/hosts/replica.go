@@ -12,7 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/benchmarks/internal/network"
 	"github.com/murmuration-go/murmuration/benchmarks/internal/program"
-	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 )
 
 // replica is a process of the replica program on a host.
@@ -29,11 +29,11 @@ type replica struct {
 // status is a status line of a replica, and the time at which it was received.
 type status struct {
 	at        time.Time
-	Health    gossip.Health     `json:"health"`
-	Endpoints []gossip.Endpoint `json:"endpoints"`
-	Calls     calls             `json:"calls"`
-	Errors    []string          `json:"errors"`
-	Took      histogram         `json:"took"`
+	Health    diagnostics.Health     `json:"health"`
+	Endpoints []diagnostics.Endpoint `json:"endpoints"`
+	Calls     calls                  `json:"calls"`
+	Errors    []string               `json:"errors"`
+	Took      histogram              `json:"took"`
 }
 
 // launch starts the process on the replica's host. If logFile is not empty, it receives the log.

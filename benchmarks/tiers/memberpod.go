@@ -17,6 +17,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 )
 
 // This file is a pod of -root-cause. It is a member, and has its own IP address and a console.
@@ -31,7 +33,7 @@ var memberClient = client{name: "default-cluster", policy: withDefaults, cluster
 
 // A view is what a member says at one moment.
 type view struct {
-	RootCauses []gossip.RootCause
+	RootCauses []inspect.RootCause
 	Statuses   []failover.Status // of the services that it calls
 	Incidents  []gossip.Incident // only their root causes and times
 }
@@ -127,7 +129,7 @@ func (m *memberPod) serveInternal(listener net.Listener) {
 		for _, group := range m.groups {
 			v.Statuses = append(v.Statuses, group.Status())
 		}
-		for _, r := range append(m.cluster.OngoingIncidents(), m.cluster.Incidents()...) {
+		for _, r := range append(diagnostics.Of(m.cluster).OngoingIncidents(), m.cluster.Incidents()...) {
 			v.Incidents = append(v.Incidents, gossip.Incident{RootCause: r.RootCause, Began: r.Began, Ended: r.Ended})
 		}
 		_ = json.NewEncoder(w).Encode(v) // The harness counts an incomplete view as none.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // This file compares what the members have said with the known culprit.
@@ -49,13 +49,13 @@ func (r *record) podAt(addr, service string) string {
 }
 
 // suspectOfCause returns what a root cause accuses, or "" if it points to an unknown dependency.
-func (r *record) suspectOfCause(c *gossip.RootCause) string {
+func (r *record) suspectOfCause(c *inspect.RootCause) string {
 	switch c.Kind {
-	case failover.CulpritDependency:
+	case inspect.CulpritDependency:
 		return ""
-	case failover.CulpritFlood, failover.CulpritNetworkPath:
+	case inspect.CulpritFlood, inspect.CulpritNetworkPath:
 		return r.podAt(c.Addr, c.LookAt)
-	case failover.CulpritService, failover.CulpritEndpoint:
+	case inspect.CulpritService, inspect.CulpritEndpoint:
 	}
 	return r.podAt(c.Endpoint, c.Service)
 }
@@ -63,11 +63,11 @@ func (r *record) suspectOfCause(c *gossip.RootCause) string {
 // suspectOfStatus returns what a member's status accuses, or "" if that is nothing.
 func (r *record) suspectOfStatus(m *member, st *failover.Status) string {
 	switch st.Culprit.Kind {
-	case failover.CulpritDependency:
+	case inspect.CulpritDependency:
 		return st.Culprit.Dependency()
-	case failover.CulpritFlood, failover.CulpritNetworkPath:
+	case inspect.CulpritFlood, inspect.CulpritNetworkPath:
 		return m.name
-	case failover.CulpritService, failover.CulpritEndpoint:
+	case inspect.CulpritService, inspect.CulpritEndpoint:
 		return r.podAt(st.Culprit.Endpoint, st.Service)
 	}
 	return ""

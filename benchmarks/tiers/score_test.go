@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 func TestGrade(t *testing.T) {
@@ -51,8 +52,8 @@ func TestPrintRootCauses(t *testing.T) {
 	began := time.Unix(0, 0)
 	accuse := func(second int, service string) sample {
 		return sample{began.Add(time.Duration(second) * time.Second), view{
-			RootCauses: []gossip.RootCause{{Kind: failover.CulpritService, Service: service, Says: "look at " + service}},
-			Statuses:   []failover.Status{{Service: service, Culprit: failover.Culprit{Kind: failover.CulpritService}}},
+			RootCauses: []inspect.RootCause{{Kind: inspect.CulpritService, Service: service, Says: "look at " + service}},
+			Statuses:   []failover.Status{{Service: service, Culprit: inspect.Culprit{Kind: inspect.CulpritService}}},
 		}}
 	}
 	r := &record{

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 )
 
 // TestClientsUseTheCluster checks that the cluster knows each database, which it could otherwise not
@@ -20,7 +21,7 @@ func TestClientsUseTheCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	var services []string
-	for _, e := range cluster.Endpoints() {
+	for _, e := range diagnostics.Of(cluster).Endpoints() {
 		services = append(services, e.Service)
 	}
 	slices.Sort(services)

@@ -10,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/examples/internal/reasons"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -106,4 +107,4 @@ func (b *callLog) all() []call {
 }
 
 // state is the member's view of the endpoint in its own zone, which Explain returns first.
-func (m *member) state() failover.EndpointState { return m.Group.Explain().Endpoints[0] }
+func (m *member) state() inspect.Endpoint { return m.Group.Explain().Endpoints[0] }

@@ -61,5 +61,5 @@ func (v *view) show(f *fleet, now time.Duration) {
 	}
 	a, b := count(calls, 0, sinceStart), count(calls, 1, sinceStart)
 	v.note("%s | spillover %3d, refused %3d, admit ratio of a %.2f",
-		line, a.Diverted, a.Refused+b.Refused, f.members[0].state().Phi)
+		line, a.Diverted, a.Refused+b.Refused, f.members[0].state().AdmitRatio)
 }

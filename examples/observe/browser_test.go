@@ -23,6 +23,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -215,8 +217,8 @@ func TestConsoleInABrowser(t *testing.T) {
 	page.do("send", chromedp.Click("#order-send"))
 	began := time.Now()
 	clustertest.Poll(t, "the order at the other member", func() bool {
-		for _, e := range f.members[1].cluster.Endpoints() {
-			if e.Service == "search" && e.DecidedBy == "operator" && e.Phi == 0 {
+		for _, e := range diagnostics.Of(f.members[1].cluster).Endpoints() {
+			if e.Service == "search" && e.DecidedBy == "operator" && e.AdmitRatio == 0 {
 				return true
 			}
 		}
@@ -224,7 +226,7 @@ func TestConsoleInABrowser(t *testing.T) {
 	})
 	took := time.Since(began)
 	t.Logf("from the form to another member in %v", took)
-	if late := max(f.members[0].cluster.Health().TickDelay, f.members[1].cluster.Health().TickDelay); took > 2*time.Second && late < 100*time.Millisecond {
+	if late := max(diagnostics.Of(f.members[0].cluster).Health().TickDelay, diagnostics.Of(f.members[1].cluster).Health().TickDelay); took > 2*time.Second && late < 100*time.Millisecond {
 		t.Errorf("it took %v", took)
 	}
 	page.until("the order", says("#overrides", "force-open")+" && "+says("#now", "force-open"))
@@ -339,7 +341,7 @@ func TestManyPodsInABrowser(t *testing.T) {
 		upstream.Resolve(m, "payments").Endpoint(pod(n))
 	}
 	upstream.Resolve(m, "payments").Endpoint(pod(40)).Join(nil).SetEjectionFunc(func(time.Duration) model.Avoidance {
-		return model.Avoidance{Share: .95, Fault: model.FaultHangs, Source: model.SourceLocal, Age: time.Minute}
+		return model.Avoidance{Share: .95, Fault: inspect.FaultHangs, Source: inspect.SourceLocal, Age: time.Minute}
 	})
 	s := httptest.NewServer(console.Handler(m, console.Options{Logger: slog.New(slog.DiscardHandler)}))
 	t.Cleanup(s.Close)

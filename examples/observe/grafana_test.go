@@ -22,6 +22,8 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/otel"
 	"github.com/murmuration-go/murmuration/retry"
@@ -119,7 +121,7 @@ func TestDashboard(t *testing.T) {
 	}
 	for name := range known {
 		family := strings.TrimSuffix(strings.TrimSuffix(strings.TrimSuffix(name, "_bucket"), "_sum"), "_count")
-		if always0 := name == "murmuration_endpoint_grant"; !always0 && !used[name] && !used[family+"_bucket"] && !used[family+"_count"] {
+		if !used[name] && !used[family+"_bucket"] && !used[family+"_count"] {
 			t.Errorf("no panel shows %s", name)
 		}
 	}
@@ -190,12 +192,12 @@ func everyMetric(t *testing.T) map[string][]string {
 	drifting(t, tel)
 	broken := unhealthy(t, tel)
 	defer func() { _ = broken.Close() }()
-	down, refusal := errors.New("down"), &breaker.OpenError{Service: "svc", Endpoint: "a", Source: breaker.SourceCluster}
+	down, refusal := errors.New("down"), &breaker.OpenError{Service: "svc", Endpoint: "a", Source: inspect.SourceCluster}
 	calls := tel.Retry()
 	ctx := calls.CallStart(t.Context(), "svc")
 	hedge := retry.Attempt{Service: "svc", Endpoint: "a", Number: 2, HedgedAfter: 1}
 	calls.AttemptEnd(calls.AttemptStart(ctx, hedge), hedge, down)
-	calls.CallEnd(ctx, retry.CallInfo{Service: "svc", Err: down, Waited: retry.QueueWait{Reason: retry.WaitUnavailable, Duration: time.Second}})
+	calls.CallEnd(ctx, retry.CallInfo{Service: "svc", Err: down, Waited: inspect.QueueWait{Reason: inspect.WaitUnavailable, Duration: time.Second}})
 	tel.Breaker().Refused(ctx, refusal)
 	tel.Breaker().StateChange("svc", "a", breaker.Closed, breaker.Open)
 	tel.Failover().Refused(ctx, "svc", refusal)
@@ -263,7 +265,7 @@ func drifting(t *testing.T, tel *otel.Telemetry) {
 		for _, g := range groups {
 			_ = g.Do(t.Context(), func(context.Context, failover.Endpoint) error { return nil })
 		}
-		return len(all[0].Health().PolicyDrift) > 0 && all[0].Budgets()[0].Fleet.Members > 0
+		return len(diagnostics.Of(all[0]).Health().PolicyDrift) > 0 && diagnostics.Of(all[0]).Budgets()[0].Fleet.Members > 0
 	})
 }
 

@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 )
 
@@ -60,16 +61,16 @@ var pages = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
 // look reads the snapshot of a console.
 func look(t *testing.T, console string) (shown struct {
-	Cluster   string          `json:"cluster"`
-	Health    gossip.Health   `json:"health"`
-	Members   []gossip.Member `json:"members"`
+	Cluster   string             `json:"cluster"`
+	Health    diagnostics.Health `json:"health"`
+	Members   []gossip.Member    `json:"members"`
 	Endpoints []struct {
-		gossip.Endpoint
+		diagnostics.Endpoint
 		Load *struct {
 			OK float64 `json:"ok"`
 		} `json:"load"`
 	} `json:"endpoints"`
-	Budgets []gossip.Budget `json:"budgets"`
+	Budgets []diagnostics.Budget `json:"budgets"`
 }) {
 	t.Helper()
 	r, err := pages.Get(console + "api/v1/snapshot")

@@ -18,6 +18,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // scripted is a console whose snapshots and incidents a test sets.
@@ -102,7 +103,7 @@ func ongoing(service string, seconds int) gossip.Incident {
 		Summary: service + " was unresponsive; calls went to other endpoints and succeeded",
 	}
 	for i := range seconds {
-		r.Course = append(r.Course, gossip.IncidentPoint{At: time.Duration(i+1) * time.Second, Phi: 0.5, Attempts: 10})
+		r.Course = append(r.Course, inspect.IncidentPoint{At: time.Duration(i+1) * time.Second, AdmitRatio: 0.5, Attempts: 10})
 	}
 	return r
 }

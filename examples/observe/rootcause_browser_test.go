@@ -18,7 +18,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
@@ -143,7 +143,7 @@ func TestRootCauseInABrowser(t *testing.T) {
 // staged is the console of a member without a cluster, whose snapshots get the root causes of given reports.
 type staged struct {
 	http.Handler
-	causes atomic.Pointer[[]gossip.RootCause] // nil makes the console unavailable
+	causes atomic.Pointer[[]inspect.RootCause] // nil makes the console unavailable
 }
 
 func (s *staged) report(reports ...culprit.Report) { s.causes.Store(new(culprit.Roots(reports))) }
@@ -182,16 +182,18 @@ func TestKindsOfRootCausesInABrowser(t *testing.T) {
 	t.Cleanup(server.Close)
 	since := time.Now().Add(-time.Minute)
 	members := 0
-	report := func(program, service string, c model.Culprit) culprit.Report {
+	report := func(program, service string, c inspect.Culprit) culprit.Report {
 		members++
 		return culprit.Report{
 			Member: fmt.Sprintf("%s-%d", program, members), Addr: fmt.Sprintf("10.0.0.%d:7960", members), Program: program,
-			Finding: culprit.Finding{Service: service, Culprit: c, Cause: model.CauseUnresponsive, Since: since, Affected: true},
+			Finding: culprit.Finding{Service: service, Culprit: c, Cause: inspect.CauseUnresponsive, Since: since, Affected: true},
 		}
 	}
-	itself := model.Culprit{Kind: model.CulpritService}
-	below := func(chain ...string) model.Culprit { return model.Culprit{Kind: model.CulpritDependency, Chain: chain} }
-	pod := model.Culprit{Kind: model.CulpritEndpoint, Endpoint: "10.0.3.7:8080"}
+	itself := inspect.Culprit{Kind: inspect.CulpritService}
+	below := func(chain ...string) inspect.Culprit {
+		return inspect.Culprit{Kind: inspect.CulpritDependency, Chain: chain}
+	}
+	pod := inspect.Culprit{Kind: inspect.CulpritEndpoint, Endpoint: "10.0.3.7:8080"}
 	harmless := []culprit.Report{report("web", "cart", pod), report("web", "cart", pod)}
 	for i := range harmless {
 		harmless[i].Affected = false
@@ -204,8 +206,8 @@ func TestKindsOfRootCausesInABrowser(t *testing.T) {
 	page.shoot("root-cause-harmless")
 
 	s.report(
-		report("batch", "stock", model.Culprit{Kind: model.CulpritFlood}), report("orders", "stock", itself), report("web", "orders", below("stock")),
-		report("mobile", "search", model.Culprit{Kind: model.CulpritNetworkPath}),
+		report("batch", "stock", inspect.Culprit{Kind: inspect.CulpritFlood}), report("orders", "stock", itself), report("web", "orders", below("stock")),
+		report("mobile", "search", inspect.Culprit{Kind: inspect.CulpritNetworkPath}),
 		report("admin", "ledger", below()), report("admin", "ledger", below()),
 		report("web", "cart", pod), report("web", "cart", pod),
 	)

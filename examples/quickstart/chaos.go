@@ -53,7 +53,7 @@ func (d *demo) applyChaos(ctx context.Context, w io.Writer) {
 
 // aggregator returns the member whose verdict on the stalled server is in force at a replica.
 func (p *replica) aggregator() string {
-	return p.clients[stallIncident].(*groupClient).state().Evidence.Steward
+	return p.clients[stallIncident].(*groupClient).state().Evidence.Aggregator
 }
 
 // checkChaos returns an error if a kind of chaos is unknown.

@@ -35,7 +35,7 @@ func newGroupClient(s *service, cluster *gossip.Cluster, timeout time.Duration) 
 	hooks := telemetry.Retry()
 	start := hooks.AttemptStart
 	hooks.AttemptStart = func(ctx context.Context, a retry.Attempt) context.Context {
-		if a.Number > 1 && c.state().Phi < 1 {
+		if a.Number > 1 && c.state().AdmitRatio < 1 {
 			t.throttledRetries.Add(1)
 		}
 		return start(ctx, a)
@@ -51,7 +51,7 @@ func newGroupClient(s *service, cluster *gossip.Cluster, timeout time.Duration) 
 }
 
 // state returns the status of the primary.
-func (c *groupClient) state() breaker.Status { return c.Group.Explain().Endpoints[0].Status }
+func (c *groupClient) state() breaker.Status { return c.Group.Explain().Endpoints[0] }
 
 // tally counts what all clients of one service do.
 type tally struct {

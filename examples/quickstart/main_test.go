@@ -108,7 +108,7 @@ func onset(b *testing.B) time.Duration {
 			b.Fatalf("%d members do not act", left)
 		}
 		for i, p := range r.replicas {
-			if !acting[i] && p.clients[stallIncident].(*groupClient).state().Phi < 1 {
+			if !acting[i] && p.clients[stallIncident].(*groupClient).state().AdmitRatio < 1 {
 				acting[i] = true
 				left--
 			}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
@@ -63,7 +64,7 @@ func (d *demo) progressLine(incident int, second period) string {
 // sharedBudget describes the fleet's retry budget for a service, if a member knows it.
 func (r *run) sharedBudget(service string) string {
 	for _, p := range r.living() {
-		for _, b := range p.cluster.Budgets() {
+		for _, b := range diagnostics.Of(p.cluster).Budgets() {
 			if b.Service == service && b.Fleet.Members > 0 {
 				return fmt.Sprintf("  %2.0f tokens", b.Fleet.Tokens)
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // A grpc.ClientConn that has failed to connect redials by itself, and nothing but closing it stops
@@ -75,13 +76,13 @@ func (c *Conn) checkSuspects() bool {
 	s.groups = nil // Attempts that fail during the check start a new map.
 	s.mu.Unlock()
 
-	states := map[*failover.Group][]failover.EndpointState{}
+	states := map[*failover.Group][]inspect.Endpoint{}
 	maps.DeleteFunc(remaining, func(p linkKey, g *failover.Group) bool {
 		if states[g] == nil {
 			states[g] = g.Explain().Endpoints
 		}
-		outage := slices.ContainsFunc(states[g], func(e failover.EndpointState) bool {
-			return e.Name == p.name && e.State == breaker.Open && e.Source == breaker.SourceCluster
+		outage := slices.ContainsFunc(states[g], func(e inspect.Endpoint) bool {
+			return e.Name == p.name && e.State == breaker.Open && e.Source == inspect.SourceCluster
 		})
 		return !c.checkLink(c.links.load()[p], outage)
 	})

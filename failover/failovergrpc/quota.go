@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/murmuration-go/murmuration/failover/internal/access"
-	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/internal/quota/acquire"
 )
 
 // reportToQuotas passes the rate limit metadata of an attempt's response, if it got one, to the
@@ -53,7 +53,7 @@ func (o *streamAttempt) holdSlots() {
 	if !access.To(o.stream.group).HasQuotas() {
 		return
 	}
-	if end := limits.EndWith(o.stream.ctx, limits.Keep(o)); end != nil {
+	if end := acquire.EndWith(o.stream.ctx, acquire.Keep(o)); end != nil {
 		o.slots.Store(&end)
 	}
 }
@@ -66,7 +66,7 @@ func (o *streamAttempt) releaseSlots() {
 
 // reportToTicket passes a response's metadata to the Ticket of a context, if it has one.
 func reportToTicket(ctx context.Context, md map[string][]string, refused bool) {
-	if c := limits.TicketOf(ctx); c != nil {
+	if c := acquire.TicketOf(ctx); c != nil {
 		c.Answered(md, refused)
 	}
 }

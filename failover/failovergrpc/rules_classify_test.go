@@ -21,7 +21,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/quota/acquire"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/quota"
@@ -208,7 +210,7 @@ func TestErrorOfACall(t *testing.T) {
 		awaited := func(code codes.Code) attemptChange {
 			return func(a *attempt) { a.call.connectErr = newStatusError(anyMethod, "a", code, "refused") }
 		}
-		open, full := &breaker.OpenError{Endpoint: "b"}, new(limits.Error)
+		open, full := &breaker.OpenError{Endpoint: "b"}, new(quota.Error)
 		hasAttempts := func(err error) bool { _, has := errors.AsType[*retry.Error](err); return has }
 		tooLittleTime := result(tried(last(codes.Unavailable), &net.OpError{Err: fmt.Errorf("%w: %w", errBroken, deadline)}))
 		return []rule{
@@ -255,7 +257,7 @@ func TestWhenACallGoesThroughTheGroupAgain(t *testing.T) {
 			a := attemptIn(up.group, changes...)
 			return a.call.awaitRestart(a, err)
 		}
-		local := &breaker.OpenError{Source: breaker.SourceLocal}
+		local := &breaker.OpenError{Source: inspect.SourceLocal}
 		rejected := func(a *attempt) { a.call.awaitRestart(nil, local) }
 		tellsGroup := func(a *attempt) bool { return attempts.Of(a.call.groupContext(t.Context())).WaitForReady }
 		started := 0
@@ -277,7 +279,7 @@ func TestWhenACallGoesThroughTheGroupAgain(t *testing.T) {
 			{"the group is then told to wait", list(tellsGroup(attemptIn(up.group, waiting)), tellsGroup(attemptIn(up.group, waiting, rejected))), list(false, true)},
 			{"that happens once", restarts(local, waiting, rejected), false},
 			{"not without WaitForReady", restarts(local), false},
-			{"not after throttling", list(restarts(&breaker.OpenError{Source: breaker.SourceCluster}, waiting), restarts(&breaker.OpenError{Source: breaker.SourceLocal, Phi: 0.5}, waiting)), list(false, false)},
+			{"not after throttling", list(restarts(&breaker.OpenError{Source: inspect.SourceCluster}, waiting), restarts(&breaker.OpenError{Source: inspect.SourceLocal, AdmitRatio: 0.5}, waiting)), list(false, false)},
 			{"a deferred wait begins once", list(started, deferred.call.startWaiting == nil), list(1, true)},
 			{"it restarts the call", restarts(errBroken, cutShort), true},
 			{"not after the call's end", restarts(errBroken, cutShort, callEnds(cancelledBy(nil))), false},
@@ -374,7 +376,7 @@ func TestCacheOfIdempotencyLevelsIsBounded(t *testing.T) {
 
 // reportedTicket records what a quota is told.
 type reportedTicket struct {
-	limits.Ticket
+	acquire.Ticket
 	reports []any
 }
 
@@ -393,7 +395,7 @@ func TestWhatAQuotaIsTold(t *testing.T) {
 		told := func(g *failover.Group, err error, changes ...attemptChange) []any {
 			ticket := new(reportedTicket)
 			a := attemptIn(g, changes...)
-			a.Context = context.WithValue(a.Context, limits.TicketKey{}, limits.Ticket(ticket))
+			a.Context = context.WithValue(a.Context, limits.TicketKey{}, acquire.Ticket(ticket))
 			a.call.reportToQuotas(a, err)
 			return ticket.reports
 		}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 )
 
@@ -72,7 +73,7 @@ func (c *call) awaitRestart(a *attempt, err error) bool {
 // call waits only for such a breaker, because repeated requests would defeat throttling.
 func rejectsAllLocally(err error) bool {
 	open, ok := err.(*breaker.OpenError)
-	return ok && open.Source == breaker.SourceLocal && open.Phi == 0
+	return ok && open.Source == inspect.SourceLocal && open.AdmitRatio == 0
 }
 
 // groupContext returns the context with which the call goes through the group. It tells the group

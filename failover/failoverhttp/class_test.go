@@ -12,9 +12,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 	"github.com/murmuration-go/murmuration/internal/model/criticality/userhash"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
@@ -146,7 +146,7 @@ func TestClassThroughTiers(t *testing.T) {
 // are admitted, or none.
 func TestPagesAreServedWhole(t *testing.T) {
 	s := newShop(t)
-	s.bank.Publish(model.Advice{AdmitRatio: model.AdmitAll / 2, Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3})
+	s.bank.Publish(model.Advice{AdmitRatio: model.AdmitAll / 2, Mode: inspect.RetryNone, Source: inspect.SourceCluster, FreshVerdicts: 3})
 	now, whole, refused := time.Now(), 0, 0
 	for i := 0; whole < 3 || refused < 3; i++ {
 		user := fmt.Sprint("user ", i)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -37,7 +38,7 @@ func TestStreamReadUntilItsDeadline(t *testing.T) {
 				_ = resp.Body.Close()
 				cancel()
 			}
-			if s := g.Status(); (s.Impact == failover.ImpactFailing) != fails {
+			if s := g.Status(); (s.Impact == inspect.ImpactFailing) != fails {
 				t.Errorf("%s: the status is %q", contentType, s.Summary)
 			}
 		})

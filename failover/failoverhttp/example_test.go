@@ -1,6 +1,7 @@
 package failoverhttp_test
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"log"
@@ -211,4 +212,29 @@ func ExampleTransport_resendStatus() {
 	defer resp.Body.Close()
 	fmt.Println(resp.Status, "after", requests.Load(), "attempts")
 	// Output: 201 Created after 2 attempts
+}
+
+func ExampleCheckResponse() {
+	var requests atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) == 1 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	}))
+	defer server.Close()
+
+	err := retry.Do(context.Background(), retry.Policy{}, func(ctx context.Context) error {
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, server.URL, nil)
+		if err != nil {
+			return err
+		}
+		resp, err := http.DefaultClient.Do(req)
+		if err != nil {
+			return err
+		}
+		defer resp.Body.Close()
+		return failoverhttp.CheckResponse(ctx, resp, nil)
+	})
+	fmt.Println(err, "after", requests.Load(), "attempts")
+	// Output: <nil> after 2 attempts
 }

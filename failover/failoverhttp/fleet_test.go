@@ -11,6 +11,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/base/random"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 )
 
@@ -64,7 +65,7 @@ func meet(t testing.TB, clusters []*gossip.Cluster) {
 	for _, c := range clusters {
 		for c.Health().Members < len(clusters) || c.Health().Mode != gossip.ModeCoordinated {
 			if awhile(50 * time.Millisecond); time.Now().After(late) {
-				t.Fatalf("the members do not find each other: %+v", c.Health())
+				t.Fatalf("the members do not find each other: %+v", diagnostics.Of(c).Health())
 			}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -110,7 +111,7 @@ func TestPushbackIsShared(t *testing.T) {
 	}
 	until(t, "the members to know each other", calm, func() bool {
 		for _, c := range all {
-			if h := c.cluster.Health(); h.Members != 3 || h.Endpoints != 1 || h.Coverage < 1 {
+			if h := diagnostics.Of(c.cluster).Health(); h.Members != 3 || h.Endpoints != 1 || h.Coverage < 1 {
 				return false
 			}
 		}

@@ -7,8 +7,9 @@ import (
 	"sync"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/quota/acquire"
 	"github.com/murmuration-go/murmuration/internal/quota/httpquota"
-	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
 // This file connects an attempt to the quotas of its group, and to those of a quotahttp.Transport in
@@ -18,7 +19,7 @@ import (
 // reportToQuotas passes a response to the group's quotas. code is its HTTP status, or the
 // equivalent of its grpc-status.
 func (a *attempt) reportToQuotas(resp *http.Response, code int) {
-	c := limits.TicketOf(a.loop)
+	c := acquire.TicketOf(a.loop)
 	if c == nil {
 		return
 	}
@@ -32,17 +33,17 @@ func (a *attempt) reportToQuotas(resp *http.Response, code int) {
 }
 
 // quotaContext is the context of an attempt whose base contains a quotahttp.Transport. It
-// implements limits.Acquirer. The methods that the attempt calls accept a nil quotaContext.
+// implements acquire.Acquirer. The methods that the attempt calls accept a nil quotaContext.
 type quotaContext struct {
 	context.Context
 	trace *connTrace
 	loan  *requestBody // the body, if it cannot be rewound
 	// The quotas that the group has acquired after an earlier attempt found them full.
-	paid []*limits.Limiter
+	paid []*quota.Limiter
 
 	mu     sync.Mutex
 	asked  bool // Begin has been called
-	ticket limits.Ticket
+	ticket acquire.Ticket
 	full   error // set if the last Begin found a quota full
 }
 
@@ -54,22 +55,22 @@ func (a *attempt) withQuotas(out *http.Request) {
 	}
 	// A hedge inherits the context of the first attempt, but not its quota.
 	if !attempts.IsHedge(a.loop, a.ctx) {
-		a.quotas.paid, _ = a.loop.Value(limits.PaidKey{}).([]*limits.Limiter)
+		a.quotas.paid, _ = a.loop.Value(acquire.PaidKey{}).([]*quota.Limiter)
 	}
 	*out = *out.WithContext(a.quotas)
 }
 
 // Value implements context.Context.
 func (b *quotaContext) Value(key any) any {
-	if key == (limits.AcquirerKey{}) {
+	if key == (acquire.AcquirerKey{}) {
 		return b
 	}
 	return b.Context.Value(key)
 }
 
-// Begin implements limits.Acquirer. The request waits in the base instead if the group could not
+// Begin implements acquire.Acquirer. The request waits in the base instead if the group could not
 // restart the attempt, or does not know its cost.
-func (b *quotaContext) Begin(ctx context.Context, all []*limits.Limiter, sameCost func(a, b context.Context, all []*limits.Limiter) bool) (_ limits.Ticket, err error) {
+func (b *quotaContext) Begin(ctx context.Context, all []*quota.Limiter, sameCost func(a, b context.Context, all []*quota.Limiter) bool) (_ acquire.Ticket, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	first := !b.asked
@@ -78,11 +79,11 @@ func (b *quotaContext) Begin(ctx context.Context, all []*limits.Limiter, sameCos
 	case !first: // A wrapper sends a second request within this attempt.
 		return nil, nil
 	case slices.Equal(all, b.paid): // This is the restarted attempt.
-		b.ticket = limits.TicketOf(b.Context)
+		b.ticket = acquire.TicketOf(b.Context)
 	case b.paid == nil && b.untouched() && sameCost(ctx, b.Context, all):
-		_, b.ticket, _, err = limits.Try(ctx, all)
+		_, b.ticket, _, err = acquire.Try(ctx, all)
 		if err != nil {
-			b.full = &limits.FullError{Quotas: slices.Clone(all), Err: err}
+			b.full = &acquire.FullError{Quotas: slices.Clone(all), Err: err}
 		}
 	default:
 		return nil, nil
@@ -97,7 +98,7 @@ func (b *quotaContext) untouched() bool {
 	return !got && (b.loan == nil || b.loan.unread())
 }
 
-// fullError returns a *limits.FullError if the attempt failed for that reason, however the base has
+// fullError returns a *acquire.FullError if the attempt failed for that reason, however the base has
 // wrapped or replaced the error.
 func (b *quotaContext) fullError() error {
 	if b == nil || !b.untouched() {
@@ -109,7 +110,7 @@ func (b *quotaContext) fullError() error {
 }
 
 // acquired returns the Ticket that Begin has returned, or nil.
-func (b *quotaContext) acquired() limits.Ticket {
+func (b *quotaContext) acquired() acquire.Ticket {
 	if b == nil {
 		return nil
 	}

@@ -13,7 +13,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/quota/acquire"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
 func TestLoanOfARequestBody(t *testing.T) {
@@ -391,7 +393,7 @@ func TestTrailerOfAGRPCResponse(t *testing.T) {
 
 // slotTicket is the Ticket of a quota with a concurrency limit.
 type slotTicket struct {
-	limits.Ticket
+	acquire.Ticket
 	statuses []int
 	freed    int
 }
@@ -404,13 +406,13 @@ func (c *slotTicket) AnsweredHTTP(status int, _ map[string][]string, _ *io.ReadC
 
 func TestQuotaInTheBase(t *testing.T) {
 	checkRules(t, func(t *testing.T) []rule {
-		quotas, others := []*limits.Limiter{nil}, []*limits.Limiter{nil, nil}
+		quotas, others := []*quota.Limiter{nil}, []*quota.Limiter{nil, nil}
 		var ticket *slotTicket
 		withTicket := func(a *attempt) {
 			ticket = new(slotTicket)
-			a.loop = context.WithValue(a.loop, limits.TicketKey{}, limits.Ticket(ticket))
+			a.loop = context.WithValue(a.loop, limits.TicketKey{}, acquire.Ticket(ticket))
 		}
-		paid := func(a *attempt) { a.loop = context.WithValue(a.loop, limits.PaidKey{}, quotas) }
+		paid := func(a *attempt) { a.loop = context.WithValue(a.loop, acquire.PaidKey{}, quotas) }
 		hedge := func(a *attempt) { a.loop = attempts.WithHedge(a.loop) }
 		begun := func(changes ...attemptChange) *attempt {
 			a := attemptOf(t, append(changes, withTicket)...)
@@ -419,10 +421,10 @@ func TestQuotaInTheBase(t *testing.T) {
 			return a
 		}
 		// acquires returns who acquires the quotas that the base asks for.
-		acquires := func(a *attempt, all []*limits.Limiter) (who string) {
+		acquires := func(a *attempt, all []*quota.Limiter) (who string) {
 			who = "base"
-			sameCost := func(context.Context, context.Context, []*limits.Limiter) bool { who = "attempt"; return true }
-			if got, _ := a.req.Context().Value(limits.AcquirerKey{}).(*quotaContext).Begin(t.Context(), all, sameCost); got != nil {
+			sameCost := func(context.Context, context.Context, []*quota.Limiter) bool { who = "attempt"; return true }
+			if got, _ := a.req.Context().Value(acquire.AcquirerKey{}).(*quotaContext).Begin(t.Context(), all, sameCost); got != nil {
 				who = "group"
 			}
 			return who

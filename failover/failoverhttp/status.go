@@ -9,8 +9,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/quota/acquire"
 	"github.com/murmuration-go/murmuration/internal/quota/httpquota"
-	"github.com/murmuration-go/murmuration/internal/quota/limits"
 	"github.com/murmuration-go/murmuration/internal/retry/retryafter"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -37,7 +37,7 @@ func CheckResponse(ctx context.Context, resp *http.Response, err error) error {
 		return err
 	}
 	code := resp.StatusCode
-	if ticket := limits.TicketOf(ctx); ticket != nil {
+	if ticket := acquire.TicketOf(ctx); ticket != nil {
 		httpquota.Report(ticket, code, resp)
 	}
 	if isSuccess(code) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -108,8 +109,8 @@ func TestUpstreamTiersDuringOutage(t *testing.T) {
 					t.Errorf("%v of the calls succeed, and the last tier gets %v attempts a call; want %v at least, and %v at most", share, attempts, tc.least, tc.most)
 				}
 				for _, g := range above {
-					for _, d := range g.Explain().Decisions {
-						if d.Phi < tc.phi {
+					for _, d := range grouptest.Decisions(g) {
+						if d.AdmitRatio < tc.phi {
 							t.Errorf("%s is restricted: %+v", d.Endpoint, d)
 						}
 					}

@@ -11,8 +11,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
 	"github.com/murmuration-go/murmuration/internal/base/httpstack"
 	"github.com/murmuration-go/murmuration/internal/quota/httpquota"
-	"github.com/murmuration-go/murmuration/internal/quota/limits"
 	"github.com/murmuration-go/murmuration/retry"
+	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
 // This file applies the quotas and the retry settings of a transport to the requests that another
@@ -149,7 +149,7 @@ func (t *Transport) groupFor(r *http.Request) *failover.Group {
 }
 
 // quotasFor returns t's quotas for a request that keeps its URL.
-func (t *Transport) quotasFor(r *http.Request) []*limits.Limiter {
+func (t *Transport) quotasFor(r *http.Request) []*quota.Limiter {
 	if !access.To(t.group).HasQuotas() {
 		return nil
 	}
@@ -157,7 +157,7 @@ func (t *Transport) quotasFor(r *http.Request) []*limits.Limiter {
 }
 
 // quotasBeyond returns those of t's quotas for r that the transport below it does not acquire itself.
-func (t *Transport) quotasBeyond(inner *Transport, r *http.Request) []*limits.Limiter {
+func (t *Transport) quotasBeyond(inner *Transport, r *http.Request) []*quota.Limiter {
 	quotas := t.quotasFor(r)
 	if len(quotas) == 0 {
 		return nil
@@ -167,7 +167,7 @@ func (t *Transport) quotasBeyond(inner *Transport, r *http.Request) []*limits.Li
 }
 
 // unpaid returns those of the quotas that the groups above have not acquired for the attempt h.
-func (h *handoff) unpaid(quotas []*limits.Limiter) []*limits.Limiter {
+func (h *handoff) unpaid(quotas []*quota.Limiter) []*quota.Limiter {
 	if len(quotas) == 0 || h == nil || h.call == nil {
 		return quotas
 	}
@@ -175,6 +175,6 @@ func (h *handoff) unpaid(quotas []*limits.Limiter) []*limits.Limiter {
 	return h.call.outer.unpaid(without(quotas, paid))
 }
 
-func without(all, others []*limits.Limiter) []*limits.Limiter {
-	return slices.DeleteFunc(slices.Clone(all), func(l *limits.Limiter) bool { return l != nil && slices.Contains(others, l) })
+func without(all, others []*quota.Limiter) []*quota.Limiter {
+	return slices.DeleteFunc(slices.Clone(all), func(l *quota.Limiter) bool { return l != nil && slices.Contains(others, l) })
 }

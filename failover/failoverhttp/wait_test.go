@@ -17,6 +17,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -182,7 +183,7 @@ func TestFullServerKeepsTheBreakerClosed(t *testing.T) {
 		if served.Load() < 160 {
 			t.Errorf("%d calls succeed, and 160 plain ones would", served.Load())
 		}
-		for _, d := range g.Explain().Decisions {
+		for _, d := range grouptest.Decisions(g) {
 			if d.State == "open" {
 				t.Fatalf("the breaker has opened: %v", d.Evidence)
 			}

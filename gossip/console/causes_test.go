@@ -6,7 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
@@ -29,41 +30,41 @@ func TestRootCausesInWords(t *testing.T) {
 	web := []string{"web"}
 	for _, tt := range []struct {
 		name           string
-		cause          gossip.RootCause
+		cause          inspect.RootCause
 		entry, diagram string
 	}{
 		{
 			"paths that join",
-			gossip.RootCause{
-				Kind: model.CulpritService, Service: "bank", Cause: model.CauseThrottling, LookAt: "bank", Members: 5,
+			inspect.RootCause{
+				Kind: inspect.CulpritService, Service: "bank", Cause: inspect.CauseThrottling, LookAt: "bank", Members: 5,
 				Affected: []string{"app", "orders", "web"}, Through: []string{"orders"}, Paths: paths("app orders bank", "orders bank", "web orders bank"),
 			},
 			"bad | Look at bank | bank is throttling requests | 5 members | app, orders, web", "((app, web) orders) bank*",
 		},
 		{
 			"a long path from members that give no cause",
-			gossip.RootCause{Kind: model.CulpritService, Service: "g", LookAt: "g", Members: 3, Unconfirmed: true, Affected: web, Paths: paths("web a b c d e f g")},
+			inspect.RootCause{Kind: inspect.CulpritService, Service: "g", LookAt: "g", Members: 3, Unconfirmed: true, Affected: web, Paths: paths("web a b c d e f g")},
 			"warn | Look at g | g is failing | 3 members, but only one from its own calls | web", "(((((web) a) 3 more services) e) f) g*",
 		},
 		{
 			"an unnamed dependency",
-			gossip.RootCause{Kind: model.CulpritDependency, Service: "cart", LookAt: "cart", Members: 2, Affected: web, Paths: paths("web cart")},
+			inspect.RootCause{Kind: inspect.CulpritDependency, Service: "cart", LookAt: "cart", Members: 2, Affected: web, Paths: paths("web cart")},
 			"bad | Look at the log of cart | a dependency of cart is failing, and no member has named it | 2 members | web", "((web) cart) unnamed dependency*",
 		},
 		{
 			"a pod that affects callers",
-			gossip.RootCause{Kind: model.CulpritEndpoint, Service: "cart", Endpoint: "pod", Cause: model.CauseSlow, LookAt: "pod", Members: 2, Affected: web, Paths: paths("web cart")},
+			inspect.RootCause{Kind: inspect.CulpritEndpoint, Service: "cart", Endpoint: "pod", Cause: inspect.CauseSlow, LookAt: "pod", Members: 2, Affected: web, Paths: paths("web cart")},
 			"bad | Look at pod | endpoint pod of cart is slow | 2 members | web", "((web) cart) pod*",
 		},
 		{
 			"a pod that calls avoid",
-			gossip.RootCause{Kind: model.CulpritEndpoint, Service: "cart", Endpoint: "pod", Cause: model.CauseSlow, LookAt: "pod", Members: 2},
+			inspect.RootCause{Kind: inspect.CulpritEndpoint, Service: "cart", Endpoint: "pod", Cause: inspect.CauseSlow, LookAt: "pod", Members: 2},
 			"info | Look at pod | endpoint pod of cart is slow | 2 members | no program: calls succeed", "",
 		},
 		{
 			"a replica that has lost two services",
-			gossip.RootCause{
-				Kind: model.CulpritNetworkPath, Service: "cart", Program: "web", Member: "web-1", Addr: "10.0.0.1:7960", LookAt: "web-1", Members: 1, Unconfirmed: true,
+			inspect.RootCause{
+				Kind: inspect.CulpritNetworkPath, Service: "cart", Program: "web", Member: "web-1", Addr: "10.0.0.1:7960", LookAt: "web-1", Members: 1, Unconfirmed: true,
 				Affected: web, Paths: paths("web cart", "web stock"),
 			},
 			"warn | Look at the network path of web-1 (10.0.0.1:7960) | a replica of web cannot reach cart, although other replicas reach it | 1 member | web",
@@ -71,7 +72,7 @@ func TestRootCausesInWords(t *testing.T) {
 		},
 		{
 			"a flood that also affects its sender",
-			gossip.RootCause{Kind: model.CulpritFlood, Service: "cart", Program: "job", LookAt: "job", Members: 4, Affected: []string{"job", "web"}, Paths: paths("job cart", "web cart")},
+			inspect.RootCause{Kind: inspect.CulpritFlood, Service: "cart", Program: "job", LookAt: "job", Members: 4, Affected: []string{"job", "web"}, Paths: paths("job cart", "web cart")},
 			"bad | Look at job | several replicas of job are flooding cart with several times the usual traffic | 4 members | job, web", "(job*, web) cart",
 		},
 	} {
@@ -88,11 +89,11 @@ func TestRootCausesInWords(t *testing.T) {
 // hide failing calls.
 func TestRootCauseHeadline(t *testing.T) {
 	t.Parallel()
-	bank := gossip.RootCause{Kind: model.CulpritService, Service: "bank", Cause: model.CauseOverloaded, Affected: []string{"web"}}
-	rumour := gossip.RootCause{Kind: model.CulpritService, Service: "mail", Affected: []string{"web"}, Unconfirmed: true}
-	pod := gossip.RootCause{Kind: model.CulpritEndpoint, Service: "cart", Endpoint: "pod", Cause: model.CauseSlow}
+	bank := inspect.RootCause{Kind: inspect.CulpritService, Service: "bank", Cause: inspect.CauseOverloaded, Affected: []string{"web"}}
+	rumour := inspect.RootCause{Kind: inspect.CulpritService, Service: "mail", Affected: []string{"web"}, Unconfirmed: true}
+	pod := inspect.RootCause{Kind: inspect.CulpritEndpoint, Service: "cart", Endpoint: "pod", Cause: inspect.CauseSlow}
 	fine, failing := []string{"good", "Calls succeed"}, []string{"bad", "Calls fail"}
-	type list = []gossip.RootCause
+	type list = []inspect.RootCause
 	got := inWords(t, `Object.fromEntries(Object.entries(input).map(([name, args]) => [name, causes.headline(...args).join(": ")]))`, map[string][]any{
 		"none":        {list{}, failing},
 		"elsewhere":   {list{bank, pod}, fine},
@@ -119,7 +120,7 @@ func TestRootCauseAge(t *testing.T) {
 	since := time.Now()
 	got := inWords(t, `Object.fromEntries(Object.entries(input.at).map(([name, at]) =>
   [name, new Map(causes.facts(input.cause, at)).get("Since").replace(say.moment(input.cause.since), "then")]))`, map[string]any{
-		"cause": gossip.RootCause{Since: since},
+		"cause": inspect.RootCause{Since: since},
 		"at":    map[string]time.Time{"later": since.Add(42 * time.Second), "earlier": since.Add(-time.Minute)},
 	})
 	if want := map[string]string{"later": "then, for 42 s", "earlier": "then"}; !maps.Equal(got, want) {
@@ -134,42 +135,42 @@ func TestStatusCausesInWords(t *testing.T) {
 	const line = `(([v]) => ({ text: [...status.headline([v]), status.notice(v, input.at, 0)[1], status.endpointTone(v.endpoints[0], v), say.condition(v.endpoints[0])].join(" | ") }))(status.services(input))`
 	for _, tt := range []struct {
 		name    string
-		cause   model.Cause // of the first endpoint
-		calls   model.CallCounts
+		cause   inspect.Cause // of the first endpoint
+		calls   inspect.CallCounts
 		failed  model.FailedAttempts
-		culprit model.Culprit
+		culprit inspect.Culprit
 		want    string
 	}{
 		{
-			name: "recovering", cause: model.CauseRecovering, calls: model.CallCounts{Succeeded: 30},
+			name: "recovering", cause: inspect.CauseRecovering, calls: inspect.CallCounts{Succeeded: 30},
 			want: "info | ↷ Calls succeed, and traffic is returning to recovered endpoints of cart | cart: a is recovering; calls go to b and succeed | info | recovering",
 		},
 		{
-			name: "recovering without calls", cause: model.CauseRecovering,
+			name: "recovering without calls", cause: inspect.CauseRecovering,
 			want: "info | ↷ No call has completed recently | cart: a is recovering; no call has completed recently | info | recovering",
 		},
 		{
-			name: "throttling", calls: model.CallCounts{Succeeded: 20, Failed: 10}, failed: model.FailedAttempts{Throttled: 10},
+			name: "throttling", calls: inspect.CallCounts{Succeeded: 20, Failed: 10}, failed: model.FailedAttempts{Throttled: 10},
 			want: "bad | ✕ Callers are affected: calls to cart fail | cart is throttling requests; some calls fail | none | ",
 		},
 		{
-			name: "dependency", calls: model.CallCounts{Failed: 10}, failed: model.FailedAttempts{Other: 10},
-			culprit: model.Culprit{Kind: model.CulpritDependency, Chain: []string{"bank"}},
+			name: "dependency", calls: inspect.CallCounts{Failed: 10}, failed: model.FailedAttempts{Other: 10},
+			culprit: inspect.Culprit{Kind: inspect.CulpritDependency, Chain: []string{"bank"}},
 			want:    "bad | ✕ Callers are affected: calls to cart fail; look at bank | cart is failing; calls fail; the calls of cart to bank fail: look at bank | none | ",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			e := gossip.Endpoint{Service: "cart", Name: "a", Cause: tt.cause, State: "closed", Breaker: "closed", Opinion: gossip.Opinion{Phi: 1, Retries: "all"}}
-			if tt.cause == model.CauseRecovering {
-				e.Avoided = gossip.Avoidance{Share: 0.5, Fault: model.FaultHangs}
+			e := diagnostics.Endpoint{Service: "cart", Name: "a", Cause: tt.cause, State: "closed", Breaker: "closed", Opinion: diagnostics.Opinion{AdmitRatio: 1, Retries: "all"}}
+			if tt.cause == inspect.CauseRecovering {
+				e.Ejection = model.Avoidance{Share: 0.5, Fault: inspect.FaultHangs}
 			}
-			status := gossip.ServiceStatus{Service: "cart", Calls: tt.calls, Endpoints: []model.EndpointStatus{{Name: "a", Cause: tt.cause}, {Name: "b", Serving: true}}}
-			status.Conclude(tt.failed)
+			status := inspect.Service{Service: "cart", Calls: tt.calls, Endpoints: []inspect.Endpoint{{Name: "a", Cause: tt.cause}, {Name: "b", Serving: true}}}
+			model.Conclude(&status, tt.failed)
 			model.SetCulprit(&status, tt.culprit)
 			s := snapshot{
-				Services: []gossip.ServiceStatus{status}, Endpoints: []endpoint{{Endpoint: e}},
-				Queues: []gossip.Queue{}, Active: []gossip.Active{}, Budgets: []gossip.Budget{},
+				Services: []inspect.Service{status}, Endpoints: []endpoint{{Endpoint: e}},
+				Queues: []diagnostics.Queue{}, Active: []model.Active{}, Budgets: []diagnostics.Budget{},
 			}
 			if got := inWords(t, line, s)["text"]; got != tt.want {
 				t.Errorf("the page says\n%s\nwant\n%s", got, tt.want)

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -184,9 +185,8 @@ func TestOverridesRefused(t *testing.T) {
 	}
 }
 
-// TestLaterKinds checks that an override of a kind that this member does not know is listed
-// under later_overrides, which readers of the first release skip, and that it can be revoked
-// on the page.
+// TestLaterKinds checks that an override of a kind that this member does not know is listed, and
+// that it can be revoked on the page.
 func TestLaterKinds(t *testing.T) {
 	key, pub := operatorKey(1)
 	c, s := one(t, console.Options{Authorize: console.Bearer(map[string]string{"ada": "s3cret"}), Signer: key}, pub)
@@ -210,12 +210,14 @@ func TestLaterKinds(t *testing.T) {
 		_, body := get(t, s.URL+"/api/v1/"+path)
 		var told struct {
 			Overrides []map[string]any `json:"overrides"`
-			Later     []map[string]any `json:"later_overrides"`
 		}
-		if err := json.Unmarshal([]byte(body), &told); err != nil || len(told.Overrides) != 1 || len(told.Later) != 1 {
+		if err := json.Unmarshal([]byte(body), &told); err != nil || len(told.Overrides) != 2 {
 			t.Fatalf("%s: %s, %v", path, body, err)
 		}
-		if l := told.Later[0]; told.Overrides[0]["kind"] != "force-open" || l["kind"] != "kind-200" || l["name"] != nil || l["id"] != o.ID || l["reason"] != o.Reason {
+		isLater := func(l map[string]any) bool {
+			return l["kind"] == "kind-200" && l["id"] == o.ID && l["reason"] == o.Reason
+		}
+		if !slices.ContainsFunc(told.Overrides, isLater) {
 			t.Errorf("%s: %+v", path, told)
 		}
 	}

@@ -19,7 +19,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 )
 
 // Options configure a Handler. The zero value gives a read-only console.
@@ -79,7 +79,7 @@ const (
 
 // handler serves one member's console.
 type handler struct {
-	c         *gossip.Cluster
+	c         diagnostics.View
 	log       *slog.Logger
 	routes    map[string]http.HandlerFunc
 	snapshots snapshotCache
@@ -100,13 +100,11 @@ type handler struct {
 // Handler returns the console of a member; see the package comment. From this call on the
 // member records its history. The handler is safe for concurrent use and keeps no
 // goroutine of its own. Handler panics if Options.Validate returns an error.
-func Handler(c *gossip.Cluster, o Options) http.Handler {
+func Handler(cluster *gossip.Cluster, o Options) http.Handler {
 	if err := o.Validate(); err != nil {
 		panic(err)
 	}
-	if member, ok := coord.As[maskingMember](c); ok {
-		c = member.CoordPublic()
-	}
+	c := diagnostics.Of(cluster)
 	h := &handler{
 		c: c, log: o.Logger, snapshots: snapshotCache{c: c, writable: o.Authorize != nil, signs: o.Signer != nil}, shutdowns: map[*http.Server]chan struct{}{}, senders: map[string]string{},
 		authorize: o.Authorize, signer: o.Signer, origins: http.NewCrossOriginProtection(),
@@ -115,11 +113,13 @@ func Handler(c *gossip.Cluster, o Options) http.Handler {
 	h.log = cmp.Or(h.log, slog.Default())
 	c.History("", time.Now())
 	h.routes = map[string]http.HandlerFunc{
-		"api/v1/snapshot":  h.snapshot,
-		"api/v1/health":    func(w http.ResponseWriter, _ *http.Request) { h.json(w, c.Health()) },
-		"api/v1/members":   func(w http.ResponseWriter, _ *http.Request) { h.json(w, list(c.Members())) },
-		"api/v1/services":  h.limitConcurrency(func(w http.ResponseWriter, _ *http.Request) { h.json(w, list(c.Services())) }),
-		"api/v1/endpoints": h.limitConcurrency(func(w http.ResponseWriter, _ *http.Request) { h.json(w, list(endpoints(c, c.Decisions(allDecisions)))) }),
+		"api/v1/snapshot": h.snapshot,
+		"api/v1/health":   func(w http.ResponseWriter, _ *http.Request) { h.json(w, c.Health()) },
+		"api/v1/members":  func(w http.ResponseWriter, _ *http.Request) { h.json(w, list(c.Members())) },
+		"api/v1/services": h.limitConcurrency(func(w http.ResponseWriter, _ *http.Request) { h.json(w, list(c.Services())) }),
+		"api/v1/endpoints": h.limitConcurrency(func(w http.ResponseWriter, _ *http.Request) {
+			h.json(w, list(endpoints(c, c.Decisions(allDecisions))))
+		}),
 		"api/v1/decisions": h.limitConcurrency(h.decisions),
 		"api/v1/history":   h.limitConcurrency(h.history),
 		"api/v1/incidents": h.limitConcurrency(h.incidents),
@@ -130,12 +130,6 @@ func Handler(c *gossip.Cluster, o Options) http.Handler {
 		h.routes[at] = static(p.file, p.kind)
 	}
 	return h
-}
-
-// maskingMember is a member with a view in which the names of endpoints have no secrets.
-type maskingMember interface {
-	coord.Member
-	CoordPublic() *gossip.Cluster
 }
 
 // ServeHTTP implements http.Handler.

@@ -17,7 +17,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/random"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -39,20 +41,19 @@ type snapshot struct {
 	At               time.Time              `json:"at"`
 	Cluster          string                 `json:"cluster"`
 	Zone             string                 `json:"zone"`
-	Health           gossip.Health          `json:"health"`
-	Members          []gossip.Member        `json:"members"`
+	Health           diagnostics.Health     `json:"health"`
+	Members          []diagnostics.Member   `json:"members"`
 	MembersLeftOut   int                    `json:"members_left_out"`
-	Services         []gossip.ServiceStatus `json:"services"`
+	Services         []inspect.Service      `json:"services"`
 	Ongoing          []gossip.Incident      `json:"ongoing_incidents"`
 	Endpoints        []endpoint             `json:"endpoints"`
 	EndpointsLeftOut int                    `json:"endpoints_left_out"`
-	Decisions        []gossip.Decision      `json:"decisions"`
-	Budgets          []gossip.Budget        `json:"budgets"`
-	Queues           []gossip.Queue         `json:"queues"`
-	Active           []gossip.Active        `json:"active"`
+	Decisions        []diagnostics.Decision `json:"decisions"`
+	Budgets          []diagnostics.Budget   `json:"budgets"`
+	Queues           []diagnostics.Queue    `json:"queues"`
+	Active           []model.Active         `json:"active"`
 	Quotas           []quotaRow             `json:"quotas"`
 	Overrides        []gossip.Override      `json:"overrides"`
-	Later            []laterOverride        `json:"later_overrides"`
 	Writable         bool                   `json:"writable"`
 	Signs            bool                   `json:"signs"`
 	HistoryWithout   int                    `json:"history_without"`
@@ -74,18 +75,13 @@ type quotaRow struct {
 	RecentlyWaited                bool `json:"recently_waited"`
 }
 
-type laterOverride struct {
-	gossip.Override
-	Name string `json:"name"`
-}
-
 type endpoint struct {
-	gossip.Endpoint
+	diagnostics.Endpoint
 	Load *struct {
 		Phi, Wanted, OK, Failed, Rejected, Retries, Demand float64
 	} `json:"load"`
-	Last     *gossip.Decision `json:"last"`
-	Verdicts []gossip.Verdict `json:"verdicts"`
+	Last     *diagnostics.Decision `json:"last"`
+	Verdicts []diagnostics.Verdict `json:"verdicts"`
 }
 
 type history struct {

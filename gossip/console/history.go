@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// history is a gossip.History in columns, the form that the page's plots need.
+// history is a diagnostics.History in columns, the form that the page's plots need.
 type history struct {
 	Without int      `json:"without"`
 	Series  []series `json:"series"`
@@ -44,7 +44,7 @@ func (h *handler) history(w http.ResponseWriter, r *http.Request) {
 		q := series{s.Service, s.Endpoint, make([]int64, n), column(0), column(1), column(2), column(3), column(4), column(5), column(6)}
 		for j, p := range s.Points {
 			q.At[j] = p.At.UnixMilli()
-			q.Phi[j] = float32(p.Phi)
+			q.Phi[j] = float32(p.AdmitRatio)
 			q.Wanted[j] = float32(p.Wanted)
 			q.OK[j] = float32(p.OK)
 			q.Rejected[j] = float32(p.Rejected)

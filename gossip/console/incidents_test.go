@@ -11,6 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
@@ -22,8 +23,8 @@ func open(t testing.TB, m *gossip.Cluster, service, endpoint string) {
 	b := breaker.New(endpoint, breaker.Config{Service: service, Cluster: m, ConsecutiveFailures: 1})
 	clustertest.Poll(t, "a tick that sees the open breaker", func() bool {
 		_ = b.Do(t.Context(), func(context.Context) error { return errors.New("down") })
-		h := m.History(service, time.Time{}).Series
-		return len(h) == 1 && len(h[0].Points) > 0 && h[0].Points[len(h[0].Points)-1].Phi == 0
+		h := diagnostics.Of(m).History(service, time.Time{}).Series
+		return len(h) == 1 && len(h[0].Points) > 0 && h[0].Points[len(h[0].Points)-1].AdmitRatio == 0
 	})
 }
 

@@ -16,6 +16,8 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
@@ -62,21 +64,21 @@ func testJSON(t testing.TB) {
 		for _, ep := range eps {
 			fail(ep)
 		}
-		return len(m.Members()) == 3 && m.Endpoints()[0].DecidedBy == "cluster" && m.Decisions(1)[0].Phi < 1
+		return len(m.Members()) == 3 && diagnostics.Of(m).Endpoints()[0].DecidedBy == "cluster" && diagnostics.Of(m).Decisions(1)[0].AdmitRatio < 1
 	}
 	clustertest.Poll(t, "a verdict", dimmed)
 	clustertest.Poll(t, "a point of history", func() bool {
 		dimmed()
-		h := m.History("payments", time.Time{}).Series
+		h := diagnostics.Of(m).History("payments", time.Time{}).Series
 		return len(h) == 1 && len(h[0].Points) > 1
 	})
 
-	h := read[gossip.Health](t, at+"api/v1/health")
+	h := read[diagnostics.Health](t, at+"api/v1/health")
 	if h.Mode == gossip.ModeAlone || h.Members != 3 || h.Name == "" || h.Services != 2 {
 		t.Errorf("health %+v", h)
 	}
-	shown := read[[]gossip.Member](t, at+"api/v1/members")
-	same := func(a, b gossip.Member) bool {
+	shown := read[[]diagnostics.Member](t, at+"api/v1/members")
+	same := func(a diagnostics.Member, b gossip.Member) bool {
 		return a.Name == b.Name && a.Addr == b.Addr && a.Zone == b.Zone && a.Program == b.Program && a.Program != "" && a.Self == b.Self
 	}
 	if !slices.EqualFunc(shown, m.Members(), same) || len(shown) != 3 {
@@ -93,21 +95,21 @@ func testJSON(t testing.TB) {
 			t.Fatalf("%s: endpoints %+v", what, all)
 		}
 		e := all[0]
-		if e.Service != "payments" || e.Name != evil || e.DecidedBy != "cluster" || e.Retries != "none" || e.Cause != model.CauseUnresponsive || e.Fresh < 2 || e.Evidence.Failures == 0 || e.Evidence.Steward == "" {
+		if e.Service != "payments" || e.Name != evil || e.DecidedBy != "cluster" || e.Retries != "none" || e.Cause != inspect.CauseUnresponsive || e.Fresh < 2 || e.Evidence.Failures == 0 || e.Evidence.Aggregator == "" {
 			t.Errorf("%s: %+v", what, e.Endpoint)
 		}
-		if e.Load == nil || e.Load.Wanted <= 0 || e.Load.OK != 0 || e.Last == nil || e.Last.Source != model.SourceCluster || e.Last.Endpoint != evil {
+		if e.Load == nil || e.Load.Wanted <= 0 || e.Load.OK != 0 || e.Last == nil || e.Last.Source != inspect.SourceCluster || e.Last.Endpoint != evil {
 			t.Errorf("%s: load %+v, last %+v", what, e.Load, e.Last)
 		}
 		if len(e.Verdicts) != 3 {
 			t.Errorf("%s: verdicts %+v", what, e.Verdicts)
 		}
 		for _, v := range e.Verdicts {
-			if v.Steward == "" || v.State != "dim" || v.Phi >= 1 || v.Retries != "none" || !v.Fresh || v.Age < 0 {
+			if v.Aggregator == "" || v.State != "dim" || v.AdmitRatio >= 1 || v.Retries != "none" || !v.Fresh || v.Age < 0 {
 				t.Errorf("%s: verdict %+v", what, v)
 			}
 		}
-		if e := all[1]; e.Service != "search" || e.Name != "primary" || e.Phi != 1 || e.DecidedBy != "local" || e.Last == nil || e.Last.State != "open" {
+		if e := all[1]; e.Service != "search" || e.Name != "primary" || e.AdmitRatio != 1 || e.DecidedBy != "local" || e.Last == nil || e.Last.State != "open" {
 			t.Errorf("%s: %+v, last %+v", what, e.Endpoint, e.Last)
 		}
 	}
@@ -117,19 +119,19 @@ func testJSON(t testing.TB) {
 	if s.Cluster != "shop" || s.Zone != "eu" || s.Seq == 0 || time.Since(s.At) > time.Minute || len(s.Members) != 3 || s.Health.Name != h.Name || s.Overrides == nil {
 		t.Errorf("snapshot %+v", s)
 	}
-	for _, all := range [][]gossip.ServiceStatus{s.Services, read[[]gossip.ServiceStatus](t, at+"api/v1/services")} {
-		if len(all) != 2 || all[0].Service != "payments" || all[0].Cause != model.CauseUnresponsive || all[0].DecidedBy != model.SourceCluster || all[1].Cause != "" {
+	for _, all := range [][]inspect.Service{s.Services, read[[]inspect.Service](t, at+"api/v1/services")} {
+		if len(all) != 2 || all[0].Service != "payments" || all[0].Cause != inspect.CauseUnresponsive || all[0].DecidedBy != inspect.SourceCluster || all[1].Cause != "" {
 			t.Errorf("services %+v", all)
 		}
 	}
 	if len(s.Budgets) != 1 || s.Budgets[0].Service != "payments" || s.Budgets[0].Start < budget.MinClusterBurst {
 		t.Errorf("budgets %+v", s.Budgets)
 	}
-	all := read[[]gossip.Decision](t, at+"api/v1/decisions")
-	if n := len(all); n < 2 || all[n-1].Service != "search" || all[n-1].Source != model.SourceLocal || all[0].Service != "payments" || all[0].Phi >= 1 {
+	all := read[[]diagnostics.Decision](t, at+"api/v1/decisions")
+	if n := len(all); n < 2 || all[n-1].Service != "search" || all[n-1].Source != inspect.SourceLocal || all[0].Service != "payments" || all[0].AdmitRatio >= 1 {
 		t.Errorf("decisions %+v", all)
 	}
-	if some := read[[]gossip.Decision](t, at+"api/v1/decisions?service=search"); len(some) != 1 || some[0].Endpoint != "primary" {
+	if some := read[[]diagnostics.Decision](t, at+"api/v1/decisions?service=search"); len(some) != 1 || some[0].Endpoint != "primary" {
 		t.Errorf("decisions about search %+v", some)
 	}
 	past := read[history](t, at+"api/v1/history?service=payments")
@@ -222,7 +224,7 @@ func testBounds(t testing.TB) {
 	}
 	b := breaker.New("59", breaker.Config{Service: "svc-09", Cluster: m, ConsecutiveFailures: 1})
 	_ = b.Do(t.Context(), func(context.Context) error { return errors.New("down") })
-	clustertest.Poll(t, "a count of those without history", func() bool { return m.History("", time.Now()).Without == 600-256 })
+	clustertest.Poll(t, "a count of those without history", func() bool { return diagnostics.Of(m).History("", time.Now()).Without == 600-256 })
 	s := read[snapshot](t, at+"snapshot")
 	if len(s.Endpoints) != 512 || s.EndpointsLeftOut != 88 || s.HistoryWithout != 600-256 || len(s.Decisions) != 200 {
 		t.Errorf("%d endpoints and %d left out, %d without history, %d decisions", len(s.Endpoints), s.EndpointsLeftOut, s.HistoryWithout, len(s.Decisions))
@@ -233,7 +235,7 @@ func testBounds(t testing.TB) {
 	if all := read[[]endpoint](t, at+"endpoints"); len(all) != 600 {
 		t.Errorf("%d endpoints of 600", len(all))
 	}
-	if all := read[[]gossip.Decision](t, at+"decisions?service=svc-03"); len(all) != 60 {
+	if all := read[[]diagnostics.Decision](t, at+"decisions?service=svc-03"); len(all) != 60 {
 		t.Errorf("%d decisions of 60", len(all))
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // pass stands for a router that sets Request.Pattern and changes nothing else.
@@ -30,7 +30,7 @@ func TestOverrideKindsOnThePage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for k := gossip.OverrideKind(1); k.Known(); k++ {
+	for k := inspect.OverrideKind(1); k.Known(); k++ {
 		if !strings.Contains(string(page), `<option value="`+k.String()+`">`) {
 			t.Errorf("there is no option for %v", k)
 		}

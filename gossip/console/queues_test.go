@@ -12,6 +12,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -50,21 +52,19 @@ func TestQueuesInJSON(t *testing.T) {
 
 func TestQueuesInWords(t *testing.T) {
 	t.Parallel()
-	queue := func(name string, n int, reason retry.WaitReason) gossip.Queue {
-		return gossip.Queue{Service: name, Waiting: n, Reason: reason.String(), LongestWait: 2500 * time.Millisecond}
+	queue := func(name string, n int, reason inspect.WaitReason) diagnostics.Queue {
+		return diagnostics.Queue{Service: name, Waiting: n, Reason: reason.String(), LongestWait: 2500 * time.Millisecond}
 	}
-	got := inWords(t, `Object.fromEntries(input.map((q) => [q.service, say.waiting(q)]))`, []gossip.Queue{
-		queue("down", 1200, retry.WaitUnavailable),
-		queue("full", 1, retry.WaitConcurrencyLimit),
-		queue("spike", 2, retry.WaitTrafficSpike),
-		queue("429", 2, retry.WaitThrottled),
-		queue("below", 2, retry.WaitDependency),
+	got := inWords(t, `Object.fromEntries(input.map((q) => [q.service, say.waiting(q)]))`, []diagnostics.Queue{
+		queue("down", 1200, inspect.WaitUnavailable),
+		queue("full", 1, inspect.WaitConcurrencyLimit),
+		queue("429", 2, inspect.WaitThrottled),
+		queue("below", 2, inspect.WaitDependency),
 	})
 	const because, oldest = " waiting in this member's queue because ", ". The oldest has waited 2.5 s."
 	if want := map[string]string{
 		"down":  "1,200 calls are" + because + "the service is unavailable" + oldest,
 		"full":  "1 call is" + because + "the concurrency limit is reached. It has waited 2.5 s.",
-		"spike": "2 calls are" + because + "this member is throttling a traffic spike" + oldest,
 		"429":   "2 calls are" + because + "the server is rejecting requests" + oldest,
 		"below": "2 calls are" + because + "a dependency of the service is unavailable" + oldest,
 	}; !maps.Equal(got, want) {

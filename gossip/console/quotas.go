@@ -3,10 +3,8 @@ package console
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
-	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 )
 
 // quota is this member's share of an API provider's rate limit. Rates are in units per second or,
@@ -38,17 +36,10 @@ const (
 	recentWaitPeriod   = 3 * time.Second  // covers waits that begin and end between two snapshots
 )
 
-func quotas(c *gossip.Cluster) []quota {
+func quotas(c diagnostics.View) []quota {
 	all := []quota{}
-	var shares []limits.Quota
-	if member, ok := coord.As[quotaLister](c); ok {
-		shares = member.CoordQuotas()
-	}
-	var histories map[string]limits.History
-	if member, ok := coord.As[quotaHistorian](c); ok {
-		histories = member.QuotaHistories()
-	}
-	for _, q := range shares {
+	histories := c.QuotaHistories()
+	for _, q := range c.CoordQuotas() {
 		s := q.Explain(clock.Now())
 		x := quota{
 			Name: s.Name, Limit: s.Rate, Learned: s.Learned, Held: s.Limit.Held(), Level: s.Level, DecidedBy: s.By.String(), Wanted: s.Wanted, Needed: s.Needed(), Others: s.Others,
@@ -62,16 +53,4 @@ func quotas(c *gossip.Cluster) []quota {
 		all = append(all, x)
 	}
 	return all
-}
-
-// quotaHistorian is a member that knows when its quotas have last restricted a call.
-type quotaHistorian interface {
-	coord.Member
-	QuotaHistories() map[string]limits.History
-}
-
-// quotaLister is a member that lists this process's shares of quotas.
-type quotaLister interface {
-	coord.Member
-	CoordQuotas() []limits.Quota
 }

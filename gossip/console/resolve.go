@@ -5,20 +5,20 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console/internal/scope"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/monitor/labels"
 )
 
 // resolve translates the service and endpoint that an operator has typed to the names that members
 // use. A service that only other members call is accepted as typed, because this member cannot
 // know its endpoints.
-func (h *handler) resolve(kind gossip.OverrideKind, typed scope.Scope) scope.Resolution {
+func (h *handler) resolve(kind inspect.OverrideKind, typed scope.Scope) scope.Resolution {
 	known := h.knownEndpoints()
 	callsIt := slices.ContainsFunc(known, func(e scope.Endpoint) bool { return e.Service == typed.Service })
 	r := scope.Resolve(kind, typed, known)
-	if member, ok := coord.As[peerDirectory](h.c); ok && !callsIt && member.CoordPeersCall(typed.Service) {
+	if !callsIt && h.c.CoordPeersCall(typed.Service) {
 		r.Unknown = ""
 	}
 	return r
@@ -57,7 +57,7 @@ var instanceSuffix = regexp.MustCompile("-[0-9a-f]{16}$")
 
 // memberHosts returns the host names of members by IP address. The log uses them as names of pods.
 // An address with several members has no name.
-func memberHosts(members []gossip.Member) map[netip.Addr]string {
+func memberHosts(members []diagnostics.Member) map[netip.Addr]string {
 	hosts := map[netip.Addr]string{}
 	for _, m := range members {
 		at, err := netip.ParseAddrPort(m.Addr)
@@ -71,10 +71,4 @@ func memberHosts(members []gossip.Member) map[netip.Addr]string {
 		hosts[at.Addr()] = name
 	}
 	return hosts
-}
-
-// peerDirectory is a member that knows which services its peers call.
-type peerDirectory interface {
-	coord.Member
-	CoordPeersCall(service string) bool
 }

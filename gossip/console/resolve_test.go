@@ -1,7 +1,6 @@
 package console_test
 
 import (
-	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -68,17 +67,9 @@ func TestPageConfirmsUnknownName(t *testing.T) {
 	}
 }
 
-// TestEarlierMurmurctl checks what a client gets that signs the scope as typed: a question if it
-// asks first, and otherwise a warning.
-func TestEarlierMurmurctl(t *testing.T) {
+// TestOverrideForAnUnknownName checks the note about a signed override whose endpoint has another name.
+func TestOverrideForAnUnknownName(t *testing.T) {
 	_, url := signingConsole(t)
-	for endpoint, want := range map[string]string{"http://eu:80": "", "eu:80": "place the override for payments/http://eu:80", "asia": "no endpoint"} {
-		_, body := get(t, url+"/api/v1/overrides?kind=force-open&service=payments&endpoint="+endpoint)
-		var answer struct{ Question struct{ Text string } }
-		if err := json.Unmarshal([]byte(body), &answer); err != nil || !strings.Contains(answer.Question.Text, want) || (want == "") != (answer.Question.Text == "") {
-			t.Errorf("%s: %v, %s", endpoint, err, body)
-		}
-	}
 	key, _ := operatorKey(1)
 	now := time.Now()
 	signed, err := gossip.SignOverride(key, "shop", gossip.Override{

@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 const (
@@ -28,16 +31,16 @@ type snapshot struct {
 	At               time.Time              `json:"at"`
 	Cluster          string                 `json:"cluster"`
 	Zone             string                 `json:"zone"`
-	Health           gossip.Health          `json:"health"`
-	Members          []gossip.Member        `json:"members"`
+	Health           diagnostics.Health     `json:"health"`
+	Members          []diagnostics.Member   `json:"members"`
 	MembersLeftOut   int                    `json:"members_left_out"`
-	Services         []gossip.ServiceStatus `json:"services"`
+	Services         []inspect.Service      `json:"services"`
 	Endpoints        []endpoint             `json:"endpoints"`
 	EndpointsLeftOut int                    `json:"endpoints_left_out"`
-	Decisions        []gossip.Decision      `json:"decisions"`
-	Budgets          []gossip.Budget        `json:"budgets"`
-	Queues           []gossip.Queue         `json:"queues"`
-	Active           []gossip.Active        `json:"active"`
+	Decisions        []diagnostics.Decision `json:"decisions"`
+	Budgets          []diagnostics.Budget   `json:"budgets"`
+	Queues           []diagnostics.Queue    `json:"queues"`
+	Active           []model.Active         `json:"active"`
 	Quotas           []quota                `json:"quotas"`
 	overrides
 	Writable       bool              `json:"writable"`
@@ -50,13 +53,13 @@ type snapshot struct {
 
 // endpoint is an endpoint with its load, the last decision about it and the aggregators' verdicts.
 type endpoint struct {
-	gossip.Endpoint
-	Load     *load            `json:"load"`
-	Last     *gossip.Decision `json:"last"`
-	Verdicts []gossip.Verdict `json:"verdicts"`
+	diagnostics.Endpoint
+	Load     *load                 `json:"load"`
+	Last     *diagnostics.Decision `json:"last"`
+	Verdicts []diagnostics.Verdict `json:"verdicts"`
 }
 
-// load is a gossip.Point without its time.
+// load is a diagnostics.Point without its time.
 type load struct {
 	Phi      float64 `json:"phi"`
 	Wanted   float64 `json:"wanted"`
@@ -68,7 +71,7 @@ type load struct {
 }
 
 // buildSnapshot collects the member's state, and truncates long lists.
-func buildSnapshot(c *gossip.Cluster, seq uint64, now time.Time) *snapshot {
+func buildSnapshot(c diagnostics.View, seq uint64, now time.Time) *snapshot {
 	decisions := c.Decisions(allDecisions)
 	s := &snapshot{
 		Seq: seq, At: now, Cluster: c.Name(), Zone: c.Zone(), Health: c.Health(),
@@ -102,18 +105,18 @@ func buildSnapshot(c *gossip.Cluster, seq uint64, now time.Time) *snapshot {
 
 // sortKey is 0 for an endpoint that is unhealthy or restricted, and otherwise 1.
 func (e *endpoint) sortKey() int {
-	if e.Cause != "" || e.DecidedBy != "local" || e.Phi < 1 || e.OwnPathBroken || e.Breaker != "closed" || e.Pushback > 0 || e.Avoided.Share > 0 {
+	if e.Cause != "" || e.DecidedBy != "local" || e.AdmitRatio < 1 || e.OwnPathBroken || e.Breaker != "closed" || e.Pushback > 0 || e.Ejection.Share > 0 {
 		return 0
 	}
 	return 1
 }
 
 // endpoints returns the endpoints that the member uses, sorted by service and name.
-func endpoints(c *gossip.Cluster, decisions []gossip.Decision) []endpoint {
+func endpoints(c diagnostics.View, decisions []diagnostics.Decision) []endpoint {
 	type key struct{ service, endpoint string }
-	last := map[key]*gossip.Decision{}
+	last := map[key]*diagnostics.Decision{}
 	for i := range slices.Backward(decisions) { // oldest first, so that the newest stays in the map
-		if d := &decisions[i]; d.Avoided == nil { // ejections are shown in Endpoint.Ejection instead
+		if d := &decisions[i]; d.Ejection == nil { // ejections are shown in Endpoint.Ejection instead
 			last[key{d.Service, d.Endpoint}] = d
 		}
 	}
@@ -121,10 +124,10 @@ func endpoints(c *gossip.Cluster, decisions []gossip.Decision) []endpoint {
 	for _, s := range c.History("", time.Now().Add(-maxLoadAge)).Series {
 		if n := len(s.Points); n > 0 {
 			p := &s.Points[n-1]
-			loads[key{s.Service, s.Endpoint}] = &load{p.Phi, p.Wanted, p.OK, p.Failed, p.Rejected, p.Retries, p.Demand}
+			loads[key{s.Service, s.Endpoint}] = &load{p.AdmitRatio, p.Wanted, p.OK, p.Failed, p.Rejected, p.Retries, p.Demand}
 		}
 	}
-	verdicts := map[key][]gossip.Verdict{}
+	verdicts := map[key][]diagnostics.Verdict{}
 	for _, v := range c.Verdicts() {
 		k := key{v.Service, v.Endpoint}
 		verdicts[k] = append(verdicts[k], v)
@@ -139,7 +142,7 @@ func endpoints(c *gossip.Cluster, decisions []gossip.Decision) []endpoint {
 
 // snapshotCache builds and caches the snapshots that all viewers share.
 type snapshotCache struct {
-	c        *gossip.Cluster
+	c        diagnostics.View
 	writable bool // overrides may be placed here
 	signs    bool // this console signs overrides itself
 
@@ -192,7 +195,7 @@ func (h *handler) decisions(w http.ResponseWriter, r *http.Request) {
 	}
 	all := h.c.Decisions(n)
 	if service != "" {
-		all = slices.DeleteFunc(all, func(d gossip.Decision) bool { return d.Service != service })
+		all = slices.DeleteFunc(all, func(d diagnostics.Decision) bool { return d.Service != service })
 	}
 	h.json(w, list(all))
 }

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // firstScreen returns the headline, and the notice and the line of the first service.
@@ -21,57 +21,57 @@ const firstScreen = `((all) => ({
 // sorts first by name must not come before the affected one.
 func TestFirstScreen(t *testing.T) {
 	t.Parallel()
-	healthy := func(name string) gossip.Endpoint {
-		return gossip.Endpoint{Name: name, State: "closed", Breaker: "closed", Opinion: gossip.Opinion{Phi: 1, Retries: "all"}, DecidedBy: "local", RetriesDecidedBy: "local"}
+	healthy := func(name string) diagnostics.Endpoint {
+		return diagnostics.Endpoint{Name: name, State: "closed", Breaker: "closed", Opinion: diagnostics.Opinion{AdmitRatio: 1, Retries: "all"}, DecidedBy: "local", RetriesDecidedBy: "local"}
 	}
-	down := gossip.Endpoint{
-		Name: "eu", State: "dimmed", SharedBreaker: true, Breaker: "closed", Cause: model.CauseUnresponsive, Opinion: gossip.Opinion{Phi: .05, Retries: "none"},
-		DecidedBy: "cluster", RetriesDecidedBy: "cluster", Age: 2 * time.Second, Evidence: gossip.Evidence{Failures: 9, Silent: 9, Outcomes: 9, Reporters: 3},
+	down := diagnostics.Endpoint{
+		Name: "eu", State: "dimmed", SharedBreaker: true, Breaker: "closed", Cause: inspect.CauseUnresponsive, Opinion: diagnostics.Opinion{AdmitRatio: .05, Retries: "none"},
+		DecidedBy: "cluster", RetriesDecidedBy: "cluster", Age: 2 * time.Second, Evidence: inspect.Evidence{Failures: 9, TimedOut: 9, Outcomes: 9, Reporters: 3},
 	}
-	ejected := func(name string) gossip.Endpoint {
+	ejected := func(name string) diagnostics.Endpoint {
 		e := healthy(name)
-		e.Cause, e.Avoided = model.CauseSlow, gossip.Avoidance{Share: .95, Fault: model.FaultSlow, Age: time.Minute}
+		e.Cause, e.Ejection = inspect.CauseSlow, model.Avoidance{Share: .95, Fault: inspect.FaultSlow, Age: time.Minute}
 		return e
 	}
 	const explained = "eu: unresponsive, breaker open, retries off. Decided by the cluster 2.0 s ago: 9 of 9 attempts timed out; seen by 3 members."
 	for _, tt := range []struct {
 		name                  string
-		endpoints             []gossip.Endpoint
-		calls                 model.CallCounts
+		endpoints             []diagnostics.Endpoint
+		calls                 inspect.CallCounts
 		waiting               int
 		headline, notice, row string
 	}{
 		{
-			"quiet day", []gossip.Endpoint{healthy("eu")}, model.CallCounts{Succeeded: 30}, 0,
+			"quiet day", []diagnostics.Endpoint{healthy("eu")}, inspect.CallCounts{Succeeded: 30}, 0,
 			"good: ● Calls succeed, and nothing is restricted", "",
 			"auth | ● succeed | 100 % | closed | – | allowed | – | 0 | auth-1",
 		},
 		{
-			"a few failures", []gossip.Endpoint{healthy("eu")}, model.CallCounts{Succeeded: 95, Failed: 5}, 0,
+			"a few failures", []diagnostics.Endpoint{healthy("eu")}, inspect.CallCounts{Succeeded: 95, Failed: 5}, 0,
 			"warn: ▲ Some callers are affected: 5 calls to payments failed in the last half minute",
 			"warn | payments: 5 of 100 calls fail | 5 of 100 calls failed in the last 3 s.",
 			"payments | ▲ some failed | 95 % | closed | – | allowed | 40 tokens, 1.5 used/s | 0 | eu",
 		},
 		{
-			"hang", []gossip.Endpoint{down}, model.CallCounts{Failed: 30, Rejected: 28}, 12,
+			"hang", []diagnostics.Endpoint{down}, inspect.CallCounts{Failed: 30, Rejected: 28}, 12,
 			"bad: ✕ Callers are affected: calls to payments fail",
 			"bad | payments is unresponsive; calls fail | 30 of 30 calls failed in the last 3 s; 28 of them were rejected without being sent. | " + explained,
 			"payments | ✕ fail | 0 % | open | the cluster | off | 40 tokens, 1.5 used/s | 12 | none",
 		},
 		{
-			"short outage", []gossip.Endpoint{down}, model.CallCounts{Waited: 30}, 30,
+			"short outage", []diagnostics.Endpoint{down}, inspect.CallCounts{Waited: 30}, 30,
 			"warn: ▲ Callers are affected: calls to payments are delayed",
 			"warn | payments is unresponsive; calls are delayed | " + explained,
 			"payments | ▲ delayed | – | open | the cluster | off | 40 tokens, 1.5 used/s | 30 | none",
 		},
 		{
-			"working failover", []gossip.Endpoint{down, healthy("us")}, model.CallCounts{Succeeded: 30}, 0,
+			"working failover", []diagnostics.Endpoint{down, healthy("us")}, inspect.CallCounts{Succeeded: 30}, 0,
 			"info: ↷ Callers are not affected, but look at payments",
 			"info | payments: eu is unresponsive; calls go to us and succeed | 30 of 30 calls succeeded in the last 3 s. | " + explained,
 			"payments | ↷ succeed | 100 % | open at eu | the cluster | off at eu | 40 tokens, 1.5 used/s | 0 | us",
 		},
 		{
-			"bad pods", []gossip.Endpoint{ejected("a"), ejected("b"), healthy("c"), healthy("d"), healthy("e")}, model.CallCounts{Succeeded: 30}, 0,
+			"bad pods", []diagnostics.Endpoint{ejected("a"), ejected("b"), healthy("c"), healthy("d"), healthy("e")}, inspect.CallCounts{Succeeded: 30}, 0,
 			"info: ↷ Callers are not affected, but look at payments",
 			"info | payments: 2 of 5 endpoints are slow; calls go to the other endpoints and succeed | 30 of 30 calls succeeded in the last 3 s. | " +
 				"2 of 5 endpoints, such as a: slow, ejected. Ejected by this member 60 s ago. 95 % of its calls go to other endpoints.",
@@ -80,20 +80,20 @@ func TestFirstScreen(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			s := snapshot{Queues: []gossip.Queue{}, Active: []gossip.Active{}, Budgets: []gossip.Budget{{Service: "payments"}}}
-			s.Budgets[0].Fleet = coord.FleetBudget{Members: 3, Tokens: 40, RetryRate: 1.5}
-			add := func(status gossip.ServiceStatus, endpoints ...gossip.Endpoint) {
+			s := snapshot{Queues: []diagnostics.Queue{}, Active: []model.Active{}, Budgets: []diagnostics.Budget{{Service: "payments"}}}
+			s.Budgets[0].Fleet = inspect.FleetBudget{Members: 3, Tokens: 40, RetryRate: 1.5}
+			add := func(status inspect.Service, endpoints ...diagnostics.Endpoint) {
 				for _, e := range endpoints {
 					e.Service = status.Service
 					s.Endpoints = append(s.Endpoints, endpoint{Endpoint: e})
-					status.Endpoints = append(status.Endpoints, model.EndpointStatus{Name: e.Name, Cause: e.Cause, Serving: e.Cause == ""})
+					status.Endpoints = append(status.Endpoints, inspect.Endpoint{Name: e.Name, Cause: e.Cause, Serving: e.Cause == ""})
 				}
 				status.Window = 3 * time.Second
-				status.Conclude(model.FailedAttempts{})
+				model.Conclude(&status, model.FailedAttempts{})
 				s.Services = append(s.Services, status)
 			}
-			add(gossip.ServiceStatus{Service: "auth", Calls: model.CallCounts{Succeeded: 30}}, healthy("auth-1"))
-			add(gossip.ServiceStatus{Service: "payments", Calls: tt.calls, Waiting: tt.waiting}, tt.endpoints...)
+			add(inspect.Service{Service: "auth", Calls: inspect.CallCounts{Succeeded: 30}}, healthy("auth-1"))
+			add(inspect.Service{Service: "payments", Calls: tt.calls, Waiting: tt.waiting}, tt.endpoints...)
 			got := inWords(t, firstScreen, s)
 			if have, want := strings.Join([]string{got["headline"], got["notice"], got["row"]}, "\n"), strings.Join([]string{tt.headline, tt.notice, tt.row}, "\n"); have != want {
 				t.Errorf("the page says\n%s\nwant\n%s", have, want)

@@ -18,9 +18,10 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
@@ -56,8 +57,8 @@ func testRestrictionsAtFullAdmitRatio(t testing.TB) {
 	var all []endpoint
 	clustertest.WithAdvice(upstream.Resolve(m, "svc"), map[string]model.Advice{
 		"well":    {AdmitRatio: model.AdmitAll},
-		"off":     {AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster},
-		"limited": {AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio, Source: model.SourceCluster},
+		"off":     {AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone, Source: inspect.SourceCluster},
+		"limited": {AdmitRatio: model.AdmitAll, Mode: inspect.RetryRatio, Source: inspect.SourceCluster},
 		"asked":   {AdmitRatio: model.AdmitAll, PushbackUntil: clock.Now() + time.Hour},
 	}, func() { all = read[[]endpoint](t, at) })
 	for _, e := range all {
@@ -65,7 +66,7 @@ func testRestrictionsAtFullAdmitRatio(t testing.TB) {
 		if retries == "" {
 			retries = "all"
 		}
-		if e.Phi != 1 || e.Retries != retries || (e.Pushback > 0) != (e.Name == "asked") || (e.Breaker == "open") != (e.Name == "broken") {
+		if e.AdmitRatio != 1 || e.Retries != retries || (e.Pushback > 0) != (e.Name == "asked") || (e.Breaker == "open") != (e.Name == "broken") {
 			t.Errorf("%+v", e.Endpoint)
 		}
 	}
@@ -84,8 +85,8 @@ func testRestrictionsAtFullAdmitRatio(t testing.TB) {
 // TestConcurrencyLimitInWords checks how the page describes an endpoint that this member throttles.
 func TestConcurrencyLimitInWords(t *testing.T) {
 	t.Parallel()
-	got := inWords(t, `({text: [say.condition(input), say.inFlight(input), say.explanation(input, 0, 0)].join("; ")})`, gossip.Endpoint{
-		Opinion: gossip.Opinion{Phi: .6, Retries: "all"}, State: "dimmed", Cause: model.CauseOverloaded, Window: 12, UnderWay: 11, Breaker: "closed", DecidedBy: "local",
+	got := inWords(t, `({text: [say.condition(input), say.inFlight(input), say.explanation(input, 0, 0)].join("; ")})`, diagnostics.Endpoint{
+		Opinion: diagnostics.Opinion{AdmitRatio: .6, Retries: "all"}, State: "dimmed", Cause: inspect.CauseOverloaded, Limit: 12, InFlight: 11, Breaker: "closed", DecidedBy: "local",
 	})
 	if want := "overloaded, throttled to 60 %; 11, limit 12; Decided by this member: its concurrency limit is 12."; got["text"] != want {
 		t.Errorf("the page says %q, want %q", got["text"], want)
@@ -110,17 +111,17 @@ func testEjection(t testing.TB) {
 	at := serve(t, console.Handler(m, quiet)).URL + "/api/v1/"
 	s := upstream.Resolve(m, "svc")
 	s.Endpoint("alone").Join(nil).SetEjectionFunc(func(time.Duration) model.Avoidance {
-		return model.Avoidance{Share: .95, Fault: model.FaultSlow, Source: model.SourceLocal, Age: time.Minute}
+		return model.Avoidance{Share: .95, Fault: inspect.FaultSlow, Source: inspect.SourceLocal, Age: time.Minute}
 	})
 	s.Endpoint("slower").Join(nil).SetWeightFunc(func() model.Part { return .62 })
-	s.Log().Add(model.Decision{Endpoint: "led", State: "closed", Phi: 1, At: time.Now()})
-	why := model.Evidence{Steward: "web-1", Reporters: 5, Failures: 3, Outcomes: 4}
+	s.Log().Add(model.Decision{Endpoint: "led", State: "closed", AdmitRatio: 1, At: time.Now()})
+	why := inspect.Evidence{Aggregator: "web-1", Reporters: 5, Failures: 3, Outcomes: 4}
 	var all []endpoint
 	var text string
 	clustertest.WithAdvice(s, map[string]model.Advice{
 		"well":   {AdmitRatio: model.AdmitAll},
 		"slower": {AdmitRatio: model.AdmitAll},
-		"led":    {AdmitRatio: model.AdmitAll, Eject: model.RatioOf(.99), Fault: model.FaultHangs, Ejection: &model.Ejection{EjectedOn: why, EjectedAt: clock.Now() - time.Minute}},
+		"led":    {AdmitRatio: model.AdmitAll, Eject: model.RatioOf(.99), Fault: inspect.FaultHangs, Ejection: &model.Ejection{EjectedOn: why, EjectedAt: clock.Now() - time.Minute}},
 	}, func() {
 		all = read[[]endpoint](t, at+"endpoints")
 		_, text = get(t, at+"endpoints")
@@ -132,19 +133,19 @@ func testEjection(t testing.TB) {
 		t.Errorf("as JSON: %s", text)
 	}
 	for _, e := range all {
-		if e.Name == "led" && (e.Last == nil || e.Last.Avoided != nil) {
+		if e.Name == "led" && (e.Last == nil || e.Last.Ejection != nil) {
 			t.Errorf("the last decision is %+v", e.Last)
 		}
 	}
 	s.Endpoint("led").Publish(model.Advice{AdmitRatio: model.AdmitAll})
-	log := m.Decisions(100)
-	ceased := slices.IndexFunc(log, func(d gossip.Decision) bool { return d.Avoided != nil && d.Avoided.Share == 0 })
-	began := slices.IndexFunc(log, func(d gossip.Decision) bool { return d.Avoided != nil && d.Avoided.Share > 0 })
+	log := diagnostics.Of(m).Decisions(100)
+	ceased := slices.IndexFunc(log, func(d diagnostics.Decision) bool { return d.Ejection != nil && d.Ejection.Share == 0 })
+	began := slices.IndexFunc(log, func(d diagnostics.Decision) bool { return d.Ejection != nil && d.Ejection.Share > 0 })
 	if ceased < 0 || began < ceased {
 		t.Fatalf("decisions, the newest first: %+v", log)
 	}
 	log[began].Endpoint, log[ceased].Endpoint = "it begins", "it ends"
-	if got, want := inWords(t, sayAvoided, map[string]any{"endpoints": all, "decisions": []gossip.Decision{log[began], log[ceased]}}), map[string]string{
+	if got, want := inWords(t, sayAvoided, map[string]any{"endpoints": all, "decisions": []diagnostics.Decision{log[began], log[ceased]}}), map[string]string{
 		"well":      "",
 		"led":       "unresponsive, ejected: Ejected by the cluster 42 s ago: 3 of 4 attempts failed; seen by 5 members. 99 % of its calls go to other endpoints.",
 		"alone":     "slow, ejected: Ejected by this member 42 s ago. 95 % of its calls go to other endpoints.",
@@ -160,11 +161,11 @@ func testEjection(t testing.TB) {
 func TestEjectionIncidentInWords(t *testing.T) {
 	t.Parallel()
 	r := gossip.Incident{
-		FoundBy: breaker.SourceCluster, Decided: time.Now(), Evidence: gossip.Evidence{Steward: "web-1", Failures: 2, Outcomes: 2, Reporters: 4},
-		LowestPhi: 1, Retries: breaker.RetryRatio, Avoided: time.Minute, Fault: model.FaultFails, Calls: gossip.IncidentCalls{Wanted: 9, Attempts: 9, Failed: 8},
+		FoundBy: inspect.SourceCluster, Decided: time.Now(), Evidence: inspect.Evidence{Aggregator: "web-1", Failures: 2, Outcomes: 2, Reporters: 4},
+		LowestAdmitRatio: 1, Retries: inspect.RetryRatio, Ejected: time.Minute, Fault: inspect.FaultFails, Calls: inspect.IncidentCalls{Wanted: 9, Attempts: 9, Failed: 8},
 	}
 	alone := r
-	alone.FoundBy, alone.Decided, alone.Evidence, alone.Fault = breaker.SourceLocal, time.Time{}, gossip.Evidence{State: "closed"}, model.FaultHangs
+	alone.FoundBy, alone.Decided, alone.Evidence, alone.Fault = inspect.SourceLocal, time.Time{}, inspect.Evidence{State: "closed"}, inspect.FaultHangs
 	got := inWords(t, `Object.fromEntries(input.map((r) => [r.found_by, say.worst(r) + ", found by " + say.finder(r) + ": " + say.story(r)]))`, []gossip.Incident{r, alone})
 	const rest = " The endpoint was ejected for 60 s. 0 of 9 first attempts at this endpoint were rejected. It got 9 attempts, and 8 of them failed."
 	if want := map[string]string{
@@ -179,9 +180,9 @@ func TestEjectionIncidentInWords(t *testing.T) {
 // successes.
 func TestLatencyInWords(t *testing.T) {
 	t.Parallel()
-	got := inWords(t, `Object.fromEntries(input.map((e) => [e.name, say.latency(e)]))`, []gossip.Endpoint{
-		{Name: "new"}, {Name: "well", Speed: gossip.Speed{Lately: 13 * time.Millisecond, Usually: 12 * time.Millisecond}},
-		{Name: "hangs", Speed: gossip.Speed{Usually: 12 * time.Millisecond}},
+	got := inWords(t, `Object.fromEntries(input.map((e) => [e.name, say.latency(e)]))`, []diagnostics.Endpoint{
+		{Name: "new"}, {Name: "well", Speed: model.Speed{Lately: 13 * time.Millisecond, Usually: 12 * time.Millisecond}},
+		{Name: "hangs", Speed: model.Speed{Usually: 12 * time.Millisecond}},
 	})
 	if want := map[string]string{"new": "not known yet", "well": "13 ms, usually 12 ms", "hangs": "usually 12 ms"}; !maps.Equal(got, want) {
 		t.Errorf("the page says %q, want %q", got, want)
@@ -195,9 +196,9 @@ const sayKinds = `Object.fromEntries(input.map((o) => [o.id, say.kind(o)]))`
 func TestKindsInWords(t *testing.T) {
 	t.Parallel()
 	got := inWords(t, sayKinds, []map[string]string{
-		{"id": "1", "kind": "drain"}, {"id": "2", "kind": "kind-7"}, {"id": "3", "kind": "kind-7", "name": "throttle"},
+		{"id": "1", "kind": "drain"}, {"id": "2", "kind": "kind-7"},
 	})
-	if want := map[string]string{"1": "drain", "2": "kind-7, not obeyed by this member", "3": "throttle"}; !maps.Equal(got, want) {
+	if want := map[string]string{"1": "drain", "2": "kind-7, not obeyed by this member"}; !maps.Equal(got, want) {
 		t.Errorf("the page says %q, want %q", got, want)
 	}
 }
@@ -251,8 +252,8 @@ func TestLogLineInWords(t *testing.T) {
 func TestClassesInWords(t *testing.T) {
 	t.Parallel()
 	var r gossip.Incident
-	r.Calls.Refused, r.Calls.ByClass = 9300, gossip.ClassCounts{Critical: 200, Sheddable: 9100}
-	e := gossip.Endpoint{Classes: gossip.ClassShares{CriticalPlus: 1, Critical: .5}}
+	r.Calls.Refused, r.Calls.ByClass = 9300, inspect.ClassCounts{Critical: 200, Sheddable: 9100}
+	e := diagnostics.Endpoint{Classes: model.ClassShares{CriticalPlus: 1, Critical: .5}}
 	got := inWords(t, `({goes: say.classes(input.endpoint.classes), refused: say.refused(input.incident), usual: say.classes(undefined)})`, map[string]any{"endpoint": e, "incident": r})
 	if want := map[string]string{
 		"goes": "critical-plus 100 %, critical 50 %, sheddable-plus 0 %, sheddable 0 %", "refused": "9,300 (9,100 sheddable)", "usual": "",
@@ -275,7 +276,7 @@ func TestShortSpans(t *testing.T) {
 // TestClocksInWords checks that the page says when this member's clock is off.
 func TestClocksInWords(t *testing.T) {
 	t.Parallel()
-	got := inWords(t, `Object.fromEntries(Object.entries(input).map(([k, h]) => [k, say.clocks(h)]))`, map[string]gossip.Health{
+	got := inWords(t, `Object.fromEntries(Object.entries(input).map(([k, h]) => [k, say.clocks(h)]))`, map[string]diagnostics.Health{
 		"none": {}, "slow": {ClockBehind: 150 * time.Second}, "fast": {ClockBehind: -time.Minute}, "fine": {ClockBehind: -20 * time.Second},
 	})
 	const so = " of most others, so it may reject overrides, or end them too early or too late"
@@ -315,7 +316,7 @@ func TestBidiControls(t *testing.T) {
 // text itself, because it lets ages grow between two snapshots.
 func TestEvidenceInWords(t *testing.T) {
 	t.Parallel()
-	for _, e := range []gossip.Evidence{{Failures: 41, Outcomes: 60}, {Failures: 41, Silent: 40, Outcomes: 60}} {
+	for _, e := range []inspect.Evidence{{Failures: 41, Outcomes: 60}, {Failures: 41, TimedOut: 40, Outcomes: 60}} {
 		if got := inWords(t, `({why: say.why(input)})`, e)["why"]; got != e.String() {
 			t.Errorf("the page says %q, and errors say %q", got, e.String())
 		}

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
@@ -90,12 +91,8 @@ func (c *Cluster) Dim(service, endpoint string, through float64) {
 // attempts are still admitted.
 func (c *Cluster) RetriesOff(service, endpoint string) { c.set(service, endpoint, restricted()) }
 
-// Fault is the reason why an endpoint is ejected. Package breaker has constants for the values,
-// such as breaker.FaultHangs.
-type Fault = model.Fault
-
 // Avoid ejects an endpoint as an outlier: nearly all first attempts go to its siblings.
-func (c *Cluster) Avoid(service, endpoint string, fault Fault) {
+func (c *Cluster) Avoid(service, endpoint string, fault inspect.Fault) {
 	a := healthy()
 	a.Eject = model.RatioOf(.97)
 	a.Fault = fault
@@ -126,11 +123,11 @@ func healthy() model.Advice {
 
 func restricted() model.Advice {
 	return model.Advice{
-		AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, FreshVerdicts: 3, RecentlyCoordinated: true, Scripted: true,
-		Source: model.SourceCluster, AsOf: clock.Now(), Evidence: evidence(),
+		AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone, FreshVerdicts: 3, RecentlyCoordinated: true, Scripted: true,
+		Source: inspect.SourceCluster, AsOf: clock.Now(), Evidence: evidence(),
 	}
 }
 
-func evidence() model.Evidence {
-	return model.Evidence{Steward: "gossiptest", State: "dim", Reporters: 3, Failures: 45, Outcomes: 60, Window: 500 * time.Millisecond}
+func evidence() inspect.Evidence {
+	return inspect.Evidence{Aggregator: "gossiptest", State: "dim", Reporters: 3, Failures: 45, Outcomes: 60, Window: 500 * time.Millisecond}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip/gossiptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/priority"
@@ -32,7 +33,7 @@ func calls(t *testing.T, g *failover.Group, n int, fail string) (ok, refused int
 		switch {
 		case err == nil:
 			ok++
-		case errors.As(err, &open) && open.Source == breaker.SourceCluster:
+		case errors.As(err, &open) && open.Source == inspect.SourceCluster:
 			refused++
 		}
 	}

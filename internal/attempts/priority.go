@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
@@ -13,10 +14,10 @@ import (
 type Priority struct {
 	UserHash       criticality.UserHash // hash of the user for whom the calls are made; 0 if unknown
 	HashFromClient bool                 // the hash came from a client
-	Class          criticality.Class
-	HasClass       bool              // the class was set explicitly
-	MaxClass       criticality.Class // the highest class allowed: that of the request being served
-	Trusted        criticality.Class // the highest class that a server accepts from its clients
+	Class          inspect.Class
+	HasClass       bool          // the class was set explicitly
+	MaxClass       inspect.Class // the highest class allowed: that of the request being served
+	Trusted        inspect.Class // the highest class that a server accepts from its clients
 }
 
 var classes atomic.Bool

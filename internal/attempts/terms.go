@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // Terms are all the metadata that a context carries for the calls made with it. They are a single
@@ -61,7 +61,7 @@ type Pin struct{ Group, Endpoint any }
 type termsKey struct{}
 
 // defaultTerms are the Terms of a context that has none.
-var defaultTerms = Terms{CallOptions: &CallOptions{Priority: Priority{MaxClass: criticality.CriticalPlus}}}
+var defaultTerms = Terms{CallOptions: &CallOptions{Priority: Priority{MaxClass: inspect.CriticalPlus}}}
 
 // Of returns the Terms of a context. They are never nil. Do not change them.
 func Of(ctx context.Context) *Terms {
@@ -126,7 +126,7 @@ func (t *Terms) MaxAttempts(configured int) int {
 }
 
 // Sheddable reports whether the calls are of a class that is shed first, and never waits.
-func (t *Terms) Sheddable() bool { return t.Priority.Class > criticality.Critical }
+func (t *Terms) Sheddable() bool { return t.Priority.Class > inspect.Critical }
 
 // Impatient reports whether the call fails fast, or is sheddable.
 func (t *Terms) Impatient() bool { return t.FailFast || t.Sheddable() }

@@ -55,8 +55,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // MaxEndpoints is the largest number of endpoints. Sets of endpoints are kept as bits of a
@@ -102,7 +102,7 @@ type View interface {
 	// endpoint.
 	Unreachable(endpoint int) bool
 	// Retries returns which retries the endpoint accepts: none while its breaker is open.
-	Retries(endpoint int) coord.Mode
+	Retries(endpoint int) inspect.RetryMode
 	// RetriesPaused reports whether the endpoint has requested a pause in retries.
 	RetriesPaused(endpoint int) bool
 	// Restricted reports whether this process or the cluster restricts calls to the endpoint.
@@ -238,7 +238,7 @@ func (t *Table) retry(v View, tried uint64, tryEjected bool) (endpoint int, ok b
 			for left != 0 {
 				i := t.choose(v, left)
 				left &^= 1 << i
-				if v.Retries(i) != coord.RetryNone {
+				if v.Retries(i) != inspect.RetryNone {
 					avoidEjected := pass.tried || !tryEjected
 					impaired := v.RetriesPaused(i) || avoidEjected && v.EjectedShare(i) > 0
 					if impaired == pass.impaired {
@@ -264,7 +264,7 @@ func (t *Table) retry(v View, tried uint64, tryEjected bool) (endpoint int, ok b
 // allRefuse reports whether no endpoint in set accepts retries.
 func allRefuse(v View, set uint64) bool {
 	for ; set != 0; set &= set - 1 {
-		if v.Retries(bits.TrailingZeros64(set)) != coord.RetryNone {
+		if v.Retries(bits.TrailingZeros64(set)) != inspect.RetryNone {
 			return false
 		}
 	}

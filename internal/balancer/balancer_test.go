@@ -10,8 +10,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
@@ -49,11 +49,11 @@ func (k *known) Rand() float64 {
 	return k.rand()
 }
 
-func (k *known) Retries(i int) coord.Mode {
+func (k *known) Retries(i int) inspect.RetryMode {
 	if k.off&(1<<i) != 0 {
-		return coord.RetryNone
+		return inspect.RetryNone
 	}
-	return coord.RetryAll
+	return inspect.RetryAll
 }
 
 func (k *known) RecentLatency(int) float64        { return 1 }

@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
@@ -62,7 +62,7 @@ func happen(c *Picker, t *Table, v View, what rune) Step {
 	switch what {
 	case 'r', 'd':
 		if what == 'd' {
-			return c.Refused(t, v, Refusal{By: model.SourceCluster})
+			return c.Refused(t, v, Refusal{By: inspect.SourceCluster})
 		}
 		return c.Refused(t, v, Refusal{})
 	case 'w':
@@ -140,13 +140,13 @@ func TestFailoverRetries(t *testing.T) {
 // cluster, and by an operator or this process if some are still admitted.
 func TestThrottledRefusals(t *testing.T) {
 	for r, want := range map[Refusal]bool{
-		{}:                                        false,
-		{By: model.SourceLocal, Partial: true}:    true, // without a cluster
-		{By: model.SourceCluster}:                 true,
-		{By: model.SourceCluster, Partial: true}:  true,
-		{By: model.SourceCluster, Retry: true}:    false,
-		{By: model.SourceOperator}:                false,
-		{By: model.SourceOperator, Partial: true}: true,
+		{}:                                       false,
+		{By: inspect.SourceLocal, Partial: true}: true, // without a cluster
+		{By: inspect.SourceCluster}:              true,
+		{By: inspect.SourceCluster, Partial: true}:  true,
+		{By: inspect.SourceCluster, Retry: true}:    false,
+		{By: inspect.SourceOperator}:                false,
+		{By: inspect.SourceOperator, Partial: true}: true,
 	} {
 		if r.Throttled() != want {
 			t.Errorf("%+v: %v", r, !want)

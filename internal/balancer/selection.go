@@ -4,7 +4,7 @@ import (
 	"math/bits"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // selection tracks which endpoints a call has used, and finds the next one. Picker decides which of
@@ -30,7 +30,7 @@ func (s *selection) hasHealthySibling(t *Table, v View) bool {
 		return false
 	}
 	for left := t.preferredSet &^ (t.off | s.tried | 1<<s.at); left != 0; left &= left - 1 {
-		if i := bits.TrailingZeros64(left); v.Clean(i) && v.EjectedShare(i) == 0 && v.Retries(i) == coord.RetryAll {
+		if i := bits.TrailingZeros64(left); v.Clean(i) && v.EjectedShare(i) == 0 && v.Retries(i) == inspect.RetryAll {
 			return true
 		}
 	}
@@ -40,7 +40,7 @@ func (s *selection) hasHealthySibling(t *Table, v View) bool {
 // impaired reports whether the current endpoint is restricted or its breaker is open, so that a
 // failure there is no chance.
 func (s *selection) impaired(v View) bool {
-	return v.Restricted(s.at) || v.Retries(s.at) == coord.RetryNone
+	return v.Restricted(s.at) || v.Retries(s.at) == inspect.RetryNone
 }
 
 // startSpillover returns an iterator over the endpoints that may accept a diverted call; see rule

@@ -4,7 +4,7 @@ import (
 	"math"
 	"math/bits"
 
-	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // roundsPerOffset is the number of rounds after which the round robin starts at another endpoint.
@@ -83,7 +83,7 @@ func (t *Table) lessBusy(v View, set uint64, one int, sum float64) int {
 
 // takesMovedCalls reports whether an endpoint is healthy enough to get calls that were drawn for another.
 func takesMovedCalls(v View, endpoint int) bool {
-	return v.Clean(endpoint) && v.EjectedShare(endpoint) == 0 && v.Retries(endpoint) == coord.RetryAll
+	return v.Clean(endpoint) && v.EjectedShare(endpoint) == 0 && v.Retries(endpoint) == inspect.RetryAll
 }
 
 // notEjected returns the endpoints in set that are not ejected.

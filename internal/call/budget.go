@@ -6,11 +6,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
-	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
 const (
@@ -43,7 +43,7 @@ func (b *Budget) Core() *budget.Budget {
 
 // Earn reports the first attempt of a call, which earns a fraction of a token. If the call is made
 // within another retry, it costs a token instead: to the endpoint it is a retry too.
-func (b *Budget) Earn(c *Count, mode coord.Mode, inRetry bool) {
+func (b *Budget) Earn(c *Count, mode inspect.RetryMode, inRetry bool) {
 	switch {
 	case b == nil || !c.Earns():
 	case inRetry:
@@ -96,7 +96,7 @@ func (b *Budget) borrow(ctx context.Context, want budget.Retry, limit time.Durat
 // Wanted describes the retry that a token is needed for. nested says that the call is made within
 // another retry.
 func (s *State) Wanted(v *View, nested bool) budget.Retry {
-	return budget.Retry{Mode: min(v.Mode, coord.RetryRatio), Nested: nested, Failover: v.Failover, AfterTimeout: s.Last.TimedOut || s.Last.Late}
+	return budget.Retry{Mode: min(v.Mode, inspect.RetryRatio), Nested: nested, Failover: v.Failover, AfterTimeout: s.Last.TimedOut || s.Last.Late}
 }
 
 // Pay takes the token for a retry from the local bucket. If it has none, Pay sets Denied. It
@@ -111,7 +111,7 @@ func (s *State) Pay(now time.Duration, b *budget.Budget, want budget.Retry, rand
 	if !ok {
 		s.Denied = ErrBudgetExhausted
 		if s.Reason == 0 && s.mayBeLost { // So many requests were lost that they are an outage's backlog.
-			s.Reason = waitqueue.Unavailable
+			s.Reason = inspect.WaitUnavailable
 		}
 		return b.Pooled()
 	}
@@ -143,7 +143,7 @@ func (l *Loop) payAtOnce(ctx context.Context, v *View, held time.Duration) bool 
 // is paid for. held is how long the call has waited for one before.
 func (l *Loop) payFromFleet(ctx context.Context, v *View, held time.Duration) bool {
 	if b := l.Policy.Budget; l.Denied != nil {
-		if b.InOutage() || b.Shared.Mode() == coord.RetryNone {
+		if b.InOutage() || b.Shared.Mode() == inspect.RetryNone {
 			l.Denied, l.Deferable = ErrRetriesOff, false
 			return false
 		}
@@ -163,7 +163,7 @@ func (l *Loop) payFromFleet(ctx context.Context, v *View, held time.Duration) bo
 		held += clock.Now() - began
 	}
 	if l.Token.Source() == budget.Borrowed {
-		l.notify(ctx, coord.DecisionTokenGranted, v.Endpoint, held)
+		l.notify(ctx, inspect.DecisionTokenGranted, v.Endpoint, held)
 	}
 	return true
 }
@@ -198,26 +198,26 @@ func (l *Loop) reportWithheld(ctx context.Context, why error, v *View, held time
 		b.Shared.Denied(v.Endpoint)
 		if b.Pooled() {
 			b.Deny(l.Wanted(v, l.Terms.InRetry()))
-			l.notify(ctx, coord.DecisionTokenDenied, v.Endpoint, held)
+			l.notify(ctx, inspect.DecisionTokenDenied, v.Endpoint, held)
 		}
 	case why == ErrRetriesOff:
-		l.notify(ctx, coord.DecisionRetriesOff, v.Endpoint, held)
+		l.notify(ctx, inspect.DecisionRetriesOff, v.Endpoint, held)
 	case errors.Is(why, v.Off): // the endpoint accepts no retries
 		b.Shared.Held(v.Endpoint)
 	}
 }
 
 // notify calls the hook for a decision of the cluster about the endpoint.
-func (l *Loop) notify(ctx context.Context, kind coord.DecisionKind, endpoint string, wait time.Duration) {
+func (l *Loop) notify(ctx context.Context, kind inspect.DecisionKind, endpoint string, wait time.Duration) {
 	h, b := l.Policy.OnDecided, l.Policy.Budget
 	if h == nil || b == nil {
 		return
 	}
-	var d coord.Decision
-	if kind == coord.DecisionTokenGranted || kind == coord.DecisionTokenDenied {
+	var d inspect.Decision
+	if kind == inspect.DecisionTokenGranted || kind == inspect.DecisionTokenDenied {
 		d.Fleet, _, _ = b.FleetStats(clock.Now())
 		d.Age, d.Reporters = d.Fleet.Age, d.Fleet.Members
-	} else if d = b.Coordinator.Explain(endpoint); d.Endpoint == "" && kind == coord.DecisionRetriesOff {
+	} else if d = b.Coordinator.Explain(endpoint); d.Endpoint == "" && kind == inspect.DecisionRetriesOff {
 		return // the decision was local
 	}
 	d.Kind = kind

@@ -4,11 +4,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
-	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
 // fakeCluster is the cluster of a budget. It logs what it is told.
@@ -16,7 +16,7 @@ type fakeCluster struct {
 	coord.Service
 	coord.Coordinator
 	size       coord.ClusterSize
-	mode       coord.Mode
+	mode       inspect.RetryMode
 	began      time.Duration
 	downFor    time.Duration // The shared breakers are open for this long.
 	operator   bool
@@ -28,14 +28,14 @@ type fakeCluster struct {
 func (c *fakeCluster) age() time.Duration              { return clock.Now() - c.began }
 func (c *fakeCluster) note(event string)               { c.log = append(c.log, event) }
 func (c *fakeCluster) ClusterSize() *coord.ClusterSize { return &c.size }
-func (c *fakeCluster) Mode() coord.Mode                { return c.mode }
+func (c *fakeCluster) Mode() inspect.RetryMode         { return c.mode }
 func (c *fakeCluster) Held(string)                     { c.note("held") }
 func (c *fakeCluster) Denied(string)                   { c.note("denied") }
 func (c *fakeCluster) Deny(budget.Tokens)              { c.note("shortage") }
 func (c *fakeCluster) Outage() (time.Duration, bool)   { return c.began, c.age() < c.downFor }
 
-func (c *fakeCluster) Explain(endpoint string) coord.Decision {
-	return coord.Decision{Endpoint: endpoint, Operator: c.operator, Reporters: 3}
+func (c *fakeCluster) Explain(endpoint string) inspect.Decision {
+	return inspect.Decision{Endpoint: endpoint, Operator: c.operator, Reporters: 3}
 }
 
 func (c *fakeCluster) Borrow(time.Duration, budget.Tokens) bool { return c.age() >= c.grantAfter }
@@ -49,8 +49,8 @@ func (c *fakeCluster) Request(time.Duration, budget.Tokens) <-chan struct{} {
 	return responded
 }
 
-func (c *fakeCluster) Stats(time.Duration) (f coord.FleetBudget, asked, short uint64) {
-	return coord.FleetBudget{Members: 3}, 0, 0
+func (c *fakeCluster) Stats(time.Duration) (f inspect.FleetBudget, asked, short uint64) {
+	return inspect.FleetBudget{Members: 3}, 0, 0
 }
 
 func newBudget(r budget.Rules) (*Budget, *fakeCluster) {
@@ -70,15 +70,15 @@ func TestPay(t *testing.T) {
 		at     Condition
 		want   bool
 		denied error
-		reason waitqueue.Reason
+		reason inspect.WaitReason
 	}{
 		{name: "a local token", burst: 1, last: timedOut, want: true},
 		{name: "no token", burst: -1, last: unknown, denied: ErrBudgetExhausted},
 		{name: "the fleet may still pay", burst: -1, pooled: true, last: unknown, want: true, denied: ErrBudgetExhausted},
-		{name: "a lost request joins the backlog", burst: -1, last: timedOut, denied: ErrBudgetExhausted, reason: waitqueue.Unavailable},
+		{name: "a lost request joins the backlog", burst: -1, last: timedOut, denied: ErrBudgetExhausted, reason: inspect.WaitUnavailable},
 		{name: "a long poll is not lost", burst: -1, last: timedOut, limits: Limits{LongPoll: true}, denied: ErrBudgetExhausted},
 		{name: "waiting would change nothing", burst: -1, last: timedOut, at: Condition{Settled: true}, denied: ErrBudgetExhausted},
-		{name: "another reason stays", burst: -1, last: timedOut, at: Condition{Overloaded: true}, denied: ErrBudgetExhausted, reason: waitqueue.Limited},
+		{name: "another reason stays", burst: -1, last: timedOut, at: Condition{Overloaded: true}, denied: ErrBudgetExhausted, reason: inspect.WaitConcurrencyLimit},
 	} {
 		b, c := newBudget(budget.Rules{Burst: tc.burst})
 		if tc.pooled {
@@ -124,7 +124,7 @@ func TestACallEarnsOnce(t *testing.T) {
 		b, _ := newBudget(budget.Rules{Ratio: 0.25, Burst: -1})
 		var c Count
 		for range 2 {
-			b.Earn(&c, coord.RetryAll, inRetry)
+			b.Earn(&c, inspect.RetryAll, inRetry)
 			if got := b.Balance().Float(); got != want {
 				t.Errorf("within a retry %v: the balance is %v, want %v", inRetry, got, want)
 			}

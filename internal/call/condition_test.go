@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
@@ -85,7 +86,7 @@ func TestConditionReportsTheFacts(t *testing.T) {
 		{"the fleet pauses", func(f *facts) { f.Advice.PushbackUntil = now + sec }, Condition{Pushback: sec}},
 		{"the cluster restricts calls", func(f *facts) { f.Advice.FreshVerdicts = 2 }, Condition{Overloaded: true}},
 		{"the cluster admits all calls", func(f *facts) { f.Advice.FreshVerdicts, f.Advice.AdmitRatio = 2, model.AdmitAll }, Condition{Accepts: true}},
-		{"an operator stops retries", func(f *facts) { f.Advice.RetriesOff = new(model.Override) }, Condition{RetriesOff: true}},
+		{"an operator stops retries", func(f *facts) { f.Advice.RetriesOff = new(inspect.Override) }, Condition{RetriesOff: true}},
 		{"a test has set the state", func(f *facts) { f.Advice.Scripted = true }, Condition{Settled: true}},
 	} {
 		f := facts{Now: now, Advice: &model.Advice{}, Summary: evidence.Summary{Failed: true}}

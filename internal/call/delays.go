@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/backoff"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
@@ -67,7 +68,7 @@ func retryDelay(l *Limits, s *State, v *View) (time.Duration, error) {
 	// The shared breaker may have closed by the end of a delay that the program or the server has set.
 	explicitDelay := d.RetryAfter > 0 || max(l.Backoff.Base, l.Backoff.Min) > backoff.DefaultBaseDelay && !l.Queue
 	mayOutlastOutage := v.Down && explicitDelay
-	if v.Mode == coord.RetryNone && !mayOutlastOutage {
+	if v.Mode == inspect.RetryNone && !mayOutlastOutage {
 		return 0, cmp.Or(v.Off, ErrRetriesOff)
 	}
 	u := v.random(0)
@@ -102,7 +103,7 @@ func fitsCloseGrace(l *Limits, s *State, delay time.Duration) bool {
 
 // scheduleEnd returns when the call's own attempts and delays would have ended.
 func (s *State) scheduleEnd(l *Limits) time.Duration {
-	hangs := s.Reason == waitqueue.Unavailable && (s.At.MissingResponses || s.Rejection.Partial)
+	hangs := s.Reason == inspect.WaitUnavailable && (s.At.MissingResponses || s.Rejection.Partial)
 	switch {
 	case s.Last.TimedOut: // that attempt has had its time
 		return s.began + l.Wait + max(l.HangWait-l.Timeout, 0)
@@ -138,7 +139,7 @@ func rejectionDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 	if v.Endpoints > 0 || l.Wait <= 0 {
 		return 0, false // It has a queue, or no schedule.
 	}
-	if !s.rejected() || s.Reason != waitqueue.Unavailable {
+	if !s.rejected() || s.Reason != inspect.WaitUnavailable {
 		return 0, false
 	}
 	if v.Now+s.openFor > s.began+l.Wait {

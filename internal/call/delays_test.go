@@ -4,9 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/retry/backoff"
-	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
 func TestFinalPause(t *testing.T) {
@@ -64,10 +63,10 @@ func TestRetryDelay(t *testing.T) {
 }
 
 func TestWhyARetryIsWithheld(t *testing.T) {
-	down := func(x *scene) { x.v.Down, x.v.Mode = true, coord.RetryNone }
+	down := func(x *scene) { x.v.Down, x.v.Mode = true, inspect.RetryNone }
 	rules[error]{
-		{"retries are off", func(x *scene) { x.v.Mode, x.s.Last.Pause = coord.RetryNone, sec }, ErrRetriesOff},
-		{"the endpoint says why", func(x *scene) { x.v.Mode, x.v.Off = coord.RetryNone, errAttempt }, errAttempt},
+		{"retries are off", func(x *scene) { x.v.Mode, x.s.Last.Pause = inspect.RetryNone, sec }, ErrRetriesOff},
+		{"the endpoint says why", func(x *scene) { x.v.Mode, x.v.Off = inspect.RetryNone, errAttempt }, errAttempt},
 		{"a shared outage", down, ErrRetriesOff},
 		{"Retry-After may outlast it", func(x *scene) { down(x); x.s.Last.Pause = sec }, nil},
 		{"BaseDelay may outlast it", func(x *scene) { down(x); x.l.Backoff.Base = sec }, nil},
@@ -88,7 +87,7 @@ func TestLengthOfTheSchedule(t *testing.T) {
 		{"with the timeouts in a hang", func(x *scene) { x.s.At.MissingResponses = true }, 5 * sec},
 		{"the same after a partial rejection", func(x *scene) { x.s.Rejection.Partial = true }, 5 * sec},
 		{"no timeouts to add", func(x *scene) { x.s.At.MissingResponses, x.l.Timeout = true, 0 }, 2 * sec},
-		{"a busy endpoint does not hang", func(x *scene) { x.s.At.MissingResponses, x.s.Reason = true, waitqueue.Limited }, 2 * sec},
+		{"a busy endpoint does not hang", func(x *scene) { x.s.At.MissingResponses, x.s.Reason = true, inspect.WaitConcurrencyLimit }, 2 * sec},
 		{"less the timeout that has passed", func(x *scene) { x.s.Last = timedOut }, 4 * sec},
 	}.check(t, newScene(Limits{Wait: 2 * sec, HangWait: 3 * sec, Timeout: sec}, open), func(x *scene) time.Duration { return x.s.scheduleEnd(&x.l) - now })
 }

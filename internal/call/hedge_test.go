@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/quantile"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
@@ -110,7 +110,7 @@ func TestWhenAHedgeIsSent(t *testing.T) {
 		{name: "an unknown latency", want: never},
 		{name: "too few samples", hedge: Hedge{Tail: tail(1, sec)}, want: never},
 		{name: "at least a millisecond", hedge: Hedge{Tail: tail(200, time.Microsecond)}, want: ms},
-		{name: "retries are restricted", hedge: Hedge{Delay: sec}, route: Route{Mode: coord.RetryRatio}, want: never},
+		{name: "retries are restricted", hedge: Hedge{Delay: sec}, route: Route{Mode: inspect.RetryRatio}, want: never},
 		{name: "the fleet pauses", hedge: Hedge{Delay: sec}, route: Route{Pushback: sec}, want: never},
 		{name: "no time for a response", hedge: Hedge{Delay: sec}, route: Route{Latency: time.Minute}, want: never},
 		{name: "no token", hedge: Hedge{Delay: sec}, noToken: true, want: never},

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
 
@@ -199,7 +199,7 @@ func (r *race) hedge(ctx context.Context, to func() Route, run runner) {
 // pay takes a token for the hedge. It returns false if the hedge must not be sent or cannot
 // be paid for.
 func (r *race) pay(ctx context.Context, to Route) (budget.Token, bool) {
-	if to.Mode != coord.RetryAll || to.Pushback > 0 {
+	if to.Mode != inspect.RetryAll || to.Pushback > 0 {
 		return budget.Token{}, false // The endpoint must get no extra load.
 	}
 	if ctx.Err() != nil || !HasTime(ctx, to.Latency) {

@@ -3,15 +3,15 @@ package call
 import (
 	"testing"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 func TestWhenACallMakesItsLastResort(t *testing.T) {
 	limited := attempts.Result{Err: errAttempt, Kind: attempts.Throttled, Repeat: true}
-	noRetry := func(x *scene) { x.v.Mode = coord.RetryNone }
+	noRetry := func(x *scene) { x.v.Mode = inspect.RetryNone }
 	base := newScene(Limits{}, limited)
-	base.v.Next, base.v.Mode, base.v.LastResort = Again, coord.RetryAll, true
+	base.v.Next, base.v.Mode, base.v.LastResort = Again, inspect.RetryAll, true
 	rules[bool]{
 		{"not while it can retry", unchanged, false},
 		{"when it cannot", noRetry, true},

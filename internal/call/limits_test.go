@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/model/criticality"
 	"github.com/murmuration-go/murmuration/internal/retry/backoff"
 )
 
@@ -61,7 +61,7 @@ func TestSettingsAndOptionsReachTheLimits(t *testing.T) {
 		{"by default the queue is free", Settings{}, options{}, func(l Limits) bool { return !l.FixedBudget && !l.Unrepeatable }},
 		{"one attempt is unrepeatable", Settings{}, options{Attempts: 1}, func(l Limits) bool { return l.Unrepeatable }},
 		{"options are passed on", Settings{}, options{LongPoll: true, WaitForReady: true}, func(l Limits) bool { return l.LongPoll && l.WaitForReady }},
-		{"a sheddable call does not queue", Settings{}, options{Priority: attempts.Priority{Class: criticality.Sheddable}}, func(l Limits) bool { return !l.Queue && l.Class == int(criticality.Sheddable) }},
+		{"a sheddable call does not queue", Settings{}, options{Priority: attempts.Priority{Class: inspect.Sheddable}}, func(l Limits) bool { return !l.Queue && l.Class == int(inspect.Sheddable) }},
 		{"a call without a timeout waits for a slow server", Settings{}, options{}, func(l Limits) bool { return l.Untimed == 30*sec && l.SlotWait > time.Hour }},
 		{"unless waiting is off", Settings{MaxWait: -1}, options{}, func(l Limits) bool { return l.Untimed == 0 }},
 		{"a slot is worth all timeouts and delays", Settings{MaxAttempts: 2, Timeout: 2 * sec, Backoff: backoff.Backoff{Base: sec}}, options{}, func(l Limits) bool { return l.SlotWait == 5*sec && l.Untimed == 0 }},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/random"
@@ -22,8 +23,8 @@ type Policy struct {
 
 	// The hooks of retry.Hooks; each may be nil.
 	OnWait    func(ctx context.Context, service string, attempt int, err error, wait time.Duration)
-	OnQueued  func(ctx context.Context, service string, w waitqueue.Wait)
-	OnDecided func(ctx context.Context, d coord.Decision)
+	OnQueued  func(ctx context.Context, service string, w inspect.QueueWait)
+	OnDecided func(ctx context.Context, d inspect.Decision)
 
 	Queue  func() *waitqueue.Queue // creates the queue if necessary; nil without Settings.HasQueue
 	Closed <-chan struct{}         // closed with the client; may be nil
@@ -65,9 +66,9 @@ type Loop struct {
 	Policy *Policy
 	Terms  *attempts.Terms
 
-	Place  *waitqueue.Call // in the queue; nil until the queue learns of the call
-	Waited waitqueue.Wait  // all its time in the queue, with the reason for the last wait
-	Stop   error           // why there is no further attempt; nil if the last error says it
+	Place  *waitqueue.Call   // in the queue; nil until the queue learns of the call
+	Waited inspect.QueueWait // all its time in the queue, with the reason for the last wait
+	Stop   error             // why there is no further attempt; nil if the last error says it
 
 	interrupted bool // the caller has given up during a wait
 }
@@ -121,7 +122,7 @@ func (l *Loop) Next(ctx context.Context, now time.Duration, look func(), onJoin 
 			l.reportWithheld(ctx, step.Stop, v, held)
 			due = l.keepTrying(ctx, &step, look)
 		case LastResort:
-			v.Mode, v.Failover = coord.RetryAll, true
+			v.Mode, v.Failover = inspect.RetryAll, true
 			due = !l.Limits.FixedBudget || l.payAtOnce(ctx, v, 0)
 			l.usedLastResort = true
 		case Move:
@@ -159,7 +160,7 @@ func (l *Loop) awaitRetry(ctx context.Context, step *Step, v *View) bool {
 	}
 	// The hook is told only if the fleet pauses for longer than the server has asked of this call.
 	if v.Pushback > l.Last.Pause {
-		l.notify(ctx, coord.DecisionSharedPause, v.Endpoint, step.Delay)
+		l.notify(ctx, inspect.DecisionSharedPause, v.Endpoint, step.Delay)
 	}
 	if !l.wait(ctx, step, nil) {
 		return false
@@ -175,7 +176,7 @@ func (l *Loop) awaitRelease(ctx context.Context, step *Step, v *View, onJoin fun
 	if l.ResendIsFree(&l.Limits, l.Place.ProbesOutage()) {
 		return true
 	}
-	v.Mode = coord.RetryAll // The queue has paced the attempt.
+	v.Mode = inspect.RetryAll // The queue has paced the attempt.
 	paid := l.payAtOnce(ctx, v, 0)
 	if !paid {
 		l.ResendDenied(&l.Limits)
@@ -191,12 +192,12 @@ func (l *Loop) resume(ctx context.Context, look func(), wasDown bool, held time.
 		return false
 	}
 	if wasDown {
-		l.notify(ctx, coord.DecisionOutageWait, "", held)
+		l.notify(ctx, inspect.DecisionOutageWait, "", held)
 	}
 	if l.Sent == 0 {
 		return true // This is still the first attempt.
 	}
-	if v.Mode == coord.RetryNone {
+	if v.Mode == inspect.RetryNone {
 		return false
 	}
 	return l.payAtOnce(ctx, v, held)
@@ -225,7 +226,7 @@ func (l *Loop) keepTrying(ctx context.Context, step *Step, look func()) bool {
 // call goes on only if a breaker paces it, or if it can claim the probe of this process.
 func (l *Loop) mayKeepTrying(v *View) bool {
 	if !v.Down {
-		return l.Sent == 0 || v.Mode != coord.RetryNone
+		return l.Sent == 0 || v.Mode != inspect.RetryNone
 	}
 	if l.rejected() {
 		return true
@@ -237,7 +238,7 @@ func (l *Loop) mayKeepTrying(v *View) bool {
 // that it has spent in Hold steps.
 func (l *Loop) fail(ctx context.Context, step *Step, v *View, held time.Duration) {
 	if held > 0 && v.Down {
-		l.notify(ctx, coord.DecisionOutageWait, "", held)
+		l.notify(ctx, inspect.DecisionOutageWait, "", held)
 	}
 	stop := step.Stop
 	if stop == nil {

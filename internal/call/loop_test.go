@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/backoff"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -29,12 +29,12 @@ type driver struct {
 	decisionWait time.Duration
 }
 
-var decisionNames = map[coord.DecisionKind]string{
-	coord.DecisionTokenGranted: "TokenGranted",
-	coord.DecisionTokenDenied:  "TokenDenied",
-	coord.DecisionRetriesOff:   "RetriesOff",
-	coord.DecisionSharedPause:  "SharedPause",
-	coord.DecisionOutageWait:   "OutageWait",
+var decisionNames = map[inspect.DecisionKind]string{
+	inspect.DecisionTokenGranted: "TokenGranted",
+	inspect.DecisionTokenDenied:  "TokenDenied",
+	inspect.DecisionRetriesOff:   "RetriesOff",
+	inspect.DecisionSharedPause:  "SharedPause",
+	inspect.DecisionOutageWait:   "OutageWait",
 }
 
 func newDriver(t *testing.T, s Settings, r budget.Rules, result attempts.Result) *driver {
@@ -45,13 +45,13 @@ func newDriver(t *testing.T, s Settings, r budget.Rules, result attempts.Result)
 		Settings: s, Service: "svc", Budget: b,
 		Queue:  func() *waitqueue.Queue { return d.queue },
 		OnWait: func(context.Context, string, int, error, time.Duration) { c.note("OnWait") },
-		OnQueued: func(_ context.Context, _ string, w waitqueue.Wait) {
+		OnQueued: func(_ context.Context, _ string, w inspect.QueueWait) {
 			c.note("OnQueued")
-			if want := (waitqueue.Wait{Reason: d.Reason, Duration: c.age()}); w != want || d.Waited != want {
+			if want := (inspect.QueueWait{Reason: d.Reason, Duration: c.age()}); w != want || d.Waited != want {
 				t.Errorf("the hook got %v and the call %v, want %v", w, d.Waited, want)
 			}
 		},
-		OnDecided: func(_ context.Context, got coord.Decision) {
+		OnDecided: func(_ context.Context, got inspect.Decision) {
 			c.note(decisionNames[got.Kind])
 			d.decided, d.decisionWait = true, got.Wait
 			if got.Service != "svc" || got.Reporters != 3 {
@@ -72,7 +72,7 @@ func (d *driver) next() Action {
 	look := func() {
 		d.View.Route, d.View.Closed = d.route, d.policy.isClosed()
 		if d.policy.Budget != nil && d.policy.Budget.InOutage() {
-			d.View.Mode = coord.RetryNone
+			d.View.Mode = inspect.RetryNone
 		}
 		if d.result.Ran() {
 			d.View.Next = Again
@@ -193,11 +193,11 @@ func TestNextRetries(t *testing.T) {
 			do: Fail, stop: ErrClosed, from: 2 * sec, to: 2500 * ms, log: "OnWait"},
 		{name: "the fleet pauses", result: unknown, setup: func(d *driver) { d.route.Pushback = sec },
 			do: Retry, from: sec, to: 1500 * ms, spent: 1, log: "SharedPause OnWait"},
-		{name: "the cluster stops retries", result: unknown, setup: func(d *driver) { d.route.Mode = coord.RetryNone },
+		{name: "the cluster stops retries", result: unknown, setup: func(d *driver) { d.route.Mode = inspect.RetryNone },
 			do: Fail, stop: ErrRetriesOff, log: "RetriesOff"},
-		{name: "a local decision is not reported", result: unknown, setup: func(d *driver) { d.route = Route{Mode: coord.RetryNone} },
+		{name: "a local decision is not reported", result: unknown, setup: func(d *driver) { d.route = Route{Mode: inspect.RetryNone} },
 			do: Fail, stop: ErrRetriesOff},
-		{name: "a breaker stops retries", result: unknown, setup: func(d *driver) { d.route.Mode, d.route.Off = coord.RetryNone, rejectionError{} },
+		{name: "a breaker stops retries", result: unknown, setup: func(d *driver) { d.route.Mode, d.route.Off = inspect.RetryNone, rejectionError{} },
 			do: Fail, stop: rejectionError{}, log: "held"},
 	})
 }
@@ -214,7 +214,7 @@ func TestNextAsksTheFleet(t *testing.T) {
 			do: Hold, from: sec, to: 1150 * ms, spent: 1, log: "OnWait TokenGranted"},
 		{name: "for up to 1.5 s", result: unknown, setup: func(d *driver) { d.pool(); d.denies = true },
 			do: Fail, stop: ErrBudgetExhausted, from: 1350 * ms, to: 1500 * ms, log: "OnWait denied shortage TokenDenied"},
-		{name: "retries end during the backoff", result: unknown, setup: func(d *driver) { d.pool(); d.mode = coord.RetryNone },
+		{name: "retries end during the backoff", result: unknown, setup: func(d *driver) { d.pool(); d.mode = inspect.RetryNone },
 			do: Fail, stop: ErrRetriesOff, to: 10 * ms, log: "OnWait RetriesOff"},
 		{name: "a breaker opens during the backoff", result: unknown, setup: func(d *driver) {
 			d.pool()
@@ -232,7 +232,7 @@ func TestNextInASharedOutage(t *testing.T) {
 			do: Hold, from: sec, to: 1150 * ms, spent: 1, log: "OutageWait"},
 		{name: "it outlasts the schedule", result: timedOut, setup: func(d *driver) { d.downFor = time.Hour },
 			do: Fail, stop: ErrRetriesOff, from: 1850 * ms, to: 2 * sec, log: "OutageWait RetriesOff"},
-		{name: "retries stay off", result: timedOut, setup: func(d *driver) { d.downFor, d.route.Mode = sec, coord.RetryNone },
+		{name: "retries stay off", result: timedOut, setup: func(d *driver) { d.downFor, d.route.Mode = sec, inspect.RetryNone },
 			do: Fail, stop: ErrRetriesOff, from: sec, to: 1150 * ms, log: "OutageWait RetriesOff"},
 		{name: "an operator decides", result: timedOut, setup: func(d *driver) { d.downFor, d.operator = sec, true },
 			do: Fail, stop: ErrRetriesOff, log: "RetriesOff"},
@@ -274,9 +274,9 @@ func TestNextKeepsTrying(t *testing.T) {
 			do: KeepTrying, from: sec, to: 1500 * ms, log: "denied OnWait"},
 		{name: "the fleet's tokens come first", result: unknown, budget: oneASecond, setup: func(d *driver) { d.pool(); d.rounds, d.grantAfter = 1, 0 },
 			do: KeepTrying, from: 250 * ms, to: 500 * ms, spent: 1, log: "OnWait"},
-		{name: "it only waits while retries are off", result: unknown, setup: func(d *driver) { d.route = Route{Mode: coord.RetryNone}; d.cancelAfter(5 * sec) },
+		{name: "it only waits while retries are off", result: unknown, setup: func(d *driver) { d.route = Route{Mode: inspect.RetryNone}; d.cancelAfter(5 * sec) },
 			do: Fail, stop: context.Canceled, from: 5 * sec, to: 5 * sec, log: "OnWait"},
-		{name: "a first attempt is no retry", result: rejected, setup: func(d *driver) { d.route.Mode = coord.RetryNone },
+		{name: "a first attempt is no retry", result: rejected, setup: func(d *driver) { d.route.Mode = inspect.RetryNone },
 			do: KeepTrying, from: 125 * ms, to: 250 * ms, log: "OnWait"},
 		{name: "one probe a second in a shared outage", result: unknown, setup: func(d *driver) {
 			d.route, d.downFor = Route{}, time.Hour

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
@@ -47,16 +47,16 @@ const (
 
 // Route describes the endpoint to which a retry would go.
 type Route struct {
-	Endpoint         string        // empty if the entry point does not choose one
-	Mode             coord.Mode    // which retries it accepts
-	Off              error         // why it accepts none, if known
-	Latency          time.Duration // its median latency; 0 if unknown
-	Pushback         time.Duration // how much longer the fleet pauses its retries there
-	Pause            time.Duration // what is left of a Retry-After that it sent before the last attempt
-	Failing          int           // members that see it fail
-	MissingResponses bool          // see Condition
-	Moves            bool          // it is not the one that has failed, whose Retry-After then does not apply
-	Failover         bool          // see budget.Retry
+	Endpoint         string            // empty if the entry point does not choose one
+	Mode             inspect.RetryMode // which retries it accepts
+	Off              error             // why it accepts none, if known
+	Latency          time.Duration     // its median latency; 0 if unknown
+	Pushback         time.Duration     // how much longer the fleet pauses its retries there
+	Pause            time.Duration     // what is left of a Retry-After that it sent before the last attempt
+	Failing          int               // members that see it fail
+	MissingResponses bool              // see Condition
+	Moves            bool              // it is not the one that has failed, whose Retry-After then does not apply
+	Failover         bool              // see budget.Retry
 }
 
 // Action is what a call does next.
@@ -207,7 +207,7 @@ func queuesFirst(l *Limits, s *State, v *View) bool {
 	if !l.Queue {
 		return false
 	}
-	if s.Reason == waitqueue.Dependency || s.Saturated {
+	if s.Reason == inspect.WaitDependency || s.Saturated {
 		return true
 	}
 	if s.Last.Mark.InProgress {
@@ -221,7 +221,7 @@ func queuesFirst(l *Limits, s *State, v *View) bool {
 		return false // Another endpoint may serve the retry.
 	}
 	pause, _ := s.pause(l)
-	return pause > 0 || s.At.MissingResponses || s.Reason == waitqueue.Limited
+	return pause > 0 || s.At.MissingResponses || s.Reason == inspect.WaitConcurrencyLimit
 }
 
 // getsNoRetry reports whether the call gets no retry, even if it has attempts left.

@@ -10,8 +10,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/backoff"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
@@ -44,7 +44,7 @@ func TestPlan(t *testing.T) {
 	elsewhere := func(_ *State, v *View) { v.Next = Elsewhere }
 	closed := func(_ *State, v *View) { v.Closed = true }
 	noToken := func(s *State, _ *View) { s.Denied = ErrBudgetExhausted }
-	down := func(_ *State, v *View) { v.Down, v.DownSince, v.Mode = true, now, coord.RetryNone }
+	down := func(_ *State, v *View) { v.Down, v.DownSince, v.Mode = true, now, inspect.RetryNone }
 	for _, tc := range []struct {
 		rule     uint8
 		name     string
@@ -179,12 +179,12 @@ func TestRuleThatChoosesBetweenQueueAndRetry(t *testing.T) {
 	base := newScene(defaultWait, unavailable)
 	base.v.Next, base.v.Endpoints = Again, 1
 	rules[uint8]{
-		{"a dependency is down", func(x *scene) { x.s.Reason = waitqueue.Dependency }, 6},
+		{"a dependency is down", func(x *scene) { x.s.Reason = inspect.WaitDependency }, 6},
 		{"the server is saturated", func(x *scene) { x.s.Saturated = true }, 6},
 		{"the only endpoint pauses", func(x *scene) { x.s.Last.Pause = sec }, 6},
 		{"the only endpoint hangs", func(x *scene) { x.s.At.MissingResponses = true }, 6},
-		{"the only endpoint is busy", func(x *scene) { x.s.Reason = waitqueue.Limited }, 6},
-		{"one of two endpoints is busy", func(x *scene) { x.s.Reason, x.v.Endpoints = waitqueue.Limited, 2 }, 7},
+		{"the only endpoint is busy", func(x *scene) { x.s.Reason = inspect.WaitConcurrencyLimit }, 6},
+		{"one of two endpoints is busy", func(x *scene) { x.s.Reason, x.v.Endpoints = inspect.WaitConcurrencyLimit, 2 }, 7},
 		{"no endpoint is healthy", func(x *scene) { x.s.Outage, x.v.Endpoints = true, 2 }, 6},
 		{"it has tried every endpoint", func(x *scene) { x.s.Outage, x.v.AnyHealthy = true, true }, 6},
 		{"a healthy endpoint is left", func(x *scene) { x.s.Outage, x.v.AnyHealthy, x.v.Endpoints = true, true, 2 }, 7},

@@ -3,7 +3,7 @@ package call
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // This file makes the retry budget the bound on the requests that the wait queue sends again.
@@ -22,7 +22,7 @@ func (s *State) ResendIsFree(l *Limits, probesOutage bool) bool {
 	if l.FixedBudget || s.Saturated {
 		return false
 	}
-	metOpenBreaker := s.rejected() && s.Reason == waitqueue.Unavailable
+	metOpenBreaker := s.rejected() && s.Reason == inspect.WaitUnavailable
 	return probesOutage || s.Outage || metOpenBreaker
 }
 

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
@@ -28,21 +29,21 @@ func TestReasonToWait(t *testing.T) {
 		name    string
 		results results
 		at      Condition
-		want    waitqueue.Reason
+		want    inspect.WaitReason
 	}{
-		{"refused", results{refused}, Condition{}, waitqueue.Unavailable},
+		{"refused", results{refused}, Condition{}, inspect.WaitUnavailable},
 		{"settled", results{refused}, Condition{Settled: true}, 0},
-		{"throttled", results{throttled}, Condition{}, waitqueue.Throttled},
-		{"dependency", results{{Err: errAttempt, Kind: attempts.Dependency}}, Condition{}, waitqueue.Dependency},
+		{"throttled", results{throttled}, Condition{}, inspect.WaitThrottled},
+		{"dependency", results{{Err: errAttempt, Kind: attempts.Dependency}}, Condition{}, inspect.WaitDependency},
 		{"unknown error", results{unknown}, Condition{}, 0},
-		{"unknown error of a primary", results{unknown}, Condition{MaySwitch: true}, waitqueue.Unavailable},
+		{"unknown error of a primary", results{unknown}, Condition{MaySwitch: true}, inspect.WaitUnavailable},
 		{"one slow request", results{timedOut}, Condition{}, 0},
-		{"timeout in silence", results{timedOut}, Condition{NoRecentSuccess: true}, waitqueue.Unavailable},
-		{"timeout in overload", results{timedOut}, Condition{Overloaded: true}, waitqueue.Limited},
-		{"limit of a hung endpoint", results{atLimit}, Condition{MissingResponses: true}, waitqueue.Unavailable},
-		{"limit of a slow endpoint", results{atLimit}, Condition{MissingResponses: true, Responding: true}, waitqueue.Limited},
-		{"busy, then open", results{atLimit, open}, Condition{}, waitqueue.Limited},
-		{"open, then busy", results{open, atLimit}, Condition{}, waitqueue.Limited},
+		{"timeout in silence", results{timedOut}, Condition{NoRecentSuccess: true}, inspect.WaitUnavailable},
+		{"timeout in overload", results{timedOut}, Condition{Overloaded: true}, inspect.WaitConcurrencyLimit},
+		{"limit of a hung endpoint", results{atLimit}, Condition{MissingResponses: true}, inspect.WaitUnavailable},
+		{"limit of a slow endpoint", results{atLimit}, Condition{MissingResponses: true, Responding: true}, inspect.WaitConcurrencyLimit},
+		{"busy, then open", results{atLimit, open}, Condition{}, inspect.WaitConcurrencyLimit},
+		{"open, then busy", results{open, atLimit}, Condition{}, inspect.WaitConcurrencyLimit},
 		{"open, then invalid", results{open, {Err: errAttempt, Kind: attempts.Invalid}}, Condition{}, 0},
 	} {
 		if got := stateAfter(&Limits{}, tc.at, tc.results...).Reason; got != tc.want {
@@ -99,29 +100,29 @@ func TestBegin(t *testing.T) {
 }
 
 func TestReasonAfterTheNextResult(t *testing.T) {
-	const down = waitqueue.Unavailable
+	const down = inspect.WaitUnavailable
 	// Each case sets the next result in Last, and the endpoint's condition in At.
 	probe := func(x *scene) { x.s.Released, x.s.Reason = waitqueue.Probe, down }
-	rules[waitqueue.Reason]{
+	rules[inspect.WaitReason]{
 		{"a probe opens the breaker again", probe, down},
 		{"a probe leaves it closed", func(x *scene) { probe(x); x.s.At.Accepts = true }, 0},
 		{"a probe has a neutral error", func(x *scene) { probe(x); x.s.Last.Neutral = true }, 0},
 		{"a probe finds a bad certificate", func(x *scene) { probe(x); x.s.Last = certificate }, 0},
-		{"a probe is throttled", func(x *scene) { probe(x); x.s.Last = throttled }, waitqueue.Throttled},
+		{"a probe is throttled", func(x *scene) { probe(x); x.s.Last = throttled }, inspect.WaitThrottled},
 		{"a retry is no probe", func(x *scene) { x.s.Reason = down }, 0},
-		{"nor is a call that has waited for a slot", func(x *scene) { probe(x); x.s.Reason = waitqueue.Limited }, 0},
+		{"nor is a call that has waited for a slot", func(x *scene) { probe(x); x.s.Reason = inspect.WaitConcurrencyLimit }, 0},
 		{"Await covers any failure to connect", func(x *scene) { x.l.Await, x.s.Last.Unreached = sec, true }, down},
 		{"a breaker that a bad certificate has opened", func(x *scene) { x.s.Last = open; x.s.Last.Hopeless = true }, 0},
 		{"the cluster throttles for a hang", func(x *scene) { x.s.Last = atLimit; x.s.Last.Stalled = true }, down},
-		{"it throttles for another reason", func(x *scene) { x.s.Last.Kind, x.s.At.MissingResponses = attempts.Limited, true }, waitqueue.Limited},
+		{"it throttles for another reason", func(x *scene) { x.s.Last.Kind, x.s.At.MissingResponses = attempts.Limited, true }, inspect.WaitConcurrencyLimit},
 		{"a long poll times out", func(x *scene) { x.s.Last, x.s.At.NoRecentSuccess, x.l.LongPoll = timedOut, true, true }, 0},
 		{"an overloaded endpoint falls silent", func(x *scene) { x.s.Last, x.s.At = timedOut, Condition{NoRecentSuccess: true, Overloaded: true} }, down},
-		{"a primary asks for a pause", func(x *scene) { x.s.At.MaySwitch, x.s.Last.Pause = true, sec }, waitqueue.Throttled},
+		{"a primary asks for a pause", func(x *scene) { x.s.At.MaySwitch, x.s.Last.Pause = true, sec }, inspect.WaitThrottled},
 		{"a primary returns a permanent error", func(x *scene) { x.s.At.MaySwitch, x.s.Last.Permanent = true, true }, 0},
 		{"a second rejection keeps the reason", func(x *scene) { x.after(Condition{}, open); x.s.Last = overridden }, down},
 		{"unless there was none", func(x *scene) { x.after(Condition{}, overridden); x.s.Last = open }, down},
 		{"a rejection replaces the reason of a failure", func(x *scene) { x.s.Reason, x.s.Last = down, overridden }, 0},
-	}.check(t, newScene(Limits{}, unknown), func(x *scene) waitqueue.Reason {
+	}.check(t, newScene(Limits{}, unknown), func(x *scene) inspect.WaitReason {
 		r, at := x.s.Last, x.s.At
 		x.s.Record(now, &x.l, &r, &at)
 		return x.s.Reason

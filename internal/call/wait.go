@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
@@ -57,9 +58,9 @@ func (l *Loop) wait(ctx context.Context, step *Step, onJoin func()) (ok bool) {
 	}
 	if step.Do == Queue {
 		l.LeftQueue()
-		l.Waited = waitqueue.Wait{Reason: l.Reason, Duration: l.Waited.Duration + now - began}
+		l.Waited = inspect.QueueWait{Reason: l.Reason, Duration: l.Waited.Duration + now - began}
 		if h := l.Policy.OnQueued; h != nil {
-			h(ctx, l.Policy.Service, waitqueue.Wait{Reason: l.Reason, Duration: now - began})
+			h(ctx, l.Policy.Service, inspect.QueueWait{Reason: l.Reason, Duration: now - began})
 		}
 	}
 	return ok

@@ -3,7 +3,7 @@ package limiter
 import (
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // The usual rate is 100 requests a second, so a spike begins at 310. That traffic needs 22 slots.
@@ -60,6 +60,6 @@ func TestASpikeIsLimitedEarlyIfItsCallsCanWait(t *testing.T) {
 		{"calls that wait", queues(100, Request{}), true},
 		{"not the usual traffic", queues(10, Request{}), false},
 		{"not if one of them cannot wait", queues(100, Request{Impatient: true}, Request{}), false},
-		{"nor beside a higher class", queues(100, Request{Class: criticality.CriticalPlus}, Request{}), false},
+		{"nor beside a higher class", queues(100, Request{Class: inspect.CriticalPlus}, Request{}), false},
 	})
 }

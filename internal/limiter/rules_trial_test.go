@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // rounds feeds the trial with rounds of responses, each of which lasts one round trip.
@@ -108,7 +108,7 @@ func TestAStepInLatencyAfterAnOutage(t *testing.T) {
 
 func TestATrialDoesNotRiskAHigherClass(t *testing.T) {
 	// limitBeside returns the limit if every tenth request has the given class, and the others the default one.
-	limitBeside := func(class criticality.Class) float64 {
+	limitBeside := func(class inspect.Class) float64 {
 		r := starved().then(20, 700*ms)
 		r.trial.countRequest(&Request{Class: class})
 		for range 9 {
@@ -117,7 +117,7 @@ func TestATrialDoesNotRiskAHigherClass(t *testing.T) {
 		return r.then(20, 700*ms).limit
 	}
 	checkRules(t, []rule{
-		{"the limit has capacity for the higher class", limitBeside(criticality.CriticalPlus), 20},
-		{"a lower class prevents no trial", limitBeside(criticality.Sheddable), 31},
+		{"the limit has capacity for the higher class", limitBeside(inspect.CriticalPlus), 20},
+		{"a lower class prevents no trial", limitBeside(inspect.Sheddable), 31},
 	})
 }

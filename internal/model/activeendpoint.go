@@ -2,126 +2,41 @@ package model
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
 // Active describes which endpoint of an active/passive group is in use, since when, and why.
 type Active struct {
-	Service   string       `json:"service"`
-	Endpoint  string       `json:"endpoint"`           // the configured entry that receives all calls
-	Previous  string       `json:"previous,omitempty"` // the entry that was active before the last switch
-	Endpoints []string     `json:"endpoints"`          // all entries, in order of preference
-	Epoch     uint64       `json:"epoch"`              // increases with each switch
-	Since     time.Time    `json:"since"`              // when the switch was decided
-	Reason    SwitchReason `json:"reason"`             // why the switch was made
-	Source    Source       `json:"source"`             // who decided the switch
-	Pinned    bool         `json:"pinned,omitempty"`   // an operator's override forbids a switch
-	Blocked   SwitchBlock  `json:"blocked,omitempty"`  // why there is no switch although calls fail
-	Deposed   []string     `json:"deposed,omitempty"`  // the entries to which a one-way group does not return
-}
-
-// SwitchReason is the reason why an endpoint became active. Its numeric values are part of the wire
-// format.
-type SwitchReason uint8
-
-// The reasons for a switch.
-const (
-	SwitchInitial         SwitchReason = iota // there has been no switch
-	SwitchFailure                             // the previous endpoint was down
-	SwitchFailback                            // a preferred endpoint has been healthy for long enough
-	SwitchOverride                            // an operator has placed an override
-	SwitchUnknownEndpoint                     // the fleet's choice is not in this process's configuration
-	SwitchUndone                              // a failover has produced no success, and the old endpoint works again
-)
-
-var switchReasons = [...]struct{ name, sentence string }{
-	{"initial", "it is the first choice"},
-	{"failure", "the previous endpoint was down"},
-	{"failback", "it ranks higher and its health checks pass"},
-	{"override", "an override requires it"},
-	{"unknown_endpoint", "the endpoint that was chosen before is not in this process's configuration"},
-	{"undone", "it works again and no call has succeeded at the previous endpoint"},
-}
-
-// String returns the name of the reason in logs, metrics and JSON.
-func (r SwitchReason) String() string {
-	if int(r) < len(switchReasons) {
-		return switchReasons[r].name
-	}
-	return "reason_" + strconv.Itoa(int(r))
-}
-
-// MarshalText encodes the reason as its name.
-func (r SwitchReason) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
-
-// UnmarshalText decodes the name of a reason. A reason added by a later release is decoded as
-// SwitchInitial.
-func (r *SwitchReason) UnmarshalText(text []byte) error {
-	*r = SwitchInitial
-	for i, known := range switchReasons {
-		if known.name == string(text) {
-			*r = SwitchReason(i)
-		}
-	}
-	return nil
-}
-
-// SwitchBlock is the reason why the active endpoint stays active although this process's calls to
-// it fail.
-type SwitchBlock string
-
-// The conditions that block a switch.
-const (
-	BlockedByOwnPath   SwitchBlock = "own_path"    // other members reach the endpoint
-	BlockedUnconfirmed SwitchBlock = "unconfirmed" // no other member has seen a failure yet
-	BlockedNoStandby   SwitchBlock = "no_standby"  // no other endpoint is known to be better
-	BlockedByMajority  SwitchBlock = "no_majority" // at most half of the fleet replies
-	BlockedByOverride  SwitchBlock = "pinned"      // an operator has pinned the endpoint
-	BlockedOneWay      SwitchBlock = "one_way"     // only deposed endpoints are left
-	BlockedNoChoice    SwitchBlock = "no_choice"   // this process does not know which server the fleet uses
-)
-
-// Explain returns the reason as a clause.
-func (b SwitchBlock) Explain() string {
-	switch b {
-	case BlockedByOwnPath:
-		return "other members reach it, so this process's own network path is broken"
-	case BlockedUnconfirmed:
-		return "no other member has confirmed the outage yet"
-	case BlockedNoStandby:
-		return "the other endpoints are down, drained, or have failed within the last minute"
-	case BlockedByMajority:
-		return "this process does not reach a majority of the fleet"
-	case BlockedByOverride:
-		return "an operator has pinned it"
-	case BlockedOneWay:
-		return "the group is one-way, and does not return to a deposed endpoint"
-	case BlockedNoChoice:
-		return "this process does not know which of its endpoints the fleet uses"
-	}
-	return string(b)
+	Service   string               `json:"service"`
+	Endpoint  string               `json:"endpoint"`           // the configured entry that receives all calls
+	Previous  string               `json:"previous,omitempty"` // the entry that was active before the last switch
+	Endpoints []string             `json:"endpoints"`          // all entries, in order of preference
+	Epoch     uint64               `json:"epoch"`              // increases with each switch
+	Since     time.Time            `json:"since"`              // when the switch was decided
+	Reason    inspect.SwitchReason `json:"reason"`             // why the switch was made
+	Source    inspect.Source       `json:"source"`             // who decided the switch
+	Pinned    bool                 `json:"pinned,omitempty"`   // an operator's override forbids a switch
+	Blocked   inspect.SwitchBlock  `json:"blocked,omitempty"`  // why there is no switch although calls fail
+	Deposed   []string             `json:"deposed,omitempty"`  // the entries to which a one-way group does not return
 }
 
 // String describes the state in one or two sentences, without the time.
 func (a Active) String() string {
 	a = Renamer(publicname.Of).Active(a)
-	why := a.Reason.String()
-	if int(a.Reason) < len(switchReasons) {
-		why = switchReasons[a.Reason].sentence
-	}
+	why := a.Reason.Explain()
 	s := fmt.Sprintf("%s is active, because %s", a.Endpoint, why)
-	if a.Reason != SwitchInitial {
-		who := map[Source]string{SourceLocal: "one process", SourceCluster: "the cluster", SourceOperator: "an operator"}[a.Source]
+	if a.Reason != inspect.SwitchInitial {
+		who := map[inspect.Source]string{inspect.SourceLocal: "one process", inspect.SourceCluster: "the cluster", inspect.SourceOperator: "an operator"}[a.Source]
 		s = fmt.Sprintf("%s is active, because %s (switched from %s by %s, epoch %d)", a.Endpoint, why, a.Previous, who, a.Epoch)
 	}
 	switch {
-	case a.Blocked == BlockedNoChoice && a.Reason == SwitchUnknownEndpoint:
+	case a.Blocked == inspect.BlockedNoChoice && a.Reason == inspect.SwitchUnknownEndpoint:
 		s = "calls wait, because the fleet uses " + a.Previous + ", whose server is not in this process's configuration"
-	case a.Blocked == BlockedNoChoice:
+	case a.Blocked == inspect.BlockedNoChoice:
 		s = "calls wait, because " + a.Blocked.Explain() + "; it awaits its peers or its first health checks"
 	case a.Blocked != "":
 		s = fmt.Sprintf("calls fail at %s, but there is no switch: %s; %s", a.Endpoint, a.Blocked.Explain(), s)

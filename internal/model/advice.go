@@ -3,7 +3,7 @@ package model
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
@@ -11,8 +11,8 @@ import (
 // fresh verdicts and from operators' overrides. It is immutable once published, so that readers
 // need only one atomic load.
 type Advice struct {
-	AdmitRatio Ratio      // fraction of first attempts that may be sent
-	Mode       coord.Mode // which retries may be sent
+	AdmitRatio Ratio             // fraction of first attempts that may be sent
+	Mode       inspect.RetryMode // which retries may be sent
 
 	// Mix is the distribution of all members' first attempts over the criticality classes. It is
 	// zero while nothing is restricted, or if no caller uses classes. ByClass is the resulting
@@ -24,7 +24,7 @@ type Advice struct {
 	Outage Outage
 
 	// Source is who made the decision. It is SourceLocal when only local rules are in force.
-	Source Source
+	Source inspect.Source
 
 	// Advisory means that AdmitRatio is informational and is not enforced. The ratio is then the
 	// cluster's estimate, or the fraction that the local concurrency limit has admitted. A process
@@ -62,7 +62,7 @@ type Advice struct {
 	// Eject is the fraction of the endpoint's first attempts that outlier detection sends to its
 	// siblings instead, and Fault is the reason; see package outlier. Ejection holds the evidence,
 	// and may be nil while Eject is 0.
-	Fault Fault
+	Fault inspect.Fault
 	Eject Ratio
 	*Ejection
 
@@ -91,7 +91,7 @@ type Advice struct {
 
 	// Evidence comes from the aggregator whose verdict was decisive. AsOf is the local time at
 	// which it was current.
-	Evidence Evidence
+	Evidence inspect.Evidence
 	AsOf     time.Duration
 
 	// Onset records why the restriction began, and is nil while there is no restriction. It is set
@@ -117,11 +117,11 @@ type Advice struct {
 
 	// Override is the override that decides admission, if Source is SourceOperator. Routing is the
 	// override that directs first attempts, and has no other effect.
-	Override, Routing *Override
+	Override, Routing *inspect.Override
 
 	// RetriesOff is the override that disables retries, regardless of Mode. Everything else works
 	// as usual: failed calls may be diverted, and the local breaker applies.
-	RetriesOff   *Override
+	RetriesOff   *inspect.Override
 	RetriesOffAt time.Duration // local time at which RetriesOff took effect
 
 	// Shadow is what the cluster and operators advise while this process is in shadow mode and does
@@ -136,7 +136,7 @@ type Advice struct {
 
 // Ejection records why and when the cluster ejected an endpoint.
 type Ejection struct {
-	EjectedOn Evidence
+	EjectedOn inspect.Evidence
 	EjectedAt time.Duration // local time of the ejection, at which the evidence was current
 }
 
@@ -149,7 +149,7 @@ func (a *Advice) InForce() bool { return a.limits() || a.Outage.Down() }
 func (a *Advice) ReplacesBreaker() bool { return !a.Advisory && a.limits() }
 
 func (a *Advice) limits() bool {
-	return a.AdmitRatio < AdmitAll || a.Mode != coord.RetryAll || a.Source == SourceOperator
+	return a.AdmitRatio < AdmitAll || a.Mode != inspect.RetryAll || a.Source == inspect.SourceOperator
 }
 
 // OutageAdmitRatio returns the admit ratio that errors, states and logs report while the shared
@@ -163,16 +163,16 @@ func (a *Advice) OutageAdmitRatio() Ratio {
 }
 
 // RetryMode returns which retries are allowed, taking overrides into account.
-func (a *Advice) RetryMode() coord.Mode {
+func (a *Advice) RetryMode() inspect.RetryMode {
 	if a.RetriesOff != nil {
-		return coord.RetryNone
+		return inspect.RetryNone
 	}
 	return a.Mode
 }
 
 // AllowsRetries reports whether any retries may be sent to the endpoint.
 func (a *Advice) AllowsRetries() bool {
-	if a.RetryMode() == coord.RetryNone {
+	if a.RetryMode() == inspect.RetryNone {
 		return false
 	}
 	if a.AdmitRatio != AdmitAll && !a.Advisory {
@@ -194,18 +194,18 @@ func (a *Advice) Degraded() bool { return a.InForce() || a.RecentlyThrottled != 
 // turn retries off while it admits all calls.
 func (a *Advice) ShowsShedding() bool {
 	admitsAll := a.AdmitRatio == AdmitAll && a.Outage.State == NoOutage
-	return admitsAll && a.Source == SourceCluster && a.Mode == coord.RetryNone
+	return admitsAll && a.Source == inspect.SourceCluster && a.Mode == inspect.RetryNone
 }
 
 // PacesBacklog reports whether ReleaseRate decides when waiting calls are sent.
 func (a *Advice) PacesBacklog() bool { return a.ReleaseRate > 0 && !a.Outage.Down() && !a.Overridden() }
 
 // Overridden reports whether an operator, rather than the cluster, has set AdmitRatio.
-func (a *Advice) Overridden() bool { return a.Source == SourceOperator || a.Frozen }
+func (a *Advice) Overridden() bool { return a.Source == inspect.SourceOperator || a.Frozen }
 
 // AdmitRatioOf returns the admit ratio for first attempts of class c. It is the same for all
 // classes if no caller uses them.
-func (a *Advice) AdmitRatioOf(c criticality.Class) Ratio {
+func (a *Advice) AdmitRatioOf(c inspect.Class) Ratio {
 	if a.ByClass == (ClassRatios{}) {
 		return a.AdmitRatio
 	}

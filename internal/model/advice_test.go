@@ -3,8 +3,8 @@ package model_test
 import (
 	"testing"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 func TestShowsShedding(t *testing.T) {
@@ -13,12 +13,12 @@ func TestShowsShedding(t *testing.T) {
 		want   bool
 	}{
 		"retries are off":         {func(*model.Advice) {}, true},
-		"retries are on":          {func(a *model.Advice) { a.Mode = coord.RetryAll }, false},
+		"retries are on":          {func(a *model.Advice) { a.Mode = inspect.RetryAll }, false},
 		"calls are throttled too": {func(a *model.Advice) { a.AdmitRatio /= 2 }, false},
 		"an outage has ended":     {func(a *model.Advice) { a.Outage.State = model.Recovering }, false},
-		"an operator has decided": {func(a *model.Advice) { a.Source = model.SourceOperator }, false},
+		"an operator has decided": {func(a *model.Advice) { a.Source = inspect.SourceOperator }, false},
 	} {
-		a := model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster}
+		a := model.Advice{AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone, Source: inspect.SourceCluster}
 		tc.change(&a)
 		if got := a.ShowsShedding(); got != tc.want {
 			t.Errorf("%s: got %v", name, got)

@@ -3,6 +3,7 @@ package model
 import (
 	"fmt"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
@@ -16,7 +17,7 @@ type ClassShares struct {
 }
 
 // Of returns the share of a class.
-func (s ClassShares) Of(c criticality.Class) float64 {
+func (s ClassShares) Of(c inspect.Class) float64 {
 	return [criticality.Classes]float64{s.CriticalPlus, s.Critical, s.SheddablePlus, s.Sheddable}[criticality.Of(c)]
 }
 
@@ -31,21 +32,12 @@ func (c ClassRatios) Shares() ClassShares {
 	return ClassShares{c[0].Float(), c[1].Float(), c[2].Float(), c[3].Float()}
 }
 
-// ClassCounts counts calls by criticality class. The zero ClassCounts means that all calls were
-// critical, or that there were none.
-type ClassCounts struct {
-	CriticalPlus  uint64 `json:"critical_plus"`
-	Critical      uint64 `json:"critical"`
-	SheddablePlus uint64 `json:"sheddable_plus"`
-	Sheddable     uint64 `json:"sheddable"`
-}
-
-// Since returns the counts per class since an earlier reading, given the total number of calls in
+// ClassCountsSince returns the counts per class since an earlier reading, given the total number of calls in
 // that period. Cumulative readings do not count critical calls, so these are computed as the
 // remainder.
-func (n ClassCounts) Since(was ClassCounts, all uint64) ClassCounts {
-	d := ClassCounts{CriticalPlus: n.CriticalPlus - was.CriticalPlus, SheddablePlus: n.SheddablePlus - was.SheddablePlus, Sheddable: n.Sheddable - was.Sheddable}
-	if d != (ClassCounts{}) {
+func ClassCountsSince(n inspect.ClassCounts, was inspect.ClassCounts, all uint64) inspect.ClassCounts {
+	d := inspect.ClassCounts{CriticalPlus: n.CriticalPlus - was.CriticalPlus, SheddablePlus: n.SheddablePlus - was.SheddablePlus, Sheddable: n.Sheddable - was.Sheddable}
+	if d != (inspect.ClassCounts{}) {
 		d.Critical = all - min(d.CriticalPlus+d.SheddablePlus+d.Sheddable, all)
 	}
 	return d

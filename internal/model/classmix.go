@@ -1,6 +1,7 @@
 package model
 
 import (
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
@@ -21,12 +22,12 @@ func MixOf(n [criticality.Classes]float64) Mix {
 		return Mix{}
 	}
 	rest := MixFull
-	part := func(c criticality.Class) uint8 {
+	part := func(c inspect.Class) uint8 {
 		p := min(int(n[criticality.Of(c)]/all*MixFull+.5), rest)
 		rest -= p
 		return uint8(p)
 	}
-	return Mix{part(criticality.CriticalPlus), part(criticality.SheddablePlus), part(criticality.Sheddable)}
+	return Mix{part(inspect.CriticalPlus), part(inspect.SheddablePlus), part(inspect.Sheddable)}
 }
 
 // Shares returns the share of each class, the highest first.

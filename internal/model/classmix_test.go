@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
@@ -50,7 +51,7 @@ func TestSplit(t *testing.T) {
 func TestSplitWithoutClasses(t *testing.T) {
 	for phi := range int(model.AdmitAll) + 1 {
 		phi := model.Ratio(phi)
-		if c := (model.Mix{}).Split(phi); c[criticality.Of(criticality.Critical)] != phi {
+		if c := (model.Mix{}).Split(phi); c[criticality.Of(inspect.Critical)] != phi {
 			t.Fatalf("phi %d: got %v", phi, c)
 		}
 	}

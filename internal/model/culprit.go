@@ -1,64 +1,29 @@
 package model
 
 import (
-	"time"
-
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model/causechain"
 )
 
-// CulpritKind is the kind of thing at which failures begin.
-type CulpritKind string
-
-// The kinds. Programs compare these words.
-const (
-	CulpritService     CulpritKind = "service"      // the service itself
-	CulpritDependency  CulpritKind = "dependency"   // a service further downstream
-	CulpritEndpoint    CulpritKind = "endpoint"     // one pod or other endpoint, while others work
-	CulpritNetworkPath CulpritKind = "network_path" // a caller that cannot reach what other callers reach
-	CulpritFlood       CulpritKind = "flood"        // a caller that sends several times its usual traffic
-)
-
-// Culprit says where the failures of the calls to one service begin, as far as the calling process can
-// tell. With CulpritNetworkPath and CulpritFlood, that is the process itself. The zero Culprit means
-// that nothing counts against the service.
-type Culprit struct {
-	Kind CulpritKind `json:"kind"`
-
-	// Chain is the cause chain of CulpritDependency: the service that the called one calls, then the one
-	// that this calls, and so on. The last one is the culprit. It is empty if no response has named one.
-	Chain []string `json:"chain,omitempty"`
-
-	// Endpoint is the endpoint of CulpritEndpoint.
-	Endpoint string `json:"endpoint,omitempty"`
-}
-
-// Dependency returns the last service of the Chain, or "" if that is empty.
-func (c *Culprit) Dependency() string {
-	if len(c.Chain) == 0 {
-		return ""
-	}
-	return c.Chain[len(c.Chain)-1]
-}
-
 // SameCulprit reports whether two culprits are the same, even if different chains lead there.
-func SameCulprit(c, other *Culprit) bool {
+func SameCulprit(c, other *inspect.Culprit) bool {
 	return c.Kind == other.Kind && c.Endpoint == other.Endpoint && c.Dependency() == other.Dependency()
 }
 
 // CulpritClause returns the end of a summary about the given service that points to the culprit. It is empty
 // if the summary names the culprit anyway.
-func CulpritClause(service string, c *Culprit) string {
+func CulpritClause(service string, c *inspect.Culprit) string {
 	switch c.Kind {
-	case CulpritDependency:
+	case inspect.CulpritDependency:
 		if len(c.Chain) == 0 {
 			return ", because of a downstream dependency"
 		}
 		return "; the calls of " + service + " to " + causechain.Path(c.Chain, " fail", "those") + ": look at " + c.Dependency()
-	case CulpritNetworkPath:
+	case inspect.CulpritNetworkPath:
 		return "; other replicas reach " + service + ", so check the network path of this one"
-	case CulpritFlood:
+	case inspect.CulpritFlood:
 		return "; this replica has a traffic spike, and sends several times its usual traffic"
-	case CulpritService, CulpritEndpoint:
+	case inspect.CulpritService, inspect.CulpritEndpoint:
 	}
 	return ""
 }
@@ -66,44 +31,4 @@ func CulpritClause(service string, c *Culprit) string {
 // QuotaClause returns the end of a summary that names a quota as a cause.
 func QuotaClause(quota string) string {
 	return "; the quota " + quota + " has rejected or delayed calls"
-}
-
-// RootCause is a place at which failures in the cluster begin. All texts come from other members. They
-// are printable and bounded in size, but are not escaped for any format.
-type RootCause struct {
-	// Kind is CulpritDependency only if Service reports a failing dependency that no member has named.
-	Kind CulpritKind `json:"kind"`
-
-	// Service is the service that fails, has a failing endpoint, is flooded, or cannot be reached.
-	Service string `json:"service"`
-	// Cause is how calls to it fail. It is empty if no member that calls it has said so.
-	Cause Cause `json:"cause,omitempty"`
-	// Endpoint is the endpoint of CulpritEndpoint.
-	Endpoint string `json:"endpoint,omitempty"`
-
-	// Program is the Config.Program of the suspect in CulpritNetworkPath and CulpritFlood. Member and Addr
-	// are its name and gossip address. They are empty if there are several such members.
-	Program string `json:"program,omitempty"`
-	Member  string `json:"member,omitempty"`
-	Addr    string `json:"addr,omitempty"`
-
-	// Since is when it began, by the clocks of the members that report it.
-	Since time.Time `json:"since"`
-
-	// Affected lists the programs whose calls fail or wait, and Through the services that lie between
-	// them and Service. Each of the Paths has such a program, and then the services down to Service. All
-	// three are sorted, and have at most 16 entries. They are empty if no caller is affected.
-	Affected []string   `json:"affected,omitempty"`
-	Through  []string   `json:"through,omitempty"`
-	Paths    [][]string `json:"paths,omitempty"`
-
-	// Members is how many members report it. In a large fleet, only about 16 replicas of each program do.
-	Members int `json:"members"`
-	// Unconfirmed means that it rests on one member's word: other members at most repeat that.
-	Unconfirmed bool `json:"unconfirmed,omitzero"`
-
-	// LookAt names the culprit: the Service, the Endpoint, the Member, or the Program of several members.
-	LookAt string `json:"look_at"`
-	// Says has all of the above in one sentence.
-	Says string `json:"says"`
 }

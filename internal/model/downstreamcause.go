@@ -2,46 +2,13 @@ package model
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
+
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // MaxBlames is the maximum number of distinct cause chains in an incident record or on a page.
 const MaxBlames = 4
-
-// Blame counts the failed responses that report the same cause chain, that is, the same failing
-// downstream dependencies.
-type Blame struct {
-	// Services is the cause chain: the service that the endpoint called, then the service that that
-	// one called, and so on. It is empty if none of the endpoint's own calls failed.
-	Services []string `json:"services,omitempty"`
-	// Answers is the number of failed responses that report this chain.
-	Answers uint64 `json:"answers"`
-}
-
-// ChainSeparator separates the services of a cause chain, each of which has called the next.
-const ChainSeparator = " > "
-
-// NoneOfItsCalls is printed in place of a cause chain if none of the endpoint's own calls failed.
-// Stored logs contain these words.
-const NoneOfItsCalls = "none of its calls"
-
-// String returns the cause chain and the number of responses. murmurctl parses this format in logs.
-func (b Blame) String() string {
-	name := NoneOfItsCalls
-	if len(b.Services) > 0 {
-		all := make([]string, len(b.Services))
-		for i, s := range b.Services {
-			all[i] = s
-			ambiguous := s == "" || s == NoneOfItsCalls || strings.ContainsAny(s, `>("`) || strings.TrimSpace(s) != s
-			if ambiguous {
-				all[i] = strconv.Quote(s)
-			}
-		}
-		name = strings.Join(all, ChainSeparator)
-	}
-	return fmt.Sprintf("%s (%d)", name, b.Answers)
-}
 
 // Because is the downstream cause that most failed responses of an endpoint report. The zero
 // Because means that no response has reported a cause.
@@ -57,12 +24,12 @@ type Because struct {
 
 // MostBlamed returns the cause that most failed responses report. all must be sorted by descending
 // frequency.
-func MostBlamed(all []Blame) (b Because) {
+func MostBlamed(all []inspect.Blame) (b Because) {
 	for _, x := range all {
-		b.Answered += x.Answers
+		b.Answered += x.Responses
 	}
 	if len(all) > 0 {
-		b.Services, b.Named = strings.Join(all[0].Services, ChainSeparator), all[0].Answers
+		b.Services, b.Named = strings.Join(all[0].Services, inspect.ChainSeparator), all[0].Responses
 	}
 	return b
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // Avoidance describes the ejection of an endpoint by outlier detection: first attempts go to its
@@ -12,30 +12,30 @@ import (
 // are still sent to the endpoint, to detect its recovery. The zero Avoidance means that the
 // endpoint is not ejected.
 type Avoidance struct {
-	Share    float64       `json:"share"`             // fraction of its first attempts sent to siblings
-	Fault    Fault         `json:"fault"`             // why it is ejected
-	Source   Source        `json:"source"`            // the cluster, or local if only this process ejects it
-	Age      time.Duration `json:"age"`               // time since the ejection
-	Evidence Evidence      `json:"evidence,omitzero"` // set if the cluster decided the ejection
+	Share    float64          `json:"share"`             // fraction of its first attempts sent to siblings
+	Fault    inspect.Fault    `json:"fault"`             // why it is ejected
+	Source   inspect.Source   `json:"source"`            // the cluster, or local if only this process ejects it
+	Age      time.Duration    `json:"age"`               // time since the ejection
+	Evidence inspect.Evidence `json:"evidence,omitzero"` // set if the cluster decided the ejection
 }
 
 // String describes the ejection in one sentence.
 func (a Avoidance) String() string {
 	if a.Share == 0 {
-		if a.Fault != FaultNone {
-			return fmt.Sprintf("no longer ejected, after %s", clock.Format(a.Age))
+		if a.Fault != inspect.FaultNone {
+			return fmt.Sprintf("no longer ejected, after %s", inspect.FormatDuration(a.Age))
 		}
 		return "not ejected"
 	}
 	who := "this process has found"
-	if a.Source == SourceCluster {
+	if a.Source == inspect.SourceCluster {
 		who = "the cluster has found"
 	}
-	if v := &a.Evidence; v.Steward != "" {
-		who = fmt.Sprintf("aggregator %s has found from the reports of %d members", v.Steward, v.Reporters)
+	if v := &a.Evidence; v.Aggregator != "" {
+		who = fmt.Sprintf("aggregator %s has found from the reports of %d members", v.Aggregator, v.Reporters)
 	}
 	return fmt.Sprintf("ejected: %.0f %% of its first attempts have gone to other endpoints for %s, because %s that %s",
-		100*a.Share, clock.Format(a.Age), who, a.Fault.sentence())
+		100*a.Share, inspect.FormatDuration(a.Age), who, describeFault(a.Fault))
 }
 
 // Ejected describes the cluster's ejection of the endpoint. It returns the zero Avoidance if there
@@ -44,7 +44,7 @@ func (a *Advice) Ejected(now time.Duration) Avoidance {
 	if a.Eject == 0 {
 		return Avoidance{}
 	}
-	is := Avoidance{Share: a.Eject.Float(), Fault: a.Fault, Source: SourceCluster}
+	is := Avoidance{Share: a.Eject.Float(), Fault: a.Fault, Source: inspect.SourceCluster}
 	if a.Ejection != nil {
 		is.Age, is.Evidence = max(now-a.EjectedAt, 0), a.EjectedOn
 	}
@@ -61,46 +61,18 @@ func CombineEjections(cluster, own Avoidance) Avoidance {
 	return cluster
 }
 
-// Fault is the reason why outlier detection has ejected an endpoint.
-type Fault uint8
+// LastFault is the last fault that this build knows.
+const LastFault = inspect.FaultSlow
 
-// The faults.
-const (
-	FaultNone  Fault = iota
-	FaultFails       // its error rate is higher than its siblings'
-	FaultHangs       // it is unresponsive: in-flight attempts accumulate
-	FaultSlow        // its latency is several times that of its siblings
-
-	LastFault Fault = iota - 1 // the last fault that this build knows
-)
-
-// String returns the name of the fault: none, fails, hangs or slow.
-func (f Fault) String() string {
-	if f > LastFault {
-		return "unknown"
-	}
-	return [...]string{"none", "fails", "hangs", "slow"}[f]
-}
-
-func (f Fault) sentence() string {
+func describeFault(f inspect.Fault) string {
 	switch f {
-	case FaultFails:
+	case inspect.FaultFails:
 		return "its error rate is higher than theirs"
-	case FaultHangs:
+	case inspect.FaultHangs:
 		return "it is unresponsive"
-	case FaultSlow:
+	case inspect.FaultSlow:
 		return "its latency is several times theirs"
-	case FaultNone:
+	case inspect.FaultNone:
 	}
 	return "it performs much worse than they do"
-}
-
-// MarshalText encodes the fault as its name.
-func (f Fault) MarshalText() ([]byte, error) { return []byte(f.String()), nil }
-
-// UnmarshalText decodes the name of a fault. A fault added by a later release is decoded as a value
-// whose name is "unknown".
-func (f *Fault) UnmarshalText(text []byte) error {
-	*f = named(text, LastFault, LastFault+1)
-	return nil
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // Speed is the latency of an endpoint's successful attempts. The zero Speed means that the latency
@@ -19,5 +19,5 @@ func (s Speed) Unusual() bool { return s.Usually > 0 && 2*s.Lately > 3*s.Usually
 
 // String describes both latencies in words.
 func (s Speed) String() string {
-	return fmt.Sprintf("successes take %s, usually %s", clock.Format(s.Lately), clock.Format(s.Usually))
+	return fmt.Sprintf("successes take %s, usually %s", inspect.FormatDuration(s.Lately), inspect.FormatDuration(s.Usually))
 }

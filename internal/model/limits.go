@@ -6,6 +6,3 @@ const MaxEndpoints = 64
 // MaxJudged is the largest number of endpoints of a service that its aggregators evaluate. It is
 // higher than MaxEndpoints because members may use different endpoints.
 const MaxJudged = 512
-
-// TokenUnit is the fixed-point scale of retry tokens: the number of units in one token.
-const TokenUnit = 1 << 20

@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // Onset records the evidence on which a restriction began. It is kept because the evidence of the
 // current advice often covers only the latest probes.
 type Onset struct {
-	Evidence Evidence
+	Evidence inspect.Evidence
 	At       time.Duration // local time at which the evidence was current
 }
 
@@ -22,7 +22,7 @@ const onsetGatherPeriod = time.Second
 func (a *Advice) CarryOnset(was *Advice) {
 	b := was.Onset
 	switch {
-	case !a.InForce() || a.Source == SourceOperator:
+	case !a.InForce() || a.Source == inspect.SourceOperator:
 		a.Onset = nil
 	case b == nil, a.AdmitRatio < AdmitAll && was.AdmitRatio == AdmitAll && !was.Outage.Down(), a.Outage.Down() && !was.Outage.Down() && was.AdmitRatio == AdmitAll, b.Evidence.Outcomes == 0:
 		a.Onset = &Onset{a.Evidence, a.AsOf}
@@ -35,18 +35,18 @@ func (a *Advice) CarryOnset(was *Advice) {
 
 // OnsetEvidence returns the evidence on which the restriction began, and its age. It returns zero
 // values if the current Evidence is not noticeably newer.
-func (a *Advice) OnsetEvidence(now time.Duration) (e Evidence, ago time.Duration) {
+func (a *Advice) OnsetEvidence(now time.Duration) (e inspect.Evidence, ago time.Duration) {
 	if b := a.Onset; b != nil && b.Evidence.Outcomes > 0 && a.AsOf-b.At >= onsetGatherPeriod {
 		return b.Evidence, max(now-b.At, 0)
 	}
-	return Evidence{}, 0
+	return inspect.Evidence{}, 0
 }
 
 // Reason describes why an endpoint is restricted. It prefers the evidence of the onset, if there is
 // any, to the current evidence.
-func Reason(is, began Evidence, ago time.Duration) string {
+func Reason(is, began inspect.Evidence, ago time.Duration) string {
 	if began.Outcomes == 0 {
 		return is.String()
 	}
-	return fmt.Sprintf("since %v, %s ago", began, clock.Format(ago))
+	return fmt.Sprintf("since %v, %s ago", began, inspect.FormatDuration(ago))
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
@@ -11,32 +12,32 @@ func TestContradictions(t *testing.T) {
 	const overrules, leavesNothing, neither = "overrules it", "leaves nothing with it", ""
 	first := time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
 	for _, c := range []struct {
-		was      model.OverrideKind
+		was      inspect.OverrideKind
 		wasAt    string // endpoint
-		is       model.OverrideKind
+		is       inspect.OverrideKind
 		isAt     string
 		contends string
 	}{
-		{model.ForceOpen, "eu", model.ForceClosed, "eu", overrules},
-		{model.ForceOpen, "", model.ForceClosed, "eu", overrules},
-		{model.ForceOpen, "eu", model.ForceClosed, "", neither}, // The endpoint's override still applies there.
-		{model.ForceOpen, "eu", model.ForceOpen, "eu", neither}, // they agree
-		{model.Drain, "eu", model.Prefer, "eu", overrules},
-		{model.Drain, "eu", model.Drain, "us", leavesNothing},
-		{model.ForceOpen, "eu", model.ForceOpen, "us", leavesNothing},
-		{model.ForceOpen, "eu", model.Drain, "us", leavesNothing},
-		{model.ForceOpen, "eu", model.RetriesOff, "us", neither},
-		{model.RetriesOff, "eu", model.ForceOpen, "us", neither},
-		{model.ForceOpen, "eu", model.ForceOpen, "", neither}, // Blocking a whole service is deliberate.
-		{200, "eu", model.ForceOpen, "eu", neither},
+		{inspect.ForceOpen, "eu", inspect.ForceClosed, "eu", overrules},
+		{inspect.ForceOpen, "", inspect.ForceClosed, "eu", overrules},
+		{inspect.ForceOpen, "eu", inspect.ForceClosed, "", neither}, // The endpoint's override still applies there.
+		{inspect.ForceOpen, "eu", inspect.ForceOpen, "eu", neither}, // they agree
+		{inspect.Drain, "eu", inspect.Prefer, "eu", overrules},
+		{inspect.Drain, "eu", inspect.Drain, "us", leavesNothing},
+		{inspect.ForceOpen, "eu", inspect.ForceOpen, "us", leavesNothing},
+		{inspect.ForceOpen, "eu", inspect.Drain, "us", leavesNothing},
+		{inspect.ForceOpen, "eu", inspect.RetriesOff, "us", neither},
+		{inspect.RetriesOff, "eu", inspect.ForceOpen, "us", neither},
+		{inspect.ForceOpen, "eu", inspect.ForceOpen, "", neither}, // Blocking a whole service is deliberate.
+		{200, "eu", inspect.ForceOpen, "eu", neither},
 	} {
-		was := &model.Override{ID: "1", Kind: c.was, Service: "payments", Endpoint: c.wasAt, Issued: first}
-		is := &model.Override{Kind: c.is, Service: "payments", Endpoint: c.isAt, Issued: first.Add(time.Second)}
+		was := &inspect.Override{ID: "1", Kind: c.was, Service: "payments", Endpoint: c.wasAt, Issued: first}
+		is := &inspect.Override{Kind: c.is, Service: "payments", Endpoint: c.isAt, Issued: first.Add(time.Second)}
 		got := neither
 		switch {
-		case is.Overrules(was):
+		case model.Overrules(is, was):
 			got = overrules
-		case len(is.LeavesNothing([]*model.Override{was}, []string{"eu", "us"})) > 0:
+		case len(model.LeavesNothing(is, []*inspect.Override{was}, []string{"eu", "us"})) > 0:
 			got = leavesNothing
 		}
 		if got != c.contends {

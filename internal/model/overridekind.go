@@ -1,27 +1,9 @@
 package model
 
 import (
-	"encoding/json"
-	"fmt"
-	"strconv"
 	"strings"
 
-	"github.com/murmuration-go/murmuration/internal/model/coord"
-)
-
-// OverrideKind is what an override does.
-type OverrideKind uint8
-
-// The kinds of override. Later releases add theirs at the end; each kind needs a row in
-// overrideKinds.
-const (
-	Freeze      OverrideKind = iota + 1 // the current restrictions stay, whatever members observe
-	ForceClosed                         // every first attempt is sent, and retries as the budget allows
-	ForceOpen                           // nothing is sent
-	Drain                               // calls move to the other endpoints over several seconds
-	Prefer                              // the first attempts of all members move to this endpoint over several seconds
-	RetriesOff                          // no retries
-	LocalRules                          // members follow local rules only, in shadow mode
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // category is the aspect of a call that an override controls. Only one override per category
@@ -36,9 +18,8 @@ const (
 )
 
 // overrideKinds describes each kind that this build supports. Whatever an override does not control
-// stays as the cluster advises. A new kind needs a constant above and a row here.
+// stays as the cluster advises. A new kind needs a constant and a name in package inspect, and a row here.
 var overrideKinds = [...]struct {
-	name         string
 	oneEndpoint  bool     // must name one endpoint, and cannot cover a whole service
 	wholeService bool     // covers a service, or all with AllServices, and names no endpoint
 	category     category // an override replaces others of the same category
@@ -49,26 +30,26 @@ var overrideKinds = [...]struct {
 
 	route Route // where first attempts go, for overrides in the routing category
 }{
-	Freeze:      {name: "freeze", category: admission, admit: freeze},
-	ForceClosed: {name: "force-closed", category: admission, admit: forceClosed},
-	ForceOpen:   {name: "force-open", category: admission, admit: forceOpen},
-	Drain:       {name: "drain", category: routing, oneEndpoint: true, route: RouteAway},
-	Prefer:      {name: "prefer", category: routing, oneEndpoint: true, route: RouteHere},
-	RetriesOff:  {name: "retries-off", category: retries},
-	LocalRules:  {name: "local-rules", category: shadow, wholeService: true},
+	inspect.Freeze:      {category: admission, admit: freeze},
+	inspect.ForceClosed: {category: admission, admit: forceClosed},
+	inspect.ForceOpen:   {category: admission, admit: forceOpen},
+	inspect.Drain:       {category: routing, oneEndpoint: true, route: RouteAway},
+	inspect.Prefer:      {category: routing, oneEndpoint: true, route: RouteHere},
+	inspect.RetriesOff:  {category: retries},
+	inspect.LocalRules:  {category: shadow, wholeService: true},
 }
 
 // forceClosed admits all calls and retries.
 func forceClosed(a, _ *Advice) {
 	a.AdmitRatio = AdmitAll
-	a.Mode = coord.RetryAll
+	a.Mode = inspect.RetryAll
 	a.Eject = 0
 }
 
 // forceOpen rejects all calls and retries.
 func forceOpen(a, _ *Advice) {
 	a.AdmitRatio = 0
-	a.Mode = coord.RetryNone
+	a.Mode = inspect.RetryNone
 	a.Eject = 0
 }
 
@@ -76,7 +57,7 @@ func forceOpen(a, _ *Advice) {
 func freeze(a, was *Advice) {
 	a.AdmitRatio = was.AdmitRatio
 	a.Mode = was.Mode
-	a.Source = SourceLocal
+	a.Source = inspect.SourceLocal
 	a.Frozen = true
 	a.Eject = was.Eject
 	a.Fault = was.Fault
@@ -96,8 +77,8 @@ const (
 	RouteHere               // the first attempts of all members go to this endpoint
 )
 
-// Route returns where first attempts go under an override of this kind.
-func (k OverrideKind) Route() Route {
+// RouteOf returns where first attempts go under an override of this kind.
+func RouteOf(k inspect.OverrideKind) Route {
 	if !k.Known() {
 		return RouteUsual
 	}
@@ -107,76 +88,16 @@ func (k OverrideKind) Route() Route {
 // OverrideKinds returns the names of all kinds as a comma-separated list.
 func OverrideKinds() string {
 	var names []string
-	for _, k := range overrideKinds[1:] {
-		names = append(names, k.name)
+	for k := inspect.Freeze; k.Known(); k++ {
+		names = append(names, k.String())
 	}
 	return strings.Join(names, ", ")
 }
 
-// Known reports whether this process supports overrides of this kind. Overrides of a kind that a
-// later release has added are stored and forwarded like any other, but have no effect here.
-func (k OverrideKind) Known() bool { return k > 0 && int(k) < len(overrideKinds) }
-
-// Valid is the same as Known.
-func (k OverrideKind) Valid() bool { return k.Known() }
-
-// laterKind is the prefix that precedes the number of a kind without a name.
-const laterKind = "kind-"
-
-// String returns the kind's name. For a kind that this build does not know, it returns the same as
-// Number.
-func (k OverrideKind) String() string {
-	switch {
-	case k == 0:
-		return "unknown"
-	case !k.Known():
-		return k.Number()
-	}
-	return overrideKinds[k].name
-}
-
-// Number returns the numeric form of the kind, such as "kind-7", which every release can parse
-// whether or not it knows the kind.
-func (k OverrideKind) Number() string { return laterKind + strconv.Itoa(int(k)) }
-
-// OneEndpoint reports whether an override of this kind must name one endpoint and cannot cover
+// NeedsEndpoint reports whether an override of this kind must name one endpoint and cannot cover
 // a whole service.
-func (k OverrideKind) OneEndpoint() bool { return k.Known() && overrideKinds[k].oneEndpoint }
+func NeedsEndpoint(k inspect.OverrideKind) bool { return k.Known() && overrideKinds[k].oneEndpoint }
 
-// NoEndpoint reports whether an override of this kind must not name an endpoint, because it covers
+// ForbidsEndpoint reports whether an override of this kind must not name an endpoint, because it covers
 // a whole service or, with the service "*", all services.
-func (k OverrideKind) NoEndpoint() bool { return k.Known() && overrideKinds[k].wholeService }
-
-// MarshalText encodes the kind as String does.
-func (k OverrideKind) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
-
-// UnmarshalText decodes the name of a kind, or its numeric form (see Number). For any other text it
-// returns an error that lists the names of all kinds.
-func (k *OverrideKind) UnmarshalText(b []byte) error {
-	if n, ok := strings.CutPrefix(string(b), laterKind); ok {
-		if i, err := strconv.ParseUint(n, 10, 8); err == nil && i > 0 {
-			*k = OverrideKind(i)
-			return nil
-		}
-	}
-	for i := range overrideKinds[1:] {
-		if overrideKinds[i+1].name == string(b) {
-			*k = OverrideKind(i + 1)
-			return nil
-		}
-	}
-	return fmt.Errorf("unknown kind of override %q; the kinds are %s", b, OverrideKinds())
-}
-
-// UnmarshalJSON is like UnmarshalText, but decodes unknown text as 0, which is not a valid kind.
-// This keeps the documents of later releases readable.
-func (k *OverrideKind) UnmarshalJSON(b []byte) error {
-	var text string
-	if err := json.Unmarshal(b, &text); err != nil {
-		return err
-	}
-	if k.UnmarshalText([]byte(text)) != nil {
-		*k = 0
-	}
-	return nil
-}
+func ForbidsEndpoint(k inspect.OverrideKind) bool { return k.Known() && overrideKinds[k].wholeService }

@@ -3,21 +3,22 @@ package model
 import (
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
 // Overrides holds the overrides in force for one endpoint, at most one per category.
 type Overrides struct {
-	Admission *Override // freeze, force-closed or force-open
-	Retries   *Override // retries-off
-	Routing   *Override // drain or prefer
+	Admission *inspect.Override // freeze, force-closed or force-open
+	Retries   *inspect.Override // retries-off
+	Routing   *inspect.Override // drain or prefer
 }
 
 // AllServices is the Service of a LocalRules override that covers every service.
 const AllServices = "*"
 
 // Scope returns the name of an override's target.
-func Scope(o *Override) string {
+func Scope(o *inspect.Override) string {
 	switch {
 	case o.Endpoint != "":
 		return o.Service + "/" + publicname.Of(o.Service, o.Endpoint)
@@ -28,9 +29,9 @@ func Scope(o *Override) string {
 }
 
 // LocalRulesFor returns the LocalRules override that covers the service, or nil.
-func LocalRulesFor(all []*Override, service string) *Override {
+func LocalRulesFor(all []*inspect.Override, service string) *inspect.Override {
 	for _, x := range all {
-		if x.Kind == LocalRules && (x.Service == service || x.Service == AllServices) {
+		if x.Kind == inspect.LocalRules && (x.Service == service || x.Service == AllServices) {
 			return x
 		}
 	}
@@ -40,16 +41,16 @@ func LocalRulesFor(all []*Override, service string) *Override {
 // OverridesOn selects the overrides that apply to an endpoint, one per category. An override of the
 // endpoint outranks one of the whole service; among equals, the one issued last applies. Overrides
 // of an unknown kind are ignored.
-func OverridesOn(all []*Override, service, endpoint string) (o Overrides) {
-	slots := [...]**Override{admission: &o.Admission, retries: &o.Retries, routing: &o.Routing}
+func OverridesOn(all []*inspect.Override, service, endpoint string) (o Overrides) {
+	slots := [...]**inspect.Override{admission: &o.Admission, retries: &o.Retries, routing: &o.Routing}
 	for _, x := range all {
-		if !x.Kind.Known() || x.Kind == LocalRules {
+		if !x.Kind.Known() || x.Kind == inspect.LocalRules {
 			continue
 		}
-		if !x.covers(service, endpoint) {
+		if !covers(x, service, endpoint) {
 			continue
 		}
-		if first := slots[overrideKinds[x.Kind].category]; *first == nil || x.outranks(*first) {
+		if first := slots[overrideKinds[x.Kind].category]; *first == nil || takesPrecedence(x, *first) {
 			*first = x
 		}
 	}
@@ -58,37 +59,37 @@ func OverridesOn(all []*Override, service, endpoint string) (o Overrides) {
 
 // Overlap reports whether two overrides are in the same category and cover a common endpoint. When
 // one of them ends, the other may come into force.
-func Overlap(o, p *Override) bool {
+func Overlap(o, p *inspect.Override) bool {
 	if !sameCategory(o, p) {
 		return false
 	}
-	all := func(x *Override) bool { return x.Kind == LocalRules && x.Service == AllServices }
+	all := func(x *inspect.Override) bool { return x.Kind == inspect.LocalRules && x.Service == AllServices }
 	commonService := o.Service == p.Service || all(o) || all(p)
-	commonEndpoint := o.Endpoint == "" || p.Endpoint == "" || o.names(p.Endpoint)
+	commonEndpoint := o.Endpoint == "" || p.Endpoint == "" || namesEndpoint(o, p.Endpoint)
 	return commonService && commonEndpoint
 }
 
 // Outranks reports whether p has no effect while o is in force.
-func (o *Override) Outranks(p *Override) bool {
-	return sameCategory(o, p) && o.covers(p.Service, p.Endpoint) && o.outranks(p)
+func Outranks(o *inspect.Override, p *inspect.Override) bool {
+	return sameCategory(o, p) && covers(o, p.Service, p.Endpoint) && takesPrecedence(o, p)
 }
 
-func sameCategory(o, p *Override) bool {
+func sameCategory(o, p *inspect.Override) bool {
 	return o.Kind.Known() && p.Kind.Known() && overrideKinds[o.Kind].category == overrideKinds[p.Kind].category
 }
 
 // covers reports whether o names the endpoint or its whole service.
-func (o *Override) covers(service, endpoint string) bool {
-	return o.Service == service && (o.Endpoint == "" || o.names(endpoint))
+func covers(o *inspect.Override, service, endpoint string) bool {
+	return o.Service == service && (o.Endpoint == "" || namesEndpoint(o, endpoint))
 }
 
-// names reports whether o is for an endpoint of its service. Either name may be a whole address
+// namesEndpoint reports whether o is for an endpoint of its service. Either name may be a whole address
 // with its secret, as in the overrides of earlier releases.
-func (o *Override) names(endpoint string) bool {
+func namesEndpoint(o *inspect.Override, endpoint string) bool {
 	return publicname.Of(o.Service, o.Endpoint) == publicname.Of(o.Service, endpoint)
 }
 
-func (o *Override) outranks(p *Override) bool {
+func takesPrecedence(o *inspect.Override, p *inspect.Override) bool {
 	switch {
 	case (o.Endpoint == "") != (p.Endpoint == ""):
 		return o.Endpoint != ""
@@ -108,10 +109,10 @@ func (o *Overrides) Apply(a, was Advice, asOf time.Duration) Advice {
 		overrideKinds[x.Kind].admit(&a, &was)
 		a.Override = x
 		a.AsOf = asOf
-		a.Evidence = Evidence{}
+		a.Evidence = inspect.Evidence{}
 		a.Advisory = false
 		if !a.Frozen || a.InForce() {
-			a.Source, a.Frozen = SourceOperator, false
+			a.Source, a.Frozen = inspect.SourceOperator, false
 		}
 	}
 	a.RetriesOff, a.Routing = o.Retries, o.Routing

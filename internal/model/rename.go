@@ -1,6 +1,10 @@
 package model
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/murmuration-go/murmuration/inspect"
+)
 
 // Renamer translates between the program's name of an endpoint and its public name. Its methods
 // return copies, and leave their arguments unchanged.
@@ -24,20 +28,28 @@ func (r Renamer) Active(a Active) Active {
 }
 
 // Status renames the endpoints in s, except in its Summary.
-func (r Renamer) Status(s ServiceStatus) ServiceStatus {
+func (r Renamer) Status(s inspect.Service) inspect.Service {
 	s.Serving = r.list(s.Service, s.Serving)
 	if s.Culprit.Endpoint != "" {
 		s.Culprit.Endpoint = r(s.Service, s.Culprit.Endpoint)
 	}
 	s.Endpoints = slices.Clone(s.Endpoints)
 	for i := range s.Endpoints {
-		s.Endpoints[i].Name = r(s.Service, s.Endpoints[i].Name)
+		s.Endpoints[i] = r.Endpoint(s.Service, s.Endpoints[i])
 	}
 	return s
 }
 
+// Endpoint renames e, and the endpoint in its overrides.
+func (r Renamer) Endpoint(service string, e inspect.Endpoint) inspect.Endpoint {
+	e.Name = r(service, e.Name)
+	e.Override = r.Override(e.Override)
+	e.Routing = r.Override(e.Routing)
+	return e
+}
+
 // Override renames the endpoint of o, which may be nil.
-func (r Renamer) Override(o *Override) *Override {
+func (r Renamer) Override(o *inspect.Override) *inspect.Override {
 	if o == nil {
 		return nil
 	}

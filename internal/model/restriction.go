@@ -1,6 +1,6 @@
 package model
 
-import "github.com/murmuration-go/murmuration/internal/model/coord"
+import "github.com/murmuration-go/murmuration/inspect"
 
 // The states of an endpoint's circuit breaker. Programs compare these words.
 const (
@@ -21,75 +21,75 @@ type LocalState struct {
 // Restriction describes which attempts a process may send to an endpoint, and who decided that. It
 // is computed in one place, so that all views of an endpoint agree.
 type Restriction struct {
-	State      string  `json:"state"`           // closed, half-open, open or dimmed (throttled)
-	AdmitRatio float64 `json:"admit_ratio"`     // share of first attempts that may be sent
-	Shared     bool    `json:"shared,omitzero"` // the circuit breaker that the members share is open
+	State      string  // closed, half-open, open or dimmed (throttled)
+	AdmitRatio float64 // share of first attempts that may be sent
+	Shared     bool    // the circuit breaker that the members share is open
 
-	// DecidedBy is who restricts first attempts or, if they are not restricted, retries. It is local
+	// Source is who restricts first attempts or, if they are not restricted, retries. It is local
 	// if nothing is restricted.
-	DecidedBy Source `json:"decided_by"`
+	Source inspect.Source
 
-	Retries          coord.Mode `json:"retries"`            // which retries may be sent
-	RetriesDecidedBy Source     `json:"retries_decided_by"` // who restricts retries; local if unrestricted
+	Retries       inspect.RetryMode // which retries may be sent
+	RetriesSource inspect.Source    // who restricts retries; local if unrestricted
 }
 
 // Restricted reports whether any first attempts or retries are rejected.
 func (r Restriction) Restricted() bool {
-	return r.State != StateClosed || r.Retries != coord.RetryAll
+	return r.State != StateClosed || r.Retries != inspect.RetryAll
 }
 
 // Restriction combines the advice with the local state, in the sequence in which an attempt is
 // checked: an override, the shared circuit breaker, admission control, the local breaker, and the
-// concurrency limit. DecidedBy is therefore the Source of the errors that callers get. A verdict
+// concurrency limit. Source is therefore the Source of the errors that callers get. A verdict
 // that this process does not follow (see Advisory) restricts nothing.
 func (a *Advice) Restriction(l LocalState) Restriction {
 	r := Restriction{State: l.Breaker, AdmitRatio: 1, Shared: l.InOutage}
 	switch {
 	case l.InOutage && (a.Outage.State == Failing || l.Breaker == StateClosed):
-		r.DecidedBy, r.AdmitRatio = SourceCluster, a.OutageAdmitRatio().Float()
+		r.Source, r.AdmitRatio = inspect.SourceCluster, a.OutageAdmitRatio().Float()
 		r.State = stateOf(r.AdmitRatio)
 	case a.ReplacesBreaker():
-		r.DecidedBy, r.AdmitRatio = a.Source, a.AdmitRatio.Float()
+		r.Source, r.AdmitRatio = a.Source, a.AdmitRatio.Float()
 		r.State = stateOf(r.AdmitRatio)
 	case l.Breaker != StateClosed:
 		if l.Breaker == StateOpen {
 			r.AdmitRatio = 0
 		}
 		if l.InOutage {
-			r.DecidedBy = SourceCluster
+			r.Source = inspect.SourceCluster
 		} else if a.Frozen {
-			r.DecidedBy = SourceOperator
+			r.Source = inspect.SourceOperator
 		}
 	case l.AdmitRatio < 1 && !a.Frozen:
 		r.State, r.AdmitRatio = StateThrottled, l.AdmitRatio
 	}
-	r.Retries, r.RetriesDecidedBy = a.RetryRule(l.Unresponsive, l.Breaker == StateOpen || a.Frozen && l.Breaker == StateHalfOpen)
-	if r.State == StateClosed && r.Retries != coord.RetryAll {
-		r.DecidedBy = r.RetriesDecidedBy
+	r.Retries, r.RetriesSource = a.RetryRule(l.Unresponsive, l.Breaker == StateOpen || a.Frozen && l.Breaker == StateHalfOpen)
+	if r.State == StateClosed && r.Retries != inspect.RetryAll {
+		r.Source = r.RetriesSource
 	}
 	return r
 }
 
 // RetryRule returns which retries a process may send, and the source of that decision. unresponsive
 // and open are the states of its limiter and of its local breaker.
-func (a *Advice) RetryRule(unresponsive, open bool) (coord.Mode, Source) {
+func (a *Advice) RetryRule(unresponsive, open bool) (inspect.RetryMode, inspect.Source) {
 	switch {
-	case a.RetriesOff != nil, !a.AllowsRetries() && a.Source == SourceOperator:
-		return coord.RetryNone, SourceOperator
+	case a.RetriesOff != nil, !a.AllowsRetries() && a.Source == inspect.SourceOperator:
+		return inspect.RetryNone, inspect.SourceOperator
 	case a.Outage.Down():
-		return coord.RetryNone, SourceCluster
+		return inspect.RetryNone, inspect.SourceCluster
 	case !a.AllowsRetries() && !a.InForce(): // admission control has only just ended
-		return coord.RetryNone, a.RecentlyThrottled.Source
+		return inspect.RetryNone, a.RecentlyThrottled.Source
 	case !a.AllowsRetries():
-		return coord.RetryNone, a.Source
+		return inspect.RetryNone, a.Source
 	case a.ReplacesBreaker():
 		return a.Mode, a.Source
 	case open && a.Frozen:
-		return coord.RetryNone, SourceOperator
+		return inspect.RetryNone, inspect.SourceOperator
 	case unresponsive || open:
-		return coord.RetryNone, SourceLocal
+		return inspect.RetryNone, inspect.SourceLocal
 	}
-	return coord.RetryAll, SourceLocal
+	return inspect.RetryAll, inspect.SourceLocal
 }
 
 func stateOf(admitRatio float64) string {

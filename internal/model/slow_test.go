@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 func TestSlownessThresholds(t *testing.T) {
@@ -25,17 +27,17 @@ func TestSlownessThresholds(t *testing.T) {
 
 func TestSummaryNamesCPUShortage(t *testing.T) {
 	for _, tc := range []struct {
-		calls CallCounts
+		calls inspect.CallCounts
 		delay time.Duration
 		want  bool
 	}{
-		{CallCounts{Failed: 50}, time.Second, true},
-		{CallCounts{Succeeded: 50, Waited: 50}, time.Second, true},
-		{CallCounts{Succeeded: 50}, time.Second, false},
-		{CallCounts{Failed: 50}, 0, false},
+		{inspect.CallCounts{Failed: 50}, time.Second, true},
+		{inspect.CallCounts{Succeeded: 50, Waited: 50}, time.Second, true},
+		{inspect.CallCounts{Succeeded: 50}, time.Second, false},
+		{inspect.CallCounts{Failed: 50}, 0, false},
 	} {
-		s := ServiceStatus{Calls: tc.calls, SchedulingDelay: tc.delay}
-		s.Conclude(FailedAttempts{})
+		s := inspect.Service{Calls: tc.calls, SchedulingDelay: tc.delay}
+		Conclude(&s, FailedAttempts{})
 		if strings.Contains(s.Summary, "short of CPU") != tc.want {
 			t.Errorf("%+v: %q", tc, s.Summary)
 		}

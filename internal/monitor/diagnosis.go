@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/causechain"
@@ -15,20 +16,20 @@ const timeOfDay = "15:04:05"
 
 // diagnosis describes what is wrong with a service, according to its status.
 type diagnosis struct {
-	cause   model.Cause // empty if calls have spilled over, or if it is unknown
-	spilled bool        // see census.spilled
-	quota   string      // the quota that rejects or delays the calls, if there is no culprit
-	culprit model.Culprit
+	cause   inspect.Cause // empty if calls have spilled over, or if it is unknown
+	spilled bool          // see census.spilled
+	quota   string        // the quota that rejects or delays the calls, if there is no culprit
+	culprit inspect.Culprit
 	extent  extent
 	since   time.Time // when it began to hold
 }
 
 // downstream reports whether a downstream dependency causes the failures.
-func (t *diagnosis) downstream() bool { return t.culprit.Kind == model.CulpritDependency }
+func (t *diagnosis) downstream() bool { return t.culprit.Kind == inspect.CulpritDependency }
 
 // inService reports whether the fault is in the service or in some of its endpoints.
 func (t *diagnosis) inService() bool {
-	return t.culprit.Kind == model.CulpritService || t.culprit.Kind == model.CulpritEndpoint
+	return t.culprit.Kind == inspect.CulpritService || t.culprit.Kind == inspect.CulpritEndpoint
 }
 
 // extent is how many of a service's pods are unhealthy. It is 0 if that is unknown or irrelevant.
@@ -63,13 +64,13 @@ func (t *diagnosis) matches(other *diagnosis) bool {
 // downstream, or to this process.
 func (t *diagnosis) extends(logged *diagnosis) bool {
 	switch t.culprit.Kind {
-	case model.CulpritDependency:
+	case inspect.CulpritDependency:
 		chain := t.culprit.Chain
 		deeper := logged.culprit.Dependency() == "" || slices.Contains(chain, logged.culprit.Dependency())
 		return deeper && t.culprit.Dependency() != logged.culprit.Dependency() && len(chain) > 0
-	case model.CulpritNetworkPath, model.CulpritFlood:
+	case inspect.CulpritNetworkPath, inspect.CulpritFlood:
 		return logged.inService()
-	case model.CulpritService, model.CulpritEndpoint:
+	case inspect.CulpritService, inspect.CulpritEndpoint:
 	}
 	return false
 }
@@ -125,7 +126,7 @@ func (s *Service) diagnoseCause() diagnosis {
 
 // FaultPhrase returns the predicate of a sentence about an endpoint that was ejected for the fault
 // f.
-func FaultPhrase(f model.Fault) string {
+func FaultPhrase(f inspect.Fault) string {
 	return [...]string{"is degraded", "is failing", "is unresponsive", "is slow", "is degraded"}[min(f, model.LastFault+1)]
 }
 
@@ -169,18 +170,18 @@ func (s *Service) sentence(w *Watcher, c *counts) string {
 }
 
 // CauseSuffix returns the end of a sentence about an unhealthy service, which points to the culprit.
-func CauseSuffix(service string, c *model.Culprit) string {
+func CauseSuffix(service string, c *inspect.Culprit) string {
 	switch c.Kind {
-	case model.CulpritDependency:
+	case inspect.CulpritDependency:
 		if len(c.Chain) == 0 {
 			return ", because of a downstream dependency, which its own log may name"
 		}
 		return causechain.Hint(c.Chain)
-	case model.CulpritEndpoint:
+	case inspect.CulpritEndpoint:
 		return ": look at " + c.Endpoint
-	case model.CulpritNetworkPath, model.CulpritFlood:
+	case inspect.CulpritNetworkPath, inspect.CulpritFlood:
 		return model.CulpritClause(service, c)
-	case model.CulpritService:
+	case inspect.CulpritService:
 	}
 	return "; no downstream cause is known"
 }
@@ -198,7 +199,7 @@ func (w *Watcher) podName(address string) string {
 }
 
 // lostCalls describes how many calls failed or had to wait.
-func lostCalls(c *model.CallCounts) string {
+func lostCalls(c *inspect.CallCounts) string {
 	lost := c.Failed
 	text := fmt.Sprintf("%d of %d calls failed", lost, c.Succeeded+lost)
 	if n := c.Rejected; n > 0 {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/monitor"
@@ -23,8 +24,8 @@ func TestEjectionIsLoggedTwice(t *testing.T) {
 	now := began
 	in := func(share float64, lasting time.Duration) {
 		e.Publish(model.Advice{
-			AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(share), Fault: model.FaultHangs,
-			Ejection: &model.Ejection{EjectedOn: model.Evidence{Steward: "web-1", Failures: 3, Outcomes: 4, Reporters: 5}, EjectedAt: began},
+			AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(share), Fault: inspect.FaultHangs,
+			Ejection: &model.Ejection{EjectedOn: inspect.Evidence{Aggregator: "web-1", Failures: 3, Outcomes: 4, Reporters: 5}, EjectedAt: began},
 		})
 		for range lasting / tick {
 			w.LogEjection(now, e)
@@ -48,7 +49,7 @@ func TestEjectionIsLoggedTwice(t *testing.T) {
 
 	found := now // by this process only
 	e.Join(nil).SetEjectionFunc(func(now time.Duration) model.Avoidance {
-		return model.Avoidance{Share: .9, Fault: model.FaultSlow, Source: model.SourceLocal, Age: now - found}
+		return model.Avoidance{Share: .9, Fault: inspect.FaultSlow, Source: inspect.SourceLocal, Age: now - found}
 	})
 	in(0, monitor.LocalEjectionLogDelay)
 	if log.count("\n") != 2 {
@@ -86,7 +87,7 @@ func TestAttemptsInFlightShowNoRecovery(t *testing.T) {
 		}
 		send(flaky, 4, model.Failure)
 		flaky.Join(nil).SetEjectionFunc(func(time.Duration) model.Avoidance {
-			return model.Avoidance{Share: .97, Fault: model.FaultFails, Source: model.SourceLocal, Age: time.Minute}
+			return model.Avoidance{Share: .97, Fault: inspect.FaultFails, Source: inspect.SourceLocal, Age: time.Minute}
 		})
 		v.run(tick, 0, 0, 0, callOthers)
 		for _, attempt := range batch {
@@ -119,7 +120,7 @@ func TestEjectionAfterEarlyRecoveryIsLogged(t *testing.T) {
 		v.run(3*time.Second, 0, 0, 0, callOthers)
 		v.wants(`on 1 of 3 pods`, `payments has recovered.* No response yet from 1 of 3 pods`)
 
-		failing.Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(.99), Fault: model.FaultFails})
+		failing.Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(.99), Fault: inspect.FaultFails})
 		v.run(20*time.Second, 0, 0, 0, callOthers)
 		v.wants(`level=WARN .*look at 10\.0\.0\.1:80.* cause=failing`)
 	})

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/limiter"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/monitor"
 	"github.com/murmuration-go/murmuration/internal/monitor/clusterlog"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
@@ -43,21 +43,21 @@ func TestRestrictionIsLoggedTwice(t *testing.T) {
 	w := member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	e, a := endpoint("eu"), &model.Advice{}
 	now := time.Hour
-	in := func(phi float64, mode coord.Mode, lasting time.Duration) {
-		a = &model.Advice{FreshVerdicts: 3, AdmitRatio: model.RatioOf(phi), Mode: mode, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "web-1", Failures: 30, Outcomes: 40, Reporters: 5}}
+	in := func(phi float64, mode inspect.RetryMode, lasting time.Duration) {
+		a = &model.Advice{FreshVerdicts: 3, AdmitRatio: model.RatioOf(phi), Mode: mode, Source: inspect.SourceCluster, Evidence: inspect.Evidence{Aggregator: "web-1", Failures: 30, Outcomes: 40, Reporters: 5}}
 		for range lasting / tick {
 			w.LogRestriction(now, e, a)
 			now += tick
 		}
 	}
-	in(1, coord.RetryAll, time.Minute)
+	in(1, inspect.RetryAll, time.Minute)
 	if log.String() != "" {
 		t.Errorf("told of nothing: %s", log)
 	}
 	for range 5 { // the advice flaps
-		in(.25, coord.RetryNone, 3*time.Second)
-		in(1, coord.RetryRatio, time.Second)
-		in(1, coord.RetryAll, 9*time.Second)
+		in(.25, inspect.RetryNone, 3*time.Second)
+		in(1, inspect.RetryRatio, time.Second)
+		in(1, inspect.RetryAll, 9*time.Second)
 	}
 	const begins = `level=DEBUG msg="gossip: the cluster throttles calls to an endpoint" service=payments endpoint=eu phi=0.25`
 	if log.count("\n") != 1 || log.count(begins) != 1 || log.count("retries=none steward=web-1 failures=30 outcomes=40 reporters=5") != 1 {
@@ -65,28 +65,24 @@ func TestRestrictionIsLoggedTwice(t *testing.T) {
 	}
 	a = &model.Advice{AdmitRatio: model.AdmitAll} // this member is cut off
 	w.LogRestriction(now+time.Minute, e, a)
-	in(1, coord.RetryAll, 2*time.Second)
+	in(1, inspect.RetryAll, 2*time.Second)
 	if log.count("\n") != 2 || log.count(`level=DEBUG msg="gossip: calls to an endpoint are no longer restricted" service=payments endpoint=eu after=55.75s`) != 1 {
 		t.Errorf("told\n%s", log)
 	}
-	in(1, coord.RetryNone, time.Second)
+	in(1, inspect.RetryNone, time.Second)
 	if log.count("allows no retries") != 1 {
 		t.Errorf("told\n%s", log)
 	}
 	a = &model.Advice{AdmitRatio: model.AdmitAll} // Calls to the endpoint stop, and resume during the next fault.
 	w.LogRestriction(now, e, a)
 	now += time.Hour
-	in(1, coord.RetryNone, time.Second)
+	in(1, inspect.RetryNone, time.Second)
 	if log.count("allows no retries") != 2 {
 		t.Errorf("told nothing of the next trouble\n%s", log)
 	}
 	e = endpoint("us")
-	in(1, coord.RetryRatio, time.Second) // the cluster may grant more of these retries
-	if log.count("to a share of its first attempts") != 1 || log.count("allows no retries") != 2 {
-		t.Errorf("told\n%s", log)
-	}
-	in(.1, coord.RetryNone, time.Second)
-	in(.05, coord.RetryNone, time.Second)
+	in(.1, inspect.RetryNone, time.Second)
+	in(.05, inspect.RetryNone, time.Second)
 	if log.count(`throttles calls to an endpoint" service=payments endpoint=us phi=0.1`) != 1 || log.count("phi=0.05") != 0 {
 		t.Errorf("did not tell once that it became worse\n%s", log)
 	}
@@ -105,8 +101,8 @@ func TestRestrictionIsLoggedTwice(t *testing.T) {
 func TestLatencyIsLogged(t *testing.T) {
 	log := new(lines)
 	w := member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
-	a := model.Advice{AdmitRatio: model.AdmitAll / 4, Source: model.SourceCluster}
-	a.Evidence = model.Evidence{Steward: "web-1", Outcomes: 3, Reporters: 4, Latency: 554 * time.Millisecond, Baseline: 15 * time.Millisecond}
+	a := model.Advice{AdmitRatio: model.AdmitAll / 4, Source: inspect.SourceCluster}
+	a.Evidence = inspect.Evidence{Aggregator: "web-1", Outcomes: 3, Reporters: 4, Latency: 554 * time.Millisecond, Baseline: 15 * time.Millisecond}
 	w.LogRestriction(time.Hour, endpoint("eu"), &a)
 	a.Evidence.Failures, a.Evidence.Latency = 3, 0 // nothing has succeeded
 	w.LogRestriction(time.Hour, endpoint("us"), &a)
@@ -122,25 +118,25 @@ func TestEjectedPodIsLoggedOnce(t *testing.T) {
 	log := new(lines)
 	w := member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	e, now := endpoint("10.0.0.7:80"), time.Hour
-	in := func(avoid float64, phi model.Ratio, mode coord.Mode, lasting time.Duration) {
-		a := model.Advice{FreshVerdicts: 3, AdmitRatio: phi, Mode: mode, Source: model.SourceCluster, Eject: model.RatioOf(avoid), Fault: model.FaultFails}
+	in := func(avoid float64, phi model.Ratio, mode inspect.RetryMode, lasting time.Duration) {
+		a := model.Advice{FreshVerdicts: 3, AdmitRatio: phi, Mode: mode, Source: inspect.SourceCluster, Eject: model.RatioOf(avoid), Fault: inspect.FaultFails}
 		e.Publish(a)
 		for range lasting / tick {
 			w.LogRestriction(now, e, &a)
 			now += tick
 		}
 	}
-	in(.99, model.AdmitAll, coord.RetryRatio, time.Minute)
-	in(.5, model.AdmitAll, coord.RetryAll, time.Minute)
+	in(.99, model.AdmitAll, inspect.RetryRatio, time.Minute)
+	in(.5, model.AdmitAll, inspect.RetryAll, time.Minute)
 	if log.String() != "" {
 		t.Errorf("told\n%s", log)
 	}
-	in(.5, model.AdmitAll/4, coord.RetryNone, time.Minute)
-	in(.5, model.AdmitAll, coord.RetryRatio, time.Minute)
+	in(.5, model.AdmitAll/4, inspect.RetryNone, time.Minute)
+	in(.5, model.AdmitAll, inspect.RetryRatio, time.Minute)
 	if log.count("\n") != 1 || log.count("throttles calls to an endpoint") != 1 {
 		t.Errorf("told\n%s", log)
 	}
-	in(0, model.AdmitAll, coord.RetryAll, time.Minute)
+	in(0, model.AdmitAll, inspect.RetryAll, time.Minute)
 	if log.count("\n") != 2 || log.count("no longer restricted") != 1 {
 		t.Errorf("told\n%s", log)
 	}
@@ -187,7 +183,7 @@ func TestLoggedRestrictionBuildsNoAttributes(t *testing.T) {
 	}
 	w := member(monitor.Watcher{Log: slog.New(slog.DiscardHandler)})
 	e := endpoint("eu")
-	a := &model.Advice{FreshVerdicts: 3, AdmitRatio: model.RatioOf(.25), Mode: coord.RetryNone, Source: model.SourceCluster}
+	a := &model.Advice{FreshVerdicts: 3, AdmitRatio: model.RatioOf(.25), Mode: inspect.RetryNone, Source: inspect.SourceCluster}
 	allocations := testing.AllocsPerRun(10, func() { w.LogRestriction(time.Hour, e, a) })
 	if allocations > 1 {
 		t.Errorf("%v allocations in a tick, want only that of the message", allocations)

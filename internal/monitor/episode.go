@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
@@ -61,7 +62,7 @@ type problem struct {
 	finding      findingState
 	episode
 
-	current   *model.ServiceStatus // see Service.status
+	current   *inspect.Service // see Service.status
 	currentAt time.Duration
 }
 
@@ -202,26 +203,26 @@ func (s *Service) advance(w *Watcher) {
 	case s.changedTicks >= relogAfterTicks && s.lines < maxLinesPerEpisode,
 		s.changedTicks >= logAfterTicks && is.extends(&s.diagnosis):
 		s.logNewDiagnosis(w, is)
-	case !s.loggedFailing && status.Impact == model.ImpactFailing && s.recent.calls.Failed >= minAffectedCalls:
+	case !s.loggedFailing && status.Impact == inspect.ImpactFailing && s.recent.calls.Failed >= minAffectedCalls:
 		s.logProblem(w)
 	}
 }
 
 // spilled reports whether calls succeed only because they go to endpoints that this process does not prefer.
-func spilled(st *model.ServiceStatus) bool {
-	return st.FailedOver && !slices.ContainsFunc(st.Endpoints, func(e model.EndpointStatus) bool { return !e.Spare && e.Serving && e.Cause == "" })
+func spilled(st *inspect.Service) bool {
+	return st.FailedOver && !slices.ContainsFunc(st.Endpoints, func(e inspect.Endpoint) bool { return !e.Spare && e.Serving && e.Cause == "" })
 }
 
 // worthLogging reports whether an episode that has not been logged yet is long and severe enough to
 // log.
 func (s *Service) worthLogging(w *Watcher, is *diagnosis) bool {
 	least := logAfterTicks
-	mayBeDownstream := is.downstream() || s.recent.timedOut > 0 || is.cause == model.CauseUnresponsive
+	mayBeDownstream := is.downstream() || s.recent.timedOut > 0 || is.cause == inspect.CauseUnresponsive
 	if mayBeDownstream && len(is.culprit.Chain) == 0 {
 		least = logUnattributedAfterTicks
 	}
-	silent := is.cause == model.CauseUnresponsive || is.cause == model.CauseSlow
-	if silent && is.culprit.Kind == model.CulpritService && s.MayNameDependencies() {
+	silent := is.cause == inspect.CauseUnresponsive || is.cause == inspect.CauseSlow
+	if silent && is.culprit.Kind == inspect.CulpritService && s.MayNameDependencies() {
 		least = logSilentAfterTicks
 	}
 	affectsCallers := s.sum.manyAffected() || s.spilled
@@ -251,14 +252,14 @@ func (s *Service) logProblem(w *Watcher) {
 		text += fmt.Sprintf(". %d calls are waiting now", st.Waiting)
 	}
 	impact := st.Impact
-	if impact == model.ImpactDelayed && s.recent.calls.Impact() == model.ImpactFailing {
-		impact = model.ImpactFailing // The window of the status can include successes from before the episode.
+	if impact == inspect.ImpactDelayed && model.ImpactOf(s.recent.calls) == inspect.ImpactFailing {
+		impact = inspect.ImpactFailing // The window of the status can include successes from before the episode.
 	}
 	w.log(slog.LevelWarn, text, s.attrs(&s.recent, slog.Int("pods", s.pods), slog.Int("bad", s.bad),
 		slog.String("impact", string(impact)), slog.String("cause", string(st.Cause)), slog.String("decided_by", st.DecidedBy.String()))...)
 	s.unlogged.logged(s.recent.calls.Failed, w.at)
 	s.recent = counts{}
-	s.loggedFailing = s.loggedFailing || impact == model.ImpactFailing
+	s.loggedFailing = s.loggedFailing || impact == inspect.ImpactFailing
 }
 
 // endEpisode ends the episode, and logs its cost if its start was logged.
@@ -288,7 +289,7 @@ func (s *Service) attrs(c *counts, more ...slog.Attr) []slog.Attr {
 		all = append(all, slog.Uint64("waited", c.calls.Waited))
 	}
 	if chain := s.diagnosis.culprit.Chain; len(chain) > 0 {
-		all = append(all, slog.String("because", strings.Join(chain, model.ChainSeparator)))
+		all = append(all, slog.String("because", strings.Join(chain, inspect.ChainSeparator)))
 	}
 	return s.callAttrs(&c.calls, append(all, more...)...)
 }

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
@@ -20,7 +21,7 @@ const (
 
 // unloggedCalls counts the calls since the first failure that no line has reported.
 type unloggedCalls struct {
-	model.CallCounts
+	inspect.CallCounts
 	since    time.Time
 	lastLine time.Time // when failures were last logged
 
@@ -46,7 +47,7 @@ func (s *Service) whereCallsFailed(w *Watcher) string {
 }
 
 // addUnlogged counts the calls of a tick, and keeps the name of a quota that has made them fail.
-func (s *Service) addUnlogged(w *Watcher, d model.CallCounts) {
+func (s *Service) addUnlogged(w *Watcher, d inspect.CallCounts) {
 	s.unlogged.add(d, w.before)
 	if d.Failed > 0 {
 		s.unlogged.quota = cmp.Or(s.LimitingQuota(clock.Now()), s.unlogged.quota)
@@ -54,9 +55,9 @@ func (s *Service) addUnlogged(w *Watcher, d model.CallCounts) {
 }
 
 // add counts the calls of a tick that began at the given time.
-func (u *unloggedCalls) add(d model.CallCounts, began time.Time) {
+func (u *unloggedCalls) add(d inspect.CallCounts, began time.Time) {
 	if u.Failed == 0 {
-		u.CallCounts = model.CallCounts{}
+		u.CallCounts = inspect.CallCounts{}
 		u.since = began
 	}
 	u.Add(d)
@@ -107,7 +108,7 @@ func (w *Watcher) Flush(s *Service) {
 		return
 	}
 	d.Add(s.ensureProblem().tick.calls) // of a tick that has not been finished
-	s.tick.calls = model.CallCounts{}
+	s.tick.calls = inspect.CallCounts{}
 	s.addUnlogged(w, d)
 	s.recent.calls.Add(d)
 	s.logFailures(w)
@@ -115,7 +116,7 @@ func (w *Watcher) Flush(s *Service) {
 
 // readCalls returns the calls that have ended since its last use. Waited includes those that a quota
 // has delayed.
-func (s *Service) readCalls(now time.Duration) model.CallCounts {
+func (s *Service) readCalls(now time.Duration) inspect.CallCounts {
 	was := s.logged
 	s.logged = s.Calls(now)
 	d := s.logged.Since(was)
@@ -124,7 +125,7 @@ func (s *Service) readCalls(now time.Duration) model.CallCounts {
 }
 
 // callAttrs returns the fields of a line that counts calls.
-func (s *Service) callAttrs(c *model.CallCounts, more ...slog.Attr) []slog.Attr {
+func (s *Service) callAttrs(c *inspect.CallCounts, more ...slog.Attr) []slog.Attr {
 	counts := []slog.Attr{slog.String("service", s.Name()), slog.Uint64("failures", c.Failed), slog.Uint64("refused", c.Rejected)}
 	return append(append(counts, more...), slog.Uint64("total_failed", s.logged.Failed))
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
@@ -56,7 +57,7 @@ type findingState struct {
 }
 
 // updateFinding follows the status of one tick.
-func (s *Service) updateFinding(w *Watcher, st *model.ServiceStatus) {
+func (s *Service) updateFinding(w *Watcher, st *inspect.Service) {
 	f := &s.finding
 	s.followTrouble(w, st)
 	is := s.currentFinding(st, w.Member.Program)
@@ -97,17 +98,17 @@ func (s *Service) updateFinding(w *Watcher, st *model.ServiceStatus) {
 }
 
 // followTrouble records since when the service has had a culprit, and what that has cost.
-func (s *Service) followTrouble(w *Watcher, st *model.ServiceStatus) {
+func (s *Service) followTrouble(w *Watcher, st *inspect.Service) {
 	f := &s.finding
 	tick := &s.tick
 	switch {
 	case model.AffectsCallers(st):
-		inOutage := f.published.Affected && f.published.Culprit.Kind != model.CulpritEndpoint
+		inOutage := f.published.Affected && f.published.Culprit.Kind != inspect.CulpritEndpoint
 		f.recovering = f.recovering || inOutage
 	case tick.timedOut+tick.failed > 0:
 		f.recovering = false
 	}
-	if st.Impact != model.ImpactIdle {
+	if st.Impact != inspect.ImpactIdle {
 		f.lastCall = w.at
 	}
 	lost := tick.calls.Failed + tick.calls.Waited
@@ -131,7 +132,7 @@ func (s *Service) followTrouble(w *Watcher, st *model.ServiceStatus) {
 func (f *findingState) withdraw(now time.Time) {
 	f.withdrawnAt = now
 	f.ended = culprit.Finding{
-		Service: f.published.Service, Culprit: model.Culprit{Kind: culprit.Ended}, Since: f.faultAt, Recovery: max(f.lostAt.Sub(f.faultAt), 0),
+		Service: f.published.Service, Culprit: inspect.Culprit{Kind: culprit.Ended}, Since: f.faultAt, Recovery: max(f.lostAt.Sub(f.faultAt), 0),
 	}
 }
 
@@ -146,17 +147,17 @@ func (f *findingState) isNewIncident(is *culprit.Finding, now time.Time) bool {
 // widensWithoutEvidence reports whether a finding about one pod would become one about its service, although
 // no call is affected and no attempt has just failed. Pods that have restarted may only await their next call.
 func (f *findingState) widensWithoutEvidence(is *culprit.Finding, now time.Time) bool {
-	widens := f.published.Culprit.Kind == model.CulpritEndpoint && is.Culprit.Kind == model.CulpritService
+	widens := f.published.Culprit.Kind == inspect.CulpritEndpoint && is.Culprit.Kind == inspect.CulpritService
 	return widens && !is.Affected && now.Sub(f.faultAt) >= staleAfter
 }
 
 // lingers reports whether the published finding stays although the status supports none. Calls may be rare,
 // or may fail at a rate near the threshold.
-func (f *findingState) lingers(st *model.ServiceStatus, now time.Time) bool {
+func (f *findingState) lingers(st *inspect.Service, now time.Time) bool {
 	if f.published.Service == "" {
 		return false
 	}
-	if st.Impact == model.ImpactIdle {
+	if st.Impact == inspect.ImpactIdle {
 		return model.IsFault(st.Cause) && now.Sub(f.lastCall) < maxCallInterval
 	}
 	return f.published.Affected && st.Calls.Failed > 0 && model.LastingFailureShare(st) >= model.KeepsFailingShare/2
@@ -164,9 +165,9 @@ func (f *findingState) lingers(st *model.ServiceStatus, now time.Time) bool {
 
 // lingering returns the finding that stays. Even without calls, the cluster can show that other members
 // reach the service, as when this one has its cluster back after a partition.
-func (f *findingState) lingering(st *model.ServiceStatus) culprit.Finding {
+func (f *findingState) lingering(st *inspect.Service) culprit.Finding {
 	is := f.published
-	if st.Culprit.Kind == model.CulpritNetworkPath {
+	if st.Culprit.Kind == inspect.CulpritNetworkPath {
 		is.Culprit = st.Culprit
 	}
 	return is
@@ -177,7 +178,7 @@ func (f *findingState) ticksBefore(is *culprit.Finding) int {
 	switch {
 	case is.Service == "":
 		return withdrawAfterTicks
-	case !is.Affected && (f.published.Service == "" || is.Culprit.Kind == model.CulpritService):
+	case !is.Affected && (f.published.Service == "" || is.Culprit.Kind == inspect.CulpritService):
 		return harmlessFindingAfterTicks
 	}
 	return findingAfterTicks
@@ -185,30 +186,30 @@ func (f *findingState) ticksBefore(is *culprit.Finding) int {
 
 // currentFinding returns the finding that a status supports, or the zero one. program is that of this
 // process.
-func (s *Service) currentFinding(st *model.ServiceStatus, program string) culprit.Finding {
+func (s *Service) currentFinding(st *inspect.Service, program string) culprit.Finding {
 	// Calls hang for a while before the first of them fails or waits, and so do the requests that need them.
-	hangs := st.Cause == model.CauseUnresponsive && len(st.Serving) == 0
+	hangs := st.Cause == inspect.CauseUnresponsive && len(st.Serving) == 0
 	affected := model.AffectsCallers(st) || model.KeepsFailing(st) || hangs
 	starved := s.finding.starved
 	switch {
 	case starved && affected && program != "":
-		own := model.Culprit{Kind: model.CulpritService}
-		return culprit.Finding{Service: program, Culprit: own, Cause: model.CauseOverloaded, Since: s.finding.began, Affected: true, Admitted: true}
-	case starved, st.Culprit.Kind == "", st.Impact == model.ImpactIdle:
+		own := inspect.Culprit{Kind: inspect.CulpritService}
+		return culprit.Finding{Service: program, Culprit: own, Cause: inspect.CauseOverloaded, Since: s.finding.began, Affected: true, Admitted: true}
+	case starved, st.Culprit.Kind == "", st.Impact == inspect.ImpactIdle:
 		return culprit.Finding{}
 	case affected && !hangs && s.finding.affected < minAffectedCalls:
 		return culprit.Finding{}
-	case !affected && st.Culprit.Kind == model.CulpritDependency:
+	case !affected && st.Culprit.Kind == inspect.CulpritDependency:
 		return culprit.Finding{} // Calls succeed at other endpoints, so those reach the dependency.
 	case !affected && (s.finding.recovering || !model.IsFault(st.Cause)):
 		return culprit.Finding{}
 	}
 	f := culprit.Finding{Service: s.Name(), Culprit: st.Culprit, Cause: st.Cause, Since: s.finding.began, Affected: affected}
-	var responses []model.Blame
+	var responses []inspect.Blame
 	for _, e := range s.Endpoints() {
 		responses = append(responses, e.Causes(clock.Now())...)
 	}
-	f.NoResponse = st.Culprit.Kind != model.CulpritEndpoint && s.GetsNoResponse(clock.Now())
+	f.NoResponse = st.Culprit.Kind != inspect.CulpritEndpoint && s.GetsNoResponse(clock.Now())
 	f.Admitted = culprit.AdmitsFault(responses)
 	return f
 }

@@ -3,6 +3,7 @@ package monitor
 import (
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
@@ -36,7 +37,7 @@ type freshness struct {
 }
 
 // add takes the status and the census of one tick.
-func (f *freshness) add(now time.Time, st *model.ServiceStatus, c *census) {
+func (f *freshness) add(now time.Time, st *inspect.Service, c *census) {
 	f.followStarvation(now, st, &c.tick)
 	if c.tick.significant(c.tick.calls.Failed + c.tick.calls.Waited) {
 		f.lostAt = now
@@ -54,19 +55,19 @@ func (f *freshness) add(now time.Time, st *model.ServiceStatus, c *census) {
 
 // showsFault reports whether a tick has evidence that the fault goes on. Rejections are none in an outage,
 // since breakers and limits are lifted only some time after it.
-func (f *freshness) showsFault(st *model.ServiceStatus, c *census) bool {
+func (f *freshness) showsFault(st *inspect.Service, c *census) bool {
 	if c.faultyFailed || c.tick.significant(c.tick.timedOut+c.tick.failed+c.tick.late) {
 		return true
 	}
 	switch st.Cause {
-	case "", model.CauseFailing, model.CauseUnresponsive, model.CauseRecovering:
+	case "", inspect.CauseFailing, inspect.CauseUnresponsive, inspect.CauseRecovering:
 		return false
-	case model.CauseOverride, model.CauseHealthCheck:
+	case inspect.CauseOverride, inspect.CauseHealthCheck:
 		return true
-	case model.CauseOverloaded: // This is also the cause while traffic returns after an outage.
+	case inspect.CauseOverloaded: // This is also the cause while traffic returns after an outage.
 		return f.ok >= f.failed && c.tick.significant(c.tick.calls.Failed+c.tick.calls.Waited)
 	default:
-		slowPod := st.Cause == model.CauseSlow && c.ejected
+		slowPod := st.Cause == inspect.CauseSlow && c.ejected
 		return slowPod || c.tick.significant(c.tick.calls.Failed+c.tick.calls.Waited)
 	}
 }
@@ -78,15 +79,15 @@ func (f *freshness) noteEndElsewhere(now time.Time) {
 }
 
 // isStale reports whether attempts have succeeded since the fault last showed.
-func (f *freshness) isStale(now time.Time, st *model.ServiceStatus, c *census) bool {
+func (f *freshness) isStale(now time.Time, st *inspect.Service, c *census) bool {
 	switch {
 	case now.Sub(f.faultAt) < staleAfter:
 		return false
 	case f.faultAt.IsZero(): // Calls hang for a while before any fails. But errors come at once, if at all.
-		return st.Cause == model.CauseFailing && !model.AffectsCallers(st)
-	case f.endedElsewhere && st.Culprit.Kind != model.CulpritNetworkPath:
+		return st.Cause == inspect.CauseFailing && !model.AffectsCallers(st)
+	case f.endedElsewhere && st.Culprit.Kind != inspect.CulpritNetworkPath:
 		return true
-	case st.Culprit.Kind == model.CulpritEndpoint: // The successes of its siblings say nothing.
+	case st.Culprit.Kind == inspect.CulpritEndpoint: // The successes of its siblings say nothing.
 		return c.down == 0 && now.Sub(f.faultAt) >= 2*staleAfter
 	}
 	podsStayDown := c.down > 0 && f.faultAt.Sub(f.lostAt) > staleAfter // They fail only their rare probes.
@@ -95,13 +96,13 @@ func (f *freshness) isStale(now time.Time, st *model.ServiceStatus, c *census) b
 
 // followStarvation decides whether a shortage of CPU explains the latest failed attempts. It causes timeouts
 // at any service and pod, but not their errors. The breakers that it has opened stay open for a while.
-func (f *freshness) followStarvation(now time.Time, st *model.ServiceStatus, tick *counts) {
+func (f *freshness) followStarvation(now time.Time, st *inspect.Service, tick *counts) {
 	if st.SchedulingDelay > 0 {
 		f.starvedAt = now
 	}
 	timeouts := tick.timedOut + tick.late
 	switch {
-	case tick.failed > timeouts, st.Cause == model.CauseThrottling:
+	case tick.failed > timeouts, st.Cause == inspect.CauseThrottling:
 		f.starved = false
 	case timeouts > 0, f.faultAt.IsZero(): // Calls can hang or wait before any attempt has failed.
 		f.starved = now.Sub(f.starvedAt) <= starvedTimeoutsFor

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
@@ -32,7 +33,7 @@ func (w *Watcher) Track(e *Endpoint, sample *model.Sample) {
 	e.outcomes.bypassed = seen.Bypassed && !seen.Status.Spare
 	e.outcomes.faulty = model.IsFault(seen.Status.Cause)
 	if seen.Status.Cause == "" && e.Throttles(now) {
-		seen.Status.Cause = model.CauseThrottling
+		seen.Status.Cause = inspect.CauseThrottling
 	}
 	seen.Failing = e.Service.HasProblem() && e.Service.RecentCulprit(now).Kind != "" && e.FailsOften()
 	before, calls := e.Service.countCalls(w.tick, now)
@@ -59,14 +60,14 @@ func (w *Watcher) Track(e *Endpoint, sample *model.Sample) {
 
 // bypassed reports whether calls stay away from the endpoint, which they can do although its breakers
 // are closed. It then has no failures or rejections that would draw attention to it.
-func (e *Endpoint) bypassed(now time.Duration, st *model.EndpointStatus) bool {
+func (e *Endpoint) bypassed(now time.Duration, st *inspect.Endpoint) bool {
 	if st.Cause == "" || !e.InUse() {
 		return false
 	}
 	switch st.Cause {
-	case model.CauseHealthCheck, model.CauseThrottling:
+	case inspect.CauseHealthCheck, inspect.CauseThrottling:
 		return true
-	case model.CauseFailing, model.CauseUnresponsive:
+	case inspect.CauseFailing, inspect.CauseUnresponsive:
 		if st.Ejected {
 			return false // An ejection is reported as such.
 		}
@@ -85,7 +86,7 @@ func (w *Watcher) End(e *Endpoint) {
 }
 
 // interim returns the endpoint's record so far, or nil if it has none.
-func (w *Watcher) interim(e *Endpoint) *incident.Record {
+func (w *Watcher) interim(e *Endpoint) *inspect.Incident {
 	if e.history == nil {
 		return nil
 	}
@@ -97,15 +98,15 @@ func (w *Watcher) interim(e *Endpoint) *incident.Record {
 }
 
 // complete fills in the fields of a record that the tracker does not know.
-func (w *Watcher) complete(e *Endpoint, r *incident.Record) {
+func (w *Watcher) complete(e *Endpoint, r *inspect.Incident) {
 	w.sign(r)
 	r.Service = e.Service.Name()
 	r.Endpoint = e.Name()
-	if r.Evidence == (model.Evidence{}) {
+	if r.Evidence == (inspect.Evidence{}) {
 		r.Evidence = localEvidence(e, r.Began)
 	}
-	withoutBreaker := r.FoundBy == model.SourceLocal && r.BreakerOpen == 0
-	if r.Evidence == (model.Evidence{}) && (r.Avoided > 0 || withoutBreaker) {
+	withoutBreaker := r.FoundBy == inspect.SourceLocal && r.BreakerOpen == 0
+	if r.Evidence == (inspect.Evidence{}) && (r.Ejected > 0 || withoutBreaker) {
 		r.Evidence.State = model.StateClosed // Readers take a local decision without evidence for that of the breaker.
 	}
 	_, r.Because = e.CausesSince(e.history.causesAtStart)
@@ -118,17 +119,17 @@ func (w *Watcher) complete(e *Endpoint, r *incident.Record) {
 
 // localEvidence returns the evidence for the first decision of this process, at or after since, to
 // open the endpoint's breaker or to throttle it.
-func localEvidence(e *Endpoint, since time.Time) model.Evidence {
+func localEvidence(e *Endpoint, since time.Time) inspect.Evidence {
 	all := e.Log().Decisions()
 	i := slices.IndexFunc(all, func(d model.Decision) bool {
 		if d.Endpoint != e.Name() || d.At.Before(since) {
 			return false
 		}
 		restricts := d.State == "open" || d.State == "dimmed"
-		return restricts && d.Source == model.SourceLocal
+		return restricts && d.Source == inspect.SourceLocal
 	})
 	if i < 0 {
-		return model.Evidence{}
+		return inspect.Evidence{}
 	}
 	return all[i].Evidence
 }

@@ -4,11 +4,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/monitor"
-	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -22,8 +21,8 @@ func (o *own) State() string { return o.state }
 // evidence, even if the few attempts that it still receives later make the cluster limit retries.
 func TestEjectionIsRecorded(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		var records []*incident.Record
-		w := member(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Record: func(r *incident.Record) { records = append(records, r) }})
+		var records []*inspect.Incident
+		w := member(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Record: func(r *inspect.Incident) { records = append(records, r) }})
 		e := endpoint("10.0.0.7:80")
 		run := func(lasts time.Duration, a model.Advice) {
 			a.AdmitRatio = model.AdmitAll
@@ -35,23 +34,23 @@ func TestEjectionIsRecorded(t *testing.T) {
 				w.Track(e, &sample)
 			}
 		}
-		found := model.Evidence{Steward: "web-1", Failures: 3, Outcomes: 4, Reporters: 5}
-		avoided := model.Advice{Eject: model.RatioOf(.99), Fault: model.FaultHangs, Ejection: &model.Ejection{EjectedOn: found, EjectedAt: clock.Now()}}
+		found := inspect.Evidence{Aggregator: "web-1", Failures: 3, Outcomes: 4, Reporters: 5}
+		avoided := model.Advice{Eject: model.RatioOf(.99), Fault: inspect.FaultHangs, Ejection: &model.Ejection{EjectedOn: found, EjectedAt: clock.Now()}}
 		run(20*time.Second, avoided)
-		avoided.Mode, avoided.Source, avoided.Evidence = coord.RetryRatio, model.SourceCluster, model.Evidence{Steward: "web-2", Outcomes: 1}
+		avoided.Mode, avoided.Source, avoided.Evidence = inspect.RetryRatio, inspect.SourceCluster, inspect.Evidence{Aggregator: "web-2", Outcomes: 1}
 		run(10*time.Second, avoided)
 		run(time.Minute, model.Advice{})
 		if len(records) != 1 {
 			t.Fatalf("%d records", len(records))
 		}
-		if r := records[0]; r.Avoided != 30*time.Second || r.Fault != model.FaultHangs || r.Evidence != found || r.FoundBy != model.SourceCluster || !r.Decided.Equal(r.Began) {
+		if r := records[0]; r.Ejected != 30*time.Second || r.Fault != inspect.FaultHangs || r.Evidence != found || r.FoundBy != inspect.SourceCluster || !r.Decided.Equal(r.Began) {
 			t.Errorf("recorded: %+v", *r)
 		}
 
 		since := clock.Now() // Only this process ejects it.
 		own := e.Join(nil)
 		own.SetEjectionFunc(func(now time.Duration) model.Avoidance {
-			return model.Avoidance{Share: .9, Fault: model.FaultFails, Source: model.SourceLocal, Age: now - since}
+			return model.Avoidance{Share: .9, Fault: inspect.FaultFails, Source: inspect.SourceLocal, Age: now - since}
 		})
 		run(monitor.LocalEjectionLogDelay-tick, model.Advice{})
 		own.SetEjectionFunc(func(time.Duration) model.Avoidance { return model.Avoidance{} })
@@ -60,11 +59,11 @@ func TestEjectionIsRecorded(t *testing.T) {
 			t.Errorf("a record of what the log does not tell: %+v", *records[1])
 		}
 		own.SetEjectionFunc(func(time.Duration) model.Avoidance {
-			return model.Avoidance{Share: .9, Fault: model.FaultFails, Source: model.SourceLocal, Age: time.Minute}
+			return model.Avoidance{Share: .9, Fault: inspect.FaultFails, Source: inspect.SourceLocal, Age: time.Minute}
 		})
 		run(5*time.Second, model.Advice{})
 		w.End(e)
-		if r := records[len(records)-1]; len(records) != 2 || r.Avoided != 5*time.Second || r.FoundBy != model.SourceLocal || !r.Decided.IsZero() || r.Evidence.State == "" {
+		if r := records[len(records)-1]; len(records) != 2 || r.Ejected != 5*time.Second || r.FoundBy != inspect.SourceLocal || !r.Decided.IsZero() || r.Evidence.State == "" {
 			t.Errorf("recorded: %+v", *r)
 		}
 	})
@@ -74,8 +73,8 @@ func TestEjectionIsRecorded(t *testing.T) {
 // observed.
 func TestUnobservedGap(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		var records []*incident.Record
-		w := monitor.New(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Record: func(r *incident.Record) { records = append(records, r) }})
+		var records []*inspect.Incident
+		w := monitor.New(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Record: func(r *inspect.Incident) { records = append(records, r) }})
 		e, b := endpoint("eu"), &own{"open"}
 		e.Join(b)
 		run := func(lasts time.Duration) {

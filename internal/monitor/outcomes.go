@@ -3,7 +3,7 @@ package monitor
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // outcomes tracks the recent attempt outcomes of one endpoint. Every endpoint has one, so the
@@ -124,7 +124,7 @@ func (w *Watcher) observe(now time.Duration, e *Endpoint) {
 	a := e.Ejection(now)
 	// The share can stay small if the breaker keeps most attempts from a pod that is down.
 	severe := a.Share > 0.5 || a.Share > 0 && n.down
-	ejected := severe && reportable(&a) && e.Status(now).Cause != model.CauseRecovering
+	ejected := severe && reportable(&a) && e.Status(now).Cause != inspect.CauseRecovering
 	avoided := ejected || n.bypassed
 	if avoided || since.unsuccessful() > since.ok {
 		x := s.ensureProblem()

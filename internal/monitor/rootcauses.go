@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"slices"
 
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
@@ -16,7 +16,7 @@ import (
 
 // FollowRootCauses must be called in each tick, with the current root causes, the findings of the kind
 // culprit.Ended, and all endpoints in use. It returns the root causes as they are to be shown.
-func (w *Watcher) FollowRootCauses(causes []model.RootCause, ends []culprit.Finding, endpoints iter.Seq[*Endpoint]) []model.RootCause {
+func (w *Watcher) FollowRootCauses(causes []inspect.RootCause, ends []culprit.Finding, endpoints iter.Seq[*Endpoint]) []inspect.RootCause {
 	w.ends = ends
 	shown := w.history.Observe(w.at, causes, ends)
 	for _, x := range w.history.Open() {
@@ -58,7 +58,7 @@ func (w *Watcher) conclude(x *incident.Open, endpoints iter.Seq[*Endpoint]) {
 }
 
 // file adds the final record of an endpoint to the incident that explains it, or else emits it. r may be nil.
-func (w *Watcher) file(e *Endpoint, r *incident.Record) {
+func (w *Watcher) file(e *Endpoint, r *inspect.Incident) {
 	if r == nil {
 		return
 	}
@@ -71,13 +71,13 @@ func (w *Watcher) file(e *Endpoint, r *incident.Record) {
 }
 
 // explaining returns the incident that explains the record of an endpoint, or nil.
-func (w *Watcher) explaining(r *incident.Record) *incident.Open {
+func (w *Watcher) explaining(r *inspect.Incident) *incident.Open {
 	return cmp.Or(w.history.Explaining(r.Service, r.Endpoint), w.history.Explaining(r.Culprit.Dependency(), ""))
 }
 
 // Ongoing returns an interim record of each incident whose final record has not been emitted.
-func (w *Watcher) Ongoing(endpoints iter.Seq[*Endpoint]) (all []incident.Record) {
-	details := map[*incident.Open][]incident.Record{}
+func (w *Watcher) Ongoing(endpoints iter.Seq[*Endpoint]) (all []inspect.Incident) {
+	details := map[*incident.Open][]inspect.Incident{}
 	for e := range endpoints {
 		r := w.interim(e)
 		if r == nil {
@@ -102,7 +102,7 @@ func (w *Watcher) Ongoing(endpoints iter.Seq[*Endpoint]) (all []incident.Record)
 }
 
 // sign fills in the process that has made a record.
-func (w *Watcher) sign(r *incident.Record) {
+func (w *Watcher) sign(r *inspect.Incident) {
 	r.Member = w.Member.Name
 	r.Program = w.Member.Program
 	if w.Member.Addr != nil {
@@ -113,7 +113,7 @@ func (w *Watcher) sign(r *incident.Record) {
 }
 
 // emit passes the record of a finished incident to the log and the hook.
-func (w *Watcher) emit(r *incident.Record) {
+func (w *Watcher) emit(r *inspect.Incident) {
 	w.sign(r)
 	r.ID = fmt.Sprint(w.Member.Name, "/", w.Member.records.Add(1))
 	if w.Log != nil {
@@ -121,7 +121,7 @@ func (w *Watcher) emit(r *incident.Record) {
 		if r.Shadow { // these records are what shadow mode is run for
 			level = slog.LevelInfo
 		}
-		w.log(level, "record of an incident of an endpoint", r.Attrs()...)
+		w.log(level, "record of an incident of an endpoint", incident.Attrs(r)...)
 	}
 	w.Record(r)
 }

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
-	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -16,7 +16,7 @@ type counts struct {
 	ok, timedOut, failed, unsent uint64 // attempts that succeeded, timed out, failed otherwise, or were rejected
 	downstream                   uint64 // of failed, those that failed because of a downstream dependency
 	late                         uint64 // calls that ran out of time without counting as a timeout; see upstream.Endpoint.RecordLateCall
-	calls                        model.CallCounts
+	calls                        inspect.CallCounts
 }
 
 func (c *counts) add(d counts) {
@@ -58,9 +58,9 @@ func (c *counts) manyAffected() bool {
 // Service is a service in use, together with a Watcher's state for it. Its endpoints share it.
 type Service struct {
 	*upstream.Service
-	changes       *podChanges      // nil unless it has pods
-	logged        model.CallCounts // the cumulative calls that the log has accounted for
-	everSucceeded bool             // an attempt at any endpoint has ever succeeded
+	changes       *podChanges        // nil unless it has pods
+	logged        inspect.CallCounts // the cumulative calls that the log has accounted for
+	everSucceeded bool               // an attempt at any endpoint has ever succeeded
 
 	succeeded uint64 // calls that have succeeded in this tick
 	ok        uint64 // attempts that have succeeded in this tick
@@ -71,7 +71,7 @@ type Service struct {
 	loggedNeverResponded, loggedUnsuitable bool // each hint about the AttemptTimeout is logged once
 	loggedAssumed                          bool // so is the one about calls without any timeout
 
-	calls, callsBefore model.CallCounts // cumulative, as of this tick and of the one before
+	calls, callsBefore inspect.CallCounts // cumulative, as of this tick and of the one before
 	callsTick          uint16
 	callsKnown         bool
 
@@ -82,7 +82,7 @@ type Service struct {
 func (s *Service) HasProblem() bool { return s.problem != nil }
 
 // countCalls returns the cumulative calls to the service as of the previous tick and of this one.
-func (s *Service) countCalls(tick uint16, now time.Duration) (before, calls model.CallCounts) {
+func (s *Service) countCalls(tick uint16, now time.Duration) (before, calls inspect.CallCounts) {
 	calls = s.Calls(now)
 	if !s.callsKnown {
 		s.calls = calls
@@ -101,7 +101,7 @@ const statusMaxAge = 100 * time.Millisecond
 
 // status returns the status of an unhealthy service. It is computed about once per tick, however
 // many endpoints are unhealthy.
-func (s *Service) status(now time.Duration) *model.ServiceStatus {
+func (s *Service) status(now time.Duration) *inspect.Service {
 	x := s.ensureProblem()
 	if x.current == nil || now-x.currentAt >= statusMaxAge {
 		x.current, x.currentAt = new(s.Status(now)), now
@@ -137,19 +137,13 @@ func (w *Watcher) finishTick() {
 	w.services = slices.DeleteFunc(w.services, func(s *Service) bool { return !s.listed })
 }
 
-// Trouble describes a service whose calls fail, in the words of the log.
-type Trouble struct {
-	Service string `json:"service"`
-	Says    string `json:"says"` // one or two human-readable sentences
-}
-
 // Troubles returns the services that have a logged problem, sorted by name.
-func (w *Watcher) Troubles() (all []Trouble) {
+func (w *Watcher) Troubles() (all []inspect.Trouble) {
 	for _, s := range w.services {
 		if s.problemLogged() {
-			all = append(all, Trouble{s.Name(), textutil.Printable(s.sentence(w, &s.sum))})
+			all = append(all, inspect.Trouble{Service: s.Name(), Says: textutil.Printable(s.sentence(w, &s.sum))})
 		}
 	}
-	slices.SortFunc(all, func(a, b Trouble) int { return strings.Compare(a.Service, b.Service) })
+	slices.SortFunc(all, func(a, b inspect.Trouble) int { return strings.Compare(a.Service, b.Service) })
 	return all
 }

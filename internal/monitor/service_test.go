@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/monitor"
@@ -228,7 +229,7 @@ func TestOneBadPod(t *testing.T) {
 		})
 		v.run(time.Minute, 5, 0, 0)
 		avoid := func(share float64) {
-			v.pods[0].Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(share), Fault: model.FaultSlow})
+			v.pods[0].Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(share), Fault: inspect.FaultSlow})
 		}
 		avoid(.99)
 		v.run(2*time.Second, 5, 0, 0) // it restarts
@@ -249,7 +250,7 @@ func TestPodEjectedBeforeItFailsHere(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
 		v.run(time.Minute, 5, 0, 0)
-		v.pods[0].Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(.99), Fault: model.FaultFails})
+		v.pods[0].Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(.99), Fault: inspect.FaultFails})
 		v.run(20*time.Second, 0, 0, 0, func(e *monitor.Endpoint) {
 			if e != v.pods[0] {
 				send(e, 5, model.Success)
@@ -268,7 +269,7 @@ func TestBadPodAfterAnOutage(t *testing.T) {
 		v.run(10*time.Second, 0, 0, 2)
 		v.run(3*time.Minute, 5, 0, 0)
 		v.wants(`payments has been failing on all 3 pods`, `payments has recovered`)
-		v.pods[0].Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(.99), Fault: model.FaultSlow})
+		v.pods[0].Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(.99), Fault: inspect.FaultSlow})
 		v.run(20*time.Second, 5, 0, 0)
 		v.wants(`payments has been slow on 1 of 3 pods`)
 	})
@@ -281,7 +282,7 @@ func TestOldVerdict(t *testing.T) {
 		v := newEvening(t, "payments")
 		v.run(time.Minute, 5, 0, 0)
 		ejection := &model.Ejection{EjectedAt: clock.Now()}
-		v.pods[0].Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(.99), Fault: model.FaultFails, Ejection: ejection})
+		v.pods[0].Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(.99), Fault: inspect.FaultFails, Ejection: ejection})
 		v.run(time.Minute, 5, 0, 0)
 		if st := v.service.Status(clock.Now()); st.Summary != "10.0.0.1:80 is recovering; calls go to 10.0.0.2:80 and 10.0.0.3:80 and succeed" || st.Culprit.Kind != "" {
 			t.Errorf("the status is %+v", st)

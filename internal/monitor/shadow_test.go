@@ -5,12 +5,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/limiter"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/monitor"
-	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -19,9 +18,9 @@ import (
 // a standalone process, and what the cluster would have done, and that the incident covers both.
 func TestShadowIsLogged(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		var records []*incident.Record
+		var records []*inspect.Incident
 		log := new(lines)
-		w := member(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Record: func(r *incident.Record) { records = append(records, r) }})
+		w := member(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Record: func(r *inspect.Incident) { records = append(records, r) }})
 		e := endpoint("eu")
 		e.Service.Shadow(upstream.ShadowByOverride, true)
 		run := func(hangs bool, cluster model.Advice, lasts time.Duration) {
@@ -55,7 +54,7 @@ func TestShadowIsLogged(t *testing.T) {
 			t.Errorf("told\n%s", log)
 		}
 		would := model.Advice{
-			AdmitRatio: model.RatioOf(.1), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "web-1", Failures: 41, Outcomes: 60, Reporters: 3},
+			AdmitRatio: model.RatioOf(.1), Mode: inspect.RetryNone, Source: inspect.SourceCluster, Evidence: inspect.Evidence{Aggregator: "web-1", Failures: 41, Outcomes: 60, Reporters: 3},
 		}
 		run(true, would, 2*time.Second)
 		const itWould = `level=WARN msg="gossip: the cluster throttles calls to an endpoint" service=payments endpoint=eu phi=0.1`
@@ -66,7 +65,7 @@ func TestShadowIsLogged(t *testing.T) {
 		if len(records) != 1 || log.count("calls to an endpoint are no longer restricted") != 2 {
 			t.Fatalf("%d records, and\n%s", len(records), log)
 		}
-		if r := records[0]; !r.Shadow || r.FoundBy != model.SourceLocal || r.Decided.Sub(r.Began) < 2*time.Second || r.LowestPhi != .1 {
+		if r := records[0]; !r.Shadow || r.FoundBy != inspect.SourceLocal || r.Decided.Sub(r.Began) < 2*time.Second || r.LowestAdmitRatio != .1 {
 			t.Errorf("recorded: %+v", r)
 		}
 	})
@@ -77,9 +76,9 @@ func TestShadowIsLogged(t *testing.T) {
 func TestLocalLimitIsLogged(t *testing.T) { virtualtime.Test(t, testLocalLimitIsLogged) }
 
 func testLocalLimitIsLogged(t *testing.T) {
-	var records []*incident.Record
+	var records []*inspect.Incident
 	log := new(lines)
-	w := member(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Record: func(r *incident.Record) { records = append(records, r) }})
+	w := member(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Record: func(r *inspect.Incident) { records = append(records, r) }})
 	e := endpoint("eu")
 	e.Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, RecentlyCoordinated: true, Advisory: true})
 	calls := func(lasts time.Duration, o model.Outcome, took time.Duration) {
@@ -108,7 +107,7 @@ func testLocalLimitIsLogged(t *testing.T) {
 		t.Errorf("told\n%s", log)
 	}
 	calls(time.Minute, model.Success, time.Millisecond)
-	if len(records) != 1 || records[0].FoundBy != model.SourceLocal || records[0].LowestPhi > .5 || records[0].Dimmed < 3*time.Second || records[0].Evidence.State != "dim" {
+	if len(records) != 1 || records[0].FoundBy != inspect.SourceLocal || records[0].LowestAdmitRatio > .5 || records[0].Throttled < 3*time.Second || records[0].Evidence.State != "dim" {
 		t.Errorf("recorded: %+v", records)
 	}
 	if log.count("\n") != 3 || log.count("calls to an endpoint are no longer restricted") != 1 {

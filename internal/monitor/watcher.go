@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/procpause"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
@@ -46,11 +47,11 @@ type Cluster interface {
 // use.
 type Watcher struct {
 	Member  *Member
-	Zone    string                 // the member's zone
-	Log     Logger                 // nil disables logging
-	Record  func(*incident.Record) // receives the record of each finished incident; not nil
-	Cluster Cluster                // nil for a standalone process
-	Level   slog.Level             // level at which records are logged
+	Zone    string                  // the member's zone
+	Log     Logger                  // nil disables logging
+	Record  func(*inspect.Incident) // receives the record of each finished incident; not nil
+	Cluster Cluster                 // nil for a standalone process
+	Level   slog.Level              // level at which records are logged
 
 	// These rate-limit the log lines that begin a restriction, an ejection or a dependency failure.
 	// If such a line is dropped, so is the line that ends it. The limits are separate, so that

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/quota"
 	"github.com/murmuration-go/murmuration/internal/quota/retryshare"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
@@ -107,7 +107,7 @@ func (c *libraryClient) payFromFleet(a *Attempt) progress {
 	switch {
 	case t.Denied == nil:
 		return completed
-	case c.account.InOutage() || c.shared.Mode() == coord.RetryNone:
+	case c.account.InOutage() || c.shared.Mode() == inspect.RetryNone:
 		t.Denied, t.Deferable = call.ErrRetriesOff, false
 		return undecided
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
@@ -34,7 +35,7 @@ func (w *World) link() {
 type callOrigin struct {
 	call     *activeCall // the upstream attempt that caused the call; nil if a user makes it
 	gen      uint32
-	class    criticality.Class
+	class    inspect.Class
 	userHash criticality.UserHash
 	page     *page         // the page that the call belongs to, or nil
 	deadline time.Duration // the caller's deadline; 0 means none
@@ -54,17 +55,17 @@ func (s *Service) userOrigin(w *World) (u callOrigin) {
 }
 
 // drawClass draws the criticality of a user's call.
-func (s *Service) drawClass(w *World) criticality.Class {
+func (s *Service) drawClass(w *World) inspect.Class {
 	x := w.classRand.IntN(model.MixFull)
 	switch plus, sheddablePlus := int(s.Mix.Plus), int(s.Mix.SheddablePlus); {
 	case x < plus:
-		return criticality.CriticalPlus
+		return inspect.CriticalPlus
 	case x < plus+sheddablePlus:
-		return criticality.SheddablePlus
+		return inspect.SheddablePlus
 	case x < plus+sheddablePlus+int(s.Mix.Sheddable):
-		return criticality.Sheddable
+		return inspect.Sheddable
 	}
-	return criticality.Critical
+	return inspect.Critical
 }
 
 // needs reports whether a request needs the downstream service. x is uniform in [0, 1) over all

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/call"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
@@ -78,7 +78,7 @@ func (c *libraryClient) look(a *Attempt) {
 // reason to wait.
 func (c *libraryClient) retryRoute(a *Attempt, at int) call.Route {
 	if at < 0 {
-		return call.Route{Mode: coord.RetryNone}
+		return call.Route{Mode: inspect.RetryNone}
 	}
 	t, adv, is := &a.state, c.eps[at].Advice(), c.condition(at)
 	to := call.Route{Latency: is.Latency, Pushback: is.Pushback, MissingResponses: is.MissingResponses}
@@ -103,7 +103,7 @@ func (c *libraryClient) retryRoute(a *Attempt, at int) call.Route {
 	if t.Reason == 0 || r.OpenFor > 0 {
 		t.Rejected(&t.limits, &r, &is)
 	}
-	return call.Route{Mode: coord.RetryNone, Off: r.Err}
+	return call.Route{Mode: inspect.RetryNone, Off: r.Err}
 }
 
 // pushback returns how much longer the fleet pauses its retries at an endpoint.

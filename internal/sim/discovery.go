@@ -26,8 +26,3 @@ func (s *Service) unlisted() (missing uint64) {
 	}
 	return missing
 }
-
-// Listed reports whether the member's discovery currently lists an endpoint.
-func (e *Env) Listed(endpoint int) bool {
-	return e.member == nil || e.member.missing[e.service]&(1<<endpoint) == 0
-}

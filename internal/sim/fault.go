@@ -3,12 +3,11 @@ package sim
 import (
 	"bytes"
 	"math"
-	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // lies describes how a faulty or hostile member alters the messages that it sends.
@@ -118,24 +117,24 @@ func Lies() []Lie {
 		{"demand inflated", func(r *wire.ReportRow) { r.Totals.Demand *= big }},
 		{"demand zeroed", func(r *wire.ReportRow) { r.Totals.Demand = 0 }},
 		{"latency inflated", func(r *wire.ReportRow) {
-			r.Totals.OKLatency, r.Tagged.OKLatency = totalLatency(big, r.Totals.OK), totalLatency(big, r.Tagged.OK)
+			r.Totals.OKLatency = totalLatency(big, r.Totals.OK)
 		}},
-		{"latency zeroed", func(r *wire.ReportRow) { r.Totals.OKLatency, r.Tagged.OKLatency = 0, 0 }},
+		{"latency zeroed", func(r *wire.ReportRow) { r.Totals.OKLatency = 0 }},
 		{"successes inflated", func(r *wire.ReportRow) {
 			n := 50 * (r.Totals.Demand + 1)
-			r.Totals.OK, r.Tagged.OK, r.Tagged.Sent = n, n, n
+			r.Totals.OK, r.TaggedSent = n, n
 		}},
-		{"successes zeroed", func(r *wire.ReportRow) { r.Totals.OK, r.Tagged.OK = 0, 0 }},
+		{"successes zeroed", func(r *wire.ReportRow) { r.Totals.OK = 0 }},
 		{"failures inflated", func(r *wire.ReportRow) {
 			n := 50 * (r.Totals.Demand + 1)
-			r.Totals.FailSlow, r.Tagged.FailSlow, r.Tagged.Sent = n, n, n
+			r.Totals.FailSlow, r.TaggedSent = n, n
 		}},
 		{"failures zeroed", func(r *wire.ReportRow) {
-			r.Totals.FailSlow, r.Totals.FailFast, r.Tagged.FailSlow, r.Tagged.FailFast = 0, 0, 0, 0
+			r.Totals.FailSlow, r.Totals.FailFast = 0, 0
 		}},
-		{"sent inflated", func(r *wire.ReportRow) { r.Tagged.Sent = big * (r.Totals.Demand + 1) }},
+		{"sent inflated", func(r *wire.ReportRow) { r.TaggedSent = big * (r.Totals.Demand + 1) }},
 		{"pushback inflated", func(r *wire.ReportRow) { r.Pushback = model.Pushback{Left: time.Hour} }},
-		{"says nothing", func(r *wire.ReportRow) { r.Totals, r.Tagged = model.Totals{}, model.TagCounts{} }},
+		{"says nothing", func(r *wire.ReportRow) { r.Totals, r.TaggedSent = model.Totals{}, 0 }},
 	}
 }
 
@@ -145,10 +144,12 @@ func totalLatency(seconds float64, n uint64) time.Duration {
 }
 
 // RefuseAll falsifies a verdict so that it refuses all calls. See LieInVerdicts.
-func RefuseAll(r *wire.VerdictRow) { r.Phi, r.Mode, r.State = 1, coord.RetryNone, wire.Throttled }
+func RefuseAll(r *wire.VerdictRow) { r.Phi, r.Mode, r.State = 1, inspect.RetryNone, wire.Throttled }
 
 // ClaimHealthy falsifies a verdict so that it restricts nothing. See LieInVerdicts.
-func ClaimHealthy(r *wire.VerdictRow) { r.Phi, r.Mode, r.State = admitAll, coord.RetryAll, wire.Closed }
+func ClaimHealthy(r *wire.VerdictRow) {
+	r.Phi, r.Mode, r.State = admitAll, inspect.RetryAll, wire.Closed
+}
 
 // Pause stops the member's process for d. Meanwhile the member does not tick, read messages or
 // handle responses.
@@ -186,16 +187,4 @@ func (w *World) SetNetwork(n Network) { w.net = n }
 func (w *World) SetLoad(service int, load float64) {
 	w.services[service].Load = load
 	w.arrive(w.services[service])
-}
-
-// SetZoneLoad sets the load that one zone sends to a service, in first attempts per second.
-func (w *World) SetZoneLoad(service, zone int, load float64) {
-	s := w.services[service]
-	s.ZoneLoads = slices.Clone(s.ZoneLoads)
-	s.ZoneLoads[zone] = load
-	s.Load = 0
-	for _, l := range s.ZoneLoads {
-		s.Load += l
-	}
-	w.arrive(s)
 }

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/sim"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
@@ -53,7 +53,7 @@ func (f *fleet) broadcast(t *testing.T) (late []time.Duration) {
 		Origin: wire.Origin{Member: agg.Name, Incarnation: 1, Seq: f.seq},
 		Rows: []wire.VerdictRow{{
 			Service: "svc", Endpoint: "a", Phi: model.Ratio(1) << (f.seq % 15), // smaller changes are not broadcast
-			Mode: coord.RetryNone, State: wire.Throttled, Reporters: 5,
+			Mode: inspect.RetryNone, State: wire.Throttled, Reporters: 5,
 			L0: 3 * ms, SlowFrom: 30 * ms, Latency: 40 * ms, Window: 500 * ms, Demand: 800_000, Failures: 40, Outcomes: 50,
 		}},
 	})

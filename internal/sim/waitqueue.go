@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/call"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
@@ -164,7 +164,7 @@ func (c *libraryClient) leave(a *Attempt) progress {
 	if t.ResendIsFree(&t.limits, t.place.ProbesOutage()) {
 		return completed
 	}
-	t.view.Mode = coord.RetryAll // the queue has paced the attempt
+	t.view.Mode = inspect.RetryAll // the queue has paced the attempt
 	if !c.payLocally(a) {
 		return undecided
 	}

@@ -3,8 +3,8 @@ package upstream
 import (
 	"cmp"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 var noAdvice = &model.Advice{AdmitRatio: model.AdmitAll}
@@ -86,7 +86,7 @@ func (e *Endpoint) apply(old, given *model.Advice) {
 		given.Tag = was.Tag + 1
 		given.Counts = new(counters)
 		e.collect(e.countsOf(was), &e.tagged, true)
-		e.tagged = model.TagCounts{}
+		e.tagged = 0
 	}
 	given.CarryOnset(old.Advised())
 	given.ByClass = e.cut(given)
@@ -122,5 +122,5 @@ func burnsBudget(a *model.Advice) bool {
 	if a.Outage.Down() {
 		return true
 	}
-	return !a.Advisory && (a.AdmitRatio < model.AdmitAll || a.RetryMode() == coord.RetryNone)
+	return !a.Advisory && (a.AdmitRatio < model.AdmitAll || a.RetryMode() == inspect.RetryNone)
 }

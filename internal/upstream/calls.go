@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
@@ -29,7 +30,7 @@ type callCounter struct {
 	quota   atomic.Pointer[string] // the name of the quota that has last rejected or delayed a call
 
 	mu       sync.Mutex
-	total    model.CallCounts
+	total    inspect.CallCounts
 	seconds  []callBucket    // the seconds with calls that the rolling window may include, oldest first
 	failures *recentFailures // nil until a call has failed
 
@@ -89,22 +90,22 @@ func (s *Service) CallSucceeded() { s.calls.unproven.Add(1) }
 func (s *Service) Queue() { s.calls.waited.Add(1) }
 
 // Calls returns the cumulative counts. Successes are included up to the last tick.
-func (s *Service) Calls(now time.Duration) model.CallCounts {
-	return s.calls.add(now, model.CallCounts{}, model.FailedAttempts{})
+func (s *Service) Calls(now time.Duration) inspect.CallCounts {
+	return s.calls.add(now, inspect.CallCounts{}, model.FailedAttempts{})
 }
 
 // add adds d and the pending counts to the current second, and returns the totals.
-func (c *callCounter) add(now time.Duration, d model.CallCounts, failed model.FailedAttempts) model.CallCounts {
+func (c *callCounter) add(now time.Duration, d inspect.CallCounts, failed model.FailedAttempts) inspect.CallCounts {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	rejected := uint64(c.rejected.Swap(0))
-	d.Add(model.CallCounts{Failed: uint64(c.failed.Swap(0)) + rejected, Rejected: rejected, Waited: uint64(c.waited.Swap(0))})
+	d.Add(inspect.CallCounts{Failed: uint64(c.failed.Swap(0)) + rejected, Rejected: rejected, Waited: uint64(c.waited.Swap(0))})
 	d.Succeeded += uint64(c.unproven.Swap(0))
 	c.countBroken(secondOf(now), &d)
 	if limited := c.limited.Swap(0); limited > 0 {
 		c.bucket(secondOf(now)).limited += limited
 	}
-	if d == (model.CallCounts{}) && failed == (model.FailedAttempts{}) {
+	if d == (inspect.CallCounts{}) && failed == (model.FailedAttempts{}) {
 		return c.total
 	}
 	b := c.bucket(secondOf(now))
@@ -133,7 +134,7 @@ func (c *callCounter) pending() bool {
 
 // countBroken adds the calls that broke after their success to the failures in d, in place of as
 // many successes. The caller holds mu.
-func (c *callCounter) countBroken(second int64, d *model.CallCounts) {
+func (c *callCounter) countBroken(second int64, d *inspect.CallCounts) {
 	if second-c.excessAt > 1 {
 		c.excess = 0
 	}
@@ -190,13 +191,13 @@ func (c *callCounter) window(second int64) (buckets []callBucket, length int64) 
 }
 
 // recent returns the calls and the failed attempts in the rolling window, and its length.
-func (c *callCounter) recent(now time.Duration) (n model.CallCounts, failed model.FailedAttempts, window time.Duration) {
-	c.add(now, model.CallCounts{}, model.FailedAttempts{})
+func (c *callCounter) recent(now time.Duration) (n inspect.CallCounts, failed model.FailedAttempts, window time.Duration) {
+	c.add(now, inspect.CallCounts{}, model.FailedAttempts{})
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	buckets, length := c.window(secondOf(now))
 	for _, b := range buckets {
-		n.Add(model.CallCounts{Succeeded: uint64(b.succeeded), Failed: uint64(b.failed), Rejected: uint64(b.rejected), Waited: uint64(b.waited)})
+		n.Add(inspect.CallCounts{Succeeded: uint64(b.succeeded), Failed: uint64(b.failed), Rejected: uint64(b.rejected), Waited: uint64(b.waited)})
 		failed.TimedOut += uint64(b.timedOutAttempts)
 		failed.Other += uint64(b.failedAttempts)
 		failed.Downstream += uint64(b.downstreamAttempts)

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
@@ -15,8 +16,8 @@ func TestCallsWithAStaleClockReading(t *testing.T) {
 		want uint64
 	}{{99 * time.Second, 6}, {95 * time.Second, 6}, {time.Second, 1}} {
 		var c callCounter
-		c.add(100*time.Second, model.CallCounts{Failed: 5}, model.FailedAttempts{})
-		c.add(tc.now, model.CallCounts{Failed: 1}, model.FailedAttempts{})
+		c.add(100*time.Second, inspect.CallCounts{Failed: 5}, model.FailedAttempts{})
+		c.add(tc.now, inspect.CallCounts{Failed: 1}, model.FailedAttempts{})
 		if got, _, _ := c.recent(tc.now); got.Failed != tc.want {
 			t.Errorf("at %v the window has %d failed calls, want %d", tc.now, got.Failed, tc.want)
 		}

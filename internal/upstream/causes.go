@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/causechain"
@@ -158,7 +159,7 @@ func (e *Endpoint) announcedChain() []string {
 
 // Causes returns the cause chains in the failed responses of the last ten seconds, the most
 // frequent first.
-func (e *Endpoint) Causes(now time.Duration) []model.Blame {
+func (e *Endpoint) Causes(now time.Duration) []inspect.Blame {
 	n := e.causeCounts()
 	if n == nil {
 		return nil
@@ -179,7 +180,7 @@ func (e *Endpoint) Causes(now time.Duration) []model.Blame {
 
 // CausesSince is like Causes for all responses since an earlier call, which returned was. Pass nil
 // in the first call.
-func (e *Endpoint) CausesSince(was map[string]uint64) (now map[string]uint64, since []model.Blame) {
+func (e *Endpoint) CausesSince(was map[string]uint64) (now map[string]uint64, since []inspect.Blame) {
 	n := e.causeCounts()
 	if n == nil {
 		return nil, nil
@@ -202,7 +203,7 @@ func (e *Endpoint) CausesSince(was map[string]uint64) (now map[string]uint64, si
 
 // topCauses returns the most frequent chains, at most model.MaxBlames, and removes them from
 // counts.
-func topCauses(counts map[string]uint64) (all []model.Blame) {
+func topCauses(counts map[string]uint64) (all []inspect.Blame) {
 	for len(counts) > 0 && len(all) < model.MaxBlames {
 		most := ""
 		for chain, n := range counts {
@@ -211,7 +212,7 @@ func topCauses(counts map[string]uint64) (all []model.Blame) {
 				most = chain
 			}
 		}
-		all = append(all, model.Blame{Services: causechain.Services(most), Answers: counts[most]})
+		all = append(all, inspect.Blame{Services: causechain.Services(most), Responses: counts[most]})
 		delete(counts, most)
 	}
 	return all

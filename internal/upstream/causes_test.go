@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
@@ -27,7 +28,7 @@ func TestCauses(t *testing.T) {
 	}
 	e.RecordCause(now, "*")
 	e.RecordCause(now, "")
-	tell := func(all []model.Blame) string { return fmt.Sprint(all) }
+	tell := func(all []inspect.Blame) string { return fmt.Sprint(all) }
 	if got, want := tell(e.Causes(now)), "[payments > ledger (40) none of its calls (1) stock (1)]"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}

@@ -3,6 +3,7 @@ package upstream
 import (
 	"sync/atomic"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
@@ -25,8 +26,8 @@ type classShard struct {
 
 // CountClass counts the class of a first attempt that the caller wants to send. It complements
 // CountDemand, and takes the same spread.
-func (e *Endpoint) CountClass(c criticality.Class, spread uint32) {
-	if e != nil && c != criticality.Critical {
+func (e *Endpoint) CountClass(c inspect.Class, spread uint32) {
+	if e != nil && c != inspect.Critical {
 		e.countClass(c, spread)
 	}
 }
@@ -39,7 +40,7 @@ func (e *Endpoint) classes() *classCounters {
 	return e.byClass.Load()
 }
 
-func (e *Endpoint) countClass(c criticality.Class, spread uint32) {
+func (e *Endpoint) countClass(c inspect.Class, spread uint32) {
 	e.classes().shard[spread&shardMask].wanted[criticality.Of(c)].Add(1)
 }
 
@@ -55,8 +56,8 @@ func (c *classCounters) read() (n [criticality.Classes]uint64) {
 
 // countWouldRefuseClass counts the class of a first attempt that would have been refused outside
 // shadow mode. CountClass has already counted that attempt.
-func (e *Endpoint) countWouldRefuseClass(c criticality.Class) {
-	if all := e.byClass.Load(); all != nil && c != criticality.Critical {
+func (e *Endpoint) countWouldRefuseClass(c inspect.Class) {
+	if all := e.byClass.Load(); all != nil && c != inspect.Critical {
 		all.wouldRefuse[criticality.Of(c)].Add(1)
 	}
 }
@@ -71,7 +72,7 @@ const (
 // AdmitClass decides whether a first attempt of class c may be sent under advice that throttles. t
 // is the user hash, or 0 if the call has none. Users with low hashes are admitted first, so that
 // each user's calls are mostly all admitted or all refused. r is uniformly random.
-func (e *Endpoint) AdmitClass(a *model.Advice, c criticality.Class, t criticality.UserHash, r uint32) bool {
+func (e *Endpoint) AdmitClass(a *model.Advice, c inspect.Class, t criticality.UserHash, r uint32) bool {
 	if e == nil {
 		return true
 	}
@@ -93,14 +94,14 @@ func (e *Endpoint) AdmitClass(a *model.Advice, c criticality.Class, t criticalit
 
 // refusedByClass returns how many first attempts of each class were refused, and how many would
 // have been outside shadow mode. It omits the class Critical.
-func (e *Endpoint) refusedByClass() (refused, would model.ClassCounts) {
+func (e *Endpoint) refusedByClass() (refused, would inspect.ClassCounts) {
 	all := e.byClass.Load()
 	if all == nil {
 		return refused, would
 	}
-	read := func(n *[criticality.Classes]atomic.Uint64) model.ClassCounts {
-		of := func(c criticality.Class) uint64 { return n[criticality.Of(c)].Load() }
-		return model.ClassCounts{CriticalPlus: of(criticality.CriticalPlus), SheddablePlus: of(criticality.SheddablePlus), Sheddable: of(criticality.Sheddable)}
+	read := func(n *[criticality.Classes]atomic.Uint64) inspect.ClassCounts {
+		of := func(c inspect.Class) uint64 { return n[criticality.Of(c)].Load() }
+		return inspect.ClassCounts{CriticalPlus: of(inspect.CriticalPlus), SheddablePlus: of(inspect.SheddablePlus), Sheddable: of(inspect.Sheddable)}
 	}
 	return read(&all.refused), read(&all.wouldRefuse)
 }
@@ -128,8 +129,8 @@ func (o *localMix) add(wanted uint64, now [criticality.Classes]uint64) {
 		all += o.recent[i]
 	}
 	o.was = now
-	fresh[criticality.Of(criticality.Critical)] = max(float64(wanted)-others, 0)
-	n := others + fresh[criticality.Of(criticality.Critical)]
+	fresh[criticality.Of(inspect.Critical)] = max(float64(wanted)-others, 0)
+	n := others + fresh[criticality.Of(inspect.Critical)]
 	if n == 0 {
 		return
 	}

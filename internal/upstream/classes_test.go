@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -15,7 +15,7 @@ import (
 // returns how many of each class went.
 func call(e *upstream.Endpoint, n int, rng *rand.Rand) (went [criticality.Classes]int) {
 	for i := range n {
-		c := [...]criticality.Class{criticality.CriticalPlus, criticality.Critical, criticality.Sheddable}[i%3]
+		c := [...]inspect.Class{inspect.CriticalPlus, inspect.Critical, inspect.Sheddable}[i%3]
 		r := rng.Uint32()
 		e.CountDemand(r >> 16)
 		e.CountClass(c, r>>16)
@@ -41,7 +41,7 @@ func TestHigherClassesGoFirst(t *testing.T) {
 			if s.Mix.Plus != 42 || s.Mix.Sheddable != 42 || s.ShedsByClass {
 				t.Errorf("reports %v, sorts %v", s.Mix, s.ShedsByClass)
 			}
-			e.Publish(model.Advice{AdmitRatio: model.AdmitAll / 2, Mode: coord.RetryNone, Source: model.SourceCluster, Mix: mix})
+			e.Publish(model.Advice{AdmitRatio: model.AdmitAll / 2, Mode: inspect.RetryNone, Source: inspect.SourceCluster, Mix: mix})
 			if !e.SampleAt(2 * time.Second).ShedsByClass {
 				t.Error("does not report that it sends higher classes first")
 			}
@@ -58,7 +58,7 @@ func TestAllClassesProbe(t *testing.T) {
 	e := upstream.NewService("s").Endpoint("e")
 	call(e, 3000, rng)
 	e.SampleAt(time.Second)
-	e.Publish(model.Advice{AdmitRatio: model.AdmitAll / 100, Source: model.SourceCluster, Evidence: model.Evidence{Failures: 50, Outcomes: 50}})
+	e.Publish(model.Advice{AdmitRatio: model.AdmitAll / 100, Source: inspect.SourceCluster, Evidence: inspect.Evidence{Failures: 50, Outcomes: 50}})
 	if went := call(e, 30000, rng); min(went[0], went[1], went[3]) < 60 || max(went[0], went[1], went[3]) > 140 {
 		t.Errorf("%v went, want 100 of each class", went)
 	}
@@ -70,9 +70,9 @@ func TestWithoutClasses(t *testing.T) {
 	e := upstream.NewService("s").Endpoint("e")
 	e.CountDemand(0)
 	e.SampleAt(time.Second)
-	advice := model.Advice{AdmitRatio: 1234, Source: model.SourceCluster}
+	advice := model.Advice{AdmitRatio: 1234, Source: inspect.SourceCluster}
 	e.Publish(advice)
-	for c := criticality.CriticalPlus; c <= criticality.Sheddable; c++ {
+	for c := inspect.CriticalPlus; c <= inspect.Sheddable; c++ {
 		if got := e.Advice().AdmitRatioOf(c); got != 1234 {
 			t.Errorf("%v: %d", c, got)
 		}
@@ -80,9 +80,9 @@ func TestWithoutClasses(t *testing.T) {
 	if s := e.SampleAt(2 * time.Second); s.ShedsByClass || s.Mix != (model.Mix{}) {
 		t.Errorf("reports %v, sorts %v", s.Mix, s.ShedsByClass)
 	}
-	advice.Source, advice.Mix = model.SourceOperator, model.Mix{Plus: 100}
+	advice.Source, advice.Mix = inspect.SourceOperator, model.Mix{Plus: 100}
 	e.Publish(advice)
-	if got := e.Advice().AdmitRatioOf(criticality.Sheddable); got != 1234 {
+	if got := e.Advice().AdmitRatioOf(inspect.Sheddable); got != 1234 {
 		t.Errorf("an operator's order lets %d of the sheddable calls go", got)
 	}
 }
@@ -92,13 +92,13 @@ func TestWithoutClasses(t *testing.T) {
 func TestUsersAreAdmittedConsistently(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	e := upstream.NewService("s").Endpoint("e")
-	e.Publish(model.Advice{AdmitRatio: model.AdmitAll / 2, Source: model.SourceCluster})
+	e.Publish(model.Advice{AdmitRatio: model.AdmitAll / 2, Source: inspect.SourceCluster})
 	const users, calls = 1000, 10
 	whole, parts := 0, 0
 	for range users {
 		turn, went := criticality.UserHashOf(rng.Uint32()), 0
 		for range calls {
-			if e.AdmitClass(e.Advice(), criticality.Critical, turn, rng.Uint32()) {
+			if e.AdmitClass(e.Advice(), inspect.Critical, turn, rng.Uint32()) {
 				went++
 			}
 		}
@@ -120,11 +120,11 @@ func TestOneUser(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, turn := range []criticality.UserHash{1, criticality.UserHash(model.AdmitAll)} {
 		e := upstream.NewService("s").Endpoint("e")
-		e.Publish(model.Advice{AdmitRatio: model.AdmitAll / 4, Source: model.SourceCluster})
+		e.Publish(model.Advice{AdmitRatio: model.AdmitAll / 4, Source: inspect.SourceCluster})
 		went := 0
 		const calls = 10_000
 		for range calls {
-			if e.AdmitClass(e.Advice(), criticality.Critical, turn, rng.Uint32()) {
+			if e.AdmitClass(e.Advice(), inspect.Critical, turn, rng.Uint32()) {
 				went++
 			}
 		}
@@ -141,9 +141,9 @@ func TestRefusedByClass(t *testing.T) {
 		s := upstream.NewService("s")
 		s.Shadow(upstream.ShadowByCluster, shadow)
 		e := s.Endpoint("e")
-		e.Publish(model.Advice{AdmitRatio: model.AdmitAll / 2, Mode: coord.RetryNone, Source: model.SourceCluster, Mix: model.Mix{Plus: 42, Sheddable: 42}})
+		e.Publish(model.Advice{AdmitRatio: model.AdmitAll / 2, Mode: inspect.RetryNone, Source: inspect.SourceCluster, Mix: model.Mix{Plus: 42, Sheddable: 42}})
 		for i := range 30_000 {
-			c := [...]criticality.Class{criticality.CriticalPlus, criticality.Critical, criticality.Sheddable}[i%3]
+			c := [...]inspect.Class{inspect.CriticalPlus, inspect.Critical, inspect.Sheddable}[i%3]
 			r, a := rng.Uint32(), e.Advice()
 			if a.AdmitRatio < model.AdmitAll && !e.AdmitClass(a, c, 0, r) {
 				e.Refused(c, r>>16)
@@ -159,7 +159,7 @@ func TestRefusedByClass(t *testing.T) {
 		if got.Sheddable < 9900 || got.CriticalPlus > 100 || got.Critical > 0 || all < 14_000 || all > 16_000 {
 			t.Errorf("shadow mode %v: %d are refused, of these %+v", shadow, all, got)
 		}
-		if since := got.Since(model.ClassCounts{}, all); since.Critical != all-got.Sheddable-got.CriticalPlus {
+		if since := model.ClassCountsSince(got, inspect.ClassCounts{}, all); since.Critical != all-got.Sheddable-got.CriticalPlus {
 			t.Errorf("in all %+v", since)
 		}
 	}

@@ -68,12 +68,12 @@ func (c *counters) shard(spread uint32) *counters {
 
 // sums are the totals that an endpoint has collected over all tags.
 type sums struct {
-	attempts                model.TagCounts
+	attempts                model.AttemptCounts
 	wanted, neutral, slowOK uint64
 }
 
 // collect empties counters and their shards into the sums and into tag, and may retire them. The caller must hold mu.
-func (e *Endpoint) collect(c *counters, tag *model.TagCounts, retire bool) {
+func (e *Endpoint) collect(c *counters, tag *uint64, retire bool) {
 	if retire {
 		c.retired.Store(true)
 	}
@@ -85,13 +85,13 @@ func (e *Endpoint) collect(c *counters, tag *model.TagCounts, retire bool) {
 	neutral := c.neutral.Swap(0)
 	calls := c.calls.Swap(0)
 	sent := calls & (1<<wantedShift - 1)
-	for _, n := range [...]*model.TagCounts{&e.sums.attempts, tag} {
-		n.Sent += sent - neutral
-		n.OK += ok >> okShift
-		n.FailSlow += slow
-		n.FailFast += fast
-		n.OKLatency = (n.OKLatency + time.Duration(ok&(1<<okShift-1))*time.Microsecond) % (model.LatencyWrap * time.Microsecond)
-	}
+	*tag += sent - neutral
+	n := &e.sums.attempts
+	n.Sent += sent - neutral
+	n.OK += ok >> okShift
+	n.FailSlow += slow
+	n.FailFast += fast
+	n.OKLatency = (n.OKLatency + time.Duration(ok&(1<<okShift-1))*time.Microsecond) % (model.LatencyWrap * time.Microsecond)
 	e.sums.wanted += calls >> wantedShift
 	e.sums.neutral += neutral
 	e.sums.slowOK += c.slowOK.Swap(0)
@@ -114,5 +114,5 @@ func (e *Endpoint) collectPresent() { e.collect(e.countsOf(e.advice.Load()), &e.
 func (e *Endpoint) collectRetired(c *counters) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.collect(c, new(model.TagCounts), true)
+	e.collect(c, new(uint64), true)
 }

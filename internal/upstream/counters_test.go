@@ -7,8 +7,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/criticality"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
@@ -49,7 +49,7 @@ func TestOnlyBusyEndpointsHaveShards(t *testing.T) {
 	e := NewService("svc").Endpoint("a")
 	tick := func(calls uint32) bool {
 		for i := range calls {
-			e.SendClassed(e.Advice(), criticality.Critical, 0, 1, i).End(model.Success, 0)
+			e.SendClassed(e.Advice(), inspect.Critical, 0, 1, i).End(model.Success, 0)
 		}
 		e.Sample()
 		return e.first.shards.Load() != nil
@@ -58,11 +58,11 @@ func TestOnlyBusyEndpointsHaveShards(t *testing.T) {
 		t.Fatalf("there must be shards from %d calls a tick on", shardThreshold)
 	}
 	tick(10 * shardThreshold)
-	under := e.SendClassed(e.Advice(), criticality.Critical, 0, 1, 2)
+	under := e.SendClassed(e.Advice(), inspect.Critical, 0, 1, 2)
 	e.Publish(model.Advice{AdmitRatio: model.AdmitAll / 2})
 	under.End(model.Success, 0)
 	const calls = 13*shardThreshold - 1
-	if s := e.Sample(); s.Totals != (model.Totals{Demand: calls, OK: calls}) || s.Tagged != (model.TagCounts{}) || s.Flow != (model.Flow{Sent: calls}) {
+	if s := e.Sample(); s.Totals != (model.Totals{Demand: calls, OK: calls}) || s.TaggedSent != 0 || s.Flow != (model.Flow{Sent: calls}) {
 		t.Errorf("after %d calls and a new tag the sample is %+v", calls, s)
 	}
 }
@@ -75,10 +75,10 @@ func TestNoCountIsLostWhileTagsChange(t *testing.T) {
 	for range writers {
 		writing.Go(func() {
 			for i := range uint32(calls) {
-				e.SendClassed(e.Advice(), criticality.Critical, 0, 1, i/4).End(model.Outcome(i%4), time.Microsecond)
+				e.SendClassed(e.Advice(), inspect.Critical, 0, 1, i/4).End(model.Outcome(i%4), time.Microsecond)
 				e.CountDemand(i)
-				e.Refused(criticality.Critical, i)
-				e.RefusedByBreaker(criticality.Critical, i)
+				e.Refused(inspect.Critical, i)
+				e.RefusedByBreaker(inspect.Critical, i)
 			}
 		})
 	}
@@ -91,8 +91,8 @@ func TestNoCountIsLostWhileTagsChange(t *testing.T) {
 		default:
 		}
 		e.Publish(model.Advice{AdmitRatio: model.AdmitAll - model.Ratio(i/3%2)})
-		if n := e.Sample().Tagged; n.Resolved() > n.Sent || n.Sent > writers*calls {
-			t.Errorf("%d outcomes of %d sent", n.Resolved(), n.Sent)
+		if n := e.Sample().TaggedSent; n > writers*calls {
+			t.Errorf("%d sent under the tag", n)
 		}
 	}
 	const all, each = writers * calls, writers * calls / 4

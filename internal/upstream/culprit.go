@@ -3,6 +3,7 @@ package upstream
 import (
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/limiter"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/causechain"
@@ -26,23 +27,23 @@ const (
 
 // foundCulprit is a result of culprit.Find, with its time.
 type foundCulprit struct {
-	model.Culprit
-	cause model.Cause // of the status
+	inspect.Culprit
+	cause inspect.Cause // of the status
 	at    time.Duration
 }
 
 // lastCulprit returns the last result, unless it is older than maxAge.
-func (s *Service) lastCulprit(now, maxAge time.Duration) (c model.Culprit, known bool) {
+func (s *Service) lastCulprit(now, maxAge time.Duration) (c inspect.Culprit, known bool) {
 	found := s.culprit.Load()
 	if found == nil || (now-found.at).Abs() > maxAge {
-		return model.Culprit{}, false
+		return inspect.Culprit{}, false
 	}
 	return found.Culprit, true
 }
 
 // RecentCulprit returns the culprit that the last Status has found, if that was a moment ago. It includes
 // one for failures that are too few for the status itself, and takes no lock.
-func (s *Service) RecentCulprit(now time.Duration) model.Culprit {
+func (s *Service) RecentCulprit(now time.Duration) inspect.Culprit {
 	c, _ := s.lastCulprit(now, culpritFreshFor)
 	return c
 }
@@ -54,7 +55,7 @@ func (e *Endpoint) Throttles(now time.Duration) bool {
 		return false
 	}
 	found := e.service.culprit.Load()
-	if found == nil || found.cause != model.CauseThrottling || (now-found.at).Abs() > culpritFreshFor {
+	if found == nil || found.cause != inspect.CauseThrottling || (now-found.at).Abs() > culpritFreshFor {
 		return false
 	}
 	return e.FailsOften()
@@ -70,10 +71,10 @@ func (e *Endpoint) FailsOften() bool {
 }
 
 // findCulprit returns the culprit for a status. inUse has the endpoints of st.Endpoints.
-func (s *Service) findCulprit(now time.Duration, st *model.ServiceStatus, inUse []*Endpoint, failed model.FailedAttempts) model.Culprit {
+func (s *Service) findCulprit(now time.Duration, st *inspect.Service, inUse []*Endpoint, failed model.FailedAttempts) inspect.Culprit {
 	if !model.Troubled(st) && failed == (model.FailedAttempts{}) {
 		s.culprit.Store(nil)
-		return model.Culprit{}
+		return inspect.Culprit{}
 	}
 	v := culprit.Evidence{Service: s.name, Failed: failed}
 	v.Previous, _ = s.lastCulprit(now, culpritMemory)
@@ -87,7 +88,7 @@ func (s *Service) findCulprit(now time.Duration, st *model.ServiceStatus, inUse 
 	}
 	for i, e := range inUse {
 		status := &st.Endpoints[i]
-		v.Serves = v.Serves || status.Cause != model.CauseUnresponsive && now-clockOf(outcomes[i].okAt) <= servesWithin
+		v.Serves = v.Serves || status.Cause != inspect.CauseUnresponsive && now-clockOf(outcomes[i].okAt) <= servesWithin
 		v.Endpoints = append(v.Endpoints, culprit.Endpoint{
 			Name: e.name, State: e.stateForCulprit(now, status, &outcomes[i], firstFailure, failed), Spare: status.Spare,
 			Responses: e.Causes(now), Named: e.namedWithin(now, sharedOutageMemory), Announced: e.announcedChain(),
@@ -98,7 +99,7 @@ func (s *Service) findCulprit(now time.Duration, st *model.ServiceStatus, inUse 
 	c := culprit.Find(&v)
 	s.culprit.Store(&foundCulprit{c, st.Cause, now})
 	if !model.Troubled(st) {
-		return model.Culprit{} // Too few calls are affected for the status to accuse anything.
+		return inspect.Culprit{} // Too few calls are affected for the status to accuse anything.
 	}
 	return c
 }
@@ -108,9 +109,9 @@ func (s *Service) findCulprit(now time.Duration, st *model.ServiceStatus, inUse 
 const spikeMemory = 5 * time.Second
 
 // hasSpike reports whether this process sends several times its usual traffic to an overloaded or failing service.
-func (s *Service) hasSpike(now time.Duration, st *model.ServiceStatus, inUse []*Endpoint) bool {
-	strained := model.AffectsCallers(st) || st.Cause == model.CauseTrafficSpike || st.Cause == model.CauseOverloaded
-	if !strained || st.Impact == model.ImpactIdle {
+func (s *Service) hasSpike(now time.Duration, st *inspect.Service, inUse []*Endpoint) bool {
+	strained := model.AffectsCallers(st) || st.Cause == inspect.CauseTrafficSpike || st.Cause == inspect.CauseOverloaded
+	if !strained || st.Impact == inspect.ImpactIdle {
 		return false
 	}
 	var demand limiter.Demand // of all endpoints, because traffic may only have moved between them
@@ -132,21 +133,21 @@ const minFloodRPS = 20
 
 // overloadsAsNewCaller reports whether the service has become overloaded just after this process began to
 // call it, and still is.
-func (s *Service) overloadsAsNewCaller(now time.Duration, st *model.ServiceStatus, previous *model.Culprit) bool {
+func (s *Service) overloadsAsNewCaller(now time.Duration, st *inspect.Service, previous *inspect.Culprit) bool {
 	calls := float64(st.Calls.Succeeded+st.Calls.Failed) + float64(st.Waiting)
 	if s.callers.newSince.Load() == 0 || !model.AffectsCallers(st) || calls < minFloodRPS*st.Window.Seconds() {
 		return false
 	}
-	if previous.Kind == model.CulpritFlood {
+	if previous.Kind == inspect.CulpritFlood {
 		return st.Calls.Succeeded > 0
 	}
-	return s.isNewCaller(now) && st.Cause == model.CauseOverloaded
+	return s.isNewCaller(now) && st.Cause == inspect.CauseOverloaded
 }
 
 // stateForCulprit classifies an endpoint. firstFailure is the second in which its siblings began to fail.
-func (e *Endpoint) stateForCulprit(now time.Duration, st *model.EndpointStatus, r *recentOutcomes, firstFailure int64, failed model.FailedAttempts) culprit.State {
+func (e *Endpoint) stateForCulprit(now time.Duration, st *inspect.Endpoint, r *recentOutcomes, firstFailure int64, failed model.FailedAttempts) culprit.State {
 	// Its failures have ended before those of a sibling began, as in a rolling restart, or it is known to be back.
-	past := st.Ejected && r.failedAt < firstFailure-1 || st.Cause == model.CauseRecovering
+	past := st.Ejected && r.failedAt < firstFailure-1 || st.Cause == inspect.CauseRecovering
 	switch {
 	case !past && (model.IsFault(st.Cause) || r.shares.mostFail()):
 		return culprit.Faulty

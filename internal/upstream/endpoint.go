@@ -35,7 +35,7 @@ type Endpoint struct {
 	unused  bool       // all users have left
 	ended   bool       // the endpoint is forgotten; later advice is ignored
 	sums    sums
-	tagged  model.TagCounts // the part of the sums that belongs to the present tag
+	tagged  uint64 // the attempts of the sums that were sent under the present tag
 	history localHistory
 	logged  *model.Advice // the advice as of the last logged decision; see skipLog
 	recent  recentOutcomes

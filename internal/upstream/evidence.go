@@ -3,6 +3,7 @@ package upstream
 import (
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
@@ -37,20 +38,20 @@ func (h *localHistory) record(now time.Duration, t *model.Totals) {
 
 // LocalEvidence returns this process's recent outcomes at the endpoint. It explains decisions of
 // the concurrency limiter.
-func (e *Endpoint) LocalEvidence() model.Evidence {
+func (e *Endpoint) LocalEvidence() inspect.Evidence {
 	if e == nil {
-		return model.Evidence{}
+		return inspect.Evidence{}
 	}
 	now := clock.Now()
 	w := e.limiter.State(now)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	is, was := &e.history.latest, &e.history.snapshots[1]
-	v := model.Evidence{Reporters: 1, State: "closed", Baseline: w.Baseline, Window: (is.at - was.at).Round(10 * time.Millisecond), Silent: uint64(is.failSlow - was.failSlow)}
+	v := inspect.Evidence{Reporters: 1, State: "closed", Baseline: w.Baseline, Window: (is.at - was.at).Round(10 * time.Millisecond), TimedOut: uint64(is.failSlow - was.failSlow)}
 	if w.AdmitRatio < 1 {
 		v.State = "dim"
 	}
-	v.Failures = v.Silent + uint64(is.failFast-was.failFast)
+	v.Failures = v.TimedOut + uint64(is.failFast-was.failFast)
 	ok := uint64(is.ok - was.ok)
 	v.Outcomes = v.Failures + ok
 	if ok > 0 {

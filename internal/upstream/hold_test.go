@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -91,7 +91,7 @@ func TestUnusedEndpointIsEvicted(t *testing.T) {
 func TestForgottenEndpointIsLocal(t *testing.T) {
 	s := NewService("svc")
 	e, done := s.Hold("a")
-	dim := model.Advice{AdmitRatio: model.RatioOf(.1), Mode: coord.RetryNone, Source: model.SourceCluster}
+	dim := model.Advice{AdmitRatio: model.RatioOf(.1), Mode: inspect.RetryNone, Source: inspect.SourceCluster}
 	e.Publish(dim)
 	done()
 	if !e.Advice().InForce() {

@@ -3,10 +3,10 @@ package upstream
 import (
 	"sync"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
-	"github.com/murmuration-go/murmuration/internal/model/criticality"
 	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
@@ -40,7 +40,7 @@ func (s *Service) Attempted(at coord.Attempt) {
 		return
 	}
 	outcome := model.AttemptResult{OK: !at.Failed, TimedOut: at.TimedOut}.Outcome()
-	e.SendClassed(e.Advice(), criticality.Critical, at.Timeout, at.Number, uint32(at.Took)).End(outcome, at.Took)
+	e.SendClassed(e.Advice(), inspect.Critical, at.Timeout, at.Number, uint32(at.Took)).End(outcome, at.Took)
 	if at.Pushback > 0 {
 		e.PushedBack(clock.Now(), at.Pushback)
 	}
@@ -81,7 +81,7 @@ func (s *Service) implicitEndpoint() *Endpoint {
 }
 
 // Explain implements coord.Coordinator.
-func (s *Service) Explain(endpoint string) (d coord.Decision) {
+func (s *Service) Explain(endpoint string) (d inspect.Decision) {
 	endpoint = publicname.Of(s.name, endpoint)
 	now := clock.Now()
 	for _, e := range s.Endpoints() {
@@ -92,7 +92,7 @@ func (s *Service) Explain(endpoint string) (d coord.Decision) {
 		if a.AllowsRetries() && a.Pushback(now) == 0 { // there is no restriction to explain
 			continue
 		}
-		d = coord.Decision{Endpoint: e.GivenName(), Operator: a.Source == model.SourceOperator || a.RetriesOff != nil, Reporters: a.FailingMembers}
+		d = inspect.Decision{Endpoint: e.GivenName(), Operator: a.Source == inspect.SourceOperator || a.RetriesOff != nil, Reporters: a.FailingMembers}
 		if why := &a.Evidence; a.InForce() {
 			d.Age = max(now-a.AsOf, 0)
 			d.Reporters = why.Reporters

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // MaxDecisions is the number of decisions that a Log keeps.
@@ -67,16 +67,16 @@ func (l *Log) Decisions() []model.Decision {
 
 // inForce returns a Decision that describes the restrictions of the advice.
 func inForce(endpoint string, is *model.Advice) model.Decision {
-	d := model.Decision{At: time.Now(), Endpoint: endpoint, Source: is.Source, State: "closed", Phi: is.AdmitRatio.Float(), Retries: is.RetryMode()}
+	d := model.Decision{At: time.Now(), Endpoint: endpoint, Source: is.Source, State: "closed", AdmitRatio: is.AdmitRatio.Float(), Retries: is.RetryMode()}
 	if is.Outage.Down() {
-		d.Phi = is.OutageAdmitRatio().Float()
-		d.Retries = coord.RetryNone
+		d.AdmitRatio = is.OutageAdmitRatio().Float()
+		d.Retries = inspect.RetryNone
 		d.SharedBreaker = true
 	}
 	switch {
-	case d.Phi == 0:
+	case d.AdmitRatio == 0:
 		d.State = "open"
-	case d.Phi < 1:
+	case d.AdmitRatio < 1:
 		d.State = "dimmed"
 	}
 	return d
@@ -99,7 +99,7 @@ func ejectionDecision(endpoint string, was, is *model.Advice) (model.Decision, b
 		a = was.Ejected(now)
 		a.Share = 0
 	}
-	d.Avoided = &a
+	d.Ejection = &a
 	return d, true
 }
 
@@ -108,7 +108,7 @@ func ejectionDecision(endpoint string, was, is *model.Advice) (model.Decision, b
 // could flip the retry mode with every other probe for hours. Restrictions that remain when the
 // ejection ends are logged then.
 func skipLog(was, is *model.Advice) bool {
-	restrictsEjected := is.Eject > 0 && is.Mode != coord.RetryAll
+	restrictsEjected := is.Eject > 0 && is.Mode != inspect.RetryAll
 	unthrottled := was.AdmitRatio == model.AdmitAll && is.AdmitRatio == model.AdmitAll
 	return restrictsEjected && unthrottled && sameOverrides(was, is)
 }

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 func TestLogKeepsTheLast(t *testing.T) {
@@ -40,13 +40,13 @@ func TestLogKeepsTheLast(t *testing.T) {
 func TestDecisionsOfAdvice(t *testing.T) {
 	s := NewService("svc")
 	e := s.Endpoint("a")
-	why := model.Evidence{Steward: "m1", State: "dim", Failures: 3, Outcomes: 4}
+	why := inspect.Evidence{Aggregator: "m1", State: "dim", Failures: 3, Outcomes: 4}
 	for _, a := range []model.Advice{
 		{AdmitRatio: model.AdmitAll, FreshVerdicts: 2},
 		{AdmitRatio: model.AdmitAll, FreshVerdicts: 3},
-		{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster, AsOf: clock.Now(), Evidence: why},
-		{AdmitRatio: model.RatioOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, Tag: 1, AsOf: clock.Now(), Evidence: why},
-		{AdmitRatio: model.RatioOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, Tag: 1, AsOf: clock.Now()},
+		{AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone, Source: inspect.SourceCluster, AsOf: clock.Now(), Evidence: why},
+		{AdmitRatio: model.RatioOf(.2), Mode: inspect.RetryNone, Source: inspect.SourceCluster, Tag: 1, AsOf: clock.Now(), Evidence: why},
+		{AdmitRatio: model.RatioOf(.2), Mode: inspect.RetryNone, Source: inspect.SourceCluster, Tag: 1, AsOf: clock.Now()},
 		{AdmitRatio: model.AdmitAll, Tag: 2},
 	} {
 		e.Publish(a)
@@ -61,7 +61,7 @@ func TestDecisionsOfAdvice(t *testing.T) {
 		if err := json.Unmarshal(b, &back); err != nil || back.Source != d.Source || back.Retries != d.Retries {
 			t.Errorf("%s came back as %+v, %v", b, back, err)
 		}
-		got = append(got, fmt.Sprintf("%s %v %s %.1f %v %d/%d", d.Endpoint, d.Source, d.State, d.Phi, d.Retries, d.Evidence.Failures, d.Evidence.Outcomes))
+		got = append(got, fmt.Sprintf("%s %v %s %.1f %v %d/%d", d.Endpoint, d.Source, d.State, d.AdmitRatio, d.Retries, d.Evidence.Failures, d.Evidence.Outcomes))
 		if text := string(b); !strings.Contains(text, `"source":"`+d.Source.String()+`"`) || !strings.Contains(text, `"retries":"`+d.Retries.String()+`"`) {
 			t.Errorf("as JSON: %s", text)
 		}
@@ -75,7 +75,7 @@ func TestDecisionsOfAdvice(t *testing.T) {
 		t.Error("a number was read as a retry mode")
 	}
 	var later model.Decision
-	if err := json.Unmarshal([]byte(`{"source":"quorum","retries":"some","phi":0.5}`), &later); err != nil || later.Source != model.SourceCluster || later.Retries != coord.RetryNone || later.Phi != .5 {
+	if err := json.Unmarshal([]byte(`{"source":"quorum","retries":"some","phi":0.5}`), &later); err != nil || later.Source != inspect.SourceCluster || later.Retries != inspect.RetryNone || later.AdmitRatio != .5 {
 		t.Errorf("a decision of a later release is %+v, %v", later, err)
 	}
 
@@ -83,7 +83,7 @@ func TestDecisionsOfAdvice(t *testing.T) {
 	for i := range 4 {
 		wg.Go(func() {
 			for n := range 200 {
-				s.Log().Add(model.Decision{Endpoint: fmt.Sprint(i), Phi: float64(n)})
+				s.Log().Add(model.Decision{Endpoint: fmt.Sprint(i), AdmitRatio: float64(n)})
 				_ = s.Log().Decisions()
 			}
 		})
@@ -99,24 +99,24 @@ func TestDecisionsOfAdvice(t *testing.T) {
 func TestEjectionDecisions(t *testing.T) {
 	s := NewService("svc")
 	e := s.Endpoint("a")
-	why := model.Evidence{Steward: "m1", Reporters: 5, Failures: 3, Outcomes: 4}
+	why := inspect.Evidence{Aggregator: "m1", Reporters: 5, Failures: 3, Outcomes: 4}
 	at := clock.Now() - time.Minute
 	for _, a := range []model.Advice{
-		{AdmitRatio: model.AdmitAll, Eject: model.RatioOf(.9), Fault: model.FaultSlow, Ejection: &model.Ejection{EjectedOn: why, EjectedAt: at}},
-		{AdmitRatio: model.AdmitAll, Eject: model.RatioOf(.5), Fault: model.FaultSlow, Ejection: &model.Ejection{EjectedOn: why, EjectedAt: at}},
-		{AdmitRatio: model.RatioOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster, Eject: model.RatioOf(.5), Fault: model.FaultSlow, Ejection: &model.Ejection{EjectedOn: why, EjectedAt: at}},
-		{AdmitRatio: model.RatioOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster},
+		{AdmitRatio: model.AdmitAll, Eject: model.RatioOf(.9), Fault: inspect.FaultSlow, Ejection: &model.Ejection{EjectedOn: why, EjectedAt: at}},
+		{AdmitRatio: model.AdmitAll, Eject: model.RatioOf(.5), Fault: inspect.FaultSlow, Ejection: &model.Ejection{EjectedOn: why, EjectedAt: at}},
+		{AdmitRatio: model.RatioOf(.5), Mode: inspect.RetryNone, Source: inspect.SourceCluster, Eject: model.RatioOf(.5), Fault: inspect.FaultSlow, Ejection: &model.Ejection{EjectedOn: why, EjectedAt: at}},
+		{AdmitRatio: model.RatioOf(.5), Mode: inspect.RetryNone, Source: inspect.SourceCluster},
 	} {
 		e.Publish(a)
 	}
 	var got []string
 	for _, d := range s.Log().Decisions() {
 		text, err := json.Marshal(d)
-		if err != nil || strings.Contains(string(text), `"avoided":{"share":`) != (d.Avoided != nil) {
+		if err != nil || strings.Contains(string(text), `"avoided":{"share":`) != (d.Ejection != nil) {
 			t.Errorf("as JSON: %s, %v", text, err)
 		}
-		told := fmt.Sprintf("%v %s %.1f %d", d.Source, d.State, d.Phi, d.Evidence.Reporters)
-		if a := d.Avoided; a != nil {
+		told := fmt.Sprintf("%v %s %.1f %d", d.Source, d.State, d.AdmitRatio, d.Evidence.Reporters)
+		if a := d.Ejection; a != nil {
 			told += fmt.Sprintf(": %.1f %v by %v for %v", a.Share, a.Fault, a.Source, a.Age.Round(time.Minute))
 		}
 		got = append(got, told)
@@ -133,11 +133,11 @@ func TestProbesDoNotFloodTheLog(t *testing.T) {
 	s := NewService("svc")
 	e := s.Endpoint("a")
 	well := model.Advice{AdmitRatio: model.AdmitAll}
-	ratio := model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio, Source: model.SourceCluster}
-	none := model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster}
-	dimmed := model.Advice{AdmitRatio: model.RatioOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster}
+	ratio := model.Advice{AdmitRatio: model.AdmitAll, Mode: inspect.RetryRatio, Source: inspect.SourceCluster}
+	none := model.Advice{AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone, Source: inspect.SourceCluster}
+	dimmed := model.Advice{AdmitRatio: model.RatioOf(.5), Mode: inspect.RetryNone, Source: inspect.SourceCluster}
 	avoided := func(a model.Advice) model.Advice {
-		a.Eject, a.Fault = model.RatioOf(.9), model.FaultHangs
+		a.Eject, a.Fault = model.RatioOf(.9), inspect.FaultHangs
 		return a
 	}
 	e.Publish(ratio)
@@ -152,8 +152,8 @@ func TestProbesDoNotFloodTheLog(t *testing.T) {
 	var got []string
 	for _, d := range s.Log().Decisions() {
 		told := fmt.Sprintf("%s %v", d.State, d.Retries)
-		if d.Avoided != nil {
-			told = fmt.Sprintf("avoided %.1f", d.Avoided.Share)
+		if d.Ejection != nil {
+			told = fmt.Sprintf("avoided %.1f", d.Ejection.Share)
 		}
 		got = append(got, told)
 	}
@@ -175,7 +175,7 @@ func TestDecisionIsLoggedBeforeAdvice(t *testing.T) {
 			if n%2 == 0 {
 				phi = model.AdmitAll
 			}
-			e.Publish(model.Advice{AdmitRatio: phi, Mode: coord.RetryNone, Source: model.SourceCluster, Tag: n, Evidence: model.Evidence{Outcomes: n}})
+			e.Publish(model.Advice{AdmitRatio: phi, Mode: inspect.RetryNone, Source: inspect.SourceCluster, Tag: n, Evidence: inspect.Evidence{Outcomes: n}})
 		}
 	})
 	for followed := uint64(0); followed < rounds; {

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
@@ -61,7 +62,7 @@ func (e *Endpoint) countOutcomes(now time.Duration) {
 		r.everOK = true
 		r.streak = 0
 	}
-	d := model.CallCounts{Succeeded: ok}
+	d := inspect.CallCounts{Succeeded: ok}
 	c := &e.service.calls
 	downstream := grown(&r.excused, e.DownstreamFailures()) // failures of a downstream dependency are not part of a streak
 	failed += downstream
@@ -74,7 +75,7 @@ func (e *Endpoint) countOutcomes(now time.Duration) {
 		d.Rejected = rejected
 		c.retried.CompareAndSwap(false, retries > 0)
 	}
-	if d != (model.CallCounts{}) || timedOut+failed+throttled+late > 0 || c.pending() {
+	if d != (inspect.CallCounts{}) || timedOut+failed+throttled+late > 0 || c.pending() {
 		c.add(now, d, model.FailedAttempts{TimedOut: timedOut + late, Other: failed, Downstream: downstream, Throttled: throttled})
 	}
 }
@@ -89,25 +90,25 @@ func (r *recentOutcomes) failedLately(now time.Duration) bool {
 
 // cause returns the cause that the current streak of failures suggests, or "" if there is no
 // streak.
-func (r *recentOutcomes) cause(now time.Duration) model.Cause {
+func (r *recentOutcomes) cause(now time.Duration) inspect.Cause {
 	switch {
 	case r.streak < failureStreak || !r.failedLately(now):
 		return ""
 	case r.timeouts:
-		return model.CauseUnresponsive
+		return inspect.CauseUnresponsive
 	}
-	return model.CauseFailing
+	return inspect.CauseFailing
 }
 
 // partialCause returns the cause of an endpoint at which many attempts still fail among successes, or "".
-func (r *recentOutcomes) partialCause(now time.Duration) model.Cause {
+func (r *recentOutcomes) partialCause(now time.Duration) inspect.Cause {
 	switch {
 	case !r.shares.frequent() || secondOf(now)-r.failedAt > shareHalfLifeSeconds:
 		return ""
 	case r.timeouts:
-		return model.CauseSlow
+		return inspect.CauseSlow
 	}
-	return model.CauseFailing
+	return inspect.CauseFailing
 }
 
 // recentOutcomes returns a copy of e.recent.

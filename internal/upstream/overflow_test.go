@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
@@ -11,7 +12,7 @@ func TestWindowMovesWhenSecondsExceed32Bits(t *testing.T) {
 	for _, limit := range []time.Duration{1 << 31 * time.Second, 1 << 32 * time.Second} {
 		s := NewStandalone("svc")
 		for now := limit - time.Minute; now < limit+time.Minute; now += time.Second {
-			s.calls.add(now, model.CallCounts{Failed: 1}, model.FailedAttempts{})
+			s.calls.add(now, inspect.CallCounts{Failed: 1}, model.FailedAttempts{})
 			if now < limit {
 				continue
 			}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
@@ -26,7 +27,7 @@ func TestBudgetHooksFollowTheOldestOwner(t *testing.T) {
 		groups[i].ShareBudget(b, budget.Rules{}, &budget.Hooks{Burned: func(budget.Tokens) { called = i }})
 	}
 	groups[0].Close()
-	s.Endpoint("a").Publish(model.Advice{Mode: coord.RetryNone, Source: model.SourceCluster})
+	s.Endpoint("a").Publish(model.Advice{Mode: inspect.RetryNone, Source: inspect.SourceCluster})
 	b.Tokens(clock.Now())
 	if called != 1 {
 		t.Errorf("the hook of group %d was called, want 1", called)

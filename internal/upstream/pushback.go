@@ -3,8 +3,8 @@ package upstream
 import (
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // A pushback is kept in one word, so that no lock is needed. The upper bits hold the time at
@@ -59,7 +59,7 @@ func (s *Service) Pushback(now time.Duration) (left time.Duration, failing int) 
 	found := false
 	for _, e := range *s.endpoints.Load() {
 		a := e.advice.Load()
-		if a.AdmitRatio < model.AdmitAll || a.RetryMode() == coord.RetryNone {
+		if a.AdmitRatio < model.AdmitAll || a.RetryMode() == inspect.RetryNone {
 			continue
 		}
 		l := a.Pushback(now)

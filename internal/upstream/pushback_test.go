@@ -7,8 +7,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
@@ -134,8 +134,8 @@ func TestPushbackOfAService(t *testing.T) {
 	check(5*time.Second, 8)
 	s.Endpoint("b").Publish(model.Advice{AdmitRatio: model.AdmitAll, PushbackUntil: 12 * time.Second, FailingMembers: 16})
 	check(2*time.Second, 16)
-	s.Endpoint("c").Publish(model.Advice{AdmitRatio: model.AdmitAll / 2, Mode: coord.RetryNone})
-	s.Endpoint("d").Publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone})
+	s.Endpoint("c").Publish(model.Advice{AdmitRatio: model.AdmitAll / 2, Mode: inspect.RetryNone})
+	s.Endpoint("d").Publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone})
 	check(2*time.Second, 16)
 	s.Endpoint("b").Publish(model.Advice{AdmitRatio: model.AdmitAll, PushbackUntil: 9 * time.Second, FailingMembers: 2})
 	check(0, 2)

@@ -3,6 +3,7 @@ package upstream
 import (
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
@@ -36,7 +37,7 @@ func (s *Service) LimitingQuota(now time.Duration) string {
 	if name == nil {
 		return ""
 	}
-	c.add(now, model.CallCounts{}, model.FailedAttempts{})
+	c.add(now, inspect.CallCounts{}, model.FailedAttempts{})
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var limited, affected uint32
@@ -55,7 +56,7 @@ func (s *Service) LimitingQuota(now time.Duration) string {
 const minTellingFailures = 3
 
 // areSporadic reports whether so few attempts have failed that a healthy service could have caused them.
-func areSporadic(failed model.FailedAttempts, calls model.CallCounts) bool {
+func areSporadic(failed model.FailedAttempts, calls inspect.CallCounts) bool {
 	n := failed.TimedOut + failed.Other + failed.Throttled
 	return n < minTellingFailures || float64(n) < model.KeepsFailingShare*float64(calls.Succeeded+n)
 }

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
@@ -65,9 +65,6 @@ func TestSampleLosesNothing(t *testing.T) {
 				t.Errorf("totals fell from %+v to %+v", last, tot)
 			}
 			last = s.Totals
-			if s.Tagged.Resolved() > s.Tagged.Sent {
-				t.Errorf("%d outcomes of %d sent", s.Tagged.Resolved(), s.Tagged.Sent)
-			}
 			if tag%64 == 0 {
 				e.Publish(model.Advice{AdmitRatio: model.AdmitAll, Tag: tag})
 			}
@@ -105,24 +102,24 @@ func TestTaggedCountsBelongToTheirTag(t *testing.T) {
 	e := NewService("svc").Endpoint("a")
 	old := e.Send(e.Advice(), 0, false, 0)
 	e.Send(e.Advice(), 0, false, 0).End(model.Success, time.Millisecond)
-	if got, want := e.Sample().Tagged, (model.TagCounts{Sent: 2, OK: 1, OKLatency: time.Millisecond}); got != want {
+	if got, want := e.Sample().TaggedSent, uint64(2); got != want {
 		t.Fatalf("tagged counts are %+v, want %+v", got, want)
 	}
 
-	e.Publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio}) // the same tag
-	if got := e.Sample().Tagged.Sent; got != 2 {
+	e.Publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: inspect.RetryRatio}) // the same tag
+	if got := e.Sample().TaggedSent; got != 2 {
 		t.Errorf("%d sent after publishing under the same tag, want 2", got)
 	}
 	e.Publish(model.Advice{AdmitRatio: model.RatioOf(.5), Tag: 1})
-	if got := e.Sample(); got.Tagged != (model.TagCounts{}) || got.Tag != 1 || got.AdmitRatio != model.RatioOf(.5) {
+	if got := e.Sample(); got.TaggedSent != 0 || got.AdmitRatio != model.RatioOf(.5) {
 		t.Errorf("after a new tag the sample is %+v", got)
 	}
 	old.End(model.Failure, 0) // evidence from before the change
-	if got := e.Sample(); got.Tagged != (model.TagCounts{}) || got.Totals.FailFast != 1 {
+	if got := e.Sample(); got.TaggedSent != 0 || got.Totals.FailFast != 1 {
 		t.Errorf("after a late outcome the sample is %+v", got)
 	}
 	e.Send(e.Advice(), 0, false, 0).End(model.Neutral, 0)
-	if got := e.Sample().Tagged; got != (model.TagCounts{}) {
+	if got := e.Sample().TaggedSent; got != 0 {
 		t.Errorf("a neutral outcome left %+v", got)
 	}
 }
@@ -131,18 +128,18 @@ func TestTaggedCountsBelongToTheirTag(t *testing.T) {
 // period that it covers. A ratio set by an override has no evidence.
 func TestGrounds(t *testing.T) {
 	e := NewService("svc").Endpoint("a")
-	why := model.Evidence{Failures: 30, Outcomes: 40, Window: time.Second, Latency: time.Millisecond}
+	why := inspect.Evidence{Failures: 30, Outcomes: 40, Window: time.Second, Latency: time.Millisecond}
 	at := clock.Now()
 	for _, c := range []struct {
 		phi  model.Ratio
-		by   model.Source
+		by   inspect.Source
 		want model.Grounds
 	}{
-		{model.RatioOf(.5), model.SourceCluster, model.Grounds{Failures: 30, Outcomes: 40, Window: 4 * time.Second, Latency: time.Millisecond}},
-		{model.AdmitAll, model.SourceCluster, model.Grounds{}},
-		{model.RatioOf(.5), model.SourceOperator, model.Grounds{}},
+		{model.RatioOf(.5), inspect.SourceCluster, model.Grounds{Failures: 30, Outcomes: 40, Window: 4 * time.Second, Latency: time.Millisecond}},
+		{model.AdmitAll, inspect.SourceCluster, model.Grounds{}},
+		{model.RatioOf(.5), inspect.SourceOperator, model.Grounds{}},
 	} {
-		e.Publish(model.Advice{AdmitRatio: c.phi, Mode: coord.RetryNone, Source: c.by, AsOf: at, Evidence: why})
+		e.Publish(model.Advice{AdmitRatio: c.phi, Mode: inspect.RetryNone, Source: c.by, AsOf: at, Evidence: why})
 		if got := e.SampleAt(at + 3*time.Second).Grounds; got != c.want {
 			t.Errorf("phi %d by %v: %+v, want %+v", c.phi, c.by, got, c.want)
 		}

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/owners"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
@@ -31,7 +32,7 @@ type Service struct {
 
 	initial atomic.Pointer[func(e *Endpoint) model.Advice]
 	full    atomic.Pointer[func(endpoint string)]
-	budget  atomic.Pointer[func() coord.BudgetStats]
+	budget  atomic.Pointer[func() inspect.BudgetStats]
 
 	endpoints  atomic.Pointer[[]*Endpoint] // in order of creation; copied on write
 	waitQueues atomic.Pointer[[]WaitQueue] // nil until a call needs one; copied on write
@@ -99,12 +100,12 @@ func (s *Service) Endpoints() []*Endpoint { return *s.endpoints.Load() }
 
 // Mode returns which retries are allowed at the least restricted endpoint of the service. It is for
 // callers that do not specify an endpoint: a retry is worthwhile if any endpoint accepts it.
-func (s *Service) Mode() coord.Mode {
+func (s *Service) Mode() inspect.RetryMode {
 	list := *s.endpoints.Load()
 	if len(list) == 0 {
-		return coord.RetryAll
+		return inspect.RetryAll
 	}
-	least := coord.RetryNone
+	least := inspect.RetryNone
 	for _, e := range list {
 		a := e.advice.Load()
 		if a.AdmitRatio == model.AdmitAll || a.Advisory {

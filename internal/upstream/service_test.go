@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
@@ -118,12 +119,12 @@ func TestPublish(t *testing.T) {
 		burns   uint64
 	}{
 		{model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3}, false, 0},
-		{model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio}, true, 0},
-		{model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone}, true, 1},
-		{model.Advice{AdmitRatio: 100, Mode: coord.RetryNone, Tag: 1}, true, 1}, // still the same incident
+		{model.Advice{AdmitRatio: model.AdmitAll, Mode: inspect.RetryRatio}, true, 0},
+		{model.Advice{AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone}, true, 1},
+		{model.Advice{AdmitRatio: 100, Mode: inspect.RetryNone, Tag: 1}, true, 1}, // still the same incident
 		{model.Advice{AdmitRatio: model.AdmitAll, Tag: 2}, false, 1},
-		{model.Advice{AdmitRatio: 100, Mode: coord.RetryNone, Tag: 3}, true, 2},
-		{model.Advice{AdmitRatio: model.AdmitAll, Tag: 4, Source: model.SourceOperator}, true, 2}, // kept throttled by an override
+		{model.Advice{AdmitRatio: 100, Mode: inspect.RetryNone, Tag: 3}, true, 2},
+		{model.Advice{AdmitRatio: model.AdmitAll, Tag: 4, Source: inspect.SourceOperator}, true, 2}, // kept throttled by an override
 	} {
 		e.Publish(step.advice)
 		a := e.Advice()

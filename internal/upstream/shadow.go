@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
@@ -87,7 +87,7 @@ func (e *Endpoint) WouldReject(now time.Duration) bool {
 }
 
 // SendWouldReject is SendClassed for an attempt that the concurrency limit would have rejected.
-func (e *Endpoint) SendWouldReject(a *model.Advice, c criticality.Class, timeout time.Duration, n int, spread uint32) Attempt {
+func (e *Endpoint) SendWouldReject(a *model.Advice, c inspect.Class, timeout time.Duration, n int, spread uint32) Attempt {
 	if e == nil {
 		return Attempt{timeout: timeout}
 	}
@@ -103,7 +103,7 @@ func (e *Endpoint) SendWouldReject(a *model.Advice, c criticality.Class, timeout
 
 // wouldRefuse reports whether the cluster's advice, given, would have refused an attempt that is
 // being sent. spread is as for CountDemand.
-func (e *Endpoint) wouldRefuse(given *model.Advice, c criticality.Class, retry bool, spread uint32) bool {
+func (e *Endpoint) wouldRefuse(given *model.Advice, c inspect.Class, retry bool, spread uint32) bool {
 	if retry {
 		return !given.AllowsRetries()
 	}
@@ -116,7 +116,7 @@ func (e *Endpoint) wouldRefuse(given *model.Advice, c criticality.Class, retry b
 }
 
 // countWouldRefuse counts the outcome of an attempt that would have been refused.
-func (e *Endpoint) countWouldRefuse(c criticality.Class, retry bool, o model.Outcome) {
+func (e *Endpoint) countWouldRefuse(c inspect.Class, retry bool, o model.Outcome) {
 	t := &e.tally().wouldRefuse
 	if retry {
 		t = &e.tally().wouldHold
@@ -141,7 +141,7 @@ func (e *Endpoint) countWouldRefuse(c criticality.Class, retry bool, o model.Out
 // countLocalSpillover compares a first attempt that this process refused, and that another endpoint
 // can take, with what the cluster's advice would have done: send it here, or lose it. Nothing is
 // counted unless the advice is binding, because otherwise the local breakers decide in both modes.
-func (e *Endpoint) countLocalSpillover(given *model.Advice, c criticality.Class, spread uint32) {
+func (e *Endpoint) countLocalSpillover(given *model.Advice, c inspect.Class, spread uint32) {
 	if !given.ReplacesBreaker() || !e.service.canSpillOver(e, func(o *Endpoint) *model.Advice {
 		if o.Breaker() != "closed" {
 			return nil
@@ -162,7 +162,7 @@ func (e *Endpoint) countLocalSpillover(given *model.Advice, c criticality.Class,
 // a call that was refused at preferred.
 func (s *Service) wouldSpillOver(preferred *Endpoint) bool {
 	return s.canSpillOver(preferred, func(e *Endpoint) *model.Advice {
-		if a := e.Advice().Advised(); a.AdmitRatio == model.AdmitAll && a.Mode != coord.RetryNone {
+		if a := e.Advice().Advised(); a.AdmitRatio == model.AdmitAll && a.Mode != inspect.RetryNone {
 			return a
 		}
 		return nil
@@ -180,7 +180,7 @@ func (s *Service) canSpillOver(preferred *Endpoint, by func(*Endpoint) *model.Ad
 		if e == preferred {
 			continue
 		}
-		if a := by(e); a != nil && e.HasCapacity(now, a, Request{Class: criticality.Critical}) {
+		if a := by(e); a != nil && e.HasCapacity(now, a, Request{Class: inspect.Critical}) {
 			return true
 		}
 	}

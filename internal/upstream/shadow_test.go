@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // TestShadow checks that an endpoint in shadow mode follows local rules, reports as if it followed the
@@ -22,7 +22,7 @@ func TestShadow(t *testing.T) {
 	var routed reroutes
 	s.AddGroup(false).WatchRouting(&routed)
 
-	e.Publish(model.Advice{AdmitRatio: model.RatioOf(.25), Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3, RecentlyCoordinated: true, Routing: &model.Override{}})
+	e.Publish(model.Advice{AdmitRatio: model.RatioOf(.25), Mode: inspect.RetryNone, Source: inspect.SourceCluster, FreshVerdicts: 3, RecentlyCoordinated: true, Routing: &inspect.Override{}})
 	other.Publish(model.Advice{AdmitRatio: model.AdmitAll})
 	a := e.Advice()
 	if a.InForce() || a.Coordinated() || !a.Advisory || a.Routing != nil || s.Burns() != 0 || s.ClusterSize() != nil || routed != 0 {
@@ -40,18 +40,18 @@ func TestShadow(t *testing.T) {
 	}
 	r, n := e.Sample(), e.Tally()
 	sent := r.Totals.OK + r.Totals.FailFast
-	if r.AdmitRatio != model.RatioOf(.25) || r.Totals.Demand != calls || r.Tagged.Sent != sent || r.Totals.Retries != 0 {
+	if r.AdmitRatio != model.RatioOf(.25) || r.Totals.Demand != calls || r.TaggedSent != sent || r.Totals.Retries != 0 {
 		t.Errorf("reported: %+v", r)
 	}
 	if first := n.WouldRefuse.OK + n.WouldRefuse.Failed; first+sent != calls || first < 700 || first > 800 || n.WouldRefuse.Failed < first/3 || n.WouldDivert != first {
 		t.Errorf("%d sent and %+v", sent, n)
 	}
-	if n.WouldSuppress != (model.Spared{OK: calls / 2, Failed: calls / 2}) || n.Refused+n.Suppressed+n.Diverted != 0 {
+	if n.WouldSuppress != (inspect.Spared{OK: calls / 2, Failed: calls / 2}) || n.Refused+n.Suppressed+n.Diverted != 0 {
 		t.Errorf("%+v", n)
 	}
 
 	s.Shadow(ShadowBySwitch, false)
-	if a := e.Advice(); a.AdmitRatio != model.RatioOf(.25) || a.Shadow != nil || a.Tag != r.Tag || routed != 1 || s.Burns() != 1 {
+	if a := e.Advice(); a.AdmitRatio != model.RatioOf(.25) || a.Shadow != nil || routed != 1 || s.Burns() != 1 {
 		t.Errorf("not followed when it is over: %+v", *a)
 	}
 	s.Shadow(ShadowByOverride, true)

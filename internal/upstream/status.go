@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/procpause"
 	"github.com/murmuration-go/murmuration/internal/limiter"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -15,15 +16,27 @@ import (
 
 // Status returns what the callers of the service experience, with the status of each endpoint in
 // use. It takes the locks of all endpoints, so it is not for the request path.
-func (s *Service) Status(now time.Duration) model.ServiceStatus {
-	st := model.ServiceStatus{Service: s.name, Waiting: s.QueueStatus().Waiting, SchedulingDelay: procpause.RunQueueDelay(now)}
+// The endpoints have only the fields that Endpoint.Status sets.
+func (s *Service) Status(now time.Duration) inspect.Service { return s.status(now, (*Endpoint).Status) }
+
+// Describe is like Status, with all fields of the endpoints.
+func (s *Service) Describe(now time.Duration) inspect.Service {
+	return s.status(now, func(e *Endpoint, now time.Duration) inspect.Endpoint {
+		described := e.Describe(now).Endpoint
+		described.Service = s.name
+		return described
+	})
+}
+
+func (s *Service) status(now time.Duration, describe func(*Endpoint, time.Duration) inspect.Endpoint) inspect.Service {
+	st := inspect.Service{Service: s.name, Waiting: s.QueueStatus().Waiting, SchedulingDelay: procpause.RunQueueDelay(now)}
 	all := s.Endpoints()
 	inUse := make([]*Endpoint, 0, len(all))
-	st.Endpoints = make([]model.EndpointStatus, 0, len(all))
+	st.Endpoints = make([]inspect.Endpoint, 0, len(all))
 	for _, e := range all {
 		if e.InUse() {
 			inUse = append(inUse, e)
-			st.Endpoints = append(st.Endpoints, e.Status(now))
+			st.Endpoints = append(st.Endpoints, describe(e, now))
 		}
 	}
 	var failed model.FailedAttempts
@@ -35,7 +48,7 @@ func (s *Service) Status(now time.Duration) model.ServiceStatus {
 	if quota != "" && areSporadic(failed, st.Calls) {
 		failed = model.FailedAttempts{} // The service must not be blamed for the calls that the quota rejects.
 	}
-	st.Conclude(failed)
+	model.Conclude(&st, failed)
 	model.SetCulprit(&st, s.findCulprit(now, &st, inUse, failed))
 	if quota != "" {
 		st.Summary += model.QuotaClause(quota)
@@ -45,9 +58,9 @@ func (s *Service) Status(now time.Duration) model.ServiceStatus {
 
 // Status returns the endpoint's fault, which attempts may be sent to it, and the source of that
 // decision. In shadow mode it describes what this process does, not what the cluster advises.
-func (e *Endpoint) Status(now time.Duration) model.EndpointStatus {
+func (e *Endpoint) Status(now time.Duration) inspect.Endpoint {
 	if e == nil {
-		return model.EndpointStatus{Restriction: noAdvice.Restriction(model.LocalState{Breaker: model.StateClosed, AdmitRatio: 1})}
+		return inspect.Endpoint{AdmitRatio: 1}
 	}
 	e.mu.Lock()
 	e.collectPresent()
@@ -70,14 +83,47 @@ func (e *Endpoint) Status(now time.Duration) model.EndpointStatus {
 		f.Limiter.Unresponsive = false
 	}
 	state := evidence.Assess(&f)
-	st := model.EndpointStatus{Name: e.name, Cause: cmp.Or(state.Cause, recent.partialCause(now)), Restriction: state.Restriction, Ejected: f.Ejected, Serving: recent.serving(now)}
+	st := inspect.Endpoint{Name: e.name, Cause: cmp.Or(state.Cause, recent.partialCause(now)), Ejected: f.Ejected, Serving: recent.serving(now)}
 	if p := lastReported(e, func(u *User) *model.Place { return u.place.Load() }); p != nil {
 		st.Spare = p.Spillover
 	}
-	if st.Ejected && !st.Restricted() {
-		st.DecidedBy = ejected.Source
+	if st.Ejected {
+		st.Source = ejected.Source
 	}
+	model.SetRestriction(&st, state.Restriction)
 	return st
+}
+
+// Describe is like Status, and adds the limits, the overrides and the evidence of the cluster. It is valid on a
+// nil Endpoint.
+func (e *Endpoint) Describe(now time.Duration) model.EndpointDetails {
+	d := model.EndpointDetails{Endpoint: e.Status(now)}
+	if e == nil {
+		return d
+	}
+	a := e.Advice()
+	d.Override = cmp.Or(a.Override, a.RetriesOff)
+	d.Routing = a.Routing
+	d.Pushback = a.Pushback(now)
+	d.Speed = a.Advised().Speed
+	d.Shadow = a.Shadow
+	d.Part = float64(e.Weight())
+	d.Ejection = e.Ejection(now)
+	d.Because = model.MostBlamed(e.Causes(now))
+
+	limit := e.LimiterState(now)
+	d.Limit = int(limit.Limit)
+	d.InFlight = limit.InFlight
+	d.SpikeAdmitRatio = limit.SpikeAdmitRatio
+	if d.Limit > 0 {
+		d.LimitReason = limit.Reason.String()
+	}
+	if a.ReplacesBreaker() || d.Restricted() && d.Source == inspect.SourceCluster {
+		a.SetEvidence(&d.Endpoint, now)
+		d.Classes = a.ByClass.Shares()
+		d.Began, d.For = a.LastInForce().OnsetEvidence(now)
+	}
+	return d
 }
 
 // Gather fills f with what the state of the endpoint depends on, for a breaker with the given record.

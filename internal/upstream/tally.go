@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"sync/atomic"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
@@ -14,7 +15,7 @@ import (
 type tally struct {
 	passed                             atomic.Uint64 // see Admit
 	refused, byBreaker, held, diverted atomic.Uint64
-	retries, retriesOK, denied, need   atomic.Uint64
+	retries, retriesOK, denied         atomic.Uint64
 	wouldRefuse, wouldHold             shadowOutcomes
 	wouldDivert, wouldSend, wouldLose  atomic.Uint64
 	drawn                              atomic.Uint32
@@ -37,8 +38,8 @@ func (t *tally) draw(spread uint32) uint32 {
 
 type shadowOutcomes struct{ ok, failed atomic.Uint64 }
 
-func (s *shadowOutcomes) read() model.Spared {
-	return model.Spared{OK: s.ok.Load(), Failed: s.failed.Load()}
+func (s *shadowOutcomes) read() inspect.Spared {
+	return inspect.Spared{OK: s.ok.Load(), Failed: s.failed.Load()}
 }
 
 // Tally returns the current counts of refused and diverted attempts.
@@ -51,20 +52,20 @@ func (e *Endpoint) Tally() model.Tally {
 	return model.Tally{
 		Refused: t.refused.Load(), ByBreaker: t.byBreaker.Load(), Suppressed: t.held.Load(), Diverted: t.diverted.Load(),
 		WouldRefuse: t.wouldRefuse.read(), WouldSuppress: t.wouldHold.read(), WouldDivert: t.wouldDivert.Load(),
-		WouldMiss: model.Missed{Sent: t.wouldSend.Load(), Lost: t.wouldLose.Load()},
+		WouldMiss: inspect.Missed{Sent: t.wouldSend.Load(), Lost: t.wouldLose.Load()},
 		ByClass:   refused, WouldByClass: would,
 	}
 }
 
 // Refused counts a first attempt that the advice or the concurrency limit has refused. It includes
 // CountDemand and CountClass, and takes the same spread.
-func (e *Endpoint) Refused(c criticality.Class, spread uint32) {
+func (e *Endpoint) Refused(c inspect.Class, spread uint32) {
 	if e == nil {
 		return
 	}
 	e.tally().refused.Add(1)
 	e.CountClass(c, spread)
-	if c != criticality.Critical {
+	if c != inspect.Critical {
 		e.byClass.Load().refused[criticality.Of(c)].Add(1)
 	}
 	if given := e.advice.Load().Shadow; given != nil {
@@ -73,20 +74,20 @@ func (e *Endpoint) Refused(c criticality.Class, spread uint32) {
 }
 
 // RefusedByBreaker is Refused for a first attempt that the local breaker has refused.
-func (e *Endpoint) RefusedByBreaker(c criticality.Class, spread uint32) {
+func (e *Endpoint) RefusedByBreaker(c inspect.Class, spread uint32) {
 	if e == nil {
 		return
 	}
 	e.CountClass(c, spread)
 	e.tally().byBreaker.Add(1)
 	if given := e.advice.Load().Shadow; given != nil {
-		e.countLocalSpillover(given, criticality.Critical, 0)
+		e.countLocalSpillover(given, inspect.Critical, 0)
 	}
 }
 
 // Bypassed is RefusedByBreaker for a first attempt that has left a failing endpoint for a healthy
 // one. It would do so under the cluster's advice too, unless that restricts the other endpoints.
-func (e *Endpoint) Bypassed(c criticality.Class, spread uint32) {
+func (e *Endpoint) Bypassed(c inspect.Class, spread uint32) {
 	if e.Advice().Shadow == nil || !e.service.wouldSpillOver(e) {
 		e.RefusedByBreaker(c, spread)
 		return

@@ -3,6 +3,7 @@ package upstream
 import (
 	"testing"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
@@ -19,7 +20,7 @@ func TestWatchRouting(t *testing.T) {
 	group := s.AddGroup(false)
 	group.WatchRouting(&notified)
 	e := s.Endpoint("a")
-	drain := &model.Override{Kind: model.Drain}
+	drain := &inspect.Override{Kind: inspect.Drain}
 	for i, tc := range []struct {
 		a    model.Advice
 		want reroutes

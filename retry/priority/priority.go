@@ -24,20 +24,20 @@ import (
 	"context"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/model/criticality"
 	"github.com/murmuration-go/murmuration/internal/model/criticality/userhash"
 )
 
 // Class is the criticality of a call. The zero Class is Critical.
-type Class = criticality.Class
+type Class = inspect.Class
 
 // The classes, the highest first.
 const (
-	CriticalPlus  = criticality.CriticalPlus  // a few vital calls, such as a checkout
-	Critical      = criticality.Critical      // calls that users wait for; the default
-	SheddablePlus = criticality.SheddablePlus // calls that can wait minutes, such as jobs
-	Sheddable     = criticality.Sheddable     // optional calls, such as prefetching
+	CriticalPlus  = inspect.CriticalPlus  // a few vital calls, such as a checkout
+	Critical      = inspect.Critical      // calls that users wait for; the default
+	SheddablePlus = inspect.SheddablePlus // calls that can wait minutes, such as jobs
+	Sheddable     = inspect.Sheddable     // optional calls, such as prefetching
 )
 
 // With returns a context whose calls have the class c. In the context of a request that has a class

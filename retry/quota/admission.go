@@ -11,9 +11,11 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota/quotaqueue"
 )
 
-func (l *limiter) Allow() bool { return l.AllowN(1) }
+// Allow reports whether a call is admitted now. It never waits.
+func (l *Limiter) Allow() bool { return l.AllowN(1) }
 
-func (l *limiter) AllowN(n int) bool {
+// AllowN is Allow for a call that costs n.
+func (l *Limiter) AllowN(n int) bool {
 	_, ok := l.shared.Take(clock.Now(), client.Request{Cost: cost(n)})
 	if ok || l.shadowed(cost(n)) {
 		return true
@@ -25,25 +27,32 @@ func (l *limiter) AllowN(n int) bool {
 }
 
 // shadowed reports whether shadow mode admits a call that the limit does not allow.
-func (l *limiter) shadowed(cost float64) bool {
+func (l *Limiter) shadowed(cost float64) bool {
 	if l.config.Shadow && l.shared.IsConcurrency() {
 		l.shadowSlots.Add(int64(cost))
 	}
 	return l.config.Shadow
 }
 
-func (l *limiter) Wait(ctx context.Context) error { return l.WaitN(ctx, 1) }
+// Wait waits until a call is admitted, in the order of arrival. If ctx ends first, or its deadline
+// is too close, Wait returns an *[Error] and uses no quota.
+func (l *Limiter) Wait(ctx context.Context) error { return l.WaitN(ctx, 1) }
 
-func (l *limiter) WaitN(ctx context.Context, n int) error {
+// WaitN is Wait for a call that costs n. If n exceeds the burst, the call waits for a full bucket, and later
+// calls wait until its debt is repaid. If n exceeds the whole limit, WaitN returns an *[Error] at once.
+func (l *Limiter) WaitN(ctx context.Context, n int) error {
 	_, err := l.wait(ctx, client.Request{Cost: cost(n)})
 	return err
 }
 
-func (l *limiter) Release() { l.ReleaseN(1) }
+// Release reports the end of a call that Allow or Wait has admitted. Only a concurrency limit needs it;
+// otherwise it does nothing.
+func (l *Limiter) Release() { l.ReleaseN(1) }
 
-func (l *limiter) ReleaseN(n int) { l.release(cost(n)) }
+// ReleaseN is Release for a call that costs n.
+func (l *Limiter) ReleaseN(n int) { l.release(cost(n)) }
 
-func (l *limiter) release(cost float64) {
+func (l *Limiter) release(cost float64) {
 	if !l.shared.IsConcurrency() {
 		return
 	}
@@ -61,7 +70,7 @@ func cost(n int) float64 { return float64(max(n, 0)) }
 
 // wait waits until a call is admitted, for as long as ctx and the configuration allow. It returns the
 // call's ID if it was queued.
-func (l *limiter) wait(ctx context.Context, r client.Request) (client.WaitID, error) {
+func (l *Limiter) wait(ctx context.Context, r client.Request) (client.WaitID, error) {
 	if ctx.Err() != nil {
 		return 0, l.reject(ctx, r, 0, context.Cause(ctx))
 	}
@@ -71,7 +80,7 @@ func (l *limiter) wait(ctx context.Context, r client.Request) (client.WaitID, er
 }
 
 // take is like wait, with the MaxWait of r. timeoutErr is the reason if that is too short.
-func (l *limiter) take(ctx context.Context, r client.Request, timeoutErr error) (client.WaitID, error) {
+func (l *Limiter) take(ctx context.Context, r client.Request, timeoutErr error) (client.WaitID, error) {
 	r.MayAsk = true
 	if l.config.Shadow { // Nobody would wait for a later rejection.
 		r = client.Request{Cost: r.Cost, MaxWait: r.MaxWait}
@@ -105,7 +114,7 @@ func (l *limiter) take(ctx context.Context, r client.Request, timeoutErr error) 
 
 // reportWait calls the Waited hook for an admitted call. If the hook panics or ends its goroutine,
 // the caller never learns of the admission, so the call's quota is returned here.
-func (l *limiter) reportWait(ctx context.Context, cost float64, waited time.Duration) {
+func (l *Limiter) reportWait(ctx context.Context, cost float64, waited time.Duration) {
 	hook := l.config.Hooks.Waited
 	if hook == nil {
 		return
@@ -129,7 +138,7 @@ const shadowWait = 10 * time.Second
 
 // maxWait returns how long a call can wait, and the error for a call that would have to wait
 // longer.
-func (l *limiter) maxWait(ctx context.Context) (time.Duration, error) {
+func (l *Limiter) maxWait(ctx context.Context) (time.Duration, error) {
 	d, timeoutErr := forever, errMaxWait
 	switch {
 	case l.config.MaxWait < 0 || l.config.Shadow && l.shared.IsConcurrency():

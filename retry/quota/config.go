@@ -1,24 +1,19 @@
 package quota
 
 import (
+	"context"
 	"errors"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
-	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // Cluster is the cluster whose members share a quota; *gossip.Cluster implements it. Nil, or a nil
 // pointer, means that this process has the whole limit.
-type Cluster = upstream.Cluster
+type Cluster interface{ coord.Cluster }
 
 // Limit is what an API provider allows a whole account. The zero Limit is learned from responses.
-// Its fields are:
-//
-//	Count float64       // requests, tokens or points
-//	Per   time.Duration // the period of Count; 0 for a concurrency limit
-//	Burst float64       // 0 means most of Count if Per is at least 10 s, else one second's worth
 //
 // In a cluster, a member can spend its share of a fiftieth of the burst at once, or of one second's
 // worth if that is more. The rest of the burst proceeds at up to three times the rate. If Per is at
@@ -26,7 +21,11 @@ type Cluster = upstream.Cluster
 //
 // A concurrency limit needs Release after each call. A cluster enforces such a limit well if it is
 // 5 or more.
-type Limit = limits.Limit
+type Limit struct {
+	Count float64       // requests, tokens or points
+	Per   time.Duration // the period of Count; 0 for a concurrency limit
+	Burst float64       // 0 means most of Count if Per is at least 10 s, else one second's worth
+}
 
 // Config configures a Limiter.
 type Config struct {
@@ -67,16 +66,6 @@ type Config struct {
 	Hooks Hooks
 }
 
-// Hooks are optional functions that report what a Limiter does. They run on the goroutine of the
-// call, so they should return quickly. If a hook panics, its call uses no quota.
-//
-//	Made func(l *Limiter) // New calls Made with the Limiter that it is about to return.
-//	// Waited is called when a call is admitted after waiting.
-//	Waited func(ctx context.Context, quota string, d time.Duration)
-//	// Refused is called when a call is rejected. It must not change the error.
-//	Refused func(ctx context.Context, err *Error)
-type Hooks = limits.Hooks
-
 // ConfigError describes one fault in a Config.
 type ConfigError struct {
 	Field   string // name of the field
@@ -88,11 +77,22 @@ func (e *ConfigError) Error() string { return "quota: " + e.Field + " " + e.Prob
 // Validate checks the configuration. The error lists every fault, joined as by errors.Join.
 func (c Config) Validate() error {
 	var limit, unit error
-	if err := c.Limit.Check(); err != nil {
+	if err := limits.Limit(c.Limit).Check(); err != nil {
 		limit = &ConfigError{Field: "Limit", Problem: "is not valid: " + err.Error()}
 	}
 	if len(c.Unit) > coord.MaxName {
 		unit = &ConfigError{Field: "Unit", Problem: "is too long to be a unit in a rate limit header"}
 	}
 	return errors.Join(limit, unit)
+}
+
+// Hooks are optional functions that report what a Limiter does. They run on the goroutine of the
+// call, so they should return quickly. If a hook panics, its call uses no quota.
+type Hooks struct {
+	// Made is called with the Limiter that New is about to return.
+	Made func(l *Limiter)
+	// Waited is called when a call is admitted after waiting.
+	Waited func(ctx context.Context, quota string, d time.Duration)
+	// Refused is called when a call is rejected. It must not change the error.
+	Refused func(ctx context.Context, err *Error)
 }

@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
-	"github.com/murmuration-go/murmuration/internal/quota/limits"
 	"github.com/murmuration-go/murmuration/internal/quota/quotaqueue"
 )
 
@@ -15,17 +14,8 @@ import (
 //	resp, err := client.Do(req.WithContext(ctx))
 //	...
 //	cost.Settle(result.Usage.TotalTokens)
-//
-// It has one method:
-//
-//	Settle(n int)
-//
-// Settle sets the actual cost of the call, or of its last attempt if there were several. It does
-// nothing for a call that was not sent or that the provider rejected.
-type Expected = limits.Expected
-
-type expected struct {
-	limiter *limiter
+type Expected struct {
+	limiter *Limiter
 	cost    float64
 
 	mu      sync.Mutex
@@ -34,12 +24,16 @@ type expected struct {
 	counted float64 // the cost counted for the last attempt
 }
 
-func (l *limiter) Expect(ctx context.Context, n int) (context.Context, *Expected) {
-	e := &expected{limiter: l, cost: cost(n)}
-	return context.WithValue(ctx, expectKey{l.shared}, e), limits.NewExpected(e)
+// Expect returns a context whose calls cost n instead of 1 when a failover.Group or a
+// quotahttp.Transport acquires the quota.
+func (l *Limiter) Expect(ctx context.Context, n int) (context.Context, *Expected) {
+	e := &Expected{limiter: l, cost: cost(n)}
+	return context.WithValue(ctx, expectKey{l.shared}, e), e
 }
 
-func (e *expected) Settle(n int) {
+// Settle sets the actual cost of the call, or of its last attempt if there were several. It does
+// nothing for a call that was not sent or that the provider rejected.
+func (e *Expected) Settle(n int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.sent > 0 && !e.limiter.shared.IsConcurrency() {
@@ -51,18 +45,14 @@ func (e *expected) Settle(n int) {
 
 type expectKey struct{ of *quotaqueue.Quota }
 
-// expected returns the expected cost in a context, or nil.
-func (l *limiter) expected(ctx context.Context) *expected {
-	e, _ := ctx.Value(expectKey{l.shared}).(*expected)
+// Expected returns the cost that Expect has put into a context, or nil.
+func (l *Limiter) Expected(ctx context.Context) *Expected {
+	e, _ := ctx.Value(expectKey{l.shared}).(*Expected)
 	return e
 }
 
-// SameCost reports whether calls with two contexts have the same expected cost. It is for package
-// quotahttp.
-func (l *limiter) SameCost(a, b context.Context) bool { return l.expected(a) == l.expected(b) }
-
 // attemptCost returns the expected cost of an attempt.
-func (e *expected) attemptCost() float64 {
+func (e *Expected) attemptCost() float64 {
 	if e == nil {
 		return 1
 	}
@@ -70,7 +60,7 @@ func (e *expected) attemptCost() float64 {
 }
 
 // recordSend records that an attempt was admitted.
-func (e *expected) recordSend() {
+func (e *Expected) recordSend() {
 	if e == nil {
 		return
 	}
@@ -85,7 +75,7 @@ func (e *expected) recordSend() {
 }
 
 // recordFree records that an attempt has cost nothing, which the quota has already accounted for.
-func (e *expected) recordFree() {
+func (e *Expected) recordFree() {
 	if e != nil {
 		e.mu.Lock()
 		defer e.mu.Unlock()

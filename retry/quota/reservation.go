@@ -6,7 +6,6 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/quota/client"
-	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
 // Reservation is a call's position in the wait queue. It is not safe for concurrent use.
@@ -17,39 +16,8 @@ import (
 //	}
 //	result, err := send(ctx)
 //	r.Settle(result.Tokens) // the actual cost
-//
-// Because Reservation is an alias, its methods are documented here.
-//
-//	OK() bool
-//
-// OK reports whether the call will be admitted, now or later. It is false if the wait would exceed
-// Config.MaxWait.
-//
-//	Delay() time.Duration
-//
-// Delay returns how long the call must wait if nothing changes. In a cluster the wait may become
-// shorter or longer, so Wait is more exact.
-//
-//	Wait(ctx context.Context) error
-//
-// Wait waits until the call is admitted. If ctx ends first, Wait cancels the reservation and
-// returns an *[Error].
-//
-//	Cancel()
-//
-// Cancel returns the reserved quota. Use it if the call is not made.
-//
-//	Settle(n int)
-//
-// Settle replaces the expected cost of the call with its actual cost n.
-//
-//	Release()
-//
-// Release reports the end of the call. Only a concurrency limit needs it.
-type Reservation = limits.Reservation
-
-type reservation struct {
-	limiter *limiter
+type Reservation struct {
+	limiter *Limiter
 	cost    float64
 	began   time.Duration
 	id      client.WaitID
@@ -57,10 +25,12 @@ type reservation struct {
 	ok      bool
 }
 
-func (l *limiter) Reserve() *Reservation { return l.ReserveN(1) }
+// Reserve reserves a position in the wait queue for a call.
+func (l *Limiter) Reserve() *Reservation { return l.ReserveN(1) }
 
-func (l *limiter) ReserveN(n int) *Reservation {
-	r := &reservation{limiter: l, cost: cost(n), began: clock.Now()}
+// ReserveN is Reserve for a call that costs n.
+func (l *Limiter) ReserveN(n int) *Reservation {
+	r := &Reservation{limiter: l, cost: cost(n), began: clock.Now()}
 	maxWait, _ := l.maxWait(context.Background())
 	turn, ok := l.shared.Take(r.began, client.Request{Cost: r.cost, MaxWait: maxWait})
 	r.id, r.ready, r.ok = turn.ID, turn.Rejected, ok
@@ -70,12 +40,16 @@ func (l *limiter) ReserveN(n int) *Reservation {
 			r.ok = l.shadowed(r.cost)
 		}
 	}
-	return limits.NewReservation(r)
+	return r
 }
 
-func (r *reservation) OK() bool { return r.ok }
+// OK reports whether the call will be admitted, now or later. It is false if the wait would exceed
+// Config.MaxWait.
+func (r *Reservation) OK() bool { return r.ok }
 
-func (r *reservation) Delay() time.Duration {
+// Delay returns how long the call must wait if nothing changes. In a cluster the wait may become
+// shorter or longer, so Wait is more exact.
+func (r *Reservation) Delay() time.Duration {
 	switch {
 	case !r.ok:
 		return forever
@@ -90,11 +64,13 @@ func (r *reservation) Delay() time.Duration {
 	return r.limiter.shared.Delay(clock.Now(), r.id)
 }
 
-func (r *reservation) Wait(ctx context.Context) error {
+// Wait waits until the call is admitted. If ctx ends first, Wait cancels the reservation and
+// returns an *[Error].
+func (r *Reservation) Wait(ctx context.Context) error {
 	l := r.limiter
 	err := errMaxWait
 	if !r.ok && l.shared.TooExpensive(r.cost) {
-		err = limits.ErrTooExpensive
+		err = errTooExpensive
 	}
 	if r.ok {
 		if r.ready == nil {
@@ -111,7 +87,8 @@ func (r *reservation) Wait(ctx context.Context) error {
 	return l.reject(ctx, client.Request{Cost: r.cost}, clock.Now()-r.began, err)
 }
 
-func (r *reservation) Cancel() {
+// Cancel returns the reserved quota. Use it if the call is not made.
+func (r *Reservation) Cancel() {
 	switch {
 	case !r.ok:
 		return
@@ -123,14 +100,16 @@ func (r *reservation) Cancel() {
 	r.ok = false
 }
 
-func (r *reservation) Settle(n int) {
+// Settle replaces the expected cost of the call with its actual cost n.
+func (r *Reservation) Settle(n int) {
 	if r.ok {
 		r.limiter.shared.Settle(clock.Now(), r.cost, cost(n))
 		r.cost = cost(n)
 	}
 }
 
-func (r *reservation) Release() {
+// Release reports the end of the call. Only a concurrency limit needs it.
+func (r *Reservation) Release() {
 	if r.ok && r.limiter.shared.IsConcurrency() {
 		r.ok = false
 		r.limiter.release(r.cost)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/internal/quota/acquire"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
@@ -32,7 +32,7 @@ func byWait(l *quota.Limiter) func() {
 
 // byTry takes a slot as a group with QuotasOf does.
 func byTry(l *quota.Limiter) func() {
-	_, ticket, _, err := limits.Try(context.Background(), []*quota.Limiter{l})
+	_, ticket, _, err := acquire.Try(context.Background(), []*quota.Limiter{l})
 	if err != nil {
 		return nil
 	}

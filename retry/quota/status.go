@@ -9,11 +9,27 @@ import (
 	"github.com/murmuration-go/murmuration/internal/retry/retryafter"
 )
 
-func (l *limiter) Heard(s Status) { l.shared.Heard(clock.Now(), s) }
+// Status is the rate limit information in a provider's response.
+type Status struct {
+	Refused    bool          // the call was rejected because the quota is exhausted
+	RetryAfter time.Duration // how long the provider asks clients to wait
+	Took       time.Duration // the latency of the response; 0 if unknown
+
+	HasLeft bool          // Left is set
+	Left    float64       // the remaining part of Limit
+	Limit   float64       // the size of the window or token bucket; 0 if unknown
+	Reset   time.Duration // the time until all of Limit is available again; 0 if unknown
+	Fills   bool          // the quota refills continuously; if false, it may be a window
+	Per     time.Duration // the length of the window; 0 if unknown
+}
+
+// Heard records the provider's rate limit status. A failover.Group and a quotahttp.Transport do
+// that for each response, so only other callers need it.
+func (l *Limiter) Heard(s Status) { l.shared.Heard(clock.Now(), limits.Status(s)) }
 
 // readStatus parses a response's headers for this quota. It returns false for a rejection that
 // concerns another resource.
-func (l *limiter) readStatus(header map[string][]string, refused bool, now time.Time) (Status, bool) {
+func (l *Limiter) readStatus(header map[string][]string, refused bool, now time.Time) (limits.Status, bool) {
 	limit := l.shared.Limit()
 	s := limits.Status{Refused: refused}
 	parsed, known := ratelimit.Read(header, ratelimit.Wanted{Unit: l.config.Unit, Count: limit.Count, Window: limit.Per}, now)
@@ -50,7 +66,7 @@ type resource struct {
 // limit is stated, or 0. The quota's resource is the one with that limit, or else the one with the
 // highest limit; among equal ones it is GitHub's "core". sure means that a response for that
 // resource has been seen.
-func (l *limiter) isOther(r resource, stated float64) (other, sure bool) {
+func (l *Limiter) isOther(r resource, stated float64) (other, sure bool) {
 	own := l.resource.Load()
 	switch {
 	case r.name == "" || r.count == 0, own != nil && own.name == r.name:
@@ -65,4 +81,4 @@ func (l *limiter) isOther(r resource, stated float64) (other, sure bool) {
 }
 
 // usedUp reports whether the provider's headers show that this quota caused a rejection.
-func usedUp(s *Status, cost float64) bool { return s.HasLeft && s.Left < max(cost, 1) }
+func usedUp(s *limits.Status, cost float64) bool { return s.HasLeft && s.Left < max(cost, 1) }

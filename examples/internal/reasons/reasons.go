@@ -13,6 +13,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/otel"
 )
 
@@ -26,8 +27,8 @@ func Refusal(e *breaker.OpenError) bool {
 // Diversion reports whether a diversion is explained.
 func Diversion(e *failover.DivertedError) bool { return complete(e.Source, e.Age, &e.Evidence) }
 
-func complete(by breaker.Source, age time.Duration, e *breaker.Evidence) bool {
-	return e.Outcomes > 0 && e.Reporters > 0 && age >= 0 && (by != breaker.SourceCluster || e.Steward != "")
+func complete(by inspect.Source, age time.Duration, e *inspect.Evidence) bool {
+	return e.Outcomes > 0 && e.Reporters > 0 && age >= 0 && (by != inspect.SourceCluster || e.Aggregator != "")
 }
 
 // Spans is a span processor that counts the refused and diverted calls, and the unexplained ones

@@ -8,8 +8,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover/internal/checker"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
-	"github.com/murmuration-go/murmuration/internal/quota/limits"
 	"github.com/murmuration-go/murmuration/internal/upstream"
+	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
 // Group is a transport's view of a failover.Group. Its methods are safe for concurrent use.
@@ -22,10 +22,10 @@ type Group interface {
 
 	// QuotasAt returns the quotas of an attempt at the first endpoint for which match is true. If there
 	// is none, it returns those that all endpoints share. The caller must not change the result.
-	QuotasAt(match func(name, url string) bool) []*limits.Limiter
+	QuotasAt(match func(name, url string) bool) []*quota.Limiter
 
 	// AlwaysCharges reports whether every endpoint has a quota.
-	AlwaysCharges(quota *limits.Limiter) bool
+	AlwaysCharges(quota *quota.Limiter) bool
 
 	// TrackInFlight keeps a request counted as in flight while its response body or stream is open.
 	// Call End on the result when that ends.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
@@ -74,7 +74,7 @@ func Trip(g *failover.Group, endpoint string) {
 }
 
 // State returns what Explain says about an endpoint.
-func State(t *testing.T, g *failover.Group, endpoint string) failover.EndpointState {
+func State(t *testing.T, g *failover.Group, endpoint string) inspect.Endpoint {
 	t.Helper()
 	for _, e := range g.Explain().Endpoints {
 		if e.Name == endpoint {
@@ -82,8 +82,11 @@ func State(t *testing.T, g *failover.Group, endpoint string) failover.EndpointSt
 		}
 	}
 	t.Fatalf("no endpoint %q", endpoint)
-	return failover.EndpointState{}
+	return inspect.Endpoint{}
 }
+
+// Decisions returns the latest decisions about the service of a group, oldest first.
+func Decisions(g *failover.Group) []model.Decision { return upstream.ServiceOf(g).Log().Decisions() }
 
 // Advise publishes advice on an endpoint, as the cluster would.
 func Advise(s *upstream.Service, endpoint string, a model.Advice) {
@@ -93,14 +96,14 @@ func Advise(s *upstream.Service, endpoint string, a model.Advice) {
 
 // These are common values of the advice of a cluster.
 var (
-	AllRejected = model.Advice{Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Outcomes: 9, Failures: 9}}
-	RetriesOff  = model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster}
+	AllRejected = model.Advice{Mode: inspect.RetryNone, Source: inspect.SourceCluster, Evidence: inspect.Evidence{Outcomes: 9, Failures: 9}}
+	RetriesOff  = model.Advice{AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone, Source: inspect.SourceCluster}
 	Healthy     = model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, RecentlyCoordinated: true}
 )
 
 // Override returns an override that lasts for an hour.
-func Override(kind model.OverrideKind) *model.Override {
-	return &model.Override{ID: "1f", Kind: kind, Author: "ada", Reason: "the deploy went wrong", Expires: time.Now().Add(time.Hour)}
+func Override(kind inspect.OverrideKind) *inspect.Override {
+	return &inspect.Override{ID: "1f", Kind: kind, Author: "ada", Reason: "the deploy went wrong", Expires: time.Now().Add(time.Hour)}
 }
 
 // Overridden returns Healthy with an operator's override.

@@ -17,7 +17,9 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/random"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
@@ -229,7 +231,7 @@ func (f *pairFleet) losesNoCall() {
 	}
 }
 
-func (f *pairFleet) order(kind gossip.OverrideKind, endpoint string, d time.Duration) {
+func (f *pairFleet) order(kind inspect.OverrideKind, endpoint string, d time.Duration) {
 	signed, err := gossip.SignOverride(f.operator, "pair", gossip.Override{
 		Kind: kind, Service: "db", Endpoint: endpoint, Author: "test", Reason: "test", Issued: time.Now(), Expires: time.Now().Add(d),
 	})
@@ -371,7 +373,7 @@ func TestBrokenPathCausesNoSwitch(t *testing.T) {
 		odd.cutOff.Store(true)
 		time.Sleep(8 * time.Second)
 		f.wants("primary", 0)
-		if x := odd.group.Explain(); x.Active.Blocked != failover.BlockedByOwnPath || !strings.Contains(x.String(), "own network path is broken") {
+		if x := odd.group.Explain(); x.Active.Blocked != inspect.BlockedByOwnPath || !strings.Contains(x.String(), "own network path is broken") {
 			t.Errorf("the replica says:\n%v", x)
 		}
 		// Once it loses its peers too, it switches by itself, and the others veto that later.
@@ -430,7 +432,7 @@ func TestPartition(t *testing.T) {
 			}
 			time.Sleep(2 * time.Minute)
 			a, _ := minority[0].group.Active()
-			if switched := a.Endpoint == "standby"; switched != (fleetSize == 0) || !switched && a.Blocked != failover.BlockedByMajority {
+			if switched := a.Endpoint == "standby"; switched != (fleetSize == 0) || !switched && a.Blocked != inspect.BlockedByMajority {
 				t.Errorf("with a FleetSize of %d the minority says: %v", fleetSize, a)
 			}
 			f.split()
@@ -452,7 +454,7 @@ func TestOperatorsSwitchAndPin(t *testing.T) {
 		f.fail("standby", refusesConnections)
 		time.Sleep(5 * time.Second)
 		f.wants("standby", 1)
-		if a := f.replicas[1].member.Active(); len(a) != 1 || !a[0].Pinned || a[0].Reason != failover.SwitchOverride || a[0].Blocked != failover.BlockedByOverride {
+		if a := diagnostics.Of(f.replicas[1].member).Active(); len(a) != 1 || !a[0].Pinned || a[0].Reason != inspect.SwitchOverride || a[0].Blocked != inspect.BlockedByOverride {
 			t.Errorf("the cluster says %v", a)
 		}
 		f.fail("standby", nil)
@@ -576,7 +578,7 @@ func TestEntriesMayBeDNSNames(t *testing.T) {
 		servedBy("127.0.1.1:80", "127.0.1.2:80")
 		down.Clear()
 		servedBy("127.0.0.1:80", "127.0.0.2:80")
-		if a, _ := g.Active(); a.Epoch != 2 || a.Reason != failover.SwitchFailback {
+		if a, _ := g.Active(); a.Epoch != 2 || a.Reason != inspect.SwitchFailback {
 			t.Errorf("want one failover and one failback: %+v", a)
 		}
 	})
@@ -615,7 +617,7 @@ func TestReplicaWithAnotherNameLeavesThePrimaryToo(t *testing.T) {
 		f.endpoints = []string{"primary", "replica"}
 		f.order(gossip.Prefer, "standby", time.Minute)
 		time.Sleep(time.Second)
-		if a, _ := f.start().group.Active(); a.Endpoint != "replica" || a.Reason != failover.SwitchUnknownEndpoint {
+		if a, _ := f.start().group.Active(); a.Endpoint != "replica" || a.Reason != inspect.SwitchUnknownEndpoint {
 			t.Errorf("got %v", a)
 		}
 	})

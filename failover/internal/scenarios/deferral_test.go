@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
@@ -27,11 +28,11 @@ func TestRetriesAreDeferredOnlyIfCallsMayWait(t *testing.T) {
 			var deferred atomic.Bool
 			test.config.Retry.MaxAttempts = 3
 			test.config.Retry.Hooks.Decided = func(_ context.Context, d retry.Decision) {
-				if d.Kind == retry.DecisionOutageWait {
+				if d.Kind == inspect.DecisionOutageWait {
 					deferred.Store(true)
 				}
 			}
-			test.config.Retry.Hooks.Queued = func(context.Context, string, retry.QueueWait) { deferred.Store(true) }
+			test.config.Retry.Hooks.Queued = func(context.Context, string, inspect.QueueWait) { deferred.Store(true) }
 			newClient := func(t testing.TB, service string, member *gossip.Cluster) replicaClient {
 				client := groupClient(test.config)(t, service, member)
 				return func(ctx context.Context, send func(context.Context) error) error {
@@ -86,7 +87,7 @@ func startDeferredCall(t testing.TB, members []*gossip.Cluster) *deferredCall {
 
 func TestDeferralEndsWhenWaitingCannotHelp(t *testing.T) {
 	testenv.ThoroughOnly(t)
-	override := func(kind gossip.OverrideKind) func(*deferredCall) error {
+	override := func(kind inspect.OverrideKind) func(*deferredCall) error {
 		return func(c *deferredCall) error {
 			signed, err := gossip.SignOverride(fleetOperator, "fleet", gossip.Override{
 				Kind: kind, Service: "payments", Author: "operator", Reason: "test", Issued: time.Now(), Expires: time.Now().Add(time.Hour),

@@ -16,8 +16,10 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/random"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
@@ -242,7 +244,7 @@ func TestFleetKeepsHardLimits(t *testing.T) {
 					if got > allowed+20 || got < 0.8*allowed {
 						t.Errorf("%v retries where many more are wanted; the limit is %.0f and one burst", got, allowed)
 					}
-					if f := members[0].Budgets()[0].Fleet; f.Members != len(members) || f.RetryRate == 0 || f.DenyRate == 0 {
+					if f := diagnostics.Of(members[0]).Budgets()[0].Fleet; f.Members != len(members) || f.RetryRate == 0 || f.DenyRate == 0 {
 						t.Errorf("the fleet's budget reads %+v", f)
 					}
 					l.pending.Wait()
@@ -258,8 +260,8 @@ func TestBrokenPathOpensNoOtherBreaker(t *testing.T) {
 		broken.fault.Store(new(serverFaults["permanent"]))
 		broken.run(fleetWarmUp) // the others are idle, so no success contradicts it
 		for _, g := range others.groups {
-			if e := g.Explain().Endpoints[0]; e.Phi != 1 {
-				t.Errorf("one member's failures have restricted another: %+v", e.Status)
+			if e := g.Explain().Endpoints[0]; e.AdmitRatio != 1 {
+				t.Errorf("one member's failures have restricted another: %+v", e)
 			}
 		}
 		broken.pending.Wait()
@@ -294,7 +296,7 @@ func TestRetryStoppedBySharedBreakerIsExplained(t *testing.T) {
 				return
 			}
 			stopped.Add(1)
-			if e, ok := errors.AsType[*breaker.OpenError](c.Err); !ok || e.Source != breaker.SourceCluster || e.Evidence.Outcomes == 0 {
+			if e, ok := errors.AsType[*breaker.OpenError](c.Err); !ok || e.Source != inspect.SourceCluster || e.Evidence.Outcomes == 0 {
 				unexplained.Add(1)
 			}
 		}}

@@ -18,6 +18,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
@@ -222,7 +223,7 @@ func TestSwitchByACheckIsReported(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		p.fail(refusesConnections)
 		time.Sleep(2 * time.Minute)
-		if a := g.Explain().Active; a.Endpoint != "standby" || a.Reason != failover.SwitchFailure {
+		if a := g.Explain().Active; a.Endpoint != "standby" || a.Reason != inspect.SwitchFailure {
 			t.Errorf("%v; want the standby because of a failure", a)
 		}
 		wantFailingChecks(t, g, "primary")

@@ -20,6 +20,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
@@ -97,8 +98,8 @@ func TestWorkerPoolWaitsForSlots(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		var limited atomic.Int64
 		c := failover.Config{Retry: withTimeout}
-		c.Retry.Hooks.Queued = func(_ context.Context, _ string, w retry.QueueWait) {
-			if w.Reason == retry.WaitConcurrencyLimit {
+		c.Retry.Hooks.Queued = func(_ context.Context, _ string, w inspect.QueueWait) {
+			if w.Reason == inspect.WaitConcurrencyLimit {
 				limited.Add(1)
 			}
 		}
@@ -181,11 +182,11 @@ func TestWhichCallsWaitOutAnOutage(t *testing.T) {
 
 func TestErrorsAndHooksReportTheWait(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		var queued, ended retry.QueueWait
+		var queued, ended inspect.QueueWait
 		var c failover.Config
 		c.Retry.Hooks.CallEnd = func(_ context.Context, info retry.CallInfo) { ended = info.Waited }
-		c.Retry.Hooks.Queued = func(_ context.Context, _ string, w retry.QueueWait) {
-			queued = retry.QueueWait{Reason: w.Reason, Duration: queued.Duration + w.Duration}
+		c.Retry.Hooks.Queued = func(_ context.Context, _ string, w inspect.QueueWait) {
+			queued = inspect.QueueWait{Reason: w.Reason, Duration: queued.Duration + w.Duration}
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
@@ -194,7 +195,7 @@ func TestErrorsAndHooksReportTheWait(t *testing.T) {
 		if !ok || !errors.Is(err, syscall.ECONNREFUSED) || ctx.Err() != nil || !strings.Contains(err.Error(), "in the queue because the service was unavailable") {
 			t.Fatalf("%v; the context has %v", err, ctx.Err())
 		}
-		if e.Waited.Reason != retry.WaitUnavailable || e.Waited.Duration < 2900*time.Millisecond || queued != e.Waited || ended != e.Waited {
+		if e.Waited.Reason != inspect.WaitUnavailable || e.Waited.Duration < 2900*time.Millisecond || queued != e.Waited || ended != e.Waited {
 			t.Errorf("the error has %+v, Queued %+v, and CallEnd %+v", e.Waited, queued, ended)
 		}
 	})

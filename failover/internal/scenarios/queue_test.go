@@ -19,6 +19,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
@@ -152,7 +153,7 @@ func TestWaitEndsOnUpdateOrOverride(t *testing.T) {
 			done := inLine(t, g)
 			waited, refused := g.Explain().Waiting, 0
 			if order {
-				grouptest.Advise(s, "a", grouptest.Overridden(model.Overrides{Admission: grouptest.Override(model.ForceOpen)}))
+				grouptest.Advise(s, "a", grouptest.Overridden(model.Overrides{Admission: grouptest.Override(inspect.ForceOpen)}))
 			} else if err := g.Update(grouptest.Named("new")); err != nil {
 				t.Error(err)
 			}

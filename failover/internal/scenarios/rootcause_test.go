@@ -13,6 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts/middleware"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
@@ -55,7 +56,7 @@ func TestRootCausesInALargeFleet(t *testing.T) {
 				}
 			})
 		}
-		after := func(d time.Duration) []gossip.RootCause {
+		after := func(d time.Duration) []inspect.RootCause {
 			time.Sleep(d)
 			return members[0].Health().RootCauses
 		}
@@ -63,7 +64,7 @@ func TestRootCausesInALargeFleet(t *testing.T) {
 			t.Errorf("a healthy fleet has the root causes %+v", all)
 		}
 		lastIsCutOff.Store(true)
-		if all := after(15 * time.Second); len(all) != 1 || all[0].Kind != failover.CulpritNetworkPath || all[0].Member != members[replicas-1].Health().Name {
+		if all := after(15 * time.Second); len(all) != 1 || all[0].Kind != inspect.CulpritNetworkPath || all[0].Member != members[replicas-1].Health().Name {
 			t.Errorf("with one replica cut off, the root causes are %+v", all)
 		}
 		lastIsCutOff.Store(false)
@@ -72,7 +73,7 @@ func TestRootCausesInALargeFleet(t *testing.T) {
 		}
 		down.Store(true)
 		// The second wave of 16 may begin before it has heard of the whole first one.
-		if all := after(15 * time.Second); len(all) != 1 || all[0].Kind != failover.CulpritService || all[0].Members < 16 || all[0].Members > 32 {
+		if all := after(15 * time.Second); len(all) != 1 || all[0].Kind != inspect.CulpritService || all[0].Members < 16 || all[0].Members > 32 {
 			t.Errorf("in an outage the root causes are %+v", all)
 		}
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -31,7 +32,7 @@ func drawError(t *rapid.T, depth int) errorTree {
 	if depth == 0 || rapid.Bool().Draw(t, "leaf") {
 		return rapid.SampledFrom([]errorTree{
 			{&breaker.OpenError{Service: "ledger", Endpoint: "a"}, true},
-			{&breaker.OpenError{Service: "ledger", Endpoint: "a", Source: breaker.SourceCluster, Outage: true}, true},
+			{&breaker.OpenError{Service: "ledger", Endpoint: "a", Source: inspect.SourceCluster, Outage: true}, true},
 			{&quota.Error{Quota: "vendor", Cost: 1, Err: context.DeadlineExceeded}, true},
 			{attempts.Abandoned(context.Canceled, &breaker.OpenError{}), true},
 			{errors.New("failed"), false},

@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
@@ -55,7 +56,7 @@ func TestOneWayReturnsOnlyAfterASignal(t *testing.T) {
 				f.fail("standby", refusesConnections)
 				f.onlyCalls("standby", 70*time.Second)
 				for _, r := range f.replicas {
-					if x := r.group.Explain(); x.Active.Blocked != failover.BlockedOneWay || !strings.Contains(x.String(), "prefers it: primary") {
+					if x := r.group.Explain(); x.Active.Blocked != inspect.BlockedOneWay || !strings.Contains(x.String(), "prefers it: primary") {
 						t.Errorf("a replica says: %v", x.Active)
 					}
 				}
@@ -78,7 +79,7 @@ func TestCallsWaitForTheChoice(t *testing.T) {
 		if err := g.Do(retry.WithFailFast(t.Context()), succeed); !retry.NotSent(err) || time.Since(began) > 0 {
 			t.Errorf("a call that fails fast returns %v after %v", err, time.Since(began))
 		}
-		if a, _ := g.Active(); a.Blocked != failover.BlockedNoChoice {
+		if a, _ := g.Active(); a.Blocked != inspect.BlockedNoChoice {
 			t.Errorf("the replica says: %v", a)
 		}
 		done := make(chan error)
@@ -118,7 +119,7 @@ func TestLongCheckIntervalDoesNotDelayAFailover(t *testing.T) {
 }
 
 func TestSwitchWithoutASuccessIsUndone(t *testing.T) {
-	for oneWay, want := range map[bool]failover.SwitchReason{false: failover.SwitchUndone, true: failover.SwitchFailure} {
+	for oneWay, want := range map[bool]inspect.SwitchReason{false: inspect.SwitchUndone, true: inspect.SwitchFailure} {
 		config := failover.ActivePassive{HealthCheck: withChecks, TwoWay: !oneWay}
 		inPairFleet(t, 1, &pairFleet{rate: -1, alone: true, config: config}, func(t *testing.T, f *pairFleet) {
 			g := f.replicas[0].group

@@ -4,10 +4,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/limiter"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/criticality"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -21,7 +21,7 @@ func run(c *Cluster, lasts time.Duration, well bool) {
 		a, now, spread := e.Advice(), clock.Now(), uint32(time.Since(began)/time.Millisecond*7919)
 		room, no := e.Acquire(now, a, upstream.Request{Timeout: time.Second, Spread: spread})
 		if no != limiter.None {
-			e.Refused(criticality.Critical, spread)
+			e.Refused(inspect.Critical, spread)
 			continue
 		}
 		e.CountDemand(spread)
@@ -49,7 +49,7 @@ func TestAdviceReportsLocalAdmitRatio(t *testing.T) {
 			t.Fatalf("while all is well: %+v", a)
 		}
 		run(c, 5*time.Second, false)
-		if a := e.Advice(); a.AdmitRatio > model.AdmitAll/2 || a.ReplacesBreaker() || a.Source != model.SourceLocal || a.Evidence.Steward != "" || a.Evidence.Outcomes == 0 {
+		if a := e.Advice(); a.AdmitRatio > model.AdmitAll/2 || a.ReplacesBreaker() || a.Source != inspect.SourceLocal || a.Evidence.Aggregator != "" || a.Evidence.Outcomes == 0 {
 			t.Errorf("while it hangs: %+v", a)
 		}
 		run(c, 20*time.Second, true)

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/monitor"
-	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -17,7 +17,7 @@ import (
 type Listeners struct {
 	Zone     string // of this process
 	Log      monitor.Logger
-	Incident func(incident.Record)
+	Incident func(inspect.Incident)
 }
 
 // member identifies this process in the incident records of all standalone services.
@@ -52,7 +52,7 @@ func (r *reporter) LogAttrs(ctx context.Context, level slog.Level, msg string, a
 	r.pending = append(r.pending, func() { r.to.Log.LogAttrs(ctx, level, msg, attrs...) })
 }
 
-func (r *reporter) record(x *incident.Record) {
+func (r *reporter) record(x *inspect.Incident) {
 	if r.to.Incident != nil {
 		r.pending = append(r.pending, func() { r.to.Incident(*x) })
 	}

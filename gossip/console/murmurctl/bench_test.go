@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // BenchmarkReport reads a log and writes both forms of the report. The time per record should not
@@ -21,12 +22,12 @@ func BenchmarkReport(b *testing.B) {
 		spacing time.Duration // between the starts of records; above 6 s, each is its own incident
 		write   func(log *bytes.Buffer, record []byte)
 		end     string
-		cause   gossip.RootCause
+		cause   inspect.RootCause
 	}{
 		{name: "many incidents", spacing: 10 * time.Second, write: func(log *bytes.Buffer, r []byte) { fmt.Fprintf(log, "%s\n", r) }},
 		{name: "one incident", write: func(log *bytes.Buffer, r []byte) { fmt.Fprintf(log, "%s\n", r) }},
 		{
-			name: "one root cause", cause: gossip.RootCause{Kind: "service", Service: "payments", LookAt: "payments", Affected: []string{"shop"}},
+			name: "one root cause", cause: inspect.RootCause{Kind: "service", Service: "payments", LookAt: "payments", Affected: []string{"shop"}},
 			write: func(log *bytes.Buffer, r []byte) { fmt.Fprintf(log, "%s\n", r) },
 		},
 		{name: "one line", write: func(log *bytes.Buffer, r []byte) { log.Write(r) }, end: "{\n"},
@@ -42,7 +43,7 @@ func BenchmarkReport(b *testing.B) {
 					began := now.Add(-time.Minute - time.Duration(i)*shape.spacing)
 					record, err := json.Marshal(gossip.Incident{
 						Version: 1, ID: fmt.Sprint(i), Member: fmt.Sprint("shop-", i), Service: "payments", Endpoint: fmt.Sprint("pod-", i),
-						Began: began, Ended: began.Add(time.Second), Calls: gossip.IncidentCalls{Wanted: 10, Attempts: 10, Failed: 5}, RootCause: shape.cause,
+						Began: began, Ended: began.Add(time.Second), Calls: inspect.IncidentCalls{Wanted: 10, Attempts: 10, Failed: 5}, RootCause: shape.cause,
 					})
 					if err != nil {
 						b.Fatal(err)

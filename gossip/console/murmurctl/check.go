@@ -14,6 +14,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 )
 
 // errUnhealthy is returned after the problems have been printed.
@@ -85,7 +86,7 @@ func inspectWithKeys(ctx context.Context, c gossip.Config, wait time.Duration, f
 		for _, r := range decodings {
 			c.Keys = append(c.Keys, r.key)
 		}
-		found, err := inspect(ctx, c, wait)
+		found, err := inspectCluster(ctx, c, wait)
 		if err != nil {
 			return nil, err
 		}
@@ -144,10 +145,10 @@ func withoutPort(advertise string) (string, error) {
 	return host, nil
 }
 
-// inspect inspects the cluster. If all seeds are loopback addresses, it first binds to loopback, so
+// inspectCluster inspects the cluster. If all seeds are loopback addresses, it first binds to loopback, so
 // that it exposes no port to other hosts. It repeats the inspection with the configured address
 // only if it finds a member on another host.
-func inspect(ctx context.Context, c gossip.Config, wait time.Duration) (*checkResult, error) {
+func inspectCluster(ctx context.Context, c gossip.Config, wait time.Duration) (*checkResult, error) {
 	if at := loopbackBind(&c); at != "" {
 		local := c
 		local.Bind = at
@@ -217,7 +218,7 @@ func joinAndProbe(ctx context.Context, c gossip.Config, wait time.Duration) (*ch
 	if err := pause(ctx, time.Second); err != nil { // wait for the remaining members to appear
 		return nil, err
 	}
-	probed := m.Probe(ctx)
+	probed := diagnostics.Of(m).Probe(ctx)
 	if probed.Unreachable, err = withoutExited(ctx, probed.Unreachable, members); err != nil {
 		return nil, err
 	}
@@ -228,7 +229,7 @@ func joinAndProbe(ctx context.Context, c gossip.Config, wait time.Duration) (*ch
 	found.Members = members()
 	found.key = m.Health().Key
 	found.diagnoseBind(c.Advertise, probed.Ahead)
-	found.diagnose(m.Health(), probed)
+	found.diagnose(diagnostics.Of(m).Health(), probed)
 	return found, nil
 }
 

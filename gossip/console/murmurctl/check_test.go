@@ -22,6 +22,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
@@ -280,19 +281,18 @@ func TestDiagnose(t *testing.T) {
 		r.Members = append(r.Members, gossip.Member{Name: name, Addr: fmt.Sprintf("10.0.0.%d:7960", i+1)})
 	}
 	r.Members[0].Version, r.Members[1].Version = "v1.1.0", "v1.0.0"
-	to := func(protocol string, inbound bool, bytes int, members ...int) (all []gossip.Unreachable) {
+	to := func(protocol string, inbound bool, bytes int, members ...int) (all []diagnostics.Unreachable) {
 		for _, i := range members {
-			all = append(all, gossip.Unreachable{Member: r.Members[i].Name, Addr: r.Members[i].Addr, Protocol: protocol, Inbound: inbound, Bytes: bytes, Error: "down"})
+			all = append(all, diagnostics.Unreachable{Member: r.Members[i].Name, Addr: r.Members[i].Addr, Protocol: protocol, Inbound: inbound, Bytes: bytes, Error: "down"})
 		}
 		return all
 	}
-	r.diagnose(gossip.Health{Seeds: []gossip.Seed{{Seed: "dns+shop:7960", Error: "no such host"}}, LabelMismatches: 7}, gossip.Probed{
+	r.diagnose(diagnostics.Health{Seeds: []diagnostics.Seed{{Seed: "dns+shop:7960", Error: "no such host"}}, LabelMismatches: 7}, diagnostics.Probed{
 		Unreachable: slices.Concat(to("tcp", true, 0, 1, 2, 3, 4), to("tcp", false, 0, 3), to("udp", false, 0, 1, 2), to("udp", false, 1232, 4)),
 		Ahead:       map[string]time.Duration{"web-1": 3 * time.Minute, "web-2": 3 * time.Minute, "web-3": 3*time.Minute + 400*time.Millisecond, "web-4": time.Hour},
-		Seeds: []gossip.Unreachable{
+		Seeds: []diagnostics.Unreachable{
 			{Addr: "10.0.0.8:7960", Error: "dial tcp 10.0.0.8:7960: i/o timeout"}, {Addr: "10.0.0.9:7960", Error: "failed to join 10.0.0.9:7960: EOF"},
 		},
-		FirstRelease: []string{"web-3"},
 	})
 	var b bytes.Buffer
 	if err := r.print(&b, false); err != nil {
@@ -310,7 +310,6 @@ func TestDiagnose(t *testing.T) {
 		"10.0.0.8:7960: no response (dial tcp 10.0.0.8:7960: i/o timeout)",
 		"10.0.0.9:7960: a program listens there but closes the connection",
 		"different versions, as during a rollout: v1.0.0, v1.1.0",
-		"web-3 (10.0.0.4:7960): the first release runs there",
 	} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("there is no %q in\n%s", want, &b)
@@ -334,11 +333,11 @@ func TestDiagnoseOwnClock(t *testing.T) {
 }
 
 // TestNoteUnchecked checks that a member which has not reported its clock and policies is listed,
-// unless it is already listed as unreachable or as running the first release.
+// unless it is already listed as unreachable.
 func TestNoteUnchecked(t *testing.T) {
-	r := checkResult{Members: []gossip.Member{{Name: "check", Self: true}, {Name: "told"}, {Name: "busy"}, {Name: "silent"}, {Name: "first"}}}
-	r.noteUnchecked(gossip.Probed{
-		Ahead: map[string]time.Duration{"told": 0}, Unreachable: []gossip.Unreachable{{Member: "silent", Protocol: "udp"}}, FirstRelease: []string{"first"},
+	r := checkResult{Members: []gossip.Member{{Name: "check", Self: true}, {Name: "told"}, {Name: "busy"}, {Name: "silent"}}}
+	r.noteUnchecked(diagnostics.Probed{
+		Ahead: map[string]time.Duration{"told": 0}, Unreachable: []diagnostics.Unreachable{{Member: "silent", Protocol: "udp"}},
 	})
 	if len(r.Notes) != 1 || !strings.HasPrefix(r.Notes[0], "busy: no response about clocks and policies") {
 		t.Errorf("got %q, want a note about busy alone", r.Notes)
@@ -423,7 +422,7 @@ func TestCheckOtherKey(t *testing.T) {
 	r := checkResult{Cluster: "shop", Address: "10.0.0.1:7960", Members: []gossip.Member{
 		{Name: "check", Addr: "10.0.0.1:7960", Self: true}, {Name: "web-1", Addr: "10.0.0.2:7960"}, {Name: "web-2", Addr: "10.0.0.3:7960"},
 	}}
-	r.diagnose(gossip.Health{DecryptFailures: 60}, gossip.Probed{Unreachable: []gossip.Unreachable{
+	r.diagnose(diagnostics.Health{DecryptFailures: 60}, diagnostics.Probed{Unreachable: []diagnostics.Unreachable{
 		{Member: "web-2", Addr: "10.0.0.3:7960", Protocol: "tcp", Error: "i/o timeout"},
 		{Member: "web-1", Addr: "10.0.0.2:7960", Protocol: "udp"}, {Member: "web-2", Addr: "10.0.0.3:7960", Protocol: "udp"},
 	}})

@@ -12,9 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // recorded is what two members have recorded of one incident, an hour ago.
@@ -22,8 +21,8 @@ func recorded() (a, b gossip.Incident) {
 	began := time.Now().Add(-time.Hour).UTC().Truncate(time.Second)
 	a = gossip.Incident{
 		Version: 1, ID: "a/1", Member: "a", Service: "payments", Endpoint: "eu\x1b[2J", Shadow: true, Began: began, Ended: began.Add(time.Minute),
-		FoundBy: breaker.SourceCluster, Decided: began, Evidence: gossip.Evidence{Steward: "b", Reporters: 2, Failures: 41, Outcomes: 60}, LowestPhi: .25,
-		Calls: gossip.IncidentCalls{Wanted: 100, Attempts: 120, Failed: 80, Retries: 20}, Would: gossip.IncidentWould{Refuse: gossip.Spared{OK: 1, Failed: 59}},
+		FoundBy: inspect.SourceCluster, Decided: began, Evidence: inspect.Evidence{Aggregator: "b", Reporters: 2, Failures: 41, Outcomes: 60}, LowestAdmitRatio: .25,
+		Calls: inspect.IncidentCalls{Wanted: 100, Attempts: 120, Failed: 80, Retries: 20}, Would: inspect.ShadowCalls{Refuse: inspect.Spared{OK: 1, Failed: 59}},
 	}
 	b = a
 	b.ID, b.Member, b.Began = "b/1", "b", began.Add(2*time.Second)
@@ -58,7 +57,7 @@ func TestIncidentsFromEverywhere(t *testing.T) {
 	}
 
 	bad := a
-	bad.ID, bad.Endpoint, bad.Avoided, bad.Fault = "a/2", "10.0.0.7:80", time.Minute, model.FaultHangs
+	bad.ID, bad.Endpoint, bad.Ejected, bad.Fault = "a/2", "10.0.0.7:80", time.Minute, inspect.FaultHangs
 	if _, out, _ := ctl(t, "incidents", "-console", consoleOf(t, bad)); !strings.HasSuffix(out, "  payments was unresponsive on 1 pod for 60 s: look at 10.0.0.7:80\n") {
 		t.Errorf("of a bad pod: %s", out)
 	}

@@ -12,7 +12,6 @@ import (
 	"os"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/records"
 	"github.com/murmuration-go/murmuration/gossip/internal/keychain"
 )
 
@@ -75,5 +74,5 @@ func privateKey(file string, notes io.Writer) (ed25519.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	return gossip.ParseOperatorPrivate(records.Text(b))
+	return gossip.ParseOperatorPrivate(keyText(b))
 }

@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/records"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
@@ -73,7 +74,7 @@ func decodeKey(b []byte) (all []keyDecoding) {
 		}
 	}
 	add(rawEncoding, textutil.TrimKey(b, valid), nil)
-	text := strings.Join(strings.Fields(strings.Trim(textutil.TrimSpace(string(records.Text(b))), `"'`)), "") // xxd and base64 break lines
+	text := strings.Join(strings.Fields(strings.Trim(textutil.TrimSpace(string(keyText(b))), `"'`)), "") // xxd and base64 break lines
 	key, err := hex.DecodeString(text)
 	add("as hex", key, err)
 	for _, e := range []*base64.Encoding{base64.StdEncoding, base64.RawStdEncoding, base64.URLEncoding, base64.RawURLEncoding} {
@@ -98,4 +99,10 @@ func combine(files [][]keyDecoding) [][]keyDecoding {
 		all = longer
 	}
 	return all
+}
+
+// keyText returns the text of a key file. Such text is ASCII, so dropping all other bytes converts it from any
+// Unicode encoding, with or without a byte-order mark.
+func keyText(file []byte) []byte {
+	return slices.DeleteFunc(slices.Clone(file), func(b byte) bool { return b == 0 || b > unicode.MaxASCII })
 }

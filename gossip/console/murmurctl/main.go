@@ -9,10 +9,10 @@
 //	healthy      true if the three lists are empty
 //	member       the name of the member that was asked
 //	members      the number of live members
-//	root_causes  a list of gossip.RootCause
-//	troubles     a list of gossip.Trouble, about that member's own calls
+//	root_causes  a list of inspect.RootCause
+//	troubles     a list of inspect.Trouble, about that member's own calls
 //	caveats      sentences that say why the member may not know every root cause: it is alone,
-//	             suspects a partition, or runs an earlier release
+//	             or suspects a partition
 //
 //	murmurctl check -cluster shop -seeds dns+shop-gossip.default.svc:7960 -keys /etc/shop/gossip.key
 //
@@ -36,8 +36,8 @@
 // The commands incidents and report read the members' incident records from consoles, from the
 // files that are named as arguments, or from standard input. The input may be a
 // gossip.Config.IncidentFile, a program's whole log as text or JSON, or an export of a log store.
-// It may be in UTF-8 or UTF-16, and may be compressed with gzip, bzip2 or zip. Consoles also supply
-// ongoing incidents. In CSV, times need their zone, and numbers a decimal point. If log rotation
+// It may be in UTF-8, or in UTF-16 with a byte-order mark, and may be compressed with gzip, bzip2 or
+// zip. Consoles also supply ongoing incidents. In CSV, times need their zone, and numbers a decimal point. If log rotation
 // has split a line between two files, concatenate them in order.
 //
 // Both commands merge the records that several members have of one incident, and skip duplicates.

@@ -376,7 +376,7 @@ func TestColours(t *testing.T) {
 func TestConsoleCannotInjectEscapes(t *testing.T) {
 	const evil = "\x1b[31m\u202e\nID"
 	for _, overrides := range []string{`[]`, `[{"id": "1\u001b[31m\u202e\nID", "kind": "freeze", "service": "*", "overruled_by": "\u001b[3", "overruled_by_author": "\u202e\n"}]`} {
-		answer, err := json.Marshal(map[string]any{"cluster": evil, "overrides": json.RawMessage(overrides), "later_overrides": []any{map[string]any{"id": evil, "kind": "freeze", "name": evil}}[:len(overrides)/3%2]})
+		answer, err := json.Marshal(map[string]any{"cluster": evil, "overrides": json.RawMessage(overrides)})
 		if err != nil {
 			t.Fatal(err)
 		}

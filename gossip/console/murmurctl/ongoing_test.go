@@ -9,8 +9,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
@@ -31,8 +32,8 @@ func testReportListsOngoingIncident(t testing.TB) {
 			}
 			return nil
 		})
-		all := c.OngoingIncidents()
-		return len(all) == 1 && all[0].RootCause.Endpoint == "eu" && all[0].Callers.Impact == model.ImpactSucceeding && len(all[0].Callers.ServedBy) > 0
+		all := diagnostics.Of(c).OngoingIncidents()
+		return len(all) == 1 && all[0].RootCause.Endpoint == "eu" && all[0].Callers.Impact == inspect.ImpactSucceeding && len(all[0].Callers.ServedBy) > 0
 	})
 	for _, command := range []string{"report", "incidents"} {
 		status, out, errs := ctl(t, command, "-console", page)
@@ -59,11 +60,11 @@ func TestFinalRecordReplacesOngoing(t *testing.T) {
 func TestCallersInLogs(t *testing.T) {
 	for _, servedBy := range [][]string{{"us"}, {"[::1]:80"}, {"1"}, {"ap", "us"}} {
 		r, _ := recorded()
-		r.Summary, r.Cause = "x", model.CauseUnresponsive
-		r.Callers = gossip.IncidentCallers{Impact: model.ImpactSucceeding, Succeeded: 100, ServedBy: servedBy}
+		r.Summary, r.Cause = "x", inspect.CauseUnresponsive
+		r.Callers = inspect.IncidentCallers{Impact: inspect.ImpactSucceeding, Succeeded: 100, ServedBy: servedBy}
 		var text, json strings.Builder
 		for _, h := range []slog.Handler{slog.NewTextHandler(&text, nil), slog.NewJSONHandler(&json, nil)} {
-			slog.New(h).LogAttrs(t.Context(), slog.LevelInfo, "record of an incident of an endpoint", r.Attrs()...)
+			slog.New(h).LogAttrs(t.Context(), slog.LevelInfo, "record of an incident of an endpoint", incident.Attrs(&r)...)
 		}
 		for _, log := range []string{text.String(), json.String()} {
 			_, out, errs := ctl(t, "incidents", write(t, []byte(log)))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 )
 
 // pathKind groups the network path failures that are reported as one problem.
@@ -21,9 +22,9 @@ type pathKind struct {
 }
 
 // diagnosePaths reports each kind of path failure once, however many members it affects.
-func (r *checkResult) diagnosePaths(faults []gossip.Unreachable) {
+func (r *checkResult) diagnosePaths(faults []diagnostics.Unreachable) {
 	concerned := map[pathKind][]string{}
-	first := map[pathKind]gossip.Unreachable{}
+	first := map[pathKind]diagnostics.Unreachable{}
 	var kinds []pathKind
 	for _, u := range faults {
 		k := pathKind{u.Protocol, u.Inbound, u.To, u.Bytes, u.OthersReach}
@@ -48,20 +49,20 @@ func (r *checkResult) diagnosePaths(faults []gossip.Unreachable) {
 }
 
 // isUnreachable reports whether a member responds to this host over neither TCP nor UDP.
-func isUnreachable(faults []gossip.Unreachable, member string) bool {
+func isUnreachable(faults []diagnostics.Unreachable, member string) bool {
 	return isUnreachableOver("tcp", faults, member) && isUnreachableOver("udp", faults, member)
 }
 
 // isUnreachableOver reports whether a member does not respond to this host over a protocol.
-func isUnreachableOver(protocol string, faults []gossip.Unreachable, member string) bool {
-	return slices.ContainsFunc(faults, func(u gossip.Unreachable) bool {
+func isUnreachableOver(protocol string, faults []diagnostics.Unreachable, member string) bool {
+	return slices.ContainsFunc(faults, func(u diagnostics.Unreachable) bool {
 		return u.Member == member && blocksOutbound(&u, protocol)
 	})
 }
 
 // blocksOutbound reports whether a fault stops all outbound traffic of a protocol, and not only
 // large datagrams.
-func blocksOutbound(u *gossip.Unreachable, protocol string) bool {
+func blocksOutbound(u *diagnostics.Unreachable, protocol string) bool {
 	return u.Protocol == protocol && !u.Inbound && u.Bytes == 0
 }
 
@@ -72,14 +73,14 @@ const failureDetectionTime = 10 * time.Second
 // withoutExited removes the failures that involve replicas which have just exited or are not
 // members. While the host of an unreachable member refuses connections, it waits for the cluster to
 // detect that the replica is gone.
-func withoutExited(ctx context.Context, faults []gossip.Unreachable, members func() []gossip.Member) ([]gossip.Unreachable, error) {
+func withoutExited(ctx context.Context, faults []diagnostics.Unreachable, members func() []gossip.Member) ([]diagnostics.Unreachable, error) {
 	for end := time.Now().Add(failureDetectionTime); time.Now().Before(end); {
 		live := map[string]bool{"": true} // To is mostly empty
 		for _, m := range members() {
 			live[m.Name] = true
 		}
-		faults = slices.DeleteFunc(faults, func(u gossip.Unreachable) bool { return !live[u.Member] || !live[u.To] })
-		if !slices.ContainsFunc(faults, func(u gossip.Unreachable) bool {
+		faults = slices.DeleteFunc(faults, func(u diagnostics.Unreachable) bool { return !live[u.Member] || !live[u.To] })
+		if !slices.ContainsFunc(faults, func(u diagnostics.Unreachable) bool {
 			return !u.Inbound && strings.Contains(u.Error, "connection refused") && isUnreachable(faults, u.Member)
 		}) {
 			break

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -15,16 +16,16 @@ import (
 func TestDiagnoseLocalReplica(t *testing.T) {
 	here := gossip.Member{Name: "web-1", Addr: "10.0.0.1:7960"}
 	away := []gossip.Member{{Name: "web-2", Addr: "10.0.0.2:7960"}, {Name: "web-3", Addr: "10.0.0.3:7960"}}
-	from := func(protocol string, members ...gossip.Member) (all []gossip.Unreachable) {
+	from := func(protocol string, members ...gossip.Member) (all []diagnostics.Unreachable) {
 		for _, m := range members {
-			all = append(all, gossip.Unreachable{Member: m.Name, Addr: m.Addr, Protocol: protocol, Inbound: true, To: here.Name})
+			all = append(all, diagnostics.Unreachable{Member: m.Name, Addr: m.Addr, Protocol: protocol, Inbound: true, To: here.Name})
 		}
 		return all
 	}
 	const unchecked = "whether other members can reach port 7960 was not checked"
 	for name, test := range map[string]struct {
 		others   []gossip.Member
-		faults   []gossip.Unreachable
+		faults   []diagnostics.Unreachable
 		says     string
 		saysNone string
 	}{
@@ -41,7 +42,7 @@ func TestDiagnoseLocalReplica(t *testing.T) {
 				told[m.Name] = 0
 			}
 			r.diagnoseBind("", told)
-			r.diagnose(gossip.Health{}, gossip.Probed{Unreachable: test.faults, Ahead: told})
+			r.diagnose(diagnostics.Health{}, diagnostics.Probed{Unreachable: test.faults, Ahead: told})
 			var b strings.Builder
 			if err := r.print(&b, false); err != nil {
 				t.Fatal(err)
@@ -56,10 +57,10 @@ func TestDiagnoseLocalReplica(t *testing.T) {
 // TestDiagnosePaths checks that a member which responds over neither TCP nor UDP is one problem,
 // and that the message has its ports and whether others reach it.
 func TestDiagnosePaths(t *testing.T) {
-	silent := func(others bool, members ...gossip.Member) (all []gossip.Unreachable) {
+	silent := func(others bool, members ...gossip.Member) (all []diagnostics.Unreachable) {
 		for _, m := range members {
 			for _, protocol := range []string{"tcp", "udp"} {
-				all = append(all, gossip.Unreachable{Member: m.Name, Addr: m.Addr, Protocol: protocol, Error: "i/o timeout", OthersReach: others})
+				all = append(all, diagnostics.Unreachable{Member: m.Name, Addr: m.Addr, Protocol: protocol, Error: "i/o timeout", OthersReach: others})
 			}
 		}
 		return all
@@ -68,7 +69,7 @@ func TestDiagnosePaths(t *testing.T) {
 		{Name: "check", Addr: "10.0.0.1:7960"}, {Name: "web-2", Addr: "10.0.0.2:7960"}, {Name: "web-3", Addr: "10.0.0.2:7961"}, {Name: "web-4", Addr: "10.0.0.4:7960"},
 	}
 	for name, test := range map[string]struct {
-		faults []gossip.Unreachable
+		faults []diagnostics.Unreachable
 		what   string
 		do     string
 	}{
@@ -83,7 +84,7 @@ func TestDiagnosePaths(t *testing.T) {
 			"let this host reach ports 7960 and 7961 there, TCP and UDP; if that host is reached at another address, set gossip.Config.Advertise there",
 		},
 		"one cannot connect": {
-			[]gossip.Unreachable{{Member: "web-4", Protocol: "tcp", Inbound: true}},
+			[]diagnostics.Unreachable{{Member: "web-4", Protocol: "tcp", Inbound: true}},
 			"web-4 (10.0.0.4:7960): connections from there to this host at 10.0.0.1:7960 fail",
 			"let those members reach port 7960 here, TCP and UDP",
 		},
@@ -99,7 +100,7 @@ func TestDiagnosePaths(t *testing.T) {
 // TestWithoutExited checks that an exited replica is not a problem once the cluster has removed it,
 // and that a firewall which refuses connections remains one.
 func TestWithoutExited(t *testing.T) {
-	refused := []gossip.Unreachable{
+	refused := []diagnostics.Unreachable{
 		{Member: "web-2", Protocol: "tcp", Error: "connect: connection refused"}, {Member: "web-2", Protocol: "udp", Error: "no answer"},
 		{Member: "web-3", Protocol: "tcp", Inbound: true, To: "a check"},
 	}

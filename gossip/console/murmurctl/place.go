@@ -12,6 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console/internal/scope"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
@@ -62,8 +63,8 @@ func place(ctx context.Context, args []string, out, errs io.Writer) error {
 	if err := o.Kind.UnmarshalText([]byte(*kind)); err != nil {
 		return err
 	}
-	if o.Service == model.AllServices && !o.Kind.NoEndpoint() {
-		return fmt.Errorf("-service %q goes with -kind %v only; place a %v for each service", o.Service, model.LocalRules, o.Kind)
+	if o.Service == model.AllServices && !model.ForbidsEndpoint(o.Kind) {
+		return fmt.Errorf("-service %q goes with -kind %v only; place a %v for each service", o.Service, inspect.LocalRules, o.Kind)
 	}
 	o.Issued = time.Now().UTC()
 	o.Expires = o.Issued.Add(*life)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 )
 
 // keySwitchTimeout is how long a new member may take to switch to the first of its keys that all
@@ -42,7 +43,7 @@ func (r *checkResult) noteRotation(files []string, decodings []keyDecoding) {
 // diagnoseKeys reports the members that seem to use a key that this check lacks, and returns the
 // remaining failures. Opening a TCP connection needs no key, so such members respond over TCP but
 // not over UDP, as if the UDP port were blocked.
-func (r *checkResult) diagnoseKeys(undecrypted uint64, faults []gossip.Unreachable) (others []gossip.Unreachable) {
+func (r *checkResult) diagnoseKeys(undecrypted uint64, faults []diagnostics.Unreachable) (others []diagnostics.Unreachable) {
 	var suspects []string
 	for _, u := range faults {
 		onlyUDPFails := blocksOutbound(&u, "udp") && u.To == "" && !isUnreachable(faults, u.Member)

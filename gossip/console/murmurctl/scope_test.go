@@ -2,16 +2,12 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 )
 
@@ -61,38 +57,5 @@ func TestPlaceFailsForUnknownName(t *testing.T) {
 		if status != 0 || !strings.Contains(errs, "check the name") || len(c.Overrides()) != before+1 {
 			t.Errorf("%v -force: %d, %s%s", flags, status, out, errs)
 		}
-	}
-}
-
-// TestResolveWithEarlierConsole uses a console that does not resolve names.
-func TestResolveWithEarlierConsole(t *testing.T) {
-	answers := map[string]any{
-		"/api/v1/overrides": map[string]string{"cluster": "shop"},
-		"/api/v1/endpoints": []gossip.Endpoint{{Service: "search", Name: "http://a:80"}},
-	}
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if answers[r.URL.Path] == nil {
-			http.NotFound(w, r)
-			return
-		}
-		_ = json.NewEncoder(w).Encode(answers[r.URL.Path])
-	}))
-	defer s.Close()
-	resolve := func(endpoint string) (name, note, unknown string) {
-		r, err := (&remote{at: s.URL}).resolve(t.Context(), "shop", &gossip.Override{Kind: gossip.ForceOpen, Service: "search", Endpoint: endpoint})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return r.Scopes[0].Endpoint, r.Note, r.Unknown
-	}
-	if name, _, unknown := resolve("a:80"); name != "http://a:80" || unknown != "" {
-		t.Errorf("a:80 is %q; %s", name, unknown)
-	}
-	if _, _, unknown := resolve("b:80"); unknown == "" {
-		t.Error("b:80 is known")
-	}
-	delete(answers, "/api/v1/endpoints")
-	if name, note, unknown := resolve("b:80"); name != "b:80" || unknown != "" || !strings.Contains(note, "could not be checked") {
-		t.Errorf("without a list of endpoints: %q, %q, %q", name, note, unknown)
 	}
 }

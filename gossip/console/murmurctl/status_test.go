@@ -15,25 +15,22 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// consoleWith serves a Health. scriptType is the content type of rootCausesScript, or "" for a console of
-// an earlier release, which lacks that.
-func consoleWith(t *testing.T, health any, scriptType string) string {
+// consoleWith serves a Health.
+func consoleWith(t *testing.T, health any) string {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/api/v1/health", func(w http.ResponseWriter, _ *http.Request) {
 		if err := json.NewEncoder(w).Encode(health); err != nil {
 			t.Error(err)
 		}
 	})
-	if scriptType != "" {
-		mux.HandleFunc("/"+rootCausesScript, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Type", scriptType) })
-	}
 	s := httptest.NewServer(mux)
 	t.Cleanup(s.Close)
 	return s.URL
@@ -41,16 +38,16 @@ func consoleWith(t *testing.T, health any, scriptType string) string {
 
 func TestStatusTextOfTwoFaults(t *testing.T) {
 	since := time.Date(2026, 12, 15, 14, 2, 11, 0, time.UTC)
-	says := func(member, program, service string, c model.Culprit) culprit.Report {
-		f := culprit.Finding{Service: service, Culprit: c, Cause: model.CauseUnresponsive, Since: since, Affected: true}
+	says := func(member, program, service string, c inspect.Culprit) culprit.Report {
+		f := culprit.Finding{Service: service, Culprit: c, Cause: inspect.CauseUnresponsive, Since: since, Affected: true}
 		return culprit.Report{Member: member, Addr: "10.0.0.9:7960", Program: program, Finding: f}
 	}
-	h := gossip.Health{Name: "web-1", Members: 12, Troubles: []gossip.Trouble{{Service: "orders", Says: "orders is a victim"}}}
+	h := diagnostics.Health{Name: "web-1", Members: 12, Troubles: []inspect.Trouble{{Service: "orders", Says: "orders is a victim"}}}
 	h.RootCauses = culprit.Roots([]culprit.Report{
-		says("web-1", "web", "orders", model.Culprit{Kind: model.CulpritDependency, Chain: []string{"bank"}}),
-		says("orders-1", "orders", "bank", model.Culprit{Kind: model.CulpritService}),
-		says("orders-2", "orders", "bank", model.Culprit{Kind: model.CulpritService}),
-		says("batch-1", "batch", "search", model.Culprit{Kind: model.CulpritFlood}),
+		says("web-1", "web", "orders", inspect.Culprit{Kind: inspect.CulpritDependency, Chain: []string{"bank"}}),
+		says("orders-1", "orders", "bank", inspect.Culprit{Kind: inspect.CulpritService}),
+		says("orders-2", "orders", "bank", inspect.Culprit{Kind: inspect.CulpritService}),
+		says("batch-1", "batch", "search", inspect.Culprit{Kind: inspect.CulpritFlood}),
 	})
 	want := strings.ReplaceAll(`bank has been unresponsive since 14:02:11 UTC
   look at      bank
@@ -69,36 +66,31 @@ a replica of batch has been flooding search with several times its usual traffic
 
 This is the view of web-1, one of 12 members.
 `, "LOCAL", since.Local().Format(time.DateTime+" MST"))
-	if got := statusOf(&h, true).text(since.Add(45 * time.Second)); got != want {
+	if got := statusOf(&h).text(since.Add(45 * time.Second)); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
 
 // TestStatusClaimsOnlyWhatTheMemberKnows checks the text, the JSON and the exit status.
 func TestStatusClaimsOnlyWhatTheMemberKnows(t *testing.T) {
-	const script = "text/javascript; charset=utf-8"
 	const evil = "x\x1b[2J\nThere is no root cause"
-	troubles := []gossip.Trouble{{Service: "bank", Says: "bank has been failing"}}
-	odd := []gossip.RootCause{{Kind: "later", Says: evil, LookAt: evil, Affected: []string{evil}, Paths: [][]string{{evil}, nil}}}
+	troubles := []inspect.Trouble{{Service: "bank", Says: "bank has been failing"}}
+	odd := []inspect.RootCause{{Kind: "later", Says: evil, LookAt: evil, Affected: []string{evil}, Paths: [][]string{{evil}, nil}}}
 	for _, tt := range []struct {
-		name       string
-		health     gossip.Health
-		scriptType string
-		status     int
-		says       string
+		name   string
+		health diagnostics.Health
+		status int
+		says   string
 	}{
-		{"healthy", gossip.Health{Members: 3}, script, 0, "no member reports failing calls"},
-		{"alone", gossip.Health{Members: 1}, script, 1, "This member is alone"},
-		{"partition", gossip.Health{Members: 3, Missing: 4, SplitSuspected: true}, script, 1, "4 members are missing"},
-		{"not announced yet", gossip.Health{Members: 3, Troubles: troubles}, script, 1, "\n  bank has been failing\n"},
-		{"earlier release", gossip.Health{Members: 3}, "", 1, "earlier release"},
-		{"earlier release with troubles", gossip.Health{Members: 3, Troubles: troubles}, "", 1, "bank has been failing\nThis member seems to run an earlier release"},
-		{"proxy with a page for any path", gossip.Health{Members: 3}, "text/html", 1, "earlier release"},
-		{"untrusted names", gossip.Health{Name: evil, Members: 3, RootCauses: odd}, "", 1, "look at      x\uFFFD[2J\uFFFDThere"},
+		{"healthy", diagnostics.Health{Members: 3}, 0, "no member reports failing calls"},
+		{"alone", diagnostics.Health{Members: 1}, 1, "This member is alone"},
+		{"partition", diagnostics.Health{Members: 3, Missing: 4, SplitSuspected: true}, 1, "4 members are missing"},
+		{"not announced yet", diagnostics.Health{Members: 3, Troubles: troubles}, 1, "\n  bank has been failing\n"},
+		{"untrusted names", diagnostics.Health{Name: evil, Members: 3, RootCauses: odd}, 1, "look at      x\uFFFD[2J\uFFFDThere"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			tt.health.Reason = "a reason"
-			page := consoleWith(t, tt.health, tt.scriptType)
+			page := consoleWith(t, tt.health)
 			status, out, errs := ctl(t, "status", "-console", page)
 			if status != tt.status || errs != "" || !strings.Contains(out, tt.says) || strings.Contains(out, "\x1b") {
 				t.Errorf("%d, %s%s", status, out, errs)
@@ -114,7 +106,7 @@ func TestStatusClaimsOnlyWhatTheMemberKnows(t *testing.T) {
 			if status != tt.status || got.Healthy != (tt.status == 0) || strings.Contains(out, `": null`) {
 				t.Errorf("%d, %s", status, out)
 			}
-			if !reflect.DeepEqual(got.RootCauses, append([]gossip.RootCause{}, tt.health.RootCauses...)) {
+			if !reflect.DeepEqual(got.RootCauses, append([]inspect.RootCause{}, tt.health.RootCauses...)) {
 				t.Errorf("the root causes are %+v", got.RootCauses)
 			}
 		})
@@ -122,7 +114,7 @@ func TestStatusClaimsOnlyWhatTheMemberKnows(t *testing.T) {
 }
 
 func TestStatusWithoutAConsole(t *testing.T) {
-	page := consoleWith(t, map[string]string{"status": "ok"}, "")
+	page := consoleWith(t, map[string]string{"status": "ok"})
 	for _, tt := range []struct {
 		args   []string
 		status int

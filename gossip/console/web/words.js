@@ -78,7 +78,6 @@ export function quota(q, extra) {
 const waitReasons = {
   unavailable: "the service is unavailable",
   concurrency_limit: "the concurrency limit is reached",
-  traffic_spike: "this member is throttling a traffic spike",
   throttled: "the server is rejecting requests",
   dependency: "a dependency of the service is unavailable",
 }
@@ -292,12 +291,12 @@ export function would(e) {
 // obeyed reports whether this member obeys an override. A kind that it does not know has a number
 // for a name.
 export function obeyed(o) {
-  return Boolean(o.name) || !o.kind.startsWith("kind-")
+  return !o.kind.startsWith("kind-")
 }
 
 // kind names an override's kind.
 export function kind(o) {
-  return obeyed(o) ? o.name ?? o.kind : `${o.kind}, not obeyed by this member`
+  return obeyed(o) ? o.kind : `${o.kind}, not obeyed by this member`
 }
 
 // allServices is the service of an override that covers all of them.

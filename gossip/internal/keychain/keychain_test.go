@@ -27,13 +27,9 @@ func newTest(keys ...[]byte) (*Keychain, *roster.Roster) {
 func TestOneKeyKeepsNothing(t *testing.T) {
 	key := bytes.Repeat([]byte("k"), 32)
 	for _, keys := range [][][]byte{nil, {key}, {key, key}} {
-		k, r := newTest(keys...)
+		k, _ := newTest(keys...)
 		if !k.Try(0) || k.Try(1) {
 			t.Errorf("%d keys: there is something to choose", len(keys))
-		}
-		r.NotifyJoin(&memberlist.Node{Name: "a", Addr: []byte{10, 0, 0, 1}, Port: 1})
-		if r.HasUnknownKeys() {
-			t.Errorf("%d keys: the roster waits to hear which", len(keys))
 		}
 	}
 }

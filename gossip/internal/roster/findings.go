@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
-	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
 )
@@ -40,13 +40,13 @@ const (
 
 // The index of a value is its code, so these lists may only grow at their ends.
 var (
-	findingKinds = []model.CulpritKind{
-		"", model.CulpritService, model.CulpritDependency, model.CulpritEndpoint, model.CulpritNetworkPath, model.CulpritFlood,
+	findingKinds = []inspect.CulpritKind{
+		"", inspect.CulpritService, inspect.CulpritDependency, inspect.CulpritEndpoint, inspect.CulpritNetworkPath, inspect.CulpritFlood,
 		culprit.Reaches, culprit.Ended,
 	}
-	findingCauses = []model.Cause{
-		"", model.CauseUnresponsive, model.CauseFailing, model.CauseOverloaded, model.CauseSlow, model.CauseTrafficSpike,
-		model.CauseOverride, model.CauseHealthCheck, model.CauseThrottling,
+	findingCauses = []inspect.Cause{
+		"", inspect.CauseUnresponsive, inspect.CauseFailing, inspect.CauseOverloaded, inspect.CauseSlow, inspect.CauseTrafficSpike,
+		inspect.CauseOverride, inspect.CauseHealthCheck, inspect.CauseThrottling,
 	}
 )
 
@@ -83,7 +83,7 @@ func encodeFinding(f *culprit.Finding) []byte {
 	b := []byte{byte(max(slices.Index(findingKinds, f.Culprit.Kind), 0)), cause, flags}
 	b = append(b, binary.BigEndian.AppendUint64(nil, uint64(max(f.Since.Unix(), 0)))[3:]...)
 	names := slices.Concat([]string{f.Service}, f.Culprit.Chain, f.Reached)
-	if f.Culprit.Kind == model.CulpritEndpoint {
+	if f.Culprit.Kind == inspect.CulpritEndpoint {
 		names = []string{f.Service, f.Culprit.Endpoint}
 	}
 	for _, name := range names[:min(len(names), maxFindingNames)] {
@@ -144,11 +144,11 @@ func decodeFinding(s string) (f culprit.Finding, valid bool) {
 	}
 	f.Service = names[0]
 	switch {
-	case f.Culprit.Kind == model.CulpritEndpoint && len(names) < 2:
+	case f.Culprit.Kind == inspect.CulpritEndpoint && len(names) < 2:
 		return f, false
-	case f.Culprit.Kind == model.CulpritEndpoint:
+	case f.Culprit.Kind == inspect.CulpritEndpoint:
 		f.Culprit.Endpoint = names[1]
-	case f.Culprit.Kind == model.CulpritDependency && len(names) > 1:
+	case f.Culprit.Kind == inspect.CulpritDependency && len(names) > 1:
 		f.Culprit.Chain = names[1:]
 	case f.Culprit.Kind == culprit.Reaches && len(names) > 1:
 		f.Reached = names[1:]

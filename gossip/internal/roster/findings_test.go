@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
-	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
 )
@@ -17,13 +17,13 @@ import (
 var noon = time.Unix(1_800_000_000, 0)
 
 var someFindings = []culprit.Finding{
-	{Service: "payments", Culprit: model.Culprit{Kind: model.CulpritDependency, Chain: []string{"ledger", "db"}}, Cause: model.CauseUnresponsive, Since: noon, Affected: true},
-	{Service: "search", Culprit: model.Culprit{Kind: model.CulpritEndpoint, Endpoint: "10.0.0.1:80"}, Cause: model.CauseFailing, Since: noon, Admitted: true},
-	{Service: "ads", Culprit: model.Culprit{Kind: model.CulpritService}, Cause: model.CauseThrottling, Since: noon, Affected: true, Tolerated: true},
+	{Service: "payments", Culprit: inspect.Culprit{Kind: inspect.CulpritDependency, Chain: []string{"ledger", "db"}}, Cause: inspect.CauseUnresponsive, Since: noon, Affected: true},
+	{Service: "search", Culprit: inspect.Culprit{Kind: inspect.CulpritEndpoint, Endpoint: "10.0.0.1:80"}, Cause: inspect.CauseFailing, Since: noon, Admitted: true},
+	{Service: "ads", Culprit: inspect.Culprit{Kind: inspect.CulpritService}, Cause: inspect.CauseThrottling, Since: noon, Affected: true, Tolerated: true},
 }
 
 func longestFindings() string {
-	f := culprit.Finding{Service: strings.Repeat("s", 50), Culprit: model.Culprit{Kind: model.CulpritService}, Since: noon}
+	f := culprit.Finding{Service: strings.Repeat("s", 50), Culprit: inspect.Culprit{Kind: inspect.CulpritService}, Since: noon}
 	return EncodeFindings(slices.Repeat([]culprit.Finding{f}, 2*maxFindings))
 }
 
@@ -35,8 +35,8 @@ func TestFindingsComeBack(t *testing.T) {
 
 func TestFindingsWithoutACulpritComeBack(t *testing.T) {
 	want := []culprit.Finding{
-		{Service: "ledger", Culprit: model.Culprit{Kind: culprit.Reaches}, Since: noon, Reached: []string{"eu", "us"}},
-		{Service: "search", Culprit: model.Culprit{Kind: culprit.Ended}, Since: noon, Recovery: 3 * time.Second},
+		{Service: "ledger", Culprit: inspect.Culprit{Kind: culprit.Reaches}, Since: noon, Reached: []string{"eu", "us"}},
+		{Service: "search", Culprit: inspect.Culprit{Kind: culprit.Ended}, Since: noon, Recovery: 3 * time.Second},
 	}
 	if got := DecodeFindings(EncodeFindings(want)); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v", got)

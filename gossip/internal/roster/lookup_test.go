@@ -11,7 +11,7 @@ func TestAt(t *testing.T) {
 		"vm-0123456789abcdef": "10.0.0.4:7960", "vm-0123456789abcde0": "10.0.0.5:7960", "vm-0123456789abcde1": "10.0.0.6:7960",
 		"a-0123456789abcdef": "10.0.0.7:7960", "b-0123456789abcdef": "10.0.0.7:7961",
 	} {
-		r.live[name] = peer{Member: Member{Name: name, Addr: addr}}
+		r.live[name] = Member{Name: name, Addr: addr}
 	}
 	for address, want := range map[string]string{
 		"10.0.0.1:8080": "payments-7d9f-x2x4b", "10.0.0.2:8080": "payments-7d9f-k8wq2", "[::ffff:10.0.0.2]:8080": "payments-7d9f-k8wq2", "10.0.0.3:80": "chosen",

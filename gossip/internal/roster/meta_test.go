@@ -60,7 +60,7 @@ func TestMetaSkipsWhatItDoesNotKnow(t *testing.T) {
 			t.Errorf("%v: %q, want %q", test.meta, got, test.want)
 		}
 	}
-	if n := len(Meta{strings.Repeat("z", MaxZone), true, strings.Repeat("k", MaxKeys*fingerprintSize), strings.Repeat("v", maxVersion), strings.Repeat("p", MaxProgram), true, true, strings.Repeat("b", maxBelow), longestFindings(), strings.Repeat("u", maxMarks*markSize), true, strings.Repeat("s", MaxSwitchovers*markSize), strings.Repeat("o", 64), ServiceFilter{1}}.Encode()); n > memberlist.MetaMaxSize {
+	if n := len(Meta{strings.Repeat("z", MaxZone), true, strings.Repeat("k", MaxKeys*fingerprintSize), strings.Repeat("v", maxVersion), strings.Repeat("p", MaxProgram), strings.Repeat("b", maxBelow), longestFindings(), strings.Repeat("u", maxMarks*markSize), strings.Repeat("s", MaxSwitchovers*markSize), strings.Repeat("o", 64), ServiceFilter{1}}.Encode()); n > memberlist.MetaMaxSize {
 		t.Errorf("%d bytes of metadata", n)
 	}
 }
@@ -81,8 +81,8 @@ func TestOnlyAnnouncedChecksAreShared(t *testing.T) {
 // section may be added to it, but no existing one may change.
 func TestMetaGolden(t *testing.T) {
 	m := Meta{
-		Zone: "eu", Leaving: true, Keys: "key1key2", Version: "v1.2.3", Program: "shop", Shares: true, Pools: true,
-		Below: "payments ledger", Uses: UsesOf([]string{"payments", "db"}), CanSwitch: true, Switchovers: UsesOf([]string{"db"}),
+		Zone: "eu", Leaving: true, Keys: "key1key2", Version: "v1.2.3", Program: "shop",
+		Below: "payments ledger", Uses: UsesOf([]string{"payments", "db"}), Switchovers: UsesOf([]string{"db"}),
 		OtherPorts: "db", Findings: EncodeFindings(someFindings),
 	}
 	m.Checks.Add("payments")

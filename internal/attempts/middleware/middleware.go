@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
@@ -77,7 +78,7 @@ func ServeClass(ctx context.Context, values ...string) context.Context {
 	}
 	trusted := attempts.Of(ctx).Priority.Trusted
 	class := trusted
-	known := trusted > criticality.Critical
+	known := trusted > inspect.Critical
 	var hash criticality.UserHash
 	for value := range textutil.Elements(values) {
 		for word := range strings.SplitSeq(value, ";") { // a later release may add more words
@@ -86,7 +87,7 @@ func ServeClass(ctx context.Context, values ...string) context.Context {
 				class = max(c, class)
 				known = true
 			}
-			if number, ok := strings.CutPrefix(word, attempts.UserHashPrefix); ok && trusted == criticality.CriticalPlus {
+			if number, ok := strings.CutPrefix(word, attempts.UserHashPrefix); ok && trusted == inspect.CriticalPlus {
 				n, _ := strconv.ParseUint(number, 10, 16) // 0 if it is not a number
 				hash = max(hash, criticality.UserHash(n))
 			}

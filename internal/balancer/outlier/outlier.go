@@ -43,6 +43,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/container"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
@@ -125,7 +126,7 @@ type sibling struct {
 	// ejection does not prolong the next. See staleAfter for a process without calls.
 	admitted   float64
 	since      time.Duration // when admitted last changed
-	fault      model.Fault   // each ejection sets it anew
+	fault      inspect.Fault // each ejection sets it anew
 	persistent bool          // the fault is more than a brief pause; each ejection resets it
 	redirected model.Ratio   // share of its first attempts that goes to the siblings
 }
@@ -180,11 +181,11 @@ func (d *Detector) Step(now time.Duration, endpoints []Endpoint) (dt float64) {
 
 // Ejection returns the share of the endpoint's first attempts that should go to its siblings, and
 // the reason.
-func (d *Detector) Ejection(name string) (model.Ratio, model.Fault) {
+func (d *Detector) Ejection(name string) (model.Ratio, inspect.Fault) {
 	if s := d.siblings.Get(name); s != nil && s.redirected > 0 {
 		return s.redirected, s.fault
 	}
-	return 0, model.FaultNone
+	return 0, inspect.FaultNone
 }
 
 // record adds the counts of a tick that took dt seconds.

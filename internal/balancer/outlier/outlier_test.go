@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/balancer/outlier"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
@@ -121,13 +122,13 @@ func TestOneBadPodIsEjected(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		goes  func(*pod)
-		fault model.Fault
+		fault inspect.Fault
 		known time.Duration // for all rates
 	}{
-		{"refuses", func(p *pod) { p.fails = 1 }, model.FaultFails, 750 * time.Millisecond},
-		{"hangs", func(p *pod) { p.hangs = true }, model.FaultHangs, 750 * time.Millisecond},
-		{"fails half", func(p *pod) { p.fails = .5 }, model.FaultFails, 1500 * time.Millisecond},
-		{"serves a tenth of its calls", func(p *pod) { p.serves = 3 }, model.FaultHangs, 4 * time.Second},
+		{"refuses", func(p *pod) { p.fails = 1 }, inspect.FaultFails, 750 * time.Millisecond},
+		{"hangs", func(p *pod) { p.hangs = true }, inspect.FaultHangs, 750 * time.Millisecond},
+		{"fails half", func(p *pod) { p.fails = .5 }, inspect.FaultFails, 1500 * time.Millisecond},
+		{"serves a tenth of its calls", func(p *pod) { p.serves = 3 }, inspect.FaultHangs, 4 * time.Second},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			f := newFleet(10, 300)
@@ -346,7 +347,7 @@ func TestLongPolls(t *testing.T) {
 	}
 	f.pods[0].hangs = true
 	f.run(time.Second)
-	if _, fault := f.t.Ejection(name(0)); fault != model.FaultHangs {
+	if _, fault := f.t.Ejection(name(0)); fault != inspect.FaultHangs {
 		t.Errorf("a second after it hangs, the fault is %v", fault)
 	}
 	f.run(time.Minute)
@@ -462,7 +463,7 @@ func TestBounds(t *testing.T) {
 			well := 0
 			for i := range all {
 				a, fault := tier.Ejection(all[i].Name)
-				if a == model.AdmitAll || (a > 0) != (fault != model.FaultNone) {
+				if a == model.AdmitAll || (a > 0) != (fault != inspect.FaultNone) {
 					t.Fatalf("%s: %v for %v", all[i].Name, a, fault)
 				}
 				if a == 0 {

@@ -3,7 +3,7 @@ package outlier
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // Probing of an ejected endpoint.
@@ -44,7 +44,7 @@ func (d *Detector) evaluateProbes(s *sibling, base *baseline) {
 		}
 		return
 	}
-	if s.fault != model.FaultFails && !s.persistent {
+	if s.fault != inspect.FaultFails && !s.persistent {
 		s.toleratedTicks = min(s.toleratedTicks+1, maxToleratedTicks)
 	}
 	s.persistent = true

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // quiet is a tick of a member that makes four calls a second.
@@ -127,7 +127,7 @@ func TestStepInLatencyIsNoOverload(t *testing.T) {
 }
 
 func TestRetriesAreBannedOnlyAtAStrainedEndpoint(t *testing.T) {
-	for latency, want := range map[time.Duration]coord.Mode{healthy: coord.RetryAll, 3 * healthy: coord.RetryNone} {
+	for latency, want := range map[time.Duration]inspect.RetryMode{healthy: inspect.RetryAll, 3 * healthy: inspect.RetryNone} {
 		b := newBench(t, 4)
 		b.ticks(40, well)
 		for i := range 40 {

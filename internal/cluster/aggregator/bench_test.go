@@ -54,18 +54,14 @@ func newBench(t *testing.T, members int) *bench {
 func (m *member) see(l load) {
 	us := time.Duration(l.ok) * l.latency
 	n := uint64(l.ok + l.slow + l.fast)
-	tot, tag := &m.row.Totals, &m.row.Tagged
+	tot := &m.row.Totals
 	tot.Demand += n + uint64(l.lost+l.dimmed)
 	tot.OK += uint64(l.ok)
 	tot.OKLatency += us
 	tot.FailSlow += uint64(l.slow)
 	tot.FailFast += uint64(l.fast)
 	m.row.Flow.Sent += n + uint64(l.lost)
-	tag.Sent += n + uint64(l.lost)
-	tag.OK += uint64(l.ok)
-	tag.OKLatency += us
-	tag.FailSlow += uint64(l.slow)
-	tag.FailFast += uint64(l.fast)
+	m.row.TaggedSent += n + uint64(l.lost)
 }
 
 func (b *bench) report(m *member) aggregator.Intake {
@@ -101,8 +97,7 @@ func (b *bench) step() { b.d = b.s.Step(b.now, &b.pool) }
 func (b *bench) follow(admitRatio model.Ratio) {
 	for _, m := range b.members {
 		if m.row.AdmitRatio != admitRatio {
-			m.row.AdmitRatio, m.row.Tagged = admitRatio, model.TagCounts{}
-			m.row.Tag++
+			m.row.AdmitRatio, m.row.TaggedSent = admitRatio, 0
 		}
 	}
 }

@@ -3,9 +3,9 @@ package aggregator_test
 import (
 	"testing"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // TestMix checks how an aggregator pools the criticality classes that members report.
@@ -73,13 +73,13 @@ func TestLoadSheddingBansRetries(t *testing.T) {
 	refused, failed := func(n int) load { return load{ok: 40, latency: 5 * healthy, fast: n} }, func(n int) load { return load{ok: 4 * n, latency: healthy, fast: 6 * n} }
 	for name, c := range map[string]struct {
 		some, more load
-		want       coord.Mode
+		want       inspect.RetryMode
 	}{
-		"it gets too many":      {refused(40), refused(80), coord.RetryNone},
-		"errors for any load":   {failed(8), failed(12), coord.RetryAll},
-		"as many as ever":       {refused(60), refused(60), coord.RetryAll},
-		"it bears what it gets": {load{ok: 80, latency: 5 * healthy}, load{ok: 120, latency: 5 * healthy}, coord.RetryAll},
-		"it refuses everything": {load{fast: 80}, load{fast: 120}, coord.RetryAll},
+		"it gets too many":      {refused(40), refused(80), inspect.RetryNone},
+		"errors for any load":   {failed(8), failed(12), inspect.RetryAll},
+		"as many as ever":       {refused(60), refused(60), inspect.RetryAll},
+		"it bears what it gets": {load{ok: 80, latency: 5 * healthy}, load{ok: 120, latency: 5 * healthy}, inspect.RetryAll},
+		"it refuses everything": {load{fast: 80}, load{fast: 120}, inspect.RetryAll},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, 4)
@@ -91,7 +91,7 @@ func TestLoadSheddingBansRetries(t *testing.T) {
 			if b.d.Mode != c.want || b.d.Phi != model.AdmitAll {
 				t.Errorf("%v: retries %v, phi %v; want %v", b.d.State, b.d.Mode, b.d.Phi, c.want)
 			}
-			if b.ticks(80, well); b.d.Mode != coord.RetryAll {
+			if b.ticks(80, well); b.d.Mode != inspect.RetryAll {
 				t.Errorf("20 s after that: retries %v", b.d.Mode)
 			}
 		})

@@ -3,10 +3,10 @@ package aggregator_test
 import (
 	"testing"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // TestOverrideSuspendsDecisions checks that aggregators decide nothing while an override is in
@@ -22,7 +22,7 @@ func TestOverrideSuspendsDecisions(t *testing.T) {
 	}
 	applyOverride(b, 5)
 	for range 20 {
-		if d := b.ticks(1, load{slow: 3}); d.State != wire.Closed || d.Phi != model.AdmitAll || d.Mode != coord.RetryAll || d.Reason != aggregator.Overridden {
+		if d := b.ticks(1, load{slow: 3}); d.State != wire.Closed || d.Phi != model.AdmitAll || d.Mode != inspect.RetryAll || d.Reason != aggregator.Overridden {
 			t.Fatalf("under an order: %+v", d)
 		}
 	}

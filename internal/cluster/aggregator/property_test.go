@@ -9,9 +9,9 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
@@ -99,7 +99,7 @@ func (w *world) report(t *rapid.T, name string) op {
 		w.rows[name] = r
 	}
 	tot, flow := &r.Totals, &r.Flow
-	fields := []*uint64{&tot.Demand, &tot.OK, &tot.FailSlow, &tot.FailFast, &flow.Sent, &flow.Need, &flow.SlowOK}
+	fields := []*uint64{&tot.Demand, &tot.OK, &tot.FailSlow, &tot.FailFast, &flow.Sent, &flow.SlowOK}
 	if rapid.IntRange(0, 9).Draw(t, "odd") == 0 { // counters run backwards, or overflow
 		for _, f := range fields {
 			*f = counts.Draw(t, "count")
@@ -107,7 +107,7 @@ func (w *world) report(t *rapid.T, name string) op {
 		flow.InFlight = counts.Draw(t, "waiting")
 		tot.OKLatency = sums.Draw(t, "sum")
 		r.Place = model.Place{Zone: rapid.StringN(0, 2, 4).Draw(t, "zone"), Spillover: rapid.Bool().Draw(t, "away"), Capacity: rapid.Float64Range(0, 1e9).Draw(t, "capacity")}
-		r.Timeout, r.L0, r.Health = spans.Draw(t, "timeout"), spans.Draw(t, "L0"), rapid.Uint8().Draw(t, "health")
+		r.Timeout, r.Health = spans.Draw(t, "timeout"), rapid.Uint8().Draw(t, "health")
 	}
 	if r.Pushback = (model.Pushback{}); rapid.IntRange(0, 3).Draw(t, "pushed back") == 0 {
 		r.Pushback = model.Pushback{Left: spans.Draw(t, "left"), Ago: spans.Draw(t, "ago")}
@@ -115,7 +115,7 @@ func (w *world) report(t *rapid.T, name string) op {
 	n := rapid.Uint64Range(0, 500).Draw(t, "n")
 	ok := rapid.Uint64Range(0, n).Draw(t, "ok")
 	slow := rapid.Uint64Range(0, n-ok).Draw(t, "slow")
-	for i, more := range []uint64{n, ok, slow, n - ok - slow, n, n / 3, ok / 4} {
+	for i, more := range []uint64{n, ok, slow, n - ok - slow, n, ok / 4} {
 		*fields[i] = min(*fields[i]+more, wire.MaxCount)
 	}
 	tot.OKLatency = min(tot.OKLatency+time.Duration(ok)*spans.Draw(t, "latency")%wire.MaxSpan, wire.MaxSum)
@@ -176,12 +176,12 @@ func check(t *rapid.T, s *tested) {
 		t.Fatalf("phi is %v where %.1f calls a second are wanted: too few probes to find out when it ends", d.Phi, d.Demand)
 	case d.State != wire.Throttled && d.Phi != model.AdmitAll:
 		t.Fatalf("state %v at phi %v", d.State, d.Phi)
-	case d.State == wire.Throttled && (d.Mode != coord.RetryNone || d.CallerTimeout == 0 && s.timeout > 0):
+	case d.State == wire.Throttled && (d.Mode != inspect.RetryNone || d.CallerTimeout == 0 && s.timeout > 0):
 		t.Fatalf("dimmed: %+v", d)
-	case d.State != wire.Throttled && d.Outage.State != model.Unresponsive && d.CallerTimeout != 0 || d.State == wire.Closed && d.Mode != coord.RetryAll:
+	case d.State != wire.Throttled && d.Outage.State != model.Unresponsive && d.CallerTimeout != 0 || d.State == wire.Closed && d.Mode != inspect.RetryAll:
 		t.Fatalf("not dimmed: %+v", d)
 	case d.L0 < 0 || d.SlowFrom < 0 || d.Latency < 0 || d.Demand < 0 || d.Failures > wire.MaxCount || d.Outcomes > wire.MaxCount,
-		d.Silent > d.Failures, d.Failures > d.Outcomes, d.Grant < 0, d.Grant > retriesPerSuccess,
+		d.Silent > d.Failures, d.Failures > d.Outcomes,
 		d.Pushback < 0, d.Pushback > model.MaxPushback, d.Failing < 0, d.Failing > s.reporters.Len():
 		t.Fatalf("%+v", d)
 	case len(s.peers) > 6 || s.reporters.Len() > 6:

@@ -7,9 +7,9 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
@@ -90,7 +90,7 @@ func TestPushbackTimeline(t *testing.T) {
 				if d.Pushback != x.want {
 					t.Errorf("after %v, %q saying %v: %v, want %v", x.at, x.member, x.left, d.Pushback, x.want)
 				}
-				if d.State != wire.Closed || d.Phi != model.AdmitAll || d.Mode != coord.RetryAll {
+				if d.State != wire.Closed || d.Phi != model.AdmitAll || d.Mode != inspect.RetryAll {
 					t.Errorf("after %v: %+v", x.at, d)
 				}
 			}

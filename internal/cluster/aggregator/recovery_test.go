@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // afterOutage returns a bench whose five members have seen the load before for 10 s, and then the
@@ -27,7 +27,7 @@ func afterOutage(t *testing.T, before, during load) *bench {
 // Retries raise the attempts during an outage and bring no successes, as at a server that sheds load.
 func TestRecoveryIsNotLoadShedding(t *testing.T) {
 	b := afterOutage(t, load{ok: 1, latency: healthy}, load{fast: 6})
-	if d := b.tick(load{ok: 2, fast: 1, latency: healthy}); d.Mode == coord.RetryNone || d.Back > 0 {
+	if d := b.tick(load{ok: 2, fast: 1, latency: healthy}); d.Mode == inspect.RetryNone || d.Back > 0 {
 		t.Errorf("the recovery has retry mode %v and shed ratio %.2f", d.Mode, d.Back.Float())
 	}
 }

@@ -124,7 +124,7 @@ func (r *reporter) record(now time.Duration, from wire.Origin, row *wire.ReportR
 	r.mix = row.Mix
 	r.overridden = row.Overridden
 	r.usesClasses = row.ShedsByClass
-	r.throttles = row.AdmitRatio < model.AdmitAll && row.Tagged.Sent > 0
+	r.throttles = row.AdmitRatio < model.AdmitAll && row.TaggedSent > 0
 	r.zone = p.Zone
 	r.capacity = p.Capacity
 	r.target = p.Target

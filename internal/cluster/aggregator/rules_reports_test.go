@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
@@ -144,12 +145,11 @@ func TestContentsOfADecision(t *testing.T) {
 		{"the median of echoed evidence comes first", heir.Failures, uint64(50)},
 		{"echoed evidence keeps its window", heir.Window, 3 * sec},
 		{"many failures are unhealthy", mixed.State, wire.NotLoad},
-		{"a success then earns 1.5 retries", mixed.Grant, 1.5 * 6 / 9},
 		{"few failures are healthy", working().run(sec, saw{ok: 19, fast: 1}).State, wire.Closed},
 		{"a small sample is healthy", fleetOf(4).tick(saw{ok: 1, fast: 3}).State, wire.Closed},
 		{"an open breaker is unhealthy", fleetOf(4).tick(saw{fast: 2}).State, wire.NotLoad},
 		{"throttling shows in the state", stall.State, wire.Throttled},
-		{"throttling stops retries", stall.Mode, coord.RetryNone},
+		{"throttling stops retries", stall.Mode, inspect.RetryNone},
 		{"throttling names its timeout", stall.CallerTimeout, sec},
 		{"a hang names its timeout", working().tick(saw{slow: 2}).CallerTimeout, sec},
 		{"errors concern any timeout", failingFleet().CallerTimeout, time.Duration(0)},

@@ -4,32 +4,32 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // TestSecondMostRestrictive checks that advice takes the second most restrictive admit ratio and,
 // separately, the second most restrictive retry mode.
 func TestSecondMostRestrictive(t *testing.T) {
-	deeper := verdict(.125, coord.RetryNone, wire.Throttled)
-	odd := verdict(.5, coord.RetryAll, wire.Throttled) // No correct aggregator decides this.
+	deeper := verdict(.125, inspect.RetryNone, wire.Throttled)
+	odd := verdict(.5, inspect.RetryAll, wire.Throttled) // No correct aggregator decides this.
 	for _, c := range []struct {
 		name string
 		rows []wire.VerdictRow
 		phi  float64
-		mode coord.Mode
+		mode inspect.RetryMode
 	}{
-		{"all is well", []wire.VerdictRow{closed, closed, closed}, 1, coord.RetryAll},
-		{"one dims", []wire.VerdictRow{dim, closed, closed}, 1, coord.RetryAll},
-		{"two dim", []wire.VerdictRow{dim, dim, closed}, .25, coord.RetryNone},
-		{"two dim, differently", []wire.VerdictRow{dim, deeper, closed}, .25, coord.RetryNone},
-		{"three dim", []wire.VerdictRow{dim, deeper, deeper}, .125, coord.RetryNone},
-		{"one dims, one has fewer retries", []wire.VerdictRow{dim, notLoad, closed}, 1, coord.RetryRatio},
-		{"phi and mode from different ones", []wire.VerdictRow{odd, dim, notLoad}, .5, coord.RetryRatio},
-		{"two of two", []wire.VerdictRow{dim, deeper}, .25, coord.RetryNone},
-		{"one of two", []wire.VerdictRow{dim, closed}, 1, coord.RetryAll},
+		{"all is well", []wire.VerdictRow{closed, closed, closed}, 1, inspect.RetryAll},
+		{"one dims", []wire.VerdictRow{dim, closed, closed}, 1, inspect.RetryAll},
+		{"two dim", []wire.VerdictRow{dim, dim, closed}, .25, inspect.RetryNone},
+		{"two dim, differently", []wire.VerdictRow{dim, deeper, closed}, .25, inspect.RetryNone},
+		{"three dim", []wire.VerdictRow{dim, deeper, deeper}, .125, inspect.RetryNone},
+		{"one dims, one has fewer retries", []wire.VerdictRow{dim, notLoad, closed}, 1, inspect.RetryRatio},
+		{"phi and mode from different ones", []wire.VerdictRow{odd, dim, notLoad}, .5, inspect.RetryRatio},
+		{"two of two", []wire.VerdictRow{dim, deeper}, .25, inspect.RetryNone},
+		{"one of two", []wire.VerdictRow{dim, closed}, 1, inspect.RetryAll},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newMember(t)
@@ -43,7 +43,7 @@ func TestSecondMostRestrictive(t *testing.T) {
 		s := newMember(t)
 		s.hear(s.stewards[0], dim)
 		s.tick()
-		s.wants(1, coord.RetryAll, 1)
+		s.wants(1, inspect.RetryAll, 1)
 	})
 }
 
@@ -59,11 +59,11 @@ func TestLongTimeoutsAreExempt(t *testing.T) {
 		name string
 		rows []wire.VerdictRow
 		phi  float64
-		mode coord.Mode
+		mode inspect.RetryMode
 	}{
-		{"it waits for long", []wire.VerdictRow{exempt(250 * time.Millisecond), exempt(250 * time.Millisecond), dim}, 1, coord.RetryAll},
-		{"it does not", []wire.VerdictRow{exempt(300 * time.Millisecond), exempt(300 * time.Millisecond), exempt(300 * time.Millisecond)}, .25, coord.RetryNone},
-		{"only one steward says so", []wire.VerdictRow{exempt(250 * time.Millisecond), dim, dim}, .25, coord.RetryNone},
+		{"it waits for long", []wire.VerdictRow{exempt(250 * time.Millisecond), exempt(250 * time.Millisecond), dim}, 1, inspect.RetryAll},
+		{"it does not", []wire.VerdictRow{exempt(300 * time.Millisecond), exempt(300 * time.Millisecond), exempt(300 * time.Millisecond)}, .25, inspect.RetryNone},
+		{"only one steward says so", []wire.VerdictRow{exempt(250 * time.Millisecond), dim, dim}, .25, inspect.RetryNone},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newMember(t)
@@ -89,18 +89,18 @@ func TestAdviceFades(t *testing.T) {
 		heard, tag, era := s.now, s.advice.Tag, s.advice.Generation
 		for s.now < heard+19*time.Second {
 			if voices > 0 {
-				s.hear(s.stewards[0], verdict(.01, coord.RetryNone, wire.Throttled))
+				s.hear(s.stewards[0], verdict(.01, inspect.RetryNone, wire.Throttled))
 			}
 			s.tick()
 			switch gone := s.now - heard; {
 			case gone < 5*time.Second:
-				s.wants(.25, coord.RetryNone, 3)
+				s.wants(.25, inspect.RetryNone, 3)
 			case gone == 5*time.Second:
-				s.wants(.25, coord.RetryNone, voices)
+				s.wants(.25, inspect.RetryNone, voices)
 			case gone < 6*time.Second:
-				s.wants(float64(2*model.RatioOf(.25))/65535, coord.RetryNone, voices)
+				s.wants(float64(2*model.RatioOf(.25))/65535, inspect.RetryNone, voices)
 			default:
-				s.wants(1, coord.RetryAll, voices)
+				s.wants(1, inspect.RetryAll, voices)
 			}
 		}
 		if s.advice.Tag != tag+2 {
@@ -119,9 +119,9 @@ func TestClosedLasts(t *testing.T) {
 		s.hear(x, closed)
 	}
 	s.wait(14 * time.Second)
-	s.wants(1, coord.RetryAll, 3)
+	s.wants(1, inspect.RetryAll, 3)
 	s.wait(time.Second)
-	s.wants(1, coord.RetryAll, 0)
+	s.wants(1, inspect.RetryAll, 0)
 }
 
 // TestAge checks that a verdict's time in transit counts towards its age.
@@ -130,14 +130,14 @@ func TestAge(t *testing.T) {
 	for i, x := range s.stewards {
 		s.hearAs(wire.Origin{Member: x, Seq: 1}, time.Duration(i)*2*time.Second, dim)
 	}
-	s.wants(.25, coord.RetryNone, 3)
+	s.wants(.25, inspect.RetryNone, 3)
 	s.wait(time.Second)
-	s.wants(.25, coord.RetryNone, 2)
+	s.wants(.25, inspect.RetryNone, 2)
 	if s.advice.AsOf > s.now-time.Second {
 		t.Errorf("as of %v, %v ago", s.advice.AsOf, s.now-s.advice.AsOf)
 	}
 	s.hearAs(wire.Origin{Member: s.stewards[2], Seq: 2}, wire.MaxAge, dim)
-	s.wants(.25, coord.RetryNone, 2)
+	s.wants(.25, inspect.RetryNone, 2)
 }
 
 // TestBusyMembersLimitThemselves checks that the admit ratio is only informational for a member
@@ -182,8 +182,8 @@ func TestEndOfRestriction(t *testing.T) {
 		{closed, 0, 0},
 		{notLoad, 0, 0}, // The admit ratio stays 1.
 		{dim, 1, 0},
-		{verdict(.5, coord.RetryNone, wire.Throttled), 2, 0},
-		{verdict(1, coord.RetryNone, wire.Throttled), 3, 0}, // on probation
+		{verdict(.5, inspect.RetryNone, wire.Throttled), 2, 0},
+		{verdict(1, inspect.RetryNone, wire.Throttled), 3, 0}, // on probation
 		{closed, 3, 1},
 		{notLoad, 3, 1},
 		{closed, 3, 2},
@@ -208,9 +208,9 @@ func TestStandaloneTakesNoAdvice(t *testing.T) {
 	}
 	s.node.SetMembers(member.NewRoster([]string{s.self}))
 	s.tick()
-	s.wants(.25, coord.RetryNone, 0)
+	s.wants(.25, inspect.RetryNone, 0)
 	s.wait(12 * time.Second)
-	s.wants(1, coord.RetryAll, 0)
+	s.wants(1, inspect.RetryAll, 0)
 }
 
 // TestOnlyAboutOneReporter checks that a verdict based on one reporter, as earlier releases send it,
@@ -232,11 +232,11 @@ func TestOnlyAboutOneReporter(t *testing.T) {
 	}
 	quiet.idle = false
 	quiet.tick()
-	quiet.wants(1, coord.RetryAll, 3)
+	quiet.wants(1, inspect.RetryAll, 3)
 	for _, x := range quiet.stewards {
 		quiet.hear(x, dim) // other members have failures too
 	}
-	quiet.wants(.25, coord.RetryNone, 3)
+	quiet.wants(.25, inspect.RetryNone, 3)
 }
 
 // TestHealthNeedsTwo checks that the time of last known health needs two aggregators, and that it

@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
@@ -54,7 +54,7 @@ func (f *flooded) verdict(from, service, endpoint string, admitRatio float64, st
 	f.t.Helper()
 	row := wire.VerdictRow{Service: service, Endpoint: endpoint, Phi: model.RatioOf(admitRatio), State: state, Reporters: 2}
 	if state == wire.Throttled {
-		row.Mode = coord.RetryNone
+		row.Mode = inspect.RetryNone
 	}
 	return f.deliver(wire.AppendVerdicts(nil, &wire.Verdicts{Origin: f.origin(from), Rows: []wire.VerdictRow{row}}))
 }

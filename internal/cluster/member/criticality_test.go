@@ -3,9 +3,9 @@ package member_test
 import (
 	"testing"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // TestMix checks that no single aggregator decides which classes are admitted.
@@ -23,11 +23,11 @@ func TestMix(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newMember(t)
 			for i, aggregatorName := range s.stewards {
-				row := verdict(.25, coord.RetryNone, wire.Throttled)
+				row := verdict(.25, inspect.RetryNone, wire.Throttled)
 				row.Mix = c.told[i]
 				s.hear(aggregatorName, row)
 			}
-			if s.wants(.25, coord.RetryNone, 3); s.advice.Mix != c.want {
+			if s.wants(.25, inspect.RetryNone, 3); s.advice.Mix != c.want {
 				t.Errorf("got %v, want %v", s.advice.Mix, c.want)
 			}
 		})

@@ -22,7 +22,7 @@ func TestEvidence(t *testing.T) {
 	at := s.now
 	s.wait(time.Second)
 	e := s.advice.Evidence
-	if e.Steward == "" || e.State != "dim" || e.Reporters != 5 || e.Failures != 30 || e.Outcomes != 40 || e.Demand != 1234.567 || s.advice.AsOf != at {
+	if e.Aggregator == "" || e.State != "dim" || e.Reporters != 5 || e.Failures != 30 || e.Outcomes != 40 || e.Demand != 1234.567 || s.advice.AsOf != at {
 		t.Errorf("%+v as of %v", e, s.advice.AsOf)
 	}
 }
@@ -54,7 +54,7 @@ func TestEvidenceIsTheDecision(t *testing.T) {
 		for _, row := range said {
 			seen = seen || same(row) && row.Outcomes > 0
 		}
-		e, by := &a.Evidence, said[a.Evidence.Steward]
+		e, by := &a.Evidence, said[a.Evidence.Aggregator]
 		instead := !seen && by.Phi < model.AdmitAll && by.Outcomes > 0 // named in place of aggregators without evidence
 		if !same(by) && !instead || by.State.String() != e.State || by.Failures != e.Failures || by.Outcomes != e.Outcomes || seen && e.Outcomes == 0 {
 			t.Fatalf("phi %d, retries %v in force, by %+v; it has said %+v", a.AdmitRatio, a.Mode, e, by)

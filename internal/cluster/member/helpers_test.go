@@ -5,11 +5,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -138,7 +138,7 @@ func (s *single) wait(d time.Duration) {
 }
 
 // verdict returns a verdict that is based on several reporters.
-func verdict(admitRatio float64, mode coord.Mode, state wire.State) wire.VerdictRow {
+func verdict(admitRatio float64, mode inspect.RetryMode, state wire.State) wire.VerdictRow {
 	return wire.VerdictRow{
 		Service: "svc", Endpoint: "e", Phi: model.RatioOf(admitRatio), Mode: mode, State: state, Reporters: 5,
 		L0: 10 * time.Millisecond, SlowFrom: 110 * time.Millisecond,
@@ -146,9 +146,9 @@ func verdict(admitRatio float64, mode coord.Mode, state wire.State) wire.Verdict
 }
 
 var (
-	dim     = verdict(.25, coord.RetryNone, wire.Throttled)
-	notLoad = verdict(1, coord.RetryRatio, wire.NotLoad)
-	closed  = verdict(1, coord.RetryAll, wire.Closed)
+	dim     = verdict(.25, inspect.RetryNone, wire.Throttled)
+	notLoad = verdict(1, inspect.RetryRatio, wire.NotLoad)
+	closed  = verdict(1, inspect.RetryAll, wire.Closed)
 )
 
 func (s *single) hear(from string, rows ...wire.VerdictRow) *member.Output {
@@ -176,17 +176,17 @@ func (s *single) report(from string, rows ...wire.ReportRow) *member.Output {
 }
 
 // wants checks the admit ratio, the retry mode and the number of fresh verdicts.
-func (s *single) wants(admitRatio float64, mode coord.Mode, fresh int) {
+func (s *single) wants(admitRatio float64, mode inspect.RetryMode, fresh int) {
 	s.t.Helper()
 	a := s.advice
 	if a.AdmitRatio != model.RatioOf(admitRatio) || a.Mode != mode || a.FreshVerdicts != fresh {
 		s.t.Fatalf("at %v: phi %.4f, retries %v, %d fresh; want %.4f, %v, %d", s.now-time.Hour, a.AdmitRatio.Float(), a.Mode, a.FreshVerdicts, admitRatio, mode, fresh)
 	}
-	source := model.SourceLocal
-	if admitRatio < 1 || mode != coord.RetryAll {
-		source = model.SourceCluster
+	source := inspect.SourceLocal
+	if admitRatio < 1 || mode != inspect.RetryAll {
+		source = inspect.SourceCluster
 	}
-	if a.Source != source || a.InForce() != (source == model.SourceCluster) {
+	if a.Source != source || a.InForce() != (source == inspect.SourceCluster) {
 		s.t.Fatalf("decided by %v", a.Source)
 	}
 }

@@ -8,10 +8,10 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
@@ -21,7 +21,7 @@ var anyVerdict = rapid.Custom(func(t *rapid.T) wire.VerdictRow {
 	return wire.VerdictRow{
 		Service: "svc", Endpoint: "e",
 		Phi:   model.Ratio(rapid.SampledFrom([]uint16{0, 1, 100, 655, 4096, 16384, 40000, 65535}).Draw(t, "phi")),
-		Mode:  rapid.SampledFrom([]coord.Mode{coord.RetryAll, coord.RetryRatio, coord.RetryNone}).Draw(t, "mode"),
+		Mode:  rapid.SampledFrom([]inspect.RetryMode{inspect.RetryAll, inspect.RetryRatio, inspect.RetryNone}).Draw(t, "mode"),
 		State: rapid.SampledFrom([]wire.State{wire.Closed, wire.NotLoad, wire.Throttled}).Draw(t, "state"),
 		L0:    span.Draw(t, "L0"), SlowFrom: span.Draw(t, "thr"), Latency: span.Draw(t, "latency"), Window: span.Draw(t, "window"),
 		Demand: count.Draw(t, "demand"), Reporters: rapid.SampledFrom([]uint64{0, 1, 2, wire.MaxCount}).Draw(t, "reporters"),
@@ -95,7 +95,7 @@ func TestStaleOnlyFades(t *testing.T) {
 				t.Fatalf("%d fresh after %d", s.advice.FreshVerdicts, was.FreshVerdicts)
 			}
 		}
-		s.wants(1, coord.RetryAll, 0)
+		s.wants(1, inspect.RetryAll, 0)
 	})
 }
 
@@ -139,7 +139,7 @@ var honest = rapid.Custom(func(t *rapid.T) wire.VerdictRow {
 	case 1:
 		return notLoad
 	}
-	return verdict(rapid.Float64Range(.001, 1).Draw(t, "phi"), coord.RetryNone, wire.Throttled)
+	return verdict(rapid.Float64Range(.001, 1).Draw(t, "phi"), inspect.RetryNone, wire.Throttled)
 })
 
 // TestIsolatedMember (G2) checks that a member which receives nothing from the other members never
@@ -164,10 +164,10 @@ func TestIsolatedMember(t *testing.T) {
 			}
 			sample.Totals.Demand += ok + slow + fast
 			sample.Pushback.Left = pushbacks.Draw(t, "pushback")
-			sample.Tagged = model.TagCounts{Sent: sample.Totals.Demand, OK: sample.Totals.OK, FailSlow: sample.Totals.FailSlow, FailFast: sample.Totals.FailFast}
+			sample.TaggedSent = sample.Totals.Demand
 			out := n.Tick(now, []member.Samples{{Service: "svc", Endpoints: []model.Sample{sample}}}, 255)
 			for _, a := range out.Advice {
-				restricted := a.InForce() && (others > 0 || a.Source != model.SourceLocal || a.Evidence.Steward != "")
+				restricted := a.InForce() && (others > 0 || a.Source != inspect.SourceLocal || a.Evidence.Aggregator != "")
 				if restricted || a.RecentlyCoordinated && !a.Advisory || a.Eject > 0 || a.PushbackUntil != 0 || a.FailingMembers != 0 {
 					t.Fatalf("%+v", a)
 				}
@@ -181,7 +181,7 @@ func TestSheddingByClassWithRetriesAllowed(t *testing.T) {
 	s := newMember(t)
 	for _, name := range s.stewards {
 		s.hearAs(wire.Origin{Member: name, Seq: 1}, 0, wire.VerdictRow{
-			Service: "svc", Endpoint: "e", Phi: model.AdmitAll, Mode: coord.RetryAll, Reporters: 2, Outcomes: 100, Failures: 40,
+			Service: "svc", Endpoint: "e", Phi: model.AdmitAll, Mode: inspect.RetryAll, Reporters: 2, Outcomes: 100, Failures: 40,
 			Back: 100, Mix: model.Mix{Sheddable: 97},
 		})
 	}

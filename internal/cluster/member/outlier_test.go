@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -73,7 +74,7 @@ func TestZonesComeAndGo(t *testing.T) {
 func TestEjectionSurvivesAggregatorChange(t *testing.T) {
 	s := newMember(t)
 	row := closed
-	row.Avoid, row.Fault = model.RatioOf(.9), model.FaultHangs
+	row.Avoid, row.Fault = model.RatioOf(.9), inspect.FaultHangs
 	for _, name := range s.stewards[:2] {
 		s.hear(name, row)
 	}
@@ -102,7 +103,7 @@ func TestEjectionSurvivesAggregatorChange(t *testing.T) {
 // ejection at the others.
 func TestEjectionSurvivesFewReporters(t *testing.T) {
 	row := closed
-	row.Avoid, row.Fault = model.RatioOf(.9), model.FaultFails
+	row.Avoid, row.Fault = model.RatioOf(.9), inspect.FaultFails
 	alone := row
 	alone.Reporters = 1
 	for _, tc := range []struct {
@@ -135,7 +136,7 @@ func TestEjectionSurvivesFewReporters(t *testing.T) {
 func TestIdleMemberPollsEjections(t *testing.T) {
 	s := newMember(t)
 	row := closed
-	row.Avoid, row.Fault = model.RatioOf(.9), model.FaultHangs
+	row.Avoid, row.Fault = model.RatioOf(.9), inspect.FaultHangs
 	for _, name := range s.stewards {
 		s.hear(name, row)
 	}

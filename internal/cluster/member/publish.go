@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // An aggregator sends its verdicts to each member that reports, in response to a report:
@@ -188,7 +188,7 @@ func (s *service) refreshInterval() (every time.Duration, unhealthy bool) {
 // verdictSummary is the part of a verdict whose changes are broadcast immediately.
 type verdictSummary struct {
 	admitRatio, ejected model.Ratio
-	mode                coord.Mode
+	mode                inspect.RetryMode
 	throttled           bool
 	outage              model.OutageState
 }

@@ -267,27 +267,3 @@ func TestNoSinglePushback(t *testing.T) {
 		}
 	})
 }
-
-// TestPushbackIsHandedOverWhole checks that a joining member gets all fields of a verdict with a
-// pushback. It relays that verdict, and members of earlier releases replace their copy with it.
-func TestPushbackIsHandedOverWhole(t *testing.T) {
-	m := newMember(t)
-	row := closed
-	row.Pushback, row.Zones = 2*time.Second, []wire.ZoneShare{{Name: "west", Sigma: model.ShareOf(.25)}}
-	for _, aggregatorName := range m.stewards {
-		m.hearAs(wire.Origin{Member: aggregatorName, Incarnation: 1, Seq: 1000}, 0, row)
-	}
-	handed := m.node.AppendRestrictions(nil, m.now)[0].Verdicts
-	if len(handed) != len(m.stewards) {
-		t.Fatalf("%d verdicts are handed over, want %d", len(handed), len(m.stewards))
-	}
-	for _, v := range handed {
-		data, err := v.Encode(m.now)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got, err := wire.Decode(data); err != nil || len(got.Verdicts.Rows[0].Zones) != 1 {
-			t.Errorf("a verdict is handed over without its zones: %+v, %v", got.Verdicts, err)
-		}
-	}
-}

@@ -81,22 +81,6 @@ func TestQuotaReports(t *testing.T) {
 	}
 }
 
-// TestMembersWithoutQuotas checks that members without quota support cannot be quota aggregators.
-func TestMembersWithoutQuotas(t *testing.T) {
-	s := newMember(t)
-	all := append([]string{s.self}, append(s.others, s.stewards...)...)
-	s.node.SetMembers(member.List{Names: all, NoQuotas: s.stewards}.Roster())
-	got := reported(t, s.take(s.node.Ask(s.now, wants("svc", true))))
-	for _, aggregatorName := range s.stewards {
-		if got[aggregatorName] != nil {
-			t.Errorf("%s heard of %v", aggregatorName, got[aggregatorName])
-		}
-	}
-	if len(got) < 2 {
-		t.Errorf("only %v heard of the quota", got)
-	}
-}
-
 // TestQuotaAggregator checks that an aggregator responds to urgent reports immediately, and to
 // others when its level has changed or after a second. At first it has too little data to respond.
 func TestQuotaAggregator(t *testing.T) {
@@ -179,7 +163,7 @@ func TestTapeHasQuotas(t *testing.T) {
 	var tape replay.Tape
 	n := member.New("a", 1)
 	n.Listen(&tape)
-	n.SetMembers(member.List{Names: []string{"a", "b", "c", "old"}, Missing: 2, NoQuotas: []string{"old"}}.Roster())
+	n.SetMembers(member.List{Names: []string{"a", "b", "c"}, Missing: 2}.Roster())
 	for i := range 8 {
 		n.Tick(time.Duration(i)*aggregator.Tick, []member.Samples{{Service: "svc", Endpoints: []model.Sample{{Endpoint: "e"}}}}, 255, wants("q", i%2 == 0))
 		n.Ask(time.Duration(i)*aggregator.Tick, wants("q", true))

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 func reportRow(endpoint string, calls uint64) wire.ReportRow {
@@ -37,7 +37,7 @@ func TestDrops(t *testing.T) {
 			s.hear(s.others[0], dim)
 		}
 		s.tick()
-		s.wants(1, coord.RetryAll, 0)
+		s.wants(1, inspect.RetryAll, 0)
 		s.dropped(member.DropNotAggregator, 3)
 	})
 	t.Run("report to a member that is no steward", func(t *testing.T) {
@@ -55,7 +55,7 @@ func TestDrops(t *testing.T) {
 			s.hearAs(o, 0, closed)
 			s.hearAs(wire.Origin{Member: x, Incarnation: 1, Seq: 8}, 0, closed)
 		}
-		s.wants(.25, coord.RetryNone, 3)
+		s.wants(.25, inspect.RetryNone, 3)
 		if n := s.node.Stats().Repeated; n != 9 {
 			t.Errorf("%d verdicts were known already, want 9", n)
 		}
@@ -127,9 +127,9 @@ func TestRelay(t *testing.T) {
 		want int
 	}{
 		{closed, 0}, {closed, 0}, {dim, 1}, {dim, 0},
-		{verdict(.5, coord.RetryNone, wire.Throttled), 1},
-		{verdict(1, coord.RetryNone, wire.Throttled), 1},
-		{verdict(1, coord.RetryNone, wire.NotLoad), 1},
+		{verdict(.5, inspect.RetryNone, wire.Throttled), 1},
+		{verdict(1, inspect.RetryNone, wire.Throttled), 1},
+		{verdict(1, inspect.RetryNone, wire.NotLoad), 1},
 		{notLoad, 1}, {closed, 1}, {closed, 0},
 	} {
 		o := wire.Origin{Member: from, Seq: uint64(i + 1)}

@@ -196,7 +196,7 @@ func TestReportCarriesWhatIsApplied(t *testing.T) {
 		s.hear(x, dim)
 	}
 	e := &s.samples[0].Endpoints[0]
-	e.AdmitRatio, e.Tag, e.Timeout = s.advice.AdmitRatio, s.advice.Tag, 3*time.Second
+	e.AdmitRatio, e.Timeout = s.advice.AdmitRatio, 3*time.Second
 	e.Totals.Demand++
 	s.now += aggregator.Tick
 	out := s.node.Tick(s.now, s.samples, 77)
@@ -204,7 +204,7 @@ func TestReportCarriesWhatIsApplied(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := wire.ReportRow{Service: "svc", Health: 77, L0: dim.L0, Sample: *e}
+	want := wire.ReportRow{Service: "svc", Health: 77, Sample: *e}
 	if got := m.Report.Rows[0]; got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}

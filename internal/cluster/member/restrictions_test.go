@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
@@ -13,13 +13,13 @@ import (
 // verdicts age until they are encoded.
 func TestRestrictionsAreSnapshots(t *testing.T) {
 	m := newMember(t)
-	row := verdict(.25, coord.RetryNone, wire.Throttled)
+	row := verdict(.25, inspect.RetryNone, wire.Throttled)
 	for _, name := range m.stewards {
 		m.hear(name, row)
 	}
 	snapshot := m.node.AppendRestrictions(nil, m.now)[0]
 	for _, name := range m.stewards {
-		m.hear(name, verdict(.5, coord.RetryNone, wire.Throttled))
+		m.hear(name, verdict(.5, inspect.RetryNone, wire.Throttled))
 	}
 	m.wait(time.Second)
 	if snapshot.AdmitRatio != row.Phi || len(snapshot.Verdicts) != len(m.stewards) {
@@ -47,7 +47,7 @@ func TestRestrictionsShareVerdicts(t *testing.T) {
 	}
 	m := newMember(t)
 	for _, name := range m.stewards {
-		m.hear(name, verdict(.25, coord.RetryNone, wire.Throttled))
+		m.hear(name, verdict(.25, inspect.RetryNone, wire.Throttled))
 	}
 	all := m.node.AppendRestrictions(nil, m.now)
 	allocations := testing.AllocsPerRun(10, func() { all = m.node.AppendRestrictions(all[:0], m.now) })

@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // TestRecentlyThrottled checks that one of several endpoints gets no retries for a while after the
@@ -18,7 +18,7 @@ func TestRecentlyThrottled(t *testing.T) {
 			s.samples[0].Endpoints = append(s.samples[0].Endpoints, model.Sample{Endpoint: "f", AdmitRatio: model.AdmitAll})
 		}
 		s.wait(5 * time.Second)
-		for _, row := range []wire.VerdictRow{dim, verdict(1, coord.RetryAll, wire.Closed)} {
+		for _, row := range []wire.VerdictRow{dim, verdict(1, inspect.RetryAll, wire.Closed)} {
 			for _, x := range s.stewards {
 				s.hear(x, row)
 			}

@@ -3,6 +3,7 @@ package override
 import (
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
@@ -15,9 +16,9 @@ type Enforcer struct {
 	frozen    *model.Advice // the advice in force when a freeze began
 	since     time.Duration // when the freeze began
 
-	throttledBy *model.Override // the last override that throttled calls; nil after the ramp-up
-	admitRatio  model.Ratio     // the admit ratio under that override
-	ended       time.Duration   // when that override ended
+	throttledBy *inspect.Override // the last override that throttled calls; nil after the ramp-up
+	admitRatio  model.Ratio       // the admit ratio under that override
+	ended       time.Duration     // when that override ended
 }
 
 // maxFreezeDelay is the longest time that a freeze waits for the member's first verdicts.
@@ -69,7 +70,7 @@ func (x *Enforcer) Enforce(now time.Duration, a model.Advice, overrides model.Ov
 }
 
 // Freezes reports whether the override that decides admission is a freeze.
-func Freezes(o model.Overrides) bool { return o.Admission != nil && o.Admission.Kind == model.Freeze }
+func Freezes(o model.Overrides) bool { return o.Admission != nil && o.Admission.Kind == inspect.Freeze }
 
 // Reopening reports whether an override that throttled first attempts has ended and the admit ratio
 // is still ramping up.
@@ -97,10 +98,10 @@ func (x *Enforcer) reopen(now time.Duration, a model.Advice) model.Advice {
 		return a
 	}
 	a.AdmitRatio = admitRatio
-	a.Source = model.SourceOperator
+	a.Source = inspect.SourceOperator
 	a.Override = x.throttledBy
 	a.AsOf = x.ended
-	a.Evidence = model.Evidence{}
+	a.Evidence = inspect.Evidence{}
 	a.Advisory = false
 	return a
 }

@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/override"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // TestEnforce checks that first attempts return over several seconds after an override that blocked
@@ -14,15 +14,15 @@ import (
 func TestEnforce(t *testing.T) {
 	x, now := override.Enforcer{}, time.Hour
 	well := model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3}
-	open := model.Overrides{Admission: &model.Override{Kind: model.ForceOpen}}
-	if a := x.Enforce(now, well, open); a.AdmitRatio != 0 || a.Source != model.SourceOperator {
+	open := model.Overrides{Admission: &inspect.Override{Kind: inspect.ForceOpen}}
+	if a := x.Enforce(now, well, open); a.AdmitRatio != 0 || a.Source != inspect.SourceOperator {
 		t.Fatalf("%+v", a)
 	}
 	last := model.Ratio(0)
 	for s := range 4 {
 		now += time.Second
 		a := x.Enforce(now, well, model.Overrides{})
-		if a.AdmitRatio <= last || a.AdmitRatio == model.AdmitAll || !a.Override.Revoked || a.Override.Kind != model.ForceOpen || a.AsOf != time.Hour || !a.Overridden() {
+		if a.AdmitRatio <= last || a.AdmitRatio == model.AdmitAll || !a.Override.Revoked || a.Override.Kind != inspect.ForceOpen || a.AsOf != time.Hour || !a.Overridden() {
 			t.Errorf("%d s after: %+v", s+1, a)
 		}
 		last = a.AdmitRatio
@@ -31,7 +31,7 @@ func TestEnforce(t *testing.T) {
 	if a := x.Enforce(now, well, model.Overrides{}); a.AdmitRatio != model.AdmitAll || a.InForce() || x.Reopening() {
 		t.Errorf("at last: %+v", a)
 	}
-	closed := model.Overrides{Admission: &model.Override{Kind: model.ForceClosed}}
+	closed := model.Overrides{Admission: &inspect.Override{Kind: inspect.ForceClosed}}
 	x.Enforce(now, well, open)
 	if a := x.Enforce(now, well, closed); a.AdmitRatio != model.AdmitAll {
 		t.Errorf("forced closed at once: %+v", a)
@@ -40,13 +40,13 @@ func TestEnforce(t *testing.T) {
 		t.Errorf("what was not held down does not come back slowly: %+v", a)
 	}
 
-	dimmed := model.Advice{AdmitRatio: model.RatioOf(.05), Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3}
+	dimmed := model.Advice{AdmitRatio: model.RatioOf(.05), Mode: inspect.RetryNone, Source: inspect.SourceCluster, FreshVerdicts: 3}
 	for range 2 {
-		freeze := model.Overrides{Admission: &model.Override{Kind: model.Freeze}}
+		freeze := model.Overrides{Admission: &inspect.Override{Kind: inspect.Freeze}}
 		if a := x.Enforce(now, well, freeze); a.AdmitRatio != model.AdmitAll || !a.Frozen {
 			t.Errorf("frozen: %+v", a)
 		}
-		if a := x.Enforce(now, dimmed, freeze); a.AdmitRatio != model.AdmitAll || a.Mode != coord.RetryAll {
+		if a := x.Enforce(now, dimmed, freeze); a.AdmitRatio != model.AdmitAll || a.Mode != inspect.RetryAll {
 			t.Errorf("frozen, and changed: %+v", a)
 		}
 		well = dimmed // the cluster's advice when the next freeze comes
@@ -61,15 +61,15 @@ func TestAgeOfOverrides(t *testing.T) {
 	for now := time.Hour; now < time.Hour+time.Minute; now += time.Second {
 		switch now {
 		case time.Hour:
-			overrides.Admission, want.AsOf = &model.Override{Kind: model.ForceOpen}, now
+			overrides.Admission, want.AsOf = &inspect.Override{Kind: inspect.ForceOpen}, now
 		case time.Hour + 10*time.Second:
-			overrides.Retries, want.RetriesOffAt = &model.Override{Kind: model.RetriesOff}, now
+			overrides.Retries, want.RetriesOffAt = &inspect.Override{Kind: inspect.RetriesOff}, now
 		case time.Hour + 20*time.Second:
-			overrides.Routing = &model.Override{Kind: model.Drain}
+			overrides.Routing = &inspect.Override{Kind: inspect.Drain}
 		case time.Hour + 30*time.Second:
 			overrides.Routing = nil
 		case time.Hour + 40*time.Second:
-			overrides.Admission, want.AsOf = &model.Override{Kind: model.ForceOpen}, now
+			overrides.Admission, want.AsOf = &inspect.Override{Kind: inspect.ForceOpen}, now
 		}
 		if a := x.Enforce(now, model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3}, overrides); a.AsOf != want.AsOf || a.RetriesOffAt != want.RetriesOffAt {
 			t.Errorf("%v: in force since %v, and retries off since %v; want %v and %v", now, a.AsOf, a.RetriesOffAt, want.AsOf, want.RetriesOffAt)
@@ -89,13 +89,13 @@ func TestReopens(t *testing.T) {
 		{0, .2, []float64{1. / 32, 1. / 16, .125, .2, .2}},
 		{.5, .1, []float64{.1, .1}},
 	} {
-		held := &model.Override{Kind: model.Freeze}
+		held := &inspect.Override{Kind: inspect.Freeze}
 		if tc.from == 0 {
-			held.Kind = model.ForceOpen
+			held.Kind = inspect.ForceOpen
 		}
 		var x override.Enforcer
 		says := func(admitRatio float64) model.Advice {
-			return model.Advice{AdmitRatio: model.RatioOf(admitRatio), Source: model.SourceCluster, FreshVerdicts: 3}
+			return model.Advice{AdmitRatio: model.RatioOf(admitRatio), Source: inspect.SourceCluster, FreshVerdicts: 3}
 		}
 		x.Enforce(time.Minute, says(tc.from), model.Overrides{Admission: held})
 		advice := says(tc.cluster)
@@ -112,10 +112,10 @@ func TestReopens(t *testing.T) {
 // TestBusyMembersObey checks that overrides bind members that otherwise use their own concurrency
 // limit, also during the ramp-up afterwards.
 func TestBusyMembersObey(t *testing.T) {
-	told := model.Advice{AdmitRatio: model.AdmitAll / 2, Source: model.SourceCluster, FreshVerdicts: 3, RecentlyCoordinated: true, Advisory: true}
-	for _, kind := range []model.OverrideKind{model.Freeze, model.ForceClosed, model.ForceOpen} {
+	told := model.Advice{AdmitRatio: model.AdmitAll / 2, Source: inspect.SourceCluster, FreshVerdicts: 3, RecentlyCoordinated: true, Advisory: true}
+	for _, kind := range []inspect.OverrideKind{inspect.Freeze, inspect.ForceClosed, inspect.ForceOpen} {
 		x, now := override.Enforcer{}, time.Hour
-		if a := x.Enforce(now, told, model.Overrides{Admission: &model.Override{Kind: kind}}); !a.ReplacesBreaker() {
+		if a := x.Enforce(now, told, model.Overrides{Admission: &inspect.Override{Kind: kind}}); !a.ReplacesBreaker() {
 			t.Errorf("%v does not bind: %+v", kind, a)
 		}
 		if a := x.Enforce(now+time.Second, told, model.Overrides{}); a.ReplacesBreaker() != x.Reopening() {

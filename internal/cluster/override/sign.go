@@ -15,6 +15,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
@@ -25,7 +26,7 @@ const (
 	overhead  = keyIDSize + ed25519.SignatureSize
 
 	// MaxLife is how long an override can be in force. Every revocation lasts as long.
-	MaxLife = model.MaxOverrideLife
+	MaxLife = inspect.MaxOverrideLife
 	// Skew is how far the clocks of members and operators may differ.
 	Skew = time.Minute
 	// MaxSigned is the largest size of a signed override in bytes.
@@ -55,7 +56,7 @@ func NewID() string {
 
 // check returns all problems of an override in one error. If known is set, a kind from a later
 // release is a problem too.
-func check(o *model.Override, known bool) error {
+func check(o *inspect.Override, known bool) error {
 	var errs []error
 	fault := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if o.Kind == 0 || known && !o.Kind.Known() {
@@ -65,13 +66,13 @@ func check(o *model.Override, known bool) error {
 		fault("Service %w", err)
 	}
 	switch {
-	case o.Endpoint != "" && o.Kind.NoEndpoint():
+	case o.Endpoint != "" && model.ForbidsEndpoint(o.Kind):
 		fault("Endpoint must be empty; an override of kind %s covers a whole service, or all of them if Service is %q", o.Kind, model.AllServices)
 	case o.Endpoint != "":
 		if err := coord.CheckPrivateName(o.Endpoint); err != nil {
 			fault("Endpoint %w", err)
 		}
-	case o.Kind.OneEndpoint():
+	case model.NeedsEndpoint(o.Kind):
 		fault("Endpoint is empty; an override of kind %s must name one", o.Kind)
 	}
 	text := func(what, s string, limit int) {
@@ -102,7 +103,7 @@ func check(o *model.Override, known bool) error {
 
 // Sign signs an override for a cluster. An override without an ID is new; it gets an ID and
 // version 1. If its kind is unknown to this release, it can only be revoked.
-func Sign(key ed25519.PrivateKey, cluster string, o model.Override) ([]byte, error) {
+func Sign(key ed25519.PrivateKey, cluster string, o inspect.Override) ([]byte, error) {
 	if len(key) != ed25519.PrivateKeySize {
 		return nil, fmt.Errorf("the key has %d bytes; an ed25519 private key has %d; gossip.ParseOperatorPrivate reads one from PEM", len(key), ed25519.PrivateKeySize)
 	}

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
-	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // MaxHeld is the number of active overrides that a member keeps. It keeps the same number of ended
@@ -77,7 +77,7 @@ type Store struct {
 }
 
 type entry struct {
-	override *model.Override
+	override *inspect.Override
 	signed   []byte
 	until    time.Time // after this no version can be in force, even with the maximum clock skew
 }
@@ -132,7 +132,7 @@ const (
 )
 
 // Take is Accept for an override that was Gossiped.
-func (b *Store) Take(now time.Time, signed []byte) (o *model.Override, isNew bool, err error) {
+func (b *Store) Take(now time.Time, signed []byte) (o *inspect.Override, isNew bool, err error) {
 	return b.Accept(now, signed, Gossiped)
 }
 
@@ -144,7 +144,7 @@ func (b *Store) refuse(r Refusal) error {
 
 // Accept verifies a signed override and stores it. If isNew is true, the caller must relay the
 // override to other members; otherwise the store already held it. Every error is an *Error.
-func (b *Store) Accept(now time.Time, signed []byte, source Source) (o *model.Override, isNew bool, err error) {
+func (b *Store) Accept(now time.Time, signed []byte, source Source) (o *inspect.Override, isNew bool, err error) {
 	if len(signed) <= overhead || len(signed) > MaxSigned {
 		return nil, false, b.refuse(Malformed)
 	}
@@ -236,7 +236,7 @@ func (b *Store) trim(now time.Time, limit int) {
 
 // newer reports whether o replaces the entry. The ordering is total, so all members end up with the
 // same override, whichever they receive first.
-func newer(o *model.Override, signed []byte, was entry) bool {
+func newer(o *inspect.Override, signed []byte, was entry) bool {
 	switch {
 	case o.Version != was.override.Version:
 		return o.Version > was.override.Version
@@ -254,14 +254,14 @@ func (b *Store) Forget(now time.Time) {
 }
 
 // Active returns the overrides in force, most recently issued first.
-func (b *Store) Active(now time.Time) []*model.Override {
-	var all []*model.Override
+func (b *Store) Active(now time.Time) []*inspect.Override {
+	var all []*inspect.Override
 	for _, e := range b.held {
 		if !e.ended(now) {
 			all = append(all, e.override)
 		}
 	}
-	slices.SortFunc(all, func(a, b *model.Override) int {
+	slices.SortFunc(all, func(a, b *inspect.Override) int {
 		return cmp.Or(b.Issued.Compare(a.Issued), strings.Compare(a.ID, b.ID))
 	})
 	return all

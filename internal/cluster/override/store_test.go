@@ -15,8 +15,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/random"
-	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
@@ -29,14 +29,14 @@ func key(n byte) ed25519.PrivateKey {
 
 func public(n byte) ed25519.PublicKey { return key(n).Public().(ed25519.PublicKey) }
 
-func order() model.Override {
-	return model.Override{
-		Kind: model.ForceOpen, Service: "payments", Endpoint: "eu", Author: "ada", Reason: "deploy gone wrong",
+func order() inspect.Override {
+	return inspect.Override{
+		Kind: inspect.ForceOpen, Service: "payments", Endpoint: "eu", Author: "ada", Reason: "deploy gone wrong",
 		Issued: now, Expires: now.Add(time.Hour),
 	}
 }
 
-func sign(t testing.TB, k ed25519.PrivateKey, o model.Override) []byte {
+func sign(t testing.TB, k ed25519.PrivateKey, o inspect.Override) []byte {
 	t.Helper()
 	b, err := Sign(k, "shop", o)
 	if err != nil {
@@ -225,7 +225,7 @@ func TestRevoked(t *testing.T) {
 	}
 }
 
-func second(_ *model.Override, _ bool, err error) error { return err }
+func second(_ *inspect.Override, _ bool, err error) error { return err }
 
 // TestLaterKinds checks that an override of a later release, with an unknown kind or unknown
 // fields, is kept and relayed byte for byte. This release can revoke it but not create it.
@@ -366,7 +366,7 @@ func TestAnySequence(t *testing.T) {
 		for range rapid.IntRange(1, 6).Draw(t, "orders") {
 			o := order()
 			o.ID, o.Version = rapid.SampledFrom(ids).Draw(t, "ID"), rapid.Uint64Range(1, 3).Draw(t, "version")
-			o.Kind = rapid.SampledFrom([]model.OverrideKind{model.Freeze, model.ForceOpen}).Draw(t, "kind")
+			o.Kind = rapid.SampledFrom([]inspect.OverrideKind{inspect.Freeze, inspect.ForceOpen}).Draw(t, "kind")
 			o.Expires = now.Add(time.Duration(rapid.IntRange(-30, 60).Draw(t, "minutes")) * time.Minute)
 			o.Issued = now.Add(-time.Hour)
 			if rapid.Bool().Draw(t, "revoked") {
@@ -399,7 +399,7 @@ func TestAnySequence(t *testing.T) {
 }
 
 func TestSignReportsEveryProblem(t *testing.T) {
-	_, err := Sign(key(1), "shop", model.Override{Kind: model.Drain, Reason: "a\nb", Issued: now, Expires: now})
+	_, err := Sign(key(1), "shop", inspect.Override{Kind: inspect.Drain, Reason: "a\nb", Issued: now, Expires: now})
 	if err == nil {
 		t.Fatal("signed")
 	}

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 func TestTimeUntilAStandaloneMemberFailsOver(t *testing.T) {
@@ -90,7 +90,7 @@ func TestHowOftenAMemberPolls(t *testing.T) {
 
 func TestWhoHasDecidedAFailover(t *testing.T) {
 	type authority struct {
-		by          model.Source
+		by          inspect.Source
 		backers     uint64
 		unconfirmed bool
 	}
@@ -101,7 +101,7 @@ func TestWhoHasDecidedAFailover(t *testing.T) {
 	with := func(report Report, settings ...setting) *rig {
 		return running(append(settings, live("p"))...).peerReports("p", report)
 	}
-	alone, both := authority{model.SourceLocal, 1, true}, authority{model.SourceCluster, 2, false}
+	alone, both := authority{inspect.SourceLocal, 1, true}, authority{inspect.SourceCluster, 2, false}
 	checkRules(t, []rule{
 		{"a standalone member", of(running().calls(failing)), alone},
 		{"a standalone member with a failing check", of(running(withChecks).checksGive(Failing, Passing).calls(succeeding)), alone},
@@ -216,11 +216,11 @@ func TestUndoOfAFailover(t *testing.T) {
 	}
 	passedThroughout := running(withChecks).checksGive(Passing, Passing).run(5 * sec).learns(failoverOf("a", "b"))
 	override, relapsed := failoverOf("a", "b"), failoverOf("a", "b")
-	override.Reason, override.Epoch = model.SwitchOverride, 2
+	override.Reason, override.Epoch = inspect.SwitchOverride, 2
 	relapsed.Relapses, relapsed.Epoch = 2, 2
 	checkRules(t, []rule{
 		{"it follows the grace period", moved().timeToSwitch(), sec},
-		{"it has its own reason", moved().switched().choice.Reason, model.SwitchUndone},
+		{"it has its own reason", moved().switched().choice.Reason, inspect.SwitchUndone},
 		{"it keeps the count of relapses", moved().learns(relapsed).switched().choice.Relapses, 2},
 		{"a success prevents it", moved().once(succeeding).timeToSwitch(), never},
 		{"so does a peer's success", moved(live("p")).peerReports("p", served).timeToSwitch(), never},
@@ -260,7 +260,7 @@ func TestFailback(t *testing.T) {
 	}
 	checkRules(t, []rule{
 		{"the check must pass for the delay", moved().timeToSwitch(), 10 * sec},
-		{"it has its own reason", moved().switched().choice.Reason, model.SwitchFailback},
+		{"it has its own reason", moved().switched().choice.Reason, inspect.SwitchFailback},
 		{"it is off by default", moved(failback(0)).timeToSwitch(), never},
 		{"a failed check restarts the delay", moved().run(5*sec).checked(0, Failing).run(sec).timeToSwitch(), 9 * sec},
 		{"a failing check causes no poll", moved(live("p")).checksGive(Failing, Passing).ticksThatSend(Poll, 20*sec), 0},
@@ -289,7 +289,7 @@ func TestOverrides(t *testing.T) {
 	under := func(v View, settings ...setting) *rig { return running(settings...).sees(v).tick() }
 	checkRules(t, []rule{
 		{"a pin switches at once", under(prefer("b")).state(), "b"},
-		{"the operator is its source", under(prefer("b")).status().Source, model.SourceOperator},
+		{"the operator is its source", under(prefer("b")).status().Source, inspect.SourceOperator},
 		{"it switches only once", under(prefer("b")).run(5 * sec).status().Epoch, 1},
 		{"a pin of the active entry is no switch", under(prefer("a")).status().Epoch, 0},
 		{"a pin shows in the status", under(prefer("a")).status().Pinned, true},
@@ -365,7 +365,7 @@ func TestChoiceThatLeavesAllLists(t *testing.T) {
 		{"they need not wait", removed().Ready(), true},
 		{"a one-way group holds them", removed(oneWay).Ready(), false},
 		{"the status names the unknown entry", removed().status().Previous, "a"},
-		{"it gives the reason", removed().status().Reason, model.SwitchUnknownEndpoint},
+		{"it gives the reason", removed().status().Reason, inspect.SwitchUnknownEndpoint},
 		{"the fleet then switches", chosen(removed()), "b"},
 		{"it prefers an entry that passes its check", chosen(removed(withChecks).checksGive(Untested, Passing)), "c"},
 		{"it stays at an entry that passes", chosen(removed(withChecks).checksGive(Passing, Passing)), "b"},

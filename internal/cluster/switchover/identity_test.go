@@ -52,7 +52,7 @@ func TestWhichEntryAChoiceMeans(t *testing.T) {
 	})
 }
 
-func TestChoiceOfRelease614807e9IsCompleted(t *testing.T) {
+func TestChoiceOfAShortReplyIsCompleted(t *testing.T) {
 	old := Choice{Epoch: 1, Active: "a", Previous: "b"}
 	got := newcomer().learns(old).choice
 	unconfirmed := Choice{Epoch: 1, Active: "b", Previous: "a", Unconfirmed: true}
@@ -133,7 +133,6 @@ func TestWhatMessagesExplainAboutAddresses(t *testing.T) {
 		{"addresses without a login need no explanation", message(running()).Logins, "[]"},
 		{"each login is explained once", message(running(listing(billing...))).Logins, []Login{loginOf(billing[0]), loginOf(billing[1])}},
 		{"logins that select the server are not", message(running(listing(proxy...))).Logins, "[]"},
-		{"another login in the Choice gets an alias", message(running().receives(announcementOf(billing...))).Aliases[0], Alias{hash(billing[1].Address), hash("b.test")}},
 		{"a third member finds a server with another port", relayed(pooled), "a"},
 		{"it finds one with another login", relayed(billing), "a"},
 	})
@@ -146,16 +145,10 @@ func TestExplanationMayArriveAfterTheChoice(t *testing.T) {
 		in.Kind, in.Choice = Announce, c
 		return running().learns(c).receives(in).Active()
 	}
-	const dsn = "billing:secret@tcp(b.test)/shop"
-	own := Entry{Name: "b", Address: "shop:secret@tcp(b.test)/shop", Server: "tcp(b.test)/shop"}
-	named := func(c Choice) *rig { return running(listing(listOf("a")[0], own)).learns(c) }
 	checkRules(t, []rule{
 		{"without one the entry is unknown", then(Message{}), "a"},
 		{"an alias selects the entry", then(Message{Aliases: []Alias{{c.Server, hash("b.test")}}}), "b"},
 		{"so does a login", then(Message{Logins: []Login{{c.Server, hash(b.Server)}}}), "b"},
-		{"so does an address that an earlier release uses as a name", named(Choice{Epoch: 1, Active: dsn, Server: hash(dsn), Revision: 1}).Active(), "b"},
-		{"such a name may be the previous entry", named(Choice{Epoch: 1, Active: "a", Previous: dsn, PreviousServer: hash(dsn), Revision: 1}).status().Previous, "b"},
-		{"it must be the address of that server", named(Choice{Epoch: 1, Active: dsn, Server: 7, Revision: 1}).Active(), "a"},
 	})
 }
 
@@ -182,13 +175,8 @@ func TestNameWithASecretInTheChoice(t *testing.T) {
 		return r.sees(View{Prefer: "b:secret"}).tick().choice.Active
 	}
 	listed := func(id ID) Message { return Message{From: "p", Entries: []ID{id}} }
-	public, full := listed(ID{Name: hash("a:xxxxx")}), listed(ID{Name: hash("a:secret")})
+	public := listed(ID{Name: hash("a:xxxxx")})
 	checkRules(t, []rule{
 		{"it is masked", chosen(public), "b:xxxxx"},
-		{"an earlier release needs the full name", chosen(full), "b:secret"},
-		{"that is remembered", chosen(full, public), "b:secret"},
-		{"release 614807e9 shows that by its Choice", chosen(Message{From: "p", Choice: Choice{Active: "a:secret"}}), "b:secret"},
-		{"a release that knows the address does not need it", chosen(listed(ID{hash("a:secret"), 7})), "b:xxxxx"},
-		{"a full name is understood", running(listing(list...)).learns(Choice{Epoch: 1, Active: "b:secret", Revision: 1}).Active(), "b:secret"},
 	})
 }

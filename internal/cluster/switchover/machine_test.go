@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 func TestFirstChoice(t *testing.T) {
@@ -104,8 +104,6 @@ func TestWhichChoiceIsAdopted(t *testing.T) {
 		{"an older one is not", of(Announce, running().learns(choiceOf(2, "a"))), "a"},
 		{"a Join may carry it", of(Join, running()), "b"},
 		{"so may a Recheck", of(Recheck, running()), "b"},
-		{"so may a Forward", of(Forward, running()), "b"},
-		{"a starting member ignores a Forward", of(Forward, newcomer()), "a"},
 		{"a later release's kind is ignored", of(Recheck+1, running()), "a"},
 		{"so is a message without a kind", of(0, running()), "a"},
 		{"a starting member takes a minority's", newcomer(live("p", "q")).learns(minority).Active(), "b"},
@@ -132,7 +130,7 @@ func TestWhichEntriesAreDeposed(t *testing.T) {
 	again, minority := failoverOf("a", "b"), choiceOf(2, "b")
 	again.Epoch, minority.Backers = 2, 1
 	rejoined := choiceOf(1, "b")
-	rejoined.Reason, rejoined.Previous, rejoined.Revision = model.SwitchFailure, "a", 9
+	rejoined.Reason, rejoined.Previous, rejoined.Revision = inspect.SwitchFailure, "a", 9
 	checksAfterRejoin := func(entry int, h Health) int {
 		r := used(withChecks).checked(entry, h).learns(rejoined)
 		return len(r.report(r.now).Checks)
@@ -153,7 +151,7 @@ func TestWhichEntriesAreDeposed(t *testing.T) {
 		{"a pass from before a rejoin is discarded", checksAfterRejoin(0, Passing), 0},
 		{"a failure is kept", checksAfterRejoin(0, Failing), 1},
 		{"so is a pass of another entry", checksAfterRejoin(2, Passing), 1},
-		{"the status names the previous entry", []any{moved().status().Previous, moved().status().Reason}, []any{"a", model.SwitchFailure}},
+		{"the status names the previous entry", []any{moved().status().Previous, moved().status().Reason}, []any{"a", inspect.SwitchFailure}},
 	})
 }
 
@@ -168,6 +166,6 @@ func TestSubstituteForAnUnknownEntry(t *testing.T) {
 		{"it is not one that fails its check", after(running(threeEntries, withChecks).checked(1, Failing), failoverOf("a", "z")), "c"},
 		{"if all fail it is the first that is not deposed", after(running(withChecks, oneWay).checked(1, Failing), deposing), "b"},
 		{"the only entry is always used", after(running(oneWay, listing(listOf("a")...)), deposing), "a"},
-		{"this member is the source of the status", running().learns(choiceOf(1, "z")).status().Source, model.SourceLocal},
+		{"this member is the source of the status", running().learns(choiceOf(1, "z")).status().Source, inspect.SourceLocal},
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 )
@@ -49,13 +50,13 @@ func idOf(name string) ID { return listOf(name)[0].id() }
 
 // choiceOf returns a Choice of the cluster that cannot be vetoed.
 func choiceOf(epoch uint64, active string) Choice {
-	return Choice{Epoch: epoch, Active: active, Server: idOf(active).Server, By: model.SourceCluster, Revision: 1}
+	return Choice{Epoch: epoch, Active: active, Server: idOf(active).Server, By: inspect.SourceCluster, Revision: 1}
 }
 
 // failoverOf returns the Choice of a failover that has not produced a success yet.
 func failoverOf(from, to string) Choice {
 	c := choiceOf(1, to)
-	c.Reason, c.Previous, c.PreviousServer, c.Origin = model.SwitchFailure, from, idOf(from).Server, idOf(from)
+	c.Reason, c.Previous, c.PreviousServer, c.Origin = inspect.SwitchFailure, from, idOf(from).Server, idOf(from)
 	return c
 }
 

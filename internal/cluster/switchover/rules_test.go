@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
@@ -189,7 +189,7 @@ func TestOnlyRelatedMembersShareAChoice(t *testing.T) {
 func TestSwitchByAReleasedMemberDeposes(t *testing.T) {
 	m := New(0, Config{Self: "m0", OneWay: true}, []Entry{{Name: "primary", Address: "a"}, {Name: "standby", Address: "b"}})
 	m.Step(0, View{})
-	in := &Message{Kind: Announce, From: "m1", Choice: Choice{Epoch: 1, Active: "standby", Previous: "primary", Reason: model.SwitchFailure}}
+	in := &Message{Kind: Announce, From: "m1", Choice: Choice{Epoch: 1, Active: "standby", Previous: "primary", Reason: inspect.SwitchFailure}}
 	m.Deliver(Tick, in)
 	m.Succeeded(Tick)
 	m.Deliver(Tick, in)

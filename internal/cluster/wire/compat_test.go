@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // TestNewerMinor decodes what a later release of the same major version may write: unknown
@@ -25,10 +25,10 @@ func TestNewerMinor(t *testing.T) {
 		Origin: Origin{Member: "m", Incarnation: 5, Seq: 7},
 		Rows: []VerdictRow{
 			{
-				Service: "s", Endpoint: "e", Phi: model.AdmitAll - 1, Mode: coord.RetryRatio, State: Throttled,
+				Service: "s", Endpoint: "e", Phi: model.AdmitAll - 1, Mode: inspect.RetryRatio, State: Throttled,
 				L0: 3 * us, SlowFrom: 4 * us, Latency: 5 * us, Window: 6 * us,
 				Demand: 7, Reporters: 8, Failures: 9, Outcomes: 10, Failing: 11, Pushback: 12 * us,
-				Good: .013, Zones: []ZoneShare{{"z", 100, .014}}, Policy: 15, Drift: 16,
+				Policy: 15, Drift: 16,
 			},
 			{Service: "s", Endpoint: "f", Phi: model.AdmitAll},
 		},
@@ -113,7 +113,7 @@ func TestOlderZones(t *testing.T) {
 		"a large policy": {append(slices.Clone(zones), 0, 0, 0x80, 0x80, 0x80, 0x80, 0x10), VerdictRow{}, false},
 	} {
 		m, skipped, err := decode(verdicts(origin, service("s", c.row)))
-		if (err == nil) != c.ok || skipped {
+		if (err == nil) != c.ok {
 			t.Errorf("%s: skipped %v, error %v", name, skipped, err)
 		}
 		if !c.ok {
@@ -121,7 +121,6 @@ func TestOlderZones(t *testing.T) {
 		}
 		want := c.want
 		want.Service, want.Endpoint, want.Phi = "s", "e", model.AdmitAll
-		want.Zones = []ZoneShare{{"y", 100, .014}, {"z", 0, 0}}
 		if got := m.Verdicts.Rows[0]; !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v\nwant %+v", name, got, want)
 		}
@@ -157,11 +156,26 @@ func TestRetiredFields(t *testing.T) {
 	}
 }
 
+// TestReleasedMessages decodes messages as the last release encodes them, with values in the fields that are
+// now written as zero.
+func TestReleasedMessages(t *testing.T) {
+	files, err := filepath.Glob("testdata/released/*.hex")
+	if err != nil || len(files) == 0 {
+		t.Fatal(files, err)
+	}
+	for _, file := range files {
+		want := goldenMessages()[strings.TrimSuffix(filepath.Base(file), ".hex")]
+		if m, err := Decode(readHex(t, file)); err != nil || !reflect.DeepEqual(m, want) {
+			t.Errorf("%s: %v, %+v\nwant %+v", file, err, m, want)
+		}
+	}
+}
+
 // TestLimits checks that a value too large or too precise for the format is written as the
 // nearest one that fits.
 func TestLimits(t *testing.T) {
 	huge := time.Duration(1<<63 - 1)
-	r := &Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{{Service: "s", L0: 1999, Sample: model.Sample{
+	r := &Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{{Service: "s", Sample: model.Sample{
 		Endpoint: "e", Timeout: huge,
 		Totals: model.Totals{Demand: 1<<64 - 1, OKLatency: huge},
 	}}}}
@@ -170,7 +184,7 @@ func TestLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := m.Report.Rows[0]
-	if got.L0 != 1*us || got.Timeout != MaxSpan || got.Totals.Demand != MaxCount || got.Totals.OKLatency != MaxSum {
+	if got.Timeout != MaxSpan || got.Totals.Demand != MaxCount || got.Totals.OKLatency != MaxSum {
 		t.Errorf("got %+v", got)
 	}
 	v := &Verdicts{Origin: Origin{Member: "m"}, Age: huge}

@@ -7,8 +7,7 @@
 //
 //	report   = kind (1 byte) | version (1 byte) | section*
 //	verdicts = kind (1 byte) | version (1 byte) | age (4 bytes) | section*
-//	ask      = kind (1 byte) | version (1 byte) | section*
-//	loan     = kind (1 byte) | version (1 byte) | section*
+//	echo     = kind (1 byte) | version (1 byte) | section*
 //	override = kind (1 byte) | version (1 byte) | what an operator has signed
 //	switch   = kind (1 byte) | version (1 byte) | fields, see switchover.go
 //	checks   = kind (1 byte) | version (1 byte) | fields, see healthcheck.go
@@ -19,19 +18,19 @@
 //
 //	1 origin   member | incarnation | seq
 //	2 service  name | row row*
-//	3 loan     name of a service | nonce | amount, in loans only
+//	3 header   a reserved name | nonce | 0, in responses only; in echoes only
 //	4 echo     see Echo
 //	5 quotas   row row*; in reports and verdicts only, see row.go
 //	row        length (uvarint) | fields
 //
 // Every message except overrides, switches and checks has one origin. Reports and verdicts have any
-// number of service sections; asks and loans have one loan section, and may have an echo. A service
+// number of service sections; echoes have one header and one echo section. A service
 // section names the service once for all of its rows, and two adjacent sections never name the same
 // service. Rows keep their order, so rows of one service should be adjacent; otherwise the name is
 // written again. The fields of a row have no tags and are identified by position; see row.go.
 //
 // Numbers are uvarints in their shortest form, at most 10 bytes. A name is a length followed by
-// that many bytes of UTF-8. Durations are in whole microseconds. Health and the admit ratio (Phi)
+// that many bytes of UTF-8. Durations are in whole microseconds. Health and the admit ratio
 // are sent as the difference from their maximum, which takes one byte in the healthy case.
 //
 // Fields of a row that were added after the first release are optional. Zeros at the end of a
@@ -45,7 +44,7 @@
 // a later release may do, and how earlier releases react:
 //
 //   - Add a section: they skip it.
-//   - Append fields to the origin, a row or a loan: they skip them. In a row such fields must be
+//   - Append fields to the origin, a row or a header: they skip them. In a row such fields must be
 //     optional numbers, and zero must mean the same as a missing field.
 //   - Add a mode or a state at the end of its constants: they read the most restrictive value of
 //     the first release instead, which is sent in the old place; see enum.
@@ -55,9 +54,6 @@
 //     interpreted that way needs a kind of its own.
 //   - Retire a field: it is written as zero forever, and ignored when read.
 //   - Add a kind of message: they drop it and count it as malformed.
-//
-// Only the first release is stricter. It refuses overrides of unknown kinds or with unknown fields,
-// and it refuses a whole message if a flag is above 1, which all others read as true.
 //
 // No field ever changes its place, its unit or its limit. If a number exceeds its limit, the
 // whole message is refused. So is a message whose version byte is above Version; that byte is

@@ -49,36 +49,6 @@ func TestEcho(t *testing.T) {
 	}
 }
 
-// TestEchoIsALoan checks that members of the first release read an Echo as a loan request or
-// response, and that their response is understood.
-func TestEchoIsALoan(t *testing.T) {
-	for _, answer := range []bool{false, true} {
-		b, err := AppendEcho(nil, &Echo{Response: answer, Member: "m", Nonce: 7, Clock: time.UnixMilli(1), Total: 1, Policies: policies(1)}, MaxMessage)
-		if err != nil {
-			t.Fatal(err)
-		}
-		m, skipped, err := decode(b)
-		if err != nil || !skipped || m.Loan == nil || m.Loan.Amount > 0 || m.Loan.Nonce != 7 || m.From() != "m" {
-			t.Errorf("%+v, skipped %v, %v", m.Loan, skipped, err)
-		}
-	}
-	question := Loan{Origin: Origin{Member: "m"}, Service: echoService, Nonce: 7}
-	b, err := AppendLoan(nil, KindLoan, &question)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if e, ok := DecodeEcho(b); !ok || !reflect.DeepEqual(e, Echo{Response: true, Member: "m", Nonce: 7, FirstRelease: true}) {
-		t.Errorf("%+v, %v", e, ok)
-	}
-	question.Service = "payments"
-	if b, err = AppendLoan(nil, KindAsk, &question); err != nil {
-		t.Fatal(err)
-	}
-	if e, ok := DecodeEcho(b); ok {
-		t.Errorf("a request for a loan is taken for %+v", e)
-	}
-}
-
 // FuzzDecodeEcho checks that whatever is accepted can be sent and arrives unchanged.
 func FuzzDecodeEcho(f *testing.F) {
 	for _, e := range []Echo{{Member: "m", Clock: time.UnixMilli(0)}, {Member: "m", Clock: time.UnixMilli(0), Connect: ConnectWanted, To: "o"}, {Response: true, Member: "m", Nonce: 1, Clock: time.UnixMilli(5), First: 1, Total: 3, Policies: policies(2)}} {
@@ -90,7 +60,7 @@ func FuzzDecodeEcho(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		e, ok := DecodeEcho(b)
-		if !ok || e.FirstRelease {
+		if !ok {
 			return
 		}
 		again, err := AppendEcho(nil, &e, MaxMessage)

@@ -10,11 +10,11 @@ import (
 
 // The tags of sections.
 const (
-	tagOrigin  = 1
-	tagService = 2
-	tagLoan    = 3
-	tagEcho    = 4
-	tagQuotas  = 5
+	tagOrigin     = 1
+	tagService    = 2
+	tagEchoHeader = 3
+	tagEcho       = 4
+	tagQuotas     = 5
 )
 
 // AppendReport appends the report to dst as one message. On error it returns dst unchanged.

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
@@ -16,7 +17,7 @@ type enum struct {
 }
 
 var (
-	modes  = enum{"mode", uint64(coord.RetryNone), uint64(coord.LastMode)}
+	modes  = enum{"mode", uint64(inspect.RetryNone), uint64(coord.LastMode)}
 	states = enum{"state", uint64(Throttled), uint64(LastState)}
 )
 

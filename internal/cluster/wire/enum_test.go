@@ -6,8 +6,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
@@ -83,10 +83,10 @@ func TestUnknownValuesCostNoRow(t *testing.T) {
 		row  []byte
 		want VerdictRow
 	}{
-		"mode":        {verdictRow("e", 0, 3), VerdictRow{Mode: coord.RetryNone}},
+		"mode":        {verdictRow("e", 0, 3), VerdictRow{Mode: inspect.RetryNone}},
 		"state":       {verdictRow("e", 0, 0, 99), VerdictRow{State: Throttled}},
-		"exact mode":  {append(verdictRow("e", 0, 2), 0, 0, 0, 0, 0, 0, 0, 0, 99), VerdictRow{Mode: coord.RetryNone}},
-		"exact state": {append(verdictRow("e", 0, 1, 2), 0, 0, 0, 0, 0, 0, 0, 0, 0, 99), VerdictRow{Mode: coord.RetryRatio, State: Throttled}},
+		"exact mode":  {append(verdictRow("e", 0, 2), 0, 0, 0, 0, 0, 0, 0, 0, 99), VerdictRow{Mode: inspect.RetryNone}},
+		"exact state": {append(verdictRow("e", 0, 1, 2), 0, 0, 0, 0, 0, 0, 0, 0, 0, 99), VerdictRow{Mode: inspect.RetryRatio, State: Throttled}},
 	} {
 		m, skipped, err := decode(verdicts(origin, service("s", c.row, verdictRow("f"))))
 		if err != nil || !skipped || len(m.Verdicts.Rows) != 2 {

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 	"unsafe"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
@@ -72,18 +73,12 @@ func footprint(m Message) uint64 {
 	if v := m.Verdicts; v != nil {
 		n += unsafe.Sizeof(*v) + uintptr(cap(v.Rows))*unsafe.Sizeof(VerdictRow{}) + uintptr(len(v.Origin.Member))
 		for _, row := range v.Rows {
-			n += uintptr(len(row.Endpoint)) + uintptr(cap(row.Zones))*unsafe.Sizeof(ZoneShare{})
-			for _, z := range row.Zones {
-				n += uintptr(len(z.Name))
-			}
+			n += uintptr(len(row.Endpoint))
 		}
 		n += uintptr(cap(v.Levels)) * unsafe.Sizeof(LevelRow{})
 		for _, row := range v.Levels {
 			n += uintptr(len(row.Name))
 		}
-	}
-	if l := m.Loan; l != nil {
-		n += unsafe.Sizeof(*l) + uintptr(len(l.Origin.Member)+len(l.Service))
 	}
 	return uint64(n)
 }
@@ -98,20 +93,20 @@ func FuzzRoundTrip(f *testing.F) {
 		o := Origin{Member: member, Incarnation: x, Seq: y}
 		a, b := time.Duration(d1), time.Duration(d2)
 		sample := model.Sample{
-			Endpoint: endpoint, AdmitRatio: model.Ratio(phi), Tag: y, Timeout: a,
+			Endpoint: endpoint, AdmitRatio: model.Ratio(phi), Timeout: a,
 			Totals:     model.Totals{Demand: x, OK: y, OKLatency: b, FailSlow: x, FailFast: y, Retries: x, RetriesOK: y},
-			Tagged:     model.TagCounts{Sent: x, OK: y, OKLatency: a, FailSlow: x, FailFast: y},
+			TaggedSent: x,
 			Pushback:   model.Pushback{Left: a, Ago: b},
 			Overridden: x&1 == 1,
 			Grounds:    model.Grounds{Failures: x, Outcomes: y, Window: a, Latency: b},
 		}
 		roundTrip(t, Message{Kind: KindReport, Report: &Report{Origin: o, Rows: []ReportRow{
-			{Service: s1, Health: health, Policy: uint32(x), L0: a, Sample: sample},
-			{Service: s2, Health: health, L0: b, Sample: sample},
+			{Service: s1, Health: health, Policy: uint32(x), Sample: sample},
+			{Service: s2, Health: health, Sample: sample},
 		}}}, sendable(member, s1, s2, endpoint) && a >= 0 && b >= 0)
 
 		row := VerdictRow{
-			Endpoint: endpoint, Phi: model.Ratio(phi), Mode: coord.Mode(small & 15), State: State(small >> 4),
+			Endpoint: endpoint, Phi: model.Ratio(phi), Mode: inspect.RetryMode(small & 15), State: State(small >> 4),
 			L0: a, SlowFrom: b, Latency: a, Window: b, Demand: x, Reporters: y, Failures: x, Outcomes: y,
 			Failing: y, Pushback: b, Policy: uint32(y), Drift: x, Program: uint32(x),
 		}
@@ -120,8 +115,6 @@ func FuzzRoundTrip(f *testing.F) {
 		roundTrip(t, Message{Kind: KindVerdicts, Verdicts: v},
 			sendable(member, s1, s2, endpoint) && a >= 0 && b >= 0 && row.Mode <= coord.LastMode && row.State <= LastState)
 
-		roundTrip(t, Message{Kind: KindAsk, Loan: &Loan{Origin: o, Service: s1, Nonce: x}}, sendable(member, s1))
-		roundTrip(t, Message{Kind: KindLoan, Loan: &Loan{Origin: o, Service: s2, Nonce: x, Amount: y}}, sendable(member, s2) && y <= MaxLoan)
 	})
 }
 
@@ -169,11 +162,11 @@ func onWire(m Message) Message {
 	if r := m.Report; r != nil {
 		for i := range r.Rows {
 			row := &r.Rows[i]
-			t, g := &row.Totals, &row.Tagged
-			span(MaxSpan, &row.L0, &row.Timeout, &row.Pushback.Left, &row.Pushback.Ago, &row.Grounds.Window, &row.Grounds.Latency)
-			span(MaxSum, &t.OKLatency, &g.OKLatency)
+			t := &row.Totals
+			span(MaxSpan, &row.Timeout, &row.Pushback.Left, &row.Pushback.Ago, &row.Grounds.Window, &row.Grounds.Latency)
+			span(MaxSum, &t.OKLatency)
 			count(&t.Demand, &t.OK, &t.FailSlow, &t.FailFast, &t.Retries, &t.RetriesOK)
-			count(&g.Sent, &g.OK, &g.FailSlow, &g.FailFast, &row.Grounds.Failures, &row.Grounds.Outcomes)
+			count(&row.TaggedSent, &row.Grounds.Failures, &row.Grounds.Outcomes)
 		}
 	}
 	if v := m.Verdicts; v != nil {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/quota"
@@ -30,19 +31,15 @@ func typicalReport(rows int) *Report {
 		r.Rows = append(r.Rows, ReportRow{
 			Service: "payments",
 			Health:  255,
-			L0:      11840 * us,
 			Sample: model.Sample{
 				Endpoint:   fmt.Sprintf("10.4.17.%d:8443", 100+i),
 				AdmitRatio: model.AdmitAll,
-				Tag:        3,
 				Timeout:    time.Second,
 				Totals: model.Totals{
 					Demand: 812345, OK: 811002, OKLatency: 9_718_334_201 * us,
 					FailSlow: 941, FailFast: 377, Retries: 1204, RetriesOK: 1077,
 				},
-				Tagged: model.TagCounts{
-					Sent: 51230, OK: 51201, OKLatency: 612_004_113 * us, FailSlow: 12, FailFast: 9,
-				},
+				TaggedSent: 51230,
 			},
 		})
 	}
@@ -55,12 +52,12 @@ func typicalVerdicts() *Verdicts {
 		Age:    1234 * ms,
 		Rows: []VerdictRow{
 			{
-				Service: "payments", Endpoint: "10.4.17.100:8443", Phi: 16384, Mode: coord.RetryNone, State: Throttled,
+				Service: "payments", Endpoint: "10.4.17.100:8443", Phi: 16384, Mode: inspect.RetryNone, State: Throttled,
 				L0: 11840 * us, SlowFrom: 111840 * us, Latency: 402113 * us, Window: 5 * time.Second,
 				Demand: 1_204_250, Reporters: 41, Failures: 3120, Outcomes: 4417,
 			},
 			{
-				Service: "payments", Endpoint: "10.4.17.101:8443", Phi: model.AdmitAll, Mode: coord.RetryRatio, State: NotLoad,
+				Service: "payments", Endpoint: "10.4.17.101:8443", Phi: model.AdmitAll, Mode: inspect.RetryRatio, State: NotLoad,
 				L0: 9001 * us, SlowFrom: 99010 * us, Latency: 9100 * us, Window: 5 * time.Second,
 				Demand: 980_000, Reporters: 40, Failures: 310, Outcomes: 4800,
 			},
@@ -88,13 +85,9 @@ func pushedVerdicts() *Verdicts {
 // largestVerdictRow has the longest value in every field.
 func largestVerdictRow() VerdictRow {
 	row := VerdictRow{
-		Service: strings.Repeat("s", coord.MaxName), Endpoint: strings.Repeat("e", coord.MaxName), Mode: coord.RetryNone, State: Throttled,
+		Service: strings.Repeat("s", coord.MaxName), Endpoint: strings.Repeat("e", coord.MaxName), Mode: inspect.RetryNone, State: Throttled,
 		L0: MaxSpan, SlowFrom: MaxSpan, Latency: MaxSpan, Window: MaxSpan,
 		Demand: MaxCount, Reporters: MaxCount, Failures: MaxCount, Outcomes: MaxCount, Failing: MaxCount, Pushback: MaxSpan,
-		Good: maxRate / 1000,
-	}
-	for i := range MaxZones {
-		row.Zones = append(row.Zones, ZoneShare{strings.Repeat("z", coord.MaxName-1) + string(rune('a'+i)), 255, maxRate / 1000})
 	}
 	return row
 }
@@ -103,18 +96,14 @@ func largestVerdictRow() VerdictRow {
 func largestReportRow() ReportRow {
 	return ReportRow{
 		Service: strings.Repeat("s", coord.MaxName),
-		L0:      MaxSpan,
 		Sample: model.Sample{
 			Endpoint: strings.Repeat("e", coord.MaxName),
-			Tag:      1<<64 - 1,
 			Timeout:  MaxSpan,
 			Totals: model.Totals{
 				Demand: MaxCount, OK: MaxCount, OKLatency: MaxSum,
 				FailSlow: MaxCount, FailFast: MaxCount, Retries: MaxCount, RetriesOK: MaxCount,
 			},
-			Tagged: model.TagCounts{
-				Sent: MaxCount, OK: MaxCount, OKLatency: MaxSum, FailSlow: MaxCount, FailFast: MaxCount,
-			},
+			TaggedSent: MaxCount,
 		},
 	}
 }
@@ -133,7 +122,7 @@ func longestVerdictRow() VerdictRow {
 
 func longestReportRow() ReportRow {
 	row := largestPushedRow()
-	row.Flow = model.Flow{Sent: MaxCount, Need: MaxCount, SlowOK: MaxCount}
+	row.Flow = model.Flow{Sent: MaxCount, SlowOK: MaxCount}
 	row.Place = model.Place{Zone: strings.Repeat("z", coord.MaxName), Spillover: true, Capacity: maxRate / 1000}
 	row.Policy = math.MaxUint32
 	row.Grounds = model.Grounds{Failures: MaxCount, Outcomes: MaxCount, Window: MaxSpan, Latency: MaxSpan}
@@ -153,17 +142,16 @@ func policyReport() *Report {
 func policyVerdicts() *Verdicts {
 	v := pushedVerdicts()
 	v.Rows[0].Policy, v.Rows[0].Drift = 0xfeedface, 3
-	v.Rows[1].Policy, v.Rows[1].Zones = 1, []ZoneShare{{Name: "east"}}
-	v.Rows[2].Zones = []ZoneShare{{Name: "east"}}
+	v.Rows[1].Policy = 1
 	return v
 }
 
 // programVerdicts have rows with a program that follows all, some and none of the fields before it.
 func programVerdicts() *Verdicts {
 	v := policyVerdicts()
-	v.Rows[0].Program, v.Rows[0].Grant, v.Rows[0].Target, v.Rows[0].Avoid, v.Rows[0].Fault = 0xcafebabe, 2.5, 41, 512, 2
+	v.Rows[0].Program, v.Rows[0].Target, v.Rows[0].Avoid, v.Rows[0].Fault = 0xcafebabe, 41, 512, 2
 	v.Rows[1].Program = 7
-	v.Rows[2].Program, v.Rows[2].Pushback, v.Rows[2].Zones = math.MaxUint32, 0, nil
+	v.Rows[2].Program, v.Rows[2].Pushback = math.MaxUint32, 0
 	return v
 }
 
@@ -177,25 +165,19 @@ func goldenMessages() map[string]Message {
 	report := func(r *Report) Message { return Message{Kind: KindReport, Report: r} }
 	verdicts := func(v *Verdicts) Message { return Message{Kind: KindVerdicts, Verdicts: v} }
 	return map[string]Message{
-		"report":          report(typicalReport(2)),
-		"report-services": report(several),
-		"report-empty":    report(&Report{Origin: Origin{Member: "m"}}),
-		"report-largest":  report(&Report{Origin: largestOrigin, Rows: []ReportRow{largestReportRow()}}),
-		"report-pushed":   report(pushedReport()),
-		"report-longest":  report(&Report{Origin: largestOrigin, Rows: []ReportRow{largestPushedRow()}}),
-		"report-zero-row": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{{Service: "s", Sample: model.Sample{Endpoint: "é"}}}}),
-		"verdicts":        verdicts(typicalVerdicts()),
-		"verdicts-pushed": verdicts(pushedVerdicts()),
-		"verdicts-empty":  verdicts(&Verdicts{Origin: Origin{Member: "m"}}),
-		"verdicts-zones": verdicts(&Verdicts{Origin: typicalVerdicts().Origin, Rows: []VerdictRow{
-			{Service: "payments", Endpoint: "east", Phi: model.AdmitAll, Good: 812.5, Zones: []ZoneShare{
-				{Name: "", Sigma: 12}, {Name: "east", Memory: 640.125}, {Name: "west", Sigma: 255},
-			}},
-			{Service: "payments", Endpoint: "west", Phi: model.AdmitAll, Good: 90},
-		}}),
+		"report":           report(typicalReport(2)),
+		"report-services":  report(several),
+		"report-empty":     report(&Report{Origin: Origin{Member: "m"}}),
+		"report-largest":   report(&Report{Origin: largestOrigin, Rows: []ReportRow{largestReportRow()}}),
+		"report-pushed":    report(pushedReport()),
+		"report-longest":   report(&Report{Origin: largestOrigin, Rows: []ReportRow{largestPushedRow()}}),
+		"report-zero-row":  report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{{Service: "s", Sample: model.Sample{Endpoint: "é"}}}}),
+		"verdicts":         verdicts(typicalVerdicts()),
+		"verdicts-pushed":  verdicts(pushedVerdicts()),
+		"verdicts-empty":   verdicts(&Verdicts{Origin: Origin{Member: "m"}}),
 		"verdicts-largest": verdicts(&Verdicts{Origin: largestOrigin, Age: MaxAge, Rows: []VerdictRow{largestVerdictRow()}}),
 		"report-zone": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
-			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", AdmitRatio: model.AdmitAll, Flow: model.Flow{Sent: 7, Need: 2, SlowOK: 1}, Place: model.Place{Zone: "z", Spillover: true, Capacity: 400}}},
+			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", AdmitRatio: model.AdmitAll, Flow: model.Flow{Sent: 7, SlowOK: 1}, Place: model.Place{Zone: "z", Spillover: true, Capacity: 400}}},
 			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "f", AdmitRatio: model.AdmitAll, Flow: model.Flow{Sent: 7}}},
 		}}),
 		"report-policy": report(policyReport()),
@@ -213,25 +195,25 @@ func goldenMessages() map[string]Message {
 		}}),
 		"verdicts-policy": verdicts(policyVerdicts()),
 		"verdicts-patience": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
-			{Service: "s", Endpoint: "e", Phi: 655, Mode: coord.RetryNone, State: Throttled, CallerTimeout: 300 * ms},
-			{Service: "s", Endpoint: "f", Phi: 655, Mode: coord.RetryNone, State: Throttled},
+			{Service: "s", Endpoint: "e", Phi: 655, Mode: inspect.RetryNone, State: Throttled, CallerTimeout: 300 * ms},
+			{Service: "s", Endpoint: "f", Phi: 655, Mode: inspect.RetryNone, State: Throttled},
 		}}),
 		"report-mix": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
 			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", AdmitRatio: 655, Mix: model.Mix{Plus: 42, SheddablePlus: 3, Sheddable: 40}, ShedsByClass: true}},
 			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "f", AdmitRatio: model.AdmitAll, Mix: model.Mix{Plus: 127}}},
 		}}),
 		"verdicts-mix": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
-			{Service: "s", Endpoint: "e", Phi: 655, Mode: coord.RetryNone, State: Throttled, Mix: model.Mix{Plus: 42, SheddablePlus: 3, Sheddable: 40}},
+			{Service: "s", Endpoint: "e", Phi: 655, Mode: inspect.RetryNone, State: Throttled, Mix: model.Mix{Plus: 42, SheddablePlus: 3, Sheddable: 40}},
 			{Service: "s", Endpoint: "f", Phi: model.AdmitAll, Mix: model.Mix{Sheddable: 1}},
 		}}),
 		"report-demand": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
-			{Service: "s", Sample: model.Sample{Endpoint: "e", Flow: model.Flow{Denied: 3}, Place: model.Place{Target: 41, Yields: true}, Totals: model.Totals{ProbeDemand: 7}}},
+			{Service: "s", Sample: model.Sample{Endpoint: "e", Flow: model.Flow{Denied: 3}, Place: model.Place{Target: 41}, Totals: model.Totals{ProbeDemand: 7}}},
 		}}),
 		"report-backlog": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
 			{Service: "s", Sample: model.Sample{Endpoint: "e", Flow: model.Flow{Backlog: 300}}},
 		}}),
 		"verdicts-outage": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
-			{Service: "s", Endpoint: "e", Back: 3, Yield: 4, Usually: 12.5, Silent: 6, Outage: model.Outage{State: model.Unresponsive, ProbeChance: 655}},
+			{Service: "s", Endpoint: "e", Back: 3, Silent: 6, Outage: model.Outage{State: model.Unresponsive, ProbeChance: 655}},
 		}}),
 		"verdicts-own-callers": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
 			{Service: "s", Endpoint: "e", Spillover: 2.5, OwnCallers: 200},
@@ -252,10 +234,6 @@ func goldenMessages() map[string]Message {
 		"verdicts-program":     verdicts(programVerdicts()),
 		"report-full":          report(&Report{Origin: largestOrigin, Rows: []ReportRow{longestReportRow()}}),
 		"verdicts-full":        verdicts(&Verdicts{Origin: largestOrigin, Age: MaxAge, Rows: []VerdictRow{longestVerdictRow()}}),
-		"ask":                  {Kind: KindAsk, Loan: &Loan{Origin: typicalVerdicts().Origin, Service: "payments", Nonce: 0xfeedfacecafebeef}},
-		"loan":                 {Kind: KindLoan, Loan: &Loan{Origin: typicalVerdicts().Origin, Service: "payments", Nonce: 0xfeedfacecafebeef, Amount: MaxLoan / 3}},
-		"loan-largest":         {Kind: KindLoan, Loan: &Loan{Origin: largestOrigin, Service: strings.Repeat("s", coord.MaxName), Nonce: 1<<64 - 1, Amount: MaxLoan}},
-		"loan-empty":           {Kind: KindLoan, Loan: &Loan{Origin: Origin{Member: "m"}, Service: "s"}},
 		"report-quotas": report(&Report{Origin: typicalVerdicts().Origin, Rows: typicalReport(1).Rows, Quotas: []QuotaRow{
 			{Name: "openai/gpt-x/tokens", Report: quota.Report{
 				Want: 8333.25, Next: 1, Urgent: true, Limit: 16666.666667, Burst: 1e5, Used: 7_812_345, Refused: 2000, Lately: 4100,
@@ -278,13 +256,8 @@ func goldenMessages() map[string]Message {
 func encode(m Message) ([]byte, error) { return appendMessage(nil, m) }
 
 func appendMessage(dst []byte, m Message) ([]byte, error) {
-	switch m.Kind {
-	case KindReport:
+	if m.Kind == KindReport {
 		return AppendReport(dst, m.Report)
-	case KindAsk:
-		return AppendLoan(dst, KindAsk, m.Loan)
-	case KindLoan:
-		return AppendLoan(dst, KindLoan, m.Loan)
 	}
 	return AppendVerdicts(dst, m.Verdicts)
 }

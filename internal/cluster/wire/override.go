@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
@@ -36,7 +37,7 @@ func Override(b []byte) (signed []byte, ok bool) {
 
 // AppendOverrideBody appends the part of an override that is signed, whatever its kind. Times are
 // truncated to seconds.
-func AppendOverrideBody(dst []byte, o *model.Override) ([]byte, error) {
+func AppendOverrideBody(dst []byte, o *inspect.Override) ([]byte, error) {
 	id, err := hex.DecodeString(o.ID)
 	if err != nil || len(id) != overrideID || hex.EncodeToString(id) != o.ID {
 		return dst, errorf(BadName, "ID is not %d lower-case hexadecimal digits; leave it empty for a new override", 2*overrideID)
@@ -49,7 +50,7 @@ func AppendOverrideBody(dst []byte, o *model.Override) ([]byte, error) {
 	return c.b, nil
 }
 
-func overrideFields(c *codec, o *model.Override) {
+func overrideFields(c *codec, o *inspect.Override) {
 	c.number("version", &o.Version)
 	upTo(c, "kind", &o.Kind, math.MaxUint8)
 	c.name("service", &o.Service, coord.MaxName)
@@ -63,7 +64,7 @@ func overrideFields(c *codec, o *model.Override) {
 	case c.err != nil:
 	case o.Kind == 0:
 		c.fail(BadValue, "kind 0")
-	case o.Endpoint == "" && o.Kind.OneEndpoint():
+	case o.Endpoint == "" && model.NeedsEndpoint(o.Kind):
 		c.fail(BadName, "endpoint is empty; an override of kind %s must name one", o.Kind)
 	}
 }
@@ -82,18 +83,18 @@ func (c *codec) unix(what string, t *time.Time) {
 
 // DecodeOverrideBody reads what AppendOverrideBody has written. It skips fields that a later
 // release has added.
-func DecodeOverrideBody(b []byte) (*model.Override, error) {
+func DecodeOverrideBody(b []byte) (*inspect.Override, error) {
 	o, _, err := decodeOverrideBody(b)
 	return o, err
 }
 
 // decodeOverrideBody is like DecodeOverrideBody, but also reports whether anything was unknown to
 // this build or not in its canonical form.
-func decodeOverrideBody(b []byte) (o *model.Override, unknown bool, err error) {
+func decodeOverrideBody(b []byte) (o *inspect.Override, unknown bool, err error) {
 	if len(b) < overrideID {
 		return nil, false, errorf(Truncated, "ID")
 	}
-	o = &model.Override{ID: hex.EncodeToString(b[:overrideID])}
+	o = &inspect.Override{ID: hex.EncodeToString(b[:overrideID])}
 	c := codec{b: b[overrideID:], reads: true}
 	overrideFields(&c, o)
 	if c.err != nil {

@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
-func sampleOverride() *model.Override {
-	return &model.Override{
-		ID: "000102030405060708090a0b0c0d0e0f", Version: 2, Kind: model.Drain, Service: "payments", Endpoint: "eu",
+func sampleOverride() *inspect.Override {
+	return &inspect.Override{
+		ID: "000102030405060708090a0b0c0d0e0f", Version: 2, Kind: inspect.Drain, Service: "payments", Endpoint: "eu",
 		Author: "ada", Reason: "deploy", Issued: time.Unix(1_790_000_000, 0).UTC(), Expires: time.Unix(1_790_003_600, 0).UTC(), Revoked: true,
 	}
 }
@@ -41,15 +41,15 @@ func TestOverrideGolden(t *testing.T) {
 }
 
 func TestBadOverrides(t *testing.T) {
-	for what, change := range map[string]func(o *model.Override){
-		"no ID":          func(o *model.Override) { o.ID = "" },
-		"upper case ID":  func(o *model.Override) { o.ID = "0A0102030405060708090a0b0c0d0e0f" },
-		"kind":           func(o *model.Override) { o.Kind = 0 },
-		"no endpoint":    func(o *model.Override) { o.Endpoint = "" },
-		"no service":     func(o *model.Override) { o.Service = "" },
-		"author":         func(o *model.Override) { o.Author = string(make([]byte, MaxAuthor+1)) },
-		"no reason":      func(o *model.Override) { o.Reason = "" },
-		"before all was": func(o *model.Override) { o.Issued = time.Unix(-5, 0) },
+	for what, change := range map[string]func(o *inspect.Override){
+		"no ID":          func(o *inspect.Override) { o.ID = "" },
+		"upper case ID":  func(o *inspect.Override) { o.ID = "0A0102030405060708090a0b0c0d0e0f" },
+		"kind":           func(o *inspect.Override) { o.Kind = 0 },
+		"no endpoint":    func(o *inspect.Override) { o.Endpoint = "" },
+		"no service":     func(o *inspect.Override) { o.Service = "" },
+		"author":         func(o *inspect.Override) { o.Author = string(make([]byte, MaxAuthor+1)) },
+		"no reason":      func(o *inspect.Override) { o.Reason = "" },
+		"before all was": func(o *inspect.Override) { o.Issued = time.Unix(-5, 0) },
 	} {
 		o := sampleOverride()
 		change(o)

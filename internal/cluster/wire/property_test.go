@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/quota"
@@ -55,18 +56,6 @@ func genZone() *rapid.Generator[string] {
 
 func genRate() *rapid.Generator[float64] {
 	return rapid.Map(perhaps(rapid.Uint64Range(0, maxRate)), func(v uint64) float64 { return float64(v) / 1000 })
-}
-
-// genZones returns at most two zones, so that three of the largest rows fit into a message.
-func genZones() *rapid.Generator[[]ZoneShare] {
-	return rapid.Custom(func(t *rapid.T) (l []ZoneShare) {
-		names := rapid.SliceOfNDistinct(genZone(), 0, 2, rapid.ID[string]).Draw(t, "names")
-		slices.Sort(names)
-		for _, name := range names {
-			l = append(l, ZoneShare{name, model.Share(rapid.Uint8().Draw(t, "sigma")), genRate().Draw(t, "memory")})
-		}
-		return l
-	})
 }
 
 func genMix(t *rapid.T) model.Mix {
@@ -120,7 +109,6 @@ func genReport(rows int) *rapid.Generator[*Report] {
 			Service: genService().Draw(t, "service"),
 			Health:  rapid.Uint8().Draw(t, "health"),
 			Policy:  perhaps(rapid.Uint32()).Draw(t, "policy"),
-			L0:      span.Draw(t, "L0"),
 			Sample: model.Sample{
 				Endpoint:   genName(coord.MaxName).Draw(t, "endpoint"),
 				Overridden: rapid.Bool().Draw(t, "ordered"),
@@ -131,7 +119,6 @@ func genReport(rows int) *rapid.Generator[*Report] {
 						Window: span.Draw(t, "window"), Latency: span.Draw(t, "mean"),
 					}
 				})).Draw(t, "grounds"),
-				Tag:     rapid.Uint64().Draw(t, "tag"),
 				Timeout: span.Draw(t, "timeout"),
 				Totals: model.Totals{
 					Demand: count.Draw(t, "demand"), OK: count.Draw(t, "ok"), OKLatency: sum.Draw(t, "latency"),
@@ -139,18 +126,15 @@ func genReport(rows int) *rapid.Generator[*Report] {
 					Retries: count.Draw(t, "retries"), RetriesOK: count.Draw(t, "retriesOK"),
 					ProbeDemand: perhaps(count).Draw(t, "probe demand"),
 				},
-				Tagged: model.TagCounts{
-					Sent: count.Draw(t, "sent"), OK: count.Draw(t, "taggedOK"), OKLatency: sum.Draw(t, "taggedLatency"),
-					FailSlow: count.Draw(t, "taggedSlow"), FailFast: count.Draw(t, "taggedFast"),
-				},
-				Pushback: model.Pushback{Left: perhaps(span).Draw(t, "pushback"), Ago: perhaps(span).Draw(t, "ago")},
+				TaggedSent: count.Draw(t, "sent"),
+				Pushback:   model.Pushback{Left: perhaps(span).Draw(t, "pushback"), Ago: perhaps(span).Draw(t, "ago")},
 				Flow: model.Flow{
-					Sent: perhaps(count).Draw(t, "attempts"), Need: perhaps(count).Draw(t, "need"), SlowOK: perhaps(count).Draw(t, "strained"),
+					Sent: perhaps(count).Draw(t, "attempts"), SlowOK: perhaps(count).Draw(t, "strained"),
 					Denied: perhaps(count).Draw(t, "denied"), InFlight: perhaps(count).Draw(t, "in flight"), Backlog: perhaps(count).Draw(t, "backlog"),
 				},
 				Mix:          genMix(t),
 				ShedsByClass: rapid.Bool().Draw(t, "sorts"),
-				Place:        model.Place{Zone: genZone().Draw(t, "zone"), Spillover: rapid.Bool().Draw(t, "away"), Capacity: genRate().Draw(t, "capacity"), Yields: rapid.Bool().Draw(t, "yields")},
+				Place:        model.Place{Zone: genZone().Draw(t, "zone"), Spillover: rapid.Bool().Draw(t, "away"), Capacity: genRate().Draw(t, "capacity")},
 			},
 		}
 	})
@@ -166,19 +150,17 @@ func genVerdicts(rows int) *rapid.Generator[*Verdicts] {
 			Service:  genService().Draw(t, "service"),
 			Endpoint: genName(coord.MaxName).Draw(t, "endpoint"),
 			Phi:      model.Ratio(rapid.Uint16().Draw(t, "phi")),
-			Mode:     coord.Mode(rapid.Uint8Range(0, uint8(coord.LastMode)).Draw(t, "mode")),
+			Mode:     inspect.RetryMode(rapid.Uint8Range(0, uint8(coord.LastMode)).Draw(t, "mode")),
 			State:    State(rapid.Uint8Range(0, uint8(LastState)).Draw(t, "state")),
 			L0:       span.Draw(t, "L0"), SlowFrom: span.Draw(t, "thr"),
 			Latency: span.Draw(t, "latency"), Window: span.Draw(t, "window"),
 			Demand: count.Draw(t, "demand"), Reporters: count.Draw(t, "reporters"),
 			Failures: count.Draw(t, "failures"), Outcomes: count.Draw(t, "outcomes"),
 			Failing: perhaps(count).Draw(t, "failing"), Pushback: perhaps(span).Draw(t, "pushback"),
-			Good: genRate().Draw(t, "good"), Zones: genZones().Draw(t, "zones"),
 			Policy: perhaps(rapid.Uint32()).Draw(t, "policy"), Drift: perhaps(count).Draw(t, "drift"),
 			Program: perhaps(rapid.Uint32()).Draw(t, "program"), CallerTimeout: perhaps(span).Draw(t, "patience"),
-			Mix:   genMix(t),
-			Back:  model.Share(perhaps(rapid.Uint8()).Draw(t, "back")),
-			Yield: model.Share(perhaps(rapid.Uint8()).Draw(t, "yield")), Usually: genRate().Draw(t, "usually"),
+			Mix:    genMix(t),
+			Back:   model.Share(perhaps(rapid.Uint8()).Draw(t, "back")),
 			Silent: perhaps(count).Draw(t, "silent"), Spillover: genRate().Draw(t, "spillover"),
 			OwnCallers: perhaps(rapid.Uint8()).Draw(t, "own callers"), ReleaseRate: genRate().Draw(t, "release rate"),
 		}
@@ -209,28 +191,10 @@ func genTable(rows int) *rapid.Generator[Message] {
 	)
 }
 
-func genMessage(rows int) *rapid.Generator[Message] {
-	return rapid.OneOf(
-		genTable(rows),
-		rapid.Custom(func(t *rapid.T) Message {
-			l := &Loan{
-				Origin:  genOrigin(t),
-				Service: genName(coord.MaxName).Draw(t, "service"),
-				Nonce:   rapid.Uint64().Draw(t, "nonce"),
-			}
-			if rapid.Bool().Draw(t, "ask") {
-				return Message{Kind: KindAsk, Loan: l}
-			}
-			l.Amount = rapid.Uint64Range(0, MaxLoan).Draw(t, "amount")
-			return Message{Kind: KindLoan, Loan: l}
-		}),
-	)
-}
-
 // TestRoundTrip checks guarantees 1 and 2 of the package, and that dst keeps what it held.
 func TestRoundTrip(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
-		m := genMessage(3).Draw(t, "message") // three of the largest rows fit
+		m := genTable(3).Draw(t, "message") // three of the largest rows fit
 		b, err := encode(m)
 		if err != nil {
 			t.Fatal(err)

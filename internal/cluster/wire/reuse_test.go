@@ -17,7 +17,7 @@ func sameAfterOthers(t *testing.T, b []byte, want Message, wantErr error) {
 		}
 		// An empty list prints the same whether or not it is nil.
 		got, err := d.Decode(b)
-		if got, want := fmt.Sprint(got.Report, got.Verdicts, got.Loan, err), fmt.Sprint(want.Report, want.Verdicts, want.Loan, wantErr); got != want {
+		if got, want := fmt.Sprint(got.Report, got.Verdicts, err), fmt.Sprint(want.Report, want.Verdicts, wantErr); got != want {
 			t.Fatalf("after another message\n%s\nwant\n%s", got, want)
 		}
 	}
@@ -35,7 +35,7 @@ func TestDecoderForgets(t *testing.T) {
 // none.
 func TestEncoderSharesRows(t *testing.T) {
 	all := typicalReport(4)
-	all.Rows[1].L0 = -1
+	all.Rows[1].Timeout = -1
 	seq := func() uint64 { return 7 }
 	e := Encoder{Size: 150, NextSeq: seq}
 	for range 2 {

@@ -91,7 +91,7 @@ func switchoverFields(c *codec, m *switchover.Message) {
 	}
 }
 
-// serverFields are the fields after those of release 614807e9. A message has all or none of them.
+// serverFields are the fields about servers, which a long Reply omits. A message has all or none of them.
 func serverFields(c *codec, m *switchover.Message) {
 	entryIDs(c, "entries", &m.Entries, model.MaxEndpoints)
 	if len(m.Entries) == 0 {
@@ -116,7 +116,7 @@ func serverFields(c *codec, m *switchover.Message) {
 	loginFields(c, m)
 }
 
-// hostFields are the fields after those of release 33f80cc8: a host for each entry and the aliases,
+// hostFields are the next optional fields: a host for each entry and the aliases,
 // or neither.
 func hostFields(c *codec, m *switchover.Message) {
 	n := len(m.Hosts)
@@ -151,7 +151,7 @@ func hostFields(c *codec, m *switchover.Message) {
 	}
 }
 
-// loginFields are the fields after those of release 394cf8eb.
+// loginFields are the last optional fields.
 func loginFields(c *codec, m *switchover.Message) {
 	n := len(m.Logins)
 	if c.reads && len(c.b) == 0 {

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/switchover"
-	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
@@ -18,7 +18,7 @@ func switchoverReply() *switchover.Message {
 	return &switchover.Message{
 		Kind: switchover.Reply, From: "m1", Service: "db", Age: time.Hour,
 		Choice: switchover.Choice{
-			Epoch: 7, Active: "standby", Previous: "primary", Reason: model.SwitchFailure, By: model.SourceCluster, Relapses: 2, Unconfirmed: true,
+			Epoch: 7, Active: "standby", Previous: "primary", Reason: inspect.SwitchFailure, By: inspect.SourceCluster, Relapses: 2, Unconfirmed: true,
 		},
 		Report: switchover.Report{
 			Failures: 6, FailureAge: time.Second, Succeeded: true, SuccessAge: 3 * time.Second, Pinned: true,
@@ -27,7 +27,7 @@ func switchoverReply() *switchover.Message {
 	}
 }
 
-// replyWithServers also has the fields that were added after release 614807e9.
+// replyWithServers also has the optional fields about servers.
 func replyWithServers() *switchover.Message {
 	m := switchoverReply()
 	c, check := &m.Choice, &m.Report.Checks[1]
@@ -106,23 +106,24 @@ func FuzzDecodeSwitchover(f *testing.F) {
 	})
 }
 
-// releasedSwitchovers returns a message of each kind that release 614807e9 sends.
-func releasedSwitchovers() map[string]*switchover.Message {
+// shortSwitchovers returns a message of each kind without the optional fields.
+func shortSwitchovers() map[string]*switchover.Message {
 	all := map[string]*switchover.Message{
 		"join":  {Kind: switchover.Join, From: "m1", Service: "db", Choice: switchover.Choice{Active: "primary"}},
 		"reply": switchoverReply(),
 	}
 	all["reply"].Report.Checks[0].Preferred = true
-	for name, kind := range map[string]switchover.Kind{"announce": switchover.Announce, "poll": switchover.Poll, "forward": switchover.Forward} {
+	for name, kind := range map[string]switchover.Kind{"announce": switchover.Announce, "poll": switchover.Poll} {
 		m := switchoverReply()
-		m.Kind, m.Report, m.Choice.Unconfirmed = kind, switchover.Report{}, kind == switchover.Forward
+		m.Kind, m.Report = kind, switchover.Report{}
+		m.Choice.Unconfirmed = false
 		all[name] = m
 	}
 	return all
 }
 
 func goldenSwitchovers() map[string]*switchover.Message {
-	all := releasedSwitchovers()
+	all := shortSwitchovers()
 	all["reply-servers"] = replyWithServers()
 	all["reply-served"] = replyWithServers()
 	all["reply-served"].Report.Checks[1].Served = true

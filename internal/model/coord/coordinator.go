@@ -1,9 +1,12 @@
 package coord
 
-import "time"
+import (
+	"time"
 
-// Coordinator is a Service that also shares outages and explains its decisions. It is a separate
-// interface because Service is part of the released API.
+	"github.com/murmuration-go/murmuration/inspect"
+)
+
+// Coordinator is a Service that also shares outages and explains its decisions.
 type Coordinator interface {
 	// Outage reports whether the shared circuit breakers of all endpoints are open, and since when.
 	Outage() (since time.Duration, down bool)
@@ -16,7 +19,7 @@ type Coordinator interface {
 
 	// Explain returns the source of the restriction on retries to the endpoint, and its evidence.
 	// An empty name stands for any endpoint.
-	Explain(endpoint string) Decision
+	Explain(endpoint string) inspect.Decision
 }
 
 // CoordinatorOf returns s as a Coordinator, or one that shares nothing.
@@ -27,10 +30,10 @@ func CoordinatorOf(s Service) Coordinator {
 	return noCluster{}
 }
 
-func (noCluster) Outage() (time.Duration, bool) { return 0, false }
-func (noCluster) Attempted(Attempt)             {}
-func (noCluster) GaveUp(bool)                   {}
-func (noCluster) Explain(string) Decision       { return Decision{} }
+func (noCluster) Outage() (time.Duration, bool)   { return 0, false }
+func (noCluster) Attempted(Attempt)               {}
+func (noCluster) GaveUp(bool)                     {}
+func (noCluster) Explain(string) inspect.Decision { return inspect.Decision{} }
 
 // Attempt is an attempt of retry.Do that has ended.
 type Attempt struct {
@@ -39,30 +42,3 @@ type Attempt struct {
 	Took, Timeout    time.Duration
 	Pushback         time.Duration // delay that the server has requested (pushback)
 }
-
-// Decision describes how the cluster has affected a call. See retry.Decision for the fields.
-type Decision struct {
-	Kind      DecisionKind
-	Service   string
-	Endpoint  string        // empty if the decision is about the whole service
-	Operator  bool          // the decision comes from an override, not from the cluster
-	Wait      time.Duration // how long the call is delayed
-	Age       time.Duration // age of the evidence
-	Reporters int           // members that have reported the evidence; 0 if unknown
-	Failures  uint64        // failed attempts
-	Outcomes  uint64        // completed attempts
-	Fleet     FleetBudget   // set for decisions about tokens
-}
-
-// DecisionKind identifies the subject of a Decision. Its value is the name that spans use.
-type DecisionKind string
-
-// The kinds of decision, which package retry documents.
-const (
-	DecisionRetriesOff   DecisionKind = "retries_off"
-	DecisionSharedPause  DecisionKind = "shared_pause"
-	DecisionOutageWait   DecisionKind = "outage_wait"
-	DecisionTokenGranted DecisionKind = "token_granted"
-	DecisionTokenDenied  DecisionKind = "token_denied"
-	DecisionEjected      DecisionKind = "ejected"
-)

@@ -8,6 +8,7 @@ package culprit
 import (
 	"slices"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
@@ -17,9 +18,9 @@ type Evidence struct {
 	Service   string
 	Failed    model.FailedAttempts
 	Endpoints []Endpoint
-	Spike     bool          // this process sends several times its usual traffic, and the service is overloaded or fails
-	Serves    bool          // the service still serves some requests
-	Previous  model.Culprit // the result for the evidence of a moment ago
+	Spike     bool            // this process sends several times its usual traffic, and the service is overloaded or fails
+	Serves    bool            // the service still serves some requests
+	Previous  inspect.Culprit // the result for the evidence of a moment ago
 }
 
 // Endpoint is the evidence about one endpoint.
@@ -28,9 +29,9 @@ type Endpoint struct {
 	State State
 	Spare bool // the process prefers other endpoints
 
-	Responses []model.Blame // the cause chains in its failed responses
-	Named     []string      // the services that those have named, over a longer time
-	Announced []string      // the cause chain that its own process publishes by gossip
+	Responses []inspect.Blame // the cause chains in its failed responses
+	Named     []string        // the services that those have named, over a longer time
+	Announced []string        // the cause chain that its own process publishes by gossip
 
 	OwnPath    bool // other members reach it, but this one does not
 	OthersFail bool // the cluster has seen the attempts of other members fail there too
@@ -52,39 +53,39 @@ const (
 const minOwnFailures = 3
 
 // Find returns the culprit. The first rule that applies decides.
-func Find(v *Evidence) model.Culprit {
+func Find(v *Evidence) inspect.Culprit {
 	c := takeCensus(v)
 	chain, downstream := dependency(v, &c)
 	noAttemptFailed := v.Failed == model.FailedAttempts{}
 	tooFewToTell := v.Failed.TimedOut+v.Failed.Other+v.Failed.Throttled < minOwnFailures
-	failsAfterOutage := v.Previous.Kind == model.CulpritDependency && !noAttemptFailed
+	failsAfterOutage := v.Previous.Kind == inspect.CulpritDependency && !noAttemptFailed
 	switch {
 	case c.ownPath:
-		return model.Culprit{Kind: model.CulpritNetworkPath}
+		return inspect.Culprit{Kind: inspect.CulpritNetworkPath}
 	case floods(v): // A flooded service can overload its dependencies, or leave them no time.
-		return model.Culprit{Kind: model.CulpritFlood}
+		return inspect.Culprit{Kind: inspect.CulpritFlood}
 	case (downstream || failsAfterOutage) && c.siblingsReachDependencies(&v.Previous):
-		return model.Culprit{Kind: model.CulpritEndpoint, Endpoint: c.onlyFaulty.Name}
+		return inspect.Culprit{Kind: inspect.CulpritEndpoint, Endpoint: c.onlyFaulty.Name}
 	case len(chain) > 0:
-		return model.Culprit{Kind: model.CulpritDependency, Chain: chain}
+		return inspect.Culprit{Kind: inspect.CulpritDependency, Chain: chain}
 	case noAttemptFailed && c.unwell == 0: // The calls have had too little time, or have waited for a quota.
-		return model.Culprit{}
-	case tooFewToTell && v.Previous.Kind == model.CulpritDependency: // The outage ends, or calls avoid the endpoints.
+		return inspect.Culprit{}
+	case tooFewToTell && v.Previous.Kind == inspect.CulpritDependency: // The outage ends, or calls avoid the endpoints.
 		return v.Previous
 	case downstream:
-		return model.Culprit{Kind: model.CulpritDependency}
-	case v.Previous.Kind == model.CulpritNetworkPath && v.Failed.Other == 0 && !c.othersFail: // Verdicts come only every few seconds.
+		return inspect.Culprit{Kind: inspect.CulpritDependency}
+	case v.Previous.Kind == inspect.CulpritNetworkPath && v.Failed.Other == 0 && !c.othersFail: // Verdicts come only every few seconds.
 		return v.Previous
 	case c.onlyFaulty != nil && (c.otherWorks || v.Previous.Endpoint == c.onlyFaulty.Name):
-		return model.Culprit{Kind: model.CulpritEndpoint, Endpoint: c.onlyFaulty.Name}
+		return inspect.Culprit{Kind: inspect.CulpritEndpoint, Endpoint: c.onlyFaulty.Name}
 	}
-	return model.Culprit{Kind: model.CulpritService}
+	return inspect.Culprit{Kind: inspect.CulpritService}
 }
 
 // floods reports whether this process floods the service. One that serves no request when the spike begins
 // has another fault, which may have caused the spike.
 func floods(v *Evidence) bool {
-	return v.Spike && (v.Serves || v.Previous.Kind == model.CulpritFlood)
+	return v.Spike && (v.Serves || v.Previous.Kind == inspect.CulpritFlood)
 }
 
 // census sums up the endpoints of a service.
@@ -141,7 +142,7 @@ func mayShareDependency(sibling, faulty *Endpoint) bool {
 }
 
 // siblingsReachDependencies reports whether only one endpoint has trouble with the suspected dependency.
-func (c *census) siblingsReachDependencies(previous *model.Culprit) bool {
+func (c *census) siblingsReachDependencies(previous *inspect.Culprit) bool {
 	switch {
 	case c.onlyFaulty == nil, c.otherSharesDependency:
 		return false
@@ -167,7 +168,7 @@ func dependency(v *Evidence, c *census) (chain []string, downstream bool) {
 	for i := range v.Endpoints {
 		e := &v.Endpoints[i]
 		for _, b := range e.Responses {
-			responses.add(v.Service, b.Services, b.Answers)
+			responses.add(v.Service, b.Services, b.Responses)
 		}
 		if e.State >= Affected && len(e.Announced) > 0 {
 			announcements.add(v.Service, e.Announced, 1)
@@ -191,17 +192,17 @@ const minAdmissions = 5
 
 // AdmitsFault reports whether a third of the given failed responses say that none of the server's own
 // calls has failed. The server then has a fault of its own, even if a dependency fails too.
-func AdmitsFault(responses []model.Blame) bool {
+func AdmitsFault(responses []inspect.Blame) bool {
 	var t tally
 	for _, b := range responses {
-		t.add("", b.Services, b.Answers)
+		t.add("", b.Services, b.Responses)
 	}
 	return t.own >= minAdmissions && 2*t.own >= t.named
 }
 
 // tally counts the cause chains that a service reports.
 type tally struct {
-	chains []model.Blame
+	chains []inspect.Blame
 	named  uint64 // reports that name a dependency
 	own    uint64 // reports that name none
 }
@@ -216,11 +217,11 @@ func (t *tally) add(service string, chain []string, n uint64) {
 		return
 	}
 	t.named += n
-	i := slices.IndexFunc(t.chains, func(b model.Blame) bool { return slices.Equal(b.Services, chain) })
+	i := slices.IndexFunc(t.chains, func(b inspect.Blame) bool { return slices.Equal(b.Services, chain) })
 	if i >= 0 {
-		t.chains[i].Answers += n
+		t.chains[i].Responses += n
 	} else if len(t.chains) < maxChains {
-		t.chains = append(t.chains, model.Blame{Services: chain, Answers: n})
+		t.chains = append(t.chains, inspect.Blame{Services: chain, Responses: n})
 	}
 }
 
@@ -231,15 +232,15 @@ const maxShortReports = 4
 // each other. A report of "payments" also supports "payments > bank", because a call that has timed out
 // or was rejected brings no chain.
 func (t *tally) mostSupported() []string {
-	var best model.Blame
+	var best inspect.Blame
 	var most uint64
 	for _, b := range t.chains {
 		var support uint64
 		for _, other := range t.chains {
 			sameEnd := last(other.Services) == last(b.Services)
-			onTheWay := slices.Contains(b.Services, last(other.Services)) && other.Answers <= maxShortReports*b.Answers
+			onTheWay := slices.Contains(b.Services, last(other.Services)) && other.Responses <= maxShortReports*b.Responses
 			if sameEnd || onTheWay {
-				support += other.Answers
+				support += other.Responses
 			}
 		}
 		if support > most || support == most && ranksHigher(b, best) {
@@ -251,9 +252,9 @@ func (t *tally) mostSupported() []string {
 }
 
 // ranksHigher orders chains with equal support, so that the result does not depend on their order.
-func ranksHigher(a, b model.Blame) bool {
-	if a.Answers != b.Answers {
-		return a.Answers > b.Answers
+func ranksHigher(a, b inspect.Blame) bool {
+	if a.Responses != b.Responses {
+		return a.Responses > b.Responses
 	}
 	return slices.Compare(a.Services, b.Services) < 0
 }

@@ -5,14 +5,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-func says(chain string, n uint64) model.Blame {
-	return model.Blame{Services: strings.Fields(chain), Answers: n}
+func says(chain string, n uint64) inspect.Blame {
+	return inspect.Blame{Services: strings.Fields(chain), Responses: n}
 }
 
-func pod(name string, state State, responses ...model.Blame) Endpoint {
+func pod(name string, state State, responses ...inspect.Blame) Endpoint {
 	e := Endpoint{Name: name, State: state, Responses: responses}
 	for _, b := range responses {
 		e.Named = append(e.Named, b.Services...)
@@ -29,19 +30,19 @@ func spare(e Endpoint) Endpoint       { e.Spare = true; return e }
 func cutOff(e Endpoint) Endpoint      { e.OwnPath = true; return e }
 func failsForAll(e Endpoint) Endpoint { e.OthersFail = true; return e }
 
-func behind(chain string) model.Culprit {
-	return model.Culprit{Kind: model.CulpritDependency, Chain: strings.Fields(chain)}
+func behind(chain string) inspect.Culprit {
+	return inspect.Culprit{Kind: inspect.CulpritDependency, Chain: strings.Fields(chain)}
 }
 
-func endpoint(name string) model.Culprit {
-	return model.Culprit{Kind: model.CulpritEndpoint, Endpoint: name}
+func endpoint(name string) inspect.Culprit {
+	return inspect.Culprit{Kind: inspect.CulpritEndpoint, Endpoint: name}
 }
 
 var (
-	itself     = model.Culprit{Kind: model.CulpritService}
-	ownPath    = model.Culprit{Kind: model.CulpritNetworkPath}
-	flood      = model.Culprit{Kind: model.CulpritFlood}
-	unnamed    = model.Culprit{Kind: model.CulpritDependency}
+	itself     = inspect.Culprit{Kind: inspect.CulpritService}
+	ownPath    = inspect.Culprit{Kind: inspect.CulpritNetworkPath}
+	flood      = inspect.Culprit{Kind: inspect.CulpritFlood}
+	unnamed    = inspect.Culprit{Kind: inspect.CulpritDependency}
 	errorsOnly = model.FailedAttempts{Other: 10}
 	timeouts   = model.FailedAttempts{TimedOut: 10}
 	excused    = model.FailedAttempts{Other: 10, Downstream: 10}
@@ -52,7 +53,7 @@ func seen(failed model.FailedAttempts, endpoints ...Endpoint) Evidence {
 	return Evidence{Service: "orders", Failed: failed, Endpoints: endpoints}
 }
 
-func after(previous model.Culprit, v Evidence) Evidence {
+func after(previous inspect.Culprit, v Evidence) Evidence {
 	v.Previous = previous
 	return v
 }
@@ -64,15 +65,15 @@ func inSpike(serves bool, v Evidence) Evidence {
 }
 
 func TestFind(t *testing.T) {
-	faulty := func(responses ...model.Blame) Endpoint { return pod("a", Faulty, responses...) }
+	faulty := func(responses ...inspect.Blame) Endpoint { return pod("a", Faulty, responses...) }
 	for _, tc := range []struct {
 		name     string
 		evidence Evidence
-		want     model.Culprit
+		want     inspect.Culprit
 	}{
 		{"attempts fail", seen(errorsOnly, faulty()), itself},
 		{"it throttles", seen(model.FailedAttempts{Throttled: 10}, pod("a", Affected)), itself},
-		{"calls have had no time", seen(noneFailed, pod("a", Working)), model.Culprit{}},
+		{"calls have had no time", seen(noneFailed, pod("a", Working)), inspect.Culprit{}},
 
 		{"responses name a dependency", seen(excused, faulty(says("stock db", 10))), behind("stock db")},
 		{"a single response is too few", seen(timeouts, faulty(says("stock", 1))), itself},
@@ -130,7 +131,7 @@ func TestAdmitsFault(t *testing.T) {
 		own, named uint64
 		want       bool
 	}{{5, 0, true}, {4, 0, false}, {10, 20, true}, {10, 21, false}} {
-		if got := AdmitsFault([]model.Blame{says("", tc.own), says("db", tc.named)}); got != tc.want {
+		if got := AdmitsFault([]inspect.Blame{says("", tc.own), says("db", tc.named)}); got != tc.want {
 			t.Errorf("%d responses admit it and %d name a dependency: got %v", tc.own, tc.named, got)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // This file follows the members' findings from service to service, until it reaches those that no
@@ -16,16 +16,16 @@ import (
 // These kinds of finding name no culprit.
 const (
 	// Reaches says that the service responds to the member, after others have said that they get no response.
-	Reaches model.CulpritKind = "reaches"
+	Reaches inspect.CulpritKind = "reaches"
 	// Ended replaces a finding for a few seconds after its withdrawal. Since is when the fault ended.
-	Ended model.CulpritKind = "ended"
+	Ended inspect.CulpritKind = "ended"
 )
 
 // Finding is what one member says about its calls to one service.
 type Finding struct {
 	Service string
-	Culprit model.Culprit
-	Cause   model.Cause // empty if unknown
+	Culprit inspect.Culprit
+	Cause   inspect.Cause // empty if unknown
 	Since   time.Time
 
 	Affected   bool // calls fail or wait
@@ -70,7 +70,7 @@ const (
 
 // Roots returns the root causes that explain the reports, at most MaxRoots. Those that affect the most
 // programs come first. The result does not depend on the order of the reports.
-func Roots(reports []Report) []model.RootCause {
+func Roots(reports []Report) []inspect.RootCause {
 	reports = slices.DeleteFunc(slices.Clone(reports), func(r Report) bool { return !r.NamesCulprit() })
 	if len(reports) == 0 {
 		return nil
@@ -159,7 +159,7 @@ func splitDoubleFaults(reports []Report) (split []Report) {
 	for _, r := range reports {
 		if r.Admitted && len(r.Culprit.Chain) > 0 {
 			own := r
-			own.Culprit = model.Culprit{Kind: model.CulpritService}
+			own.Culprit = inspect.Culprit{Kind: inspect.CulpritService}
 			split = append(split, own)
 			r.Admitted = false
 		}
@@ -177,7 +177,7 @@ func stopAtBadEndpoints(reports []Report) {
 	for i := range reports {
 		r := &reports[i]
 		called[r.Service] = true
-		if r.Culprit.Kind == model.CulpritEndpoint {
+		if r.Culprit.Kind == inspect.CulpritEndpoint {
 			hasBadEndpoint[r.Service] = true
 		}
 	}
@@ -185,7 +185,7 @@ func stopAtBadEndpoints(reports []Report) {
 		r := &reports[i]
 		path := r.Path()
 		if n := len(path); n > 1 && !called[path[n-1]] && hasBadEndpoint[path[n-2]] {
-			r.Culprit = model.Culprit{Chain: path[1 : n-1]}
+			r.Culprit = inspect.Culprit{Chain: path[1 : n-1]}
 		}
 	}
 }
@@ -214,7 +214,7 @@ func (g *graph) link(from, to string) {
 func (g *graph) linkCutOffPods(reports []*Report) {
 	unreached := map[netip.Addr]string{}
 	for _, r := range reports {
-		if at, err := netip.ParseAddrPort(r.Addr); err == nil && r.Culprit.Kind == model.CulpritNetworkPath {
+		if at, err := netip.ParseAddrPort(r.Addr); err == nil && r.Culprit.Kind == inspect.CulpritNetworkPath {
 			unreached[at.Addr()] = r.Service
 		}
 	}
@@ -228,7 +228,7 @@ func (g *graph) linkCutOffPods(reports []*Report) {
 
 // hasOwnFault reports whether the service is a root cause whatever happens to its own calls.
 func (n *node) hasOwnFault() bool {
-	return slices.ContainsFunc(n.reports, func(r *Report) bool { return r.Admitted || r.Culprit.Kind == model.CulpritFlood })
+	return slices.ContainsFunc(n.reports, func(r *Report) bool { return r.Admitted || r.Culprit.Kind == inspect.CulpritFlood })
 }
 
 // reach returns a shortest route from n to each service that it leads to, including itself. A route

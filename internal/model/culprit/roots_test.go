@@ -9,16 +9,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 var noon = time.Date(2027, 1, 4, 12, 0, 0, 0, time.UTC)
 
 // from returns the report of a member such as "web-1", whose program is "web", about its calls to a service.
-func from(member, service string, c model.Culprit, changes ...func(*Report)) Report {
+func from(member, service string, c inspect.Culprit, changes ...func(*Report)) Report {
 	program, _, _ := strings.Cut(member, "-")
 	r := Report{Member: member, Addr: "10.0.0.1:7946", Program: program}
-	r.Finding = Finding{Service: service, Culprit: c, Cause: model.CauseUnresponsive, Since: noon, Affected: true}
+	r.Finding = Finding{Service: service, Culprit: c, Cause: inspect.CauseUnresponsive, Since: noon, Affected: true}
 	for _, change := range changes {
 		change(&r)
 	}
@@ -29,7 +29,7 @@ func harmless(r *Report)  { r.Affected = false }
 func tolerated(r *Report) { r.Tolerated = true }
 func admitted(r *Report)  { r.Admitted = true }
 func later(r *Report)     { r.Since = noon.Add(2 * time.Second) }
-func throttled(r *Report) { r.Cause = model.CauseThrottling }
+func throttled(r *Report) { r.Cause = inspect.CauseThrottling }
 
 func TestRoots(t *testing.T) {
 	const since = " since 12:00:00 UTC"
@@ -138,7 +138,7 @@ func TestAWrongClockDoesNotMoveTheBeginning(t *testing.T) {
 func drawReports(r *rand.Rand, members, services int) (reports []Report) {
 	name := func() string { return fmt.Sprint("s", r.IntN(services)) }
 	for i := range members {
-		c := []model.Culprit{itself, unnamed, behind(name()), behind(name() + " " + name()), endpoint(name()), ownPath, flood}[r.IntN(7)]
+		c := []inspect.Culprit{itself, unnamed, behind(name()), behind(name() + " " + name()), endpoint(name()), ownPath, flood}[r.IntN(7)]
 		report := from(fmt.Sprint(name(), "-", i), name(), c)
 		report.Affected, report.Tolerated, report.Admitted = r.IntN(5) > 0, r.IntN(9) == 0, r.IntN(9) == 0
 		reports = append(reports, report)

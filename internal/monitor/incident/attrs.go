@@ -6,12 +6,14 @@ import (
 	"reflect"
 	"strings"
 	"time"
+
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // Attrs returns the record as log attributes: all fields except Course, with the names and formats
 // that they have in JSON. A line written by a slog.JSONHandler can therefore be decoded as a
 // Record.
-func (r *Record) Attrs() []slog.Attr { return attrs(reflect.ValueOf(*r)) }
+func Attrs(r *inspect.Incident) []slog.Attr { return attrs(reflect.ValueOf(*r)) }
 
 // asJSON is a list that is JSON in text logs too. The usual form, "[a b]", would split a name that has a space.
 type asJSON struct{ list any }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
@@ -12,13 +13,13 @@ const maxServedBy = 3
 
 // causeTime is how long an endpoint has been unhealthy for one cause.
 type causeTime struct {
-	cause model.Cause
+	cause inspect.Cause
 	took  time.Duration
 }
 
 // culpritTime is how long the status of the service has named one culprit.
 type culpritTime struct {
-	culprit model.Culprit
+	culprit inspect.Culprit
 	took    time.Duration
 }
 
@@ -26,7 +27,7 @@ type culpritTime struct {
 const maxCulprits = 16
 
 // noteCulprit records the culprit during an interval.
-func (x *openIncident) noteCulprit(took time.Duration, c *model.Culprit) {
+func (x *openIncident) noteCulprit(took time.Duration, c *inspect.Culprit) {
 	i := slices.IndexFunc(x.culprits, func(known culpritTime) bool { return model.SameCulprit(&known.culprit, c) })
 	switch {
 	case c.Kind == "":
@@ -40,7 +41,7 @@ func (x *openIncident) noteCulprit(took time.Duration, c *model.Culprit) {
 // noteStatus records the status of the endpoint during an interval.
 func (x *openIncident) noteStatus(took time.Duration, s *Observation) {
 	if st := &s.Status; st.Restricted() || st.Ejected {
-		x.sources[min(st.DecidedBy, model.SourceOperator)] += took
+		x.sources[min(st.Source, inspect.SourceOperator)] += took
 		if !s.Shadow { // a record in shadow mode has what the cluster advises
 			x.record.Retries = max(x.record.Retries, st.Retries)
 		}
@@ -63,7 +64,7 @@ func (x *openIncident) noteStatus(took time.Duration, s *Observation) {
 }
 
 // conclude fills in the fault, the culprit, the source of the decision, and the effect on callers.
-func (x *openIncident) conclude(r *Record, calls model.CallCounts) {
+func (x *openIncident) conclude(r *inspect.Incident, calls inspect.CallCounts) {
 	var longest time.Duration
 	for _, c := range x.causes {
 		if c.took > longest {
@@ -80,26 +81,26 @@ func (x *openIncident) conclude(r *Record, calls model.CallCounts) {
 	}
 	for source, took := range x.sources {
 		if took > x.sources[r.DecidedBy] {
-			r.DecidedBy = model.Source(source)
+			r.DecidedBy = inspect.Source(source)
 		}
 	}
-	if calls != (model.CallCounts{}) {
+	if calls != (inspect.CallCounts{}) {
 		c := &r.Callers
-		c.Impact = calls.Impact()
+		c.Impact = model.ImpactOf(calls)
 		c.Succeeded = calls.Succeeded
 		c.Failed = calls.Failed
 		c.Rejected = calls.Rejected
 		c.Waited = calls.Waited
 	} else {
-		r.Callers = Callers{}
+		r.Callers = inspect.IncidentCallers{}
 	}
 }
 
 // Summarize returns the sentence of a Record. subject is the name of the endpoint, or of the service if
 // it has no other endpoint.
-func Summarize(subject string, cause model.Cause, c *Callers) string {
+func Summarize(subject string, cause inspect.Cause, c *inspect.IncidentCallers) string {
 	if cause == "" {
 		cause = "restricted"
 	}
-	return model.Sentence(subject+" is", cause, c.Impact, c.Counts(), c.ServedBy)
+	return model.Sentence(subject+" is", cause, c.Impact, CallCountsOf(c), c.ServedBy)
 }

@@ -5,8 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
 )
 
@@ -17,13 +16,13 @@ import (
 const MaxDetails = 12
 
 // Add adds the record of an endpoint to the incident.
-func (x *Open) Add(detail *Record) { x.details = x.mostAffected(append(x.details, *detail)) }
+func (x *Open) Add(detail *inspect.Incident) { x.details = x.mostAffected(append(x.details, *detail)) }
 
 // mostAffected sorts the records of endpoints, those of the culprit first, and returns MaxDetails of them.
 // The counts of the others are added to the last of those, preferably to one of the same service.
-func (x *Open) mostAffected(details []Record) []Record {
+func (x *Open) mostAffected(details []inspect.Incident) []inspect.Incident {
 	c := &x.culprit().latest
-	slices.SortStableFunc(details, func(a, b Record) int {
+	slices.SortStableFunc(details, func(a, b inspect.Incident) int {
 		return cmp.Or(
 			cmp.Compare(closeness(c, b.Service, b.Endpoint), closeness(c, a.Service, a.Endpoint)),
 			cmp.Compare(b.Calls.Failed+b.Calls.Refused, a.Calls.Failed+a.Calls.Refused),
@@ -45,13 +44,13 @@ func (x *Open) mostAffected(details []Record) []Record {
 
 // Record returns the record of the incident so far, in which the caller must still fill in the member.
 // interim has the records of endpoints that are still affected.
-func (x *Open) Record(interim []Record) *Record {
+func (x *Open) Record(interim []inspect.Incident) *inspect.Incident {
 	c := x.culprit().total
 	c.Since = recordTime(x.began())
 	c.Says = culprit.Recap(&c)
-	r := Record{
-		Version: Version, Service: c.Service, Endpoint: c.Endpoint, Summary: c.Says, Cause: c.Cause, LowestPhi: 1,
-		Culprit: model.Culprit{Kind: c.Kind, Endpoint: c.Endpoint},
+	r := inspect.Incident{
+		Version: Version, Service: c.Service, Endpoint: c.Endpoint, Summary: c.Says, Cause: c.Cause, LowestAdmitRatio: 1,
+		Culprit: inspect.Culprit{Kind: c.Kind, Endpoint: c.Endpoint},
 	}
 	if details := x.mostAffected(slices.Concat(x.details, interim)); len(details) > 0 {
 		r = details[0]
@@ -76,9 +75,9 @@ func (x *Open) Record(interim []Record) *Record {
 func recordTime(t time.Time) time.Time { return t.Round(0).Truncate(time.Millisecond).UTC() }
 
 // shiftCourse returns a time series whose times count from an origin that lies earlier by the given time.
-func shiftCourse(course []Point, by time.Duration) (shifted []Point) {
+func shiftCourse(course []inspect.IncidentPoint, by time.Duration) (shifted []inspect.IncidentPoint) {
 	if by > 0 && len(course) > 0 {
-		shifted = append(shifted, Point{At: by, Phi: 1})
+		shifted = append(shifted, inspect.IncidentPoint{At: by, AdmitRatio: 1})
 	}
 	for _, p := range course {
 		p.At += by
@@ -91,16 +90,16 @@ func shiftCourse(course []Point, by time.Duration) (shifted []Point) {
 
 // HasRootCause reports whether the record is the history of a root cause. Otherwise it describes only the
 // restriction of one endpoint.
-func HasRootCause(r *Record) bool { return r.RootCause.Kind != "" }
+func HasRootCause(r *inspect.Incident) bool { return r.RootCause.Kind != "" }
 
 // Endpoints returns a record for each endpoint at which the incident has affected the process.
-func Endpoints(r *Record) []Record {
-	if HasRootCause(r) && r.Calls == (Calls{}) {
+func Endpoints(r *inspect.Incident) []inspect.Incident {
+	if HasRootCause(r) && r.Calls == (inspect.IncidentCalls{}) {
 		return r.Details
 	}
 	first := *r
 	first.Details = nil
-	return append([]Record{first}, r.Details...)
+	return append([]inspect.Incident{first}, r.Details...)
 }
 
 // Identity is what the interim records of an incident and its final one have in common.
@@ -111,7 +110,7 @@ type Identity struct {
 }
 
 // IdentityOf returns the identity of a record.
-func IdentityOf(r *Record) Identity {
+func IdentityOf(r *inspect.Incident) Identity {
 	subject := Key{service: r.Service, endpoint: r.Endpoint}
 	if HasRootCause(r) {
 		subject = KeyOf(&r.RootCause)
@@ -120,20 +119,20 @@ func IdentityOf(r *Record) Identity {
 }
 
 // SameIncident reports whether two processes have recorded the same root cause at the same time.
-func SameIncident(a, b *Record) bool {
+func SameIncident(a, b *inspect.Incident) bool {
 	overlap := !a.Began.After(b.Ended) && !b.Began.After(a.Ended)
 	return overlap && HasRootCause(a) && KeyOf(&a.RootCause) == KeyOf(&b.RootCause)
 }
 
 // StandsAlone reports whether a restriction that no root cause explains is an incident. One that has hardly
 // affected calls is routine, as in a rolling restart, unless an operator, a health check or shadow mode is involved.
-func StandsAlone(r *Record) bool {
-	restricted := r.Dimmed+r.BreakerOpen+r.Avoided > 0 || r.Retries != coord.RetryAll
+func StandsAlone(r *inspect.Incident) bool {
+	restricted := r.Throttled+r.BreakerOpen+r.Ejected > 0 || r.Retries != inspect.RetryAll
 	switch {
-	case r.Override != "", r.Cause == model.CauseHealthCheck:
+	case r.Override != "", r.Cause == inspect.CauseHealthCheck:
 		return true
 	case !restricted && r.Cause == "":
 		return false // Only a few attempts have failed.
 	}
-	return r.Shadow || r.Callers.Impact != model.ImpactSucceeding
+	return r.Shadow || r.Callers.Impact != inspect.ImpactSucceeding
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
 )
 
@@ -47,12 +47,12 @@ type Open struct {
 	faultEnds map[string]time.Time // by service, as its callers report them
 	recovered time.Time            // the latest time at which a caller reports failed or waiting calls
 
-	details []Record
+	details []inspect.Incident
 }
 
 // Observe takes the current root causes, and the findings of the kind culprit.Ended. It returns the root
 // causes as they are to be shown, which is with a steady start and cause.
-func (h *History) Observe(now time.Time, causes []model.RootCause, ends []culprit.Finding) (shown []model.RootCause) {
+func (h *History) Observe(now time.Time, causes []inspect.RootCause, ends []culprit.Finding) (shown []inspect.RootCause) {
 	took := now.Sub(cmp.Or(h.at, now))
 	h.at = now
 	for _, x := range h.open {
@@ -87,7 +87,7 @@ func (h *History) Settle() {
 }
 
 // suspectFor returns the state of a root cause, for which it opens an incident if it is new.
-func (h *History) suspectFor(now time.Time, c *model.RootCause) *suspect {
+func (h *History) suspectFor(now time.Time, c *inspect.RootCause) *suspect {
 	for _, x := range h.open {
 		if i := slices.IndexFunc(x.suspects, func(s *suspect) bool { return KeyOf(&s.latest) == KeyOf(c) }); i >= 0 {
 			return x.suspects[i]
@@ -141,8 +141,8 @@ func (x *Open) isRelated(other *Open) bool {
 func (x *Open) isEpisodeOf(other *Open) bool {
 	s := x.culprit()
 	during := x.began().After(other.began()) && x.began().Before(other.current)
-	brief := s.latest.Kind == model.CulpritEndpoint && s.shown < separateAfter
-	return during && brief && other.culprit().latest.Kind != model.CulpritEndpoint
+	brief := s.latest.Kind == inspect.CulpritEndpoint && s.shown < separateAfter
+	return during && brief && other.culprit().latest.Kind != inspect.CulpritEndpoint
 }
 
 // update notes whether the incident is current, and what its witnesses say about its end.
@@ -209,7 +209,7 @@ func (h *History) Explaining(service, endpoint string) (best *Open) {
 }
 
 // closeness is 2 for the culprit's endpoint, 1 for another endpoint of its service, and otherwise 0.
-func closeness(c *model.RootCause, service, endpoint string) int {
+func closeness(c *inspect.RootCause, service, endpoint string) int {
 	switch {
 	case c.Service != service:
 		return 0

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
@@ -17,27 +17,27 @@ func second(n int) time.Time { return noon.Add(time.Duration(n) * time.Second) }
 // A showing is a root cause that is current from one second until just before another.
 type showing struct {
 	from, to int
-	cause    model.RootCause
+	cause    inspect.RootCause
 }
 
 // failing returns the root cause that the last service of a path has been failing since the given second.
-func failing(since int, path ...string) model.RootCause {
+func failing(since int, path ...string) inspect.RootCause {
 	service := path[len(path)-1]
-	return model.RootCause{
-		Kind: model.CulpritService, Service: service, LookAt: service, Cause: model.CauseFailing, Since: second(since),
+	return inspect.RootCause{
+		Kind: inspect.CulpritService, Service: service, LookAt: service, Cause: inspect.CauseFailing, Since: second(since),
 		Affected: path[:1], Through: path[1 : len(path)-1], Paths: [][]string{path}, Members: 2,
 	}
 }
 
-func badPod(since int, service, pod string) model.RootCause {
-	return model.RootCause{Kind: model.CulpritEndpoint, Service: service, Endpoint: pod, LookAt: pod, Since: second(since), Members: 2}
+func badPod(since int, service, pod string) inspect.RootCause {
+	return inspect.RootCause{Kind: inspect.CulpritEndpoint, Service: service, Endpoint: pod, LookAt: pod, Since: second(since), Members: 2}
 }
 
 // replay returns the records that a History has made after five minutes.
-func replay(showings []showing, ends func(at int) []culprit.Finding) (records []*incident.Record) {
+func replay(showings []showing, ends func(at int) []culprit.Finding) (records []*inspect.Incident) {
 	var h incident.History
 	for at := range 300 {
-		var causes []model.RootCause
+		var causes []inspect.RootCause
 		for _, s := range showings {
 			if s.from <= at && at < s.to {
 				causes = append(causes, s.cause)
@@ -124,22 +124,22 @@ func TestLaterWitnessesCorrectAWrongClock(t *testing.T) {
 
 func TestRootCauseKeepsItsStartAndWording(t *testing.T) {
 	var h incident.History
-	says := func(at, since int, cause model.Cause) string {
+	says := func(at, since int, cause inspect.Cause) string {
 		c := failing(since, "web", "db")
 		c.Cause = cause
-		return h.Observe(second(at), []model.RootCause{c}, nil)[0].Says
+		return h.Observe(second(at), []inspect.RootCause{c}, nil)[0].Says
 	}
-	first := says(2, 0, model.CauseUnresponsive)
+	first := says(2, 0, inspect.CauseUnresponsive)
 	for at := 3; at < 40; at++ {
-		cause := model.CauseUnresponsive
+		cause := inspect.CauseUnresponsive
 		if at%10 >= 7 {
-			cause = model.CauseOverloaded
+			cause = inspect.CauseOverloaded
 		}
 		if got := says(at, at%3, cause); got != first {
 			t.Fatalf("after %d s the sentence is %q, but it was %q", at, got, first)
 		}
 	}
-	if got := says(60, 0, model.CauseFailing); got == first {
+	if got := says(60, 0, inspect.CauseFailing); got == first {
 		t.Errorf("the sentence is still %q, although the fault has changed", got)
 	}
 }
@@ -148,17 +148,17 @@ func TestIncidentsAreBounded(t *testing.T) {
 	var h incident.History
 	for at := range 1000 {
 		name := second(at).String()
-		h.Observe(noon, []model.RootCause{failing(0, "web", name)}, nil)
+		h.Observe(noon, []inspect.RootCause{failing(0, "web", name)}, nil)
 	}
 	x := h.Open()[0]
 	for range 1000 {
-		x.Add(&incident.Record{Service: "db", Calls: incident.Calls{Wanted: 1}, Course: []incident.Point{{At: time.Second}}})
+		x.Add(&inspect.Incident{Service: "db", Calls: inspect.IncidentCalls{Wanted: 1}, Course: []inspect.IncidentPoint{{At: time.Second}}})
 	}
 	r := x.Record(nil)
 	if len(h.Open()) > 100 || len(r.Details) != incident.MaxDetails-1 || r.Details[0].Course != nil {
 		t.Errorf("%d incidents are open, and one has %d details", len(h.Open()), len(r.Details))
 	}
-	var sum incident.Calls
+	var sum inspect.IncidentCalls
 	for _, e := range incident.Endpoints(r) {
 		incident.AddCalls(&sum, &e.Calls)
 	}

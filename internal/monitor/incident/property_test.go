@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
@@ -23,7 +24,7 @@ func TestTrackerProperties(t *testing.T) {
 		now := start
 		read := []reading{{at: now}}
 		tracker := New(now, Counters{})
-		var records []*Record
+		var records []*inspect.Incident
 		s := Observation{Advice: &model.Advice{AdmitRatio: model.AdmitAll}, Breaker: "closed"}
 		few := rapid.Uint64Range(0, 20)
 		for range rapid.IntRange(1, 200).Draw(t, "ticks") {
@@ -85,32 +86,32 @@ func TestTrackerProperties(t *testing.T) {
 	})
 }
 
-func check(t *rapid.T, r *Record, from, till time.Time, was, is *Counters) {
+func check(t *rapid.T, r *inspect.Incident, from, till time.Time, was, is *Counters) {
 	if !r.Began.Equal(from) || !r.Ended.Equal(till) {
 		t.Errorf("from %v to %v, want from %v to %v", r.Began, r.Ended, from, till)
 	}
-	hold := model.Spared{OK: is.WouldSuppress.OK - was.WouldSuppress.OK, Failed: is.WouldSuppress.Failed - was.WouldSuppress.Failed}
-	refuse := model.Spared{OK: is.WouldRefuse.OK - was.WouldRefuse.OK, Failed: is.WouldRefuse.Failed - was.WouldRefuse.Failed}
+	hold := inspect.Spared{OK: is.WouldSuppress.OK - was.WouldSuppress.OK, Failed: is.WouldSuppress.Failed - was.WouldSuppress.Failed}
+	refuse := inspect.Spared{OK: is.WouldRefuse.OK - was.WouldRefuse.OK, Failed: is.WouldRefuse.Failed - was.WouldRefuse.Failed}
 	failed := is.FailSlow + is.FailFast - was.FailSlow - was.FailFast + hold.Failed + refuse.Failed
-	want := Calls{
+	want := inspect.IncidentCalls{
 		Wanted: is.Demand - was.Demand, Attempts: is.OK - was.OK + hold.OK + refuse.OK + failed, Failed: failed,
 		Retries: is.Retries - was.Retries + hold.OK + hold.Failed,
 		Refused: is.Refused - was.Refused + is.ByBreaker - was.ByBreaker, ByBreaker: is.ByBreaker - was.ByBreaker,
 		Held: is.Suppressed - was.Suppressed, Denied: is.Denied - was.Denied, Diverted: is.Diverted - was.Diverted,
 	}
-	if would := (Would{Refuse: refuse, Hold: hold, Divert: is.WouldDivert - was.WouldDivert}); r.Calls != want || r.Would != would {
+	if would := (inspect.ShadowCalls{Refuse: refuse, Hold: hold, Divert: is.WouldDivert - was.WouldDivert}); r.Calls != want || r.Would != would {
 		t.Errorf("got %+v and %+v, want %+v and %+v", r.Calls, r.Would, want, would)
 	}
 	lasted := till.Sub(from)
-	if r.Dimmed > lasted || r.BreakerOpen > lasted || r.Avoided > lasted || r.Recovery < 0 || r.Recovery > lasted {
-		t.Errorf("in %v dimmed for %v, open for %v, recovered in %v", lasted, r.Dimmed, r.BreakerOpen, r.Recovery)
+	if r.Throttled > lasted || r.BreakerOpen > lasted || r.Ejected > lasted || r.Recovery < 0 || r.Recovery > lasted {
+		t.Errorf("in %v dimmed for %v, open for %v, recovered in %v", lasted, r.Throttled, r.BreakerOpen, r.Recovery)
 	}
 	if len(r.Course) > maxPoints {
 		t.Errorf("%d points", len(r.Course))
 	}
 	at, attempts := time.Duration(0), 0.
 	for _, p := range r.Course {
-		if p.At <= at || p.Phi < 0 || p.Phi > 1 {
+		if p.At <= at || p.AdmitRatio < 0 || p.AdmitRatio > 1 {
 			t.Errorf("after %v: %+v", at, p)
 		}
 		attempts += p.Attempts * (p.At - at).Seconds()
@@ -128,7 +129,7 @@ func TestSplitProperties(t *testing.T) {
 		now := start
 		tracker := New(now, Counters{})
 		s := Observation{Advice: &model.Advice{AdmitRatio: model.AdmitAll}, Breaker: "closed"}
-		var records []*Record
+		var records []*inspect.Incident
 		for range rapid.IntRange(1, 200).Draw(t, "ticks") {
 			if rapid.IntRange(0, 5).Draw(t, "change") == 0 {
 				s.Shadow = rapid.Bool().Draw(t, "shadow")
@@ -144,7 +145,7 @@ func TestSplitProperties(t *testing.T) {
 		if r := tracker.Close(); r != nil {
 			records = append(records, r)
 		}
-		var sum Calls
+		var sum inspect.IncidentCalls
 		till := start
 		for _, r := range records {
 			if r.Began.Before(till) || !r.Ended.After(r.Began) {

@@ -1,9 +1,9 @@
 package incident
 
-import "github.com/murmuration-go/murmuration/internal/model"
+import "github.com/murmuration-go/murmuration/inspect"
 
 // AddCalls adds the counts of c to sum.
-func AddCalls(sum, c *Calls) {
+func AddCalls(sum, c *inspect.IncidentCalls) {
 	sum.Wanted += c.Wanted
 	sum.Attempts += c.Attempts
 	sum.Failed += c.Failed
@@ -17,7 +17,7 @@ func AddCalls(sum, c *Calls) {
 }
 
 // AddWould adds the counts of w to sum.
-func AddWould(sum, w *Would) {
+func AddWould(sum, w *inspect.ShadowCalls) {
 	sum.Refuse.OK += w.Refuse.OK
 	sum.Refuse.Failed += w.Refuse.Failed
 	sum.Hold.OK += w.Hold.OK
@@ -28,7 +28,7 @@ func AddWould(sum, w *Would) {
 	addClasses(&sum.ByClass, &w.ByClass)
 }
 
-func addClasses(sum, n *model.ClassCounts) {
+func addClasses(sum, n *inspect.ClassCounts) {
 	sum.CriticalPlus += n.CriticalPlus
 	sum.Critical += n.Critical
 	sum.SheddablePlus += n.SheddablePlus

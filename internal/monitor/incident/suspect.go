@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
 )
 
@@ -19,14 +19,14 @@ const (
 
 // Key identifies the culprit of a root cause.
 type Key struct {
-	kind                      model.CulpritKind
+	kind                      inspect.CulpritKind
 	service, endpoint, member string
 }
 
 // KeyOf returns the key of a root cause.
-func KeyOf(c *model.RootCause) Key {
+func KeyOf(c *inspect.RootCause) Key {
 	k := Key{kind: c.Kind, service: c.Service, endpoint: c.Endpoint, member: c.Member}
-	if c.Kind == model.CulpritNetworkPath && c.Member != "" {
+	if c.Kind == inspect.CulpritNetworkPath && c.Member != "" {
 		k.service = "" // One member can lose several services.
 	}
 	return k
@@ -34,8 +34,8 @@ func KeyOf(c *model.RootCause) Key {
 
 // suspect is the state of a root cause that is current, or lately was.
 type suspect struct {
-	latest model.RootCause // as last shown
-	total  model.RootCause // with all programs that it has affected
+	latest inspect.RootCause // as last shown
+	total  inspect.RootCause // with all programs that it has affected
 
 	current   time.Time // when it was last current
 	isCurrent bool
@@ -46,12 +46,12 @@ type suspect struct {
 	causeFrom, causeUntil time.Time // when the cause in latest was first and last reported
 }
 
-func newSuspect(now time.Time, c *model.RootCause) *suspect {
+func newSuspect(now time.Time, c *inspect.RootCause) *suspect {
 	return &suspect{latest: *c, appeared: now, causeFrom: now, causeUntil: now}
 }
 
 // observe takes the root cause as the members report it now, and returns it as it is to be shown.
-func (s *suspect) observe(now time.Time, took time.Duration, reported *model.RootCause) model.RootCause {
+func (s *suspect) observe(now time.Time, took time.Duration, reported *inspect.RootCause) inspect.RootCause {
 	c := *reported
 	if c.Since.Sub(s.latest.Since).Abs() <= maxStartCorrection {
 		c.Since = s.latest.Since
@@ -74,7 +74,7 @@ func (s *suspect) start() time.Time { return later(earlier(s.latest.Since, s.app
 
 // steadyCause returns the cause to show. Another one takes over only when it has lasted as long, since the
 // symptom of one fault changes as breakers and limits respond to it.
-func (s *suspect) steadyCause(now time.Time, reported model.Cause) model.Cause {
+func (s *suspect) steadyCause(now time.Time, reported inspect.Cause) inspect.Cause {
 	if reported == s.latest.Cause || reported == "" {
 		s.causeUntil = now
 		return s.latest.Cause

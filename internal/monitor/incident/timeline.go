@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
@@ -82,14 +83,14 @@ func halve(buckets []bucket) []bucket {
 }
 
 // points returns the time series up to the end of the incident.
-func (c *timeline) points() []Point {
-	all := make([]Point, 0, c.kept)
+func (c *timeline) points() []inspect.IncidentPoint {
+	all := make([]inspect.IncidentPoint, 0, c.kept)
 	at := time.Duration(0)
 	for _, p := range c.buckets[:c.kept] {
 		at += p.took
 		rate := func(n uint64) float64 { return roundSignificant(float64(n) / p.took.Seconds()) }
-		all = append(all, Point{
-			At: at.Round(time.Millisecond), Phi: roundSignificant(p.admitRatio / p.took.Seconds()),
+		all = append(all, inspect.IncidentPoint{
+			At: at.Round(time.Millisecond), AdmitRatio: roundSignificant(p.admitRatio / p.took.Seconds()),
 			Attempts: rate(p.attempts), Failed: rate(p.failed), Refused: rate(p.refused), Spared: rate(p.spared),
 		})
 	}

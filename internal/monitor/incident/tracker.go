@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // QuietPeriod is how long a root cause must be gone, or an endpoint unrestricted, before its record is
@@ -20,7 +20,7 @@ type Counters struct {
 	Denied   uint64  // retries that the budget denied
 	Borrowed float64 // tokens borrowed for the whole service
 
-	ServiceCalls model.CallCounts
+	ServiceCalls inspect.CallCounts
 }
 
 // Observation is a member's view of an endpoint at one moment.
@@ -34,9 +34,9 @@ type Observation struct {
 	Ejection         model.Avoidance
 	Counters
 
-	Status  model.EndpointStatus // what is in force in this process
-	Serving []string             // the healthy endpoints of the service that serve calls
-	Culprit model.Culprit        // of the service
+	Status  inspect.Endpoint // what is in force in this process
+	Serving []string         // the healthy endpoints of the service that serve calls
+	Culprit inspect.Culprit  // of the service
 }
 
 // Quiet reports whether the endpoint is unrestricted and no restriction has ever affected its
@@ -48,18 +48,18 @@ func (s *Observation) Quiet() bool {
 
 // restrictedBy returns whether the endpoint is restricted, and by whom. called is whether it was
 // recently called: an idle breaker stays half-open indefinitely, but restricts no calls.
-func (s *Observation) restrictedBy(called bool) (who model.Source, restricted bool) {
+func (s *Observation) restrictedBy(called bool) (who inspect.Source, restricted bool) {
 	switch a := s.Advice; {
-	case a.AdmitRatio < model.AdmitAll || a.Mode != coord.RetryAll || a.Outage.Down():
+	case a.AdmitRatio < model.AdmitAll || a.Mode != inspect.RetryAll || a.Outage.Down():
 		return a.Source, true
 	case a.RetriesOff != nil:
-		return model.SourceOperator, true
+		return inspect.SourceOperator, true
 	case s.Ejection.Share > 0:
 		return s.Ejection.Source, true
 	}
 	breakerRestricts := s.Breaker == "open" || s.Breaker == "half-open" && called
 	processRestricts := s.ThrottlesLocally || s.Bypassed || breakerRestricts
-	return model.SourceLocal, processRestricts
+	return inspect.SourceLocal, processRestricts
 }
 
 // Tracker produces the records of one endpoint, which are mostly the details of an incident.
@@ -75,20 +75,20 @@ type Tracker struct {
 
 // openIncident is an incident whose record has not been emitted yet.
 type openIncident struct {
-	record     Record
+	record     inspect.Incident
 	restricted bool // it has been restricted, and not only failing
 	lowest     model.Ratio
 	lowAt      time.Time // when the admit ratio was last near lowest
 	fullAt     time.Time // when it first returned to 1 after that; zero if it has not
-	override   *model.Override
-	onset      *model.Onset   // the source of record.Evidence; nil if that came from elsewhere
-	ejectedOn  model.Evidence // the evidence for the first ejection, if the cluster decided it
-	from       Counters       // the counters at the start
+	override   *inspect.Override
+	onset      *model.Onset     // the source of record.Evidence; nil if that came from elsewhere
+	ejectedOn  inspect.Evidence // the evidence for the first ejection, if the cluster decided it
+	from       Counters         // the counters at the start
 	timeline   timeline
 
 	causes   []causeTime
 	culprits []culpritTime
-	sources  [model.SourceOperator + 1]time.Duration // time for which each source restricted the endpoint
+	sources  [inspect.SourceOperator + 1]time.Duration // time for which each source restricted the endpoint
 
 	// liftedAt is when the last restriction was lifted, and till holds the counters at that time.
 	// liftedAt is zero while the endpoint is restricted.
@@ -114,7 +114,7 @@ func (t *Tracker) Skip(to time.Time) { t.at = to }
 
 // Tick ends an interval. If an incident is now over, Tick returns its record, in which the caller
 // must still fill in the member and the endpoint. Tick does nothing if no time has passed.
-func (t *Tracker) Tick(now time.Time, s *Observation) (over *Record) {
+func (t *Tracker) Tick(now time.Time, s *Observation) (over *inspect.Incident) {
 	took := now.Sub(t.at)
 	if took <= 0 {
 		return nil
@@ -130,7 +130,7 @@ func (t *Tracker) Tick(now time.Time, s *Observation) (over *Record) {
 		}
 	}
 	if affected && t.open == nil {
-		t.open = &openIncident{record: Record{Version: Version, Began: t.at, Shadow: s.Shadow}, lowest: model.AdmitAll, from: t.last}
+		t.open = &openIncident{record: inspect.Incident{Version: Version, Began: t.at, Shadow: s.Shadow}, lowest: model.AdmitAll, from: t.last}
 	}
 	if restricted && !t.open.restricted {
 		t.open.restricted = true
@@ -162,7 +162,7 @@ func (t *Tracker) Tick(now time.Time, s *Observation) (over *Record) {
 // split closes the open incident now and returns its record. It is used when shadow mode begins or
 // ends: what follows gets its own record, because the calls made in the two modes could not be
 // distinguished otherwise. The interval with the change belongs to the record in shadow mode.
-func (t *Tracker) split() *Record {
+func (t *Tracker) split() *inspect.Incident {
 	x := t.open
 	t.open = nil
 	if x.liftedAt.IsZero() {
@@ -173,7 +173,7 @@ func (t *Tracker) split() *Record {
 
 // Close ends the open incident and returns its record, with Cut set if the endpoint was still
 // restricted. It returns nil if there is no open incident, or if t is nil.
-func (t *Tracker) Close() *Record {
+func (t *Tracker) Close() *inspect.Incident {
 	if t == nil || t.open == nil {
 		return nil
 	}
@@ -183,7 +183,7 @@ func (t *Tracker) Close() *Record {
 
 // Conclude ends the open record because its incident is over, and returns it. It returns nil if there is
 // none, or if t is nil.
-func (t *Tracker) Conclude() *Record {
+func (t *Tracker) Conclude() *inspect.Incident {
 	if t == nil || t.open == nil {
 		return nil
 	}
@@ -195,16 +195,16 @@ func (t *Tracker) Conclude() *Record {
 const maxRemainder = 2 * time.Minute
 
 // IsRemainder reports whether a record has only the gradual end of a restriction whose incident has been concluded.
-func (t *Tracker) IsRemainder(r *Record) bool {
+func (t *Tracker) IsRemainder(r *inspect.Incident) bool {
 	if !r.Began.Equal(recordTime(t.concludedAt)) || r.Ended.Sub(r.Began) > maxRemainder {
 		return false
 	}
-	return r.Override == "" && r.Cause != model.CauseHealthCheck && r.Callers.Impact != model.ImpactFailing
+	return r.Override == "" && r.Cause != inspect.CauseHealthCheck && r.Callers.Impact != inspect.ImpactFailing
 }
 
 // Ongoing returns an interim record of the incident that is not over yet, or nil if there is none. It
 // does not change the Tracker, which may be nil.
-func (t *Tracker) Ongoing() *Record {
+func (t *Tracker) Ongoing() *inspect.Incident {
 	if t == nil || t.open == nil {
 		return nil
 	}
@@ -225,27 +225,27 @@ func (x *openIncident) lift(at time.Time, c *Counters) {
 }
 
 // observe records the observation at the end of an interval.
-func (x *openIncident) observe(was, now time.Time, who model.Source, s *Observation) {
+func (x *openIncident) observe(was, now time.Time, who inspect.Source, s *Observation) {
 	r := &x.record
 	a := s.Advice
 	took := now.Sub(was)
 	r.Retries = max(r.Retries, a.RetryMode())
 	x.noteStatus(took, s)
-	if who != model.SourceLocal && r.Decided.IsZero() {
+	if who != inspect.SourceLocal && r.Decided.IsZero() {
 		r.Decided = was
 	}
-	if a.InForce() && who != model.SourceOperator {
+	if a.InForce() && who != inspect.SourceOperator {
 		x.noteOnset(a)
 	}
 	if s.Breaker != "closed" {
 		r.BreakerOpen += took
 	}
 	if v := &s.Ejection; v.Share > 0 {
-		if r.Avoided == 0 {
+		if r.Ejected == 0 {
 			r.Fault = v.Fault
 			x.ejectedOn = v.Evidence
 		}
-		r.Avoided += took
+		r.Ejected += took
 	}
 	switch {
 	case a.Override != nil:
@@ -264,7 +264,7 @@ func (x *openIncident) observe(was, now time.Time, who model.Source, s *Observat
 		x.lowAt = now
 		x.fullAt = time.Time{}
 	}
-	r.Dimmed += took
+	r.Throttled += took
 }
 
 // nearLowest reports whether the admit ratio is close to its minimum so far. A tolerance is needed
@@ -277,19 +277,19 @@ func nearLowest(ratio, lowest model.Ratio) bool {
 // noteOnset records the evidence for the first restriction, which may still be updated.
 func (x *openIncident) noteOnset(a *model.Advice) {
 	r := &x.record
-	first := x.onset == nil && r.Evidence == (model.Evidence{})
+	first := x.onset == nil && r.Evidence == (inspect.Evidence{})
 	sameOnset := x.onset != nil && a.Onset != nil && x.onset.At == a.Onset.At
 	switch {
 	case first && a.Onset != nil, sameOnset:
 		x.onset = a.Onset
 		r.Evidence = a.Onset.Evidence
-	case r.Evidence == (model.Evidence{}):
+	case r.Evidence == (inspect.Evidence{}):
 		r.Evidence = a.Evidence
 	}
 }
 
 // end completes the record.
-func (x *openIncident) end() *Record {
+func (x *openIncident) end() *inspect.Incident {
 	const unit = time.Millisecond
 	r := x.record // a copy, because x is much larger
 	from, till := &x.from, &x.till
@@ -303,41 +303,41 @@ func (x *openIncident) end() *Record {
 	if x.override != nil {
 		r.Override = x.override.String()
 	}
-	r.LowestPhi = roundSignificant(x.lowest.Float())
+	r.LowestAdmitRatio = roundSignificant(x.lowest.Float())
 	if !x.lowAt.IsZero() && !x.fullAt.IsZero() {
 		r.Recovery = x.fullAt.Sub(x.lowAt).Round(unit)
 	}
-	if r.Dimmed == 0 && x.ejectedOn != (model.Evidence{}) { // the few attempts at an ejected endpoint are poor evidence
+	if r.Throttled == 0 && x.ejectedOn != (inspect.Evidence{}) { // the few attempts at an ejected endpoint are poor evidence
 		r.Evidence = x.ejectedOn
 	}
-	r.Dimmed = r.Dimmed.Round(unit)
+	r.Throttled = r.Throttled.Round(unit)
 	r.BreakerOpen = r.BreakerOpen.Round(unit)
-	r.Avoided = r.Avoided.Round(unit)
+	r.Ejected = r.Ejected.Round(unit)
 	p := bucketOf(0, 0, from, till)
-	r.Calls = Calls{
+	r.Calls = inspect.IncidentCalls{
 		Wanted: till.Demand - from.Demand, Attempts: p.attempts, Failed: p.failed,
 		Retries: till.Retries - from.Retries + total(till.WouldSuppress) - total(from.WouldSuppress),
 		Refused: p.refused, ByBreaker: till.ByBreaker - from.ByBreaker,
 		Held: till.Suppressed - from.Suppressed, Denied: till.Denied - from.Denied, Diverted: till.Diverted - from.Diverted,
-		ByClass: till.ByClass.Since(from.ByClass, till.Refused-from.Refused),
+		ByClass: model.ClassCountsSince(till.ByClass, from.ByClass, till.Refused-from.Refused),
 	}
-	r.Would = Would{
+	r.Would = inspect.ShadowCalls{
 		Refuse: since(till.WouldRefuse, from.WouldRefuse), Hold: since(till.WouldSuppress, from.WouldSuppress),
 		Divert:  till.WouldDivert - from.WouldDivert,
-		Miss:    model.Missed{Sent: till.WouldMiss.Sent - from.WouldMiss.Sent, Lost: till.WouldMiss.Lost - from.WouldMiss.Lost},
-		ByClass: till.WouldByClass.Since(from.WouldByClass, total(till.WouldRefuse)-total(from.WouldRefuse)),
+		Miss:    inspect.Missed{Sent: till.WouldMiss.Sent - from.WouldMiss.Sent, Lost: till.WouldMiss.Lost - from.WouldMiss.Lost},
+		ByClass: model.ClassCountsSince(till.WouldByClass, from.WouldByClass, total(till.WouldRefuse)-total(from.WouldRefuse)),
 	}
-	r.Shadow = r.Shadow || r.Would != Would{} // shadow mode may have begun and ended between two ticks
+	r.Shadow = r.Shadow || r.Would != inspect.ShadowCalls{} // shadow mode may have begun and ended between two ticks
 	r.Borrowed = math.Round(100*(till.Borrowed-from.Borrowed)) / 100
 	r.Course = x.timeline.points()
 	x.conclude(&r, till.ServiceCalls.Since(from.ServiceCalls))
 	return &r
 }
 
-func total(s model.Spared) uint64 { return s.OK + s.Failed }
+func total(s inspect.Spared) uint64 { return s.OK + s.Failed }
 
-func since(now, was model.Spared) model.Spared {
-	return model.Spared{OK: now.OK - was.OK, Failed: now.Failed - was.Failed}
+func since(now, was inspect.Spared) inspect.Spared {
+	return inspect.Spared{OK: now.OK - was.OK, Failed: now.Failed - was.Failed}
 }
 
 // roundSignificant rounds x to three significant digits, to keep records short.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 const tick = 250 * time.Millisecond
@@ -24,7 +24,7 @@ type stage struct {
 	Tracker
 	now  time.Time
 	seen Observation
-	over []*Record
+	over []*inspect.Incident
 }
 
 func newStage() *stage {
@@ -50,27 +50,27 @@ func dimmed(c *Counters) { c.Refused += 9; c.FailSlow++; c.Suppressed++ }
 
 var (
 	full    = model.Advice{AdmitRatio: model.AdmitAll}
-	tenth   = model.Advice{AdmitRatio: model.RatioOf(.1), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "a", Failures: 41}}
-	half    = model.Advice{AdmitRatio: model.RatioOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "b"}}
-	noLoans = model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio, Source: model.SourceCluster}
+	tenth   = model.Advice{AdmitRatio: model.RatioOf(.1), Mode: inspect.RetryNone, Source: inspect.SourceCluster, Evidence: inspect.Evidence{Aggregator: "a", Failures: 41}}
+	half    = model.Advice{AdmitRatio: model.RatioOf(.5), Mode: inspect.RetryNone, Source: inspect.SourceCluster, Evidence: inspect.Evidence{Aggregator: "b"}}
+	noLoans = model.Advice{AdmitRatio: model.AdmitAll, Mode: inspect.RetryRatio, Source: inspect.SourceCluster}
 )
 
 // TestRecord plays one incident each, and checks the record that it leaves.
 func TestRecord(t *testing.T) {
-	order := &model.Override{Kind: model.ForceOpen, Author: "ann", Reason: "deploy"}
+	order := &inspect.Override{Kind: inspect.ForceOpen, Author: "ann", Reason: "deploy"}
 	for name, c := range map[string]struct {
 		play func(*stage)
-		want Record // The test sets Began and Decided, after 10 healthy seconds.
+		want inspect.Incident // The test sets Began and Decided, after 10 healthy seconds.
 	}{
 		"dimmed, and brought back in steps": {func(s *stage) {
 			s.play(time.Second, tenth, dimmed)
 			s.play(time.Second, half, dimmed)
 			s.play(time.Second, noLoans, well)
-		}, Record{
+		}, inspect.Incident{
 			Ended: start.Add(13250 * time.Millisecond), Decided: start.Add(10 * time.Second),
-			FoundBy: model.SourceCluster, Evidence: tenth.Evidence,
-			LowestPhi: .1, Dimmed: 2 * time.Second, Recovery: 1250 * time.Millisecond, Retries: coord.RetryNone,
-			Calls: Calls{Wanted: 130, Attempts: 58, Failed: 8, Refused: 72, Held: 8},
+			FoundBy: inspect.SourceCluster, Evidence: tenth.Evidence,
+			LowestAdmitRatio: .1, Throttled: 2 * time.Second, Recovery: 1250 * time.Millisecond, Retries: inspect.RetryNone,
+			Calls: inspect.IncidentCalls{Wanted: 130, Attempts: 58, Failed: 8, Refused: 72, Held: 8},
 		}},
 		"only probes, which are a little more at last": {func(s *stage) {
 			more := tenth
@@ -78,38 +78,38 @@ func TestRecord(t *testing.T) {
 			s.play(time.Second, tenth, dimmed)
 			s.play(time.Minute, more, dimmed)
 			s.play(time.Second, half, dimmed)
-		}, Record{
+		}, inspect.Incident{
 			Ended: start.Add(72250 * time.Millisecond), Decided: start.Add(10 * time.Second),
-			FoundBy: model.SourceCluster, Evidence: tenth.Evidence,
-			LowestPhi: .1, Dimmed: 62 * time.Second, Recovery: 1250 * time.Millisecond, Retries: coord.RetryNone,
-			Calls: Calls{Wanted: 2490, Attempts: 258, Failed: 248, Refused: 2232, Held: 248},
+			FoundBy: inspect.SourceCluster, Evidence: tenth.Evidence,
+			LowestAdmitRatio: .1, Throttled: 62 * time.Second, Recovery: 1250 * time.Millisecond, Retries: inspect.RetryNone,
+			Calls: inspect.IncidentCalls{Wanted: 2490, Attempts: 258, Failed: 248, Refused: 2232, Held: 248},
 		}},
 		"only retries are limited": {func(s *stage) {
 			s.play(time.Second, noLoans, well)
-		}, Record{
-			Ended: start.Add(11250 * time.Millisecond), Decided: start.Add(10 * time.Second), FoundBy: model.SourceCluster,
-			LowestPhi: 1, Retries: coord.RetryRatio, Calls: Calls{Wanted: 50, Attempts: 50},
+		}, inspect.Incident{
+			Ended: start.Add(11250 * time.Millisecond), Decided: start.Add(10 * time.Second), FoundBy: inspect.SourceCluster,
+			LowestAdmitRatio: 1, Retries: inspect.RetryRatio, Calls: inspect.IncidentCalls{Wanted: 50, Attempts: 50},
 		}},
 		"a relapse within ten seconds": {func(s *stage) {
 			s.play(time.Second, tenth, dimmed)
 			s.play(9*time.Second, full, well)
 			s.play(time.Second, half, dimmed)
-		}, Record{
+		}, inspect.Incident{
 			Ended: start.Add(21250 * time.Millisecond), Decided: start.Add(10 * time.Second),
-			FoundBy: model.SourceCluster, Evidence: tenth.Evidence,
-			LowestPhi: .1, Dimmed: 2 * time.Second, Recovery: tick, Retries: coord.RetryNone,
-			Calls: Calls{Wanted: 450, Attempts: 378, Failed: 8, Refused: 72, Held: 8},
+			FoundBy: inspect.SourceCluster, Evidence: tenth.Evidence,
+			LowestAdmitRatio: .1, Throttled: 2 * time.Second, Recovery: tick, Retries: inspect.RetryNone,
+			Calls: inspect.IncidentCalls{Wanted: 450, Attempts: 378, Failed: 8, Refused: 72, Held: 8},
 		}},
 		"the own breaker is first, and then the cluster": {func(s *stage) {
 			s.seen.Breaker = "open"
 			s.play(time.Second, full, func(c *Counters) { c.ByBreaker += 10 })
 			s.seen.Breaker = "closed"
 			s.play(time.Second, tenth, dimmed)
-		}, Record{
+		}, inspect.Incident{
 			Ended: start.Add(12250 * time.Millisecond), Decided: start.Add(11 * time.Second),
-			FoundBy: model.SourceLocal, Evidence: tenth.Evidence, BreakerOpen: time.Second,
-			LowestPhi: .1, Dimmed: time.Second, Recovery: tick, Retries: coord.RetryNone,
-			Calls: Calls{Wanted: 90, Attempts: 14, Failed: 4, Refused: 76, ByBreaker: 40, Held: 4},
+			FoundBy: inspect.SourceLocal, Evidence: tenth.Evidence, BreakerOpen: time.Second,
+			LowestAdmitRatio: .1, Throttled: time.Second, Recovery: tick, Retries: inspect.RetryNone,
+			Calls: inspect.IncidentCalls{Wanted: 90, Attempts: 14, Failed: 4, Refused: 76, ByBreaker: 40, Held: 4},
 		}},
 		"calls of all classes": {func(s *stage) {
 			s.play(time.Second, half, func(c *Counters) {
@@ -117,18 +117,18 @@ func TestRecord(t *testing.T) {
 				c.Refused += 5
 				c.ByClass.Sheddable += 4
 			})
-		}, Record{
+		}, inspect.Incident{
 			Ended: start.Add(11250 * time.Millisecond), Decided: start.Add(10 * time.Second),
-			FoundBy: model.SourceCluster, Evidence: half.Evidence,
-			LowestPhi: .5, Dimmed: time.Second, Recovery: tick, Retries: coord.RetryNone,
-			Calls: Calls{Wanted: 50, Attempts: 30, Refused: 20, ByClass: model.ClassCounts{Critical: 4, Sheddable: 16}},
+			FoundBy: inspect.SourceCluster, Evidence: half.Evidence,
+			LowestAdmitRatio: .5, Throttled: time.Second, Recovery: tick, Retries: inspect.RetryNone,
+			Calls: inspect.IncidentCalls{Wanted: 50, Attempts: 30, Refused: 20, ByClass: inspect.ClassCounts{Critical: 4, Sheddable: 16}},
 		}},
 		"an operator": {func(s *stage) {
-			s.play(time.Second, model.Advice{Source: model.SourceOperator, Override: order}, func(c *Counters) { c.Refused += 10 })
-		}, Record{
-			Ended: start.Add(11250 * time.Millisecond), Decided: start.Add(10 * time.Second), FoundBy: model.SourceOperator,
-			Override: order.String(), Dimmed: time.Second, Recovery: tick,
-			Calls: Calls{Wanted: 50, Attempts: 10, Refused: 40},
+			s.play(time.Second, model.Advice{Source: inspect.SourceOperator, Override: order}, func(c *Counters) { c.Refused += 10 })
+		}, inspect.Incident{
+			Ended: start.Add(11250 * time.Millisecond), Decided: start.Add(10 * time.Second), FoundBy: inspect.SourceOperator,
+			Override: order.String(), Throttled: time.Second, Recovery: tick,
+			Calls: inspect.IncidentCalls{Wanted: 50, Attempts: 10, Refused: 40},
 		}},
 		"in shadow mode": {func(s *stage) {
 			s.seen.Shadow = true
@@ -140,20 +140,20 @@ func TestRecord(t *testing.T) {
 				c.WouldDivert++
 				c.Borrowed += .5
 			})
-		}, Record{
+		}, inspect.Incident{
 			Ended: start.Add(11250 * time.Millisecond), Decided: start.Add(10 * time.Second), Shadow: true,
-			FoundBy: model.SourceCluster, Evidence: tenth.Evidence,
-			LowestPhi: .1, Dimmed: time.Second, Recovery: tick, Retries: coord.RetryNone, Borrowed: 2,
-			Calls: Calls{Wanted: 50, Attempts: 58, Failed: 32, Retries: 8},
-			Would: Would{Refuse: model.Spared{OK: 12, Failed: 24}, Hold: model.Spared{Failed: 8}, Divert: 4},
+			FoundBy: inspect.SourceCluster, Evidence: tenth.Evidence,
+			LowestAdmitRatio: .1, Throttled: time.Second, Recovery: tick, Retries: inspect.RetryNone, Borrowed: 2,
+			Calls: inspect.IncidentCalls{Wanted: 50, Attempts: 58, Failed: 32, Retries: 8},
+			Would: inspect.ShadowCalls{Refuse: inspect.Spared{OK: 12, Failed: 24}, Hold: inspect.Spared{Failed: 8}, Divert: 4},
 		}},
 		"in shadow mode between two ticks": {func(s *stage) {
 			s.play(tick, tenth, func(c *Counters) { c.WouldRefuse.OK++; c.OK += 9 })
-		}, Record{
+		}, inspect.Incident{
 			Ended: start.Add(10500 * time.Millisecond), Decided: start.Add(10 * time.Second), Shadow: true,
-			FoundBy: model.SourceCluster, Evidence: tenth.Evidence,
-			LowestPhi: .1, Dimmed: tick, Recovery: tick, Retries: coord.RetryNone,
-			Calls: Calls{Wanted: 20, Attempts: 20}, Would: Would{Refuse: model.Spared{OK: 1}},
+			FoundBy: inspect.SourceCluster, Evidence: tenth.Evidence,
+			LowestAdmitRatio: .1, Throttled: tick, Recovery: tick, Retries: inspect.RetryNone,
+			Calls: inspect.IncidentCalls{Wanted: 20, Attempts: 20}, Would: inspect.ShadowCalls{Refuse: inspect.Spared{OK: 1}},
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -192,14 +192,14 @@ func TestLongIncident(t *testing.T) {
 		t.Fatalf("%d records", len(s.over))
 	}
 	r := s.over[0]
-	if r.Dimmed != 24*time.Hour || r.Calls.Wanted != 24*3600*40+10 || len(r.Course) < maxPoints/2 || len(r.Course) > maxPoints {
-		t.Errorf("dimmed for %v, %d points, %+v", r.Dimmed, len(r.Course), r.Calls)
+	if r.Throttled != 24*time.Hour || r.Calls.Wanted != 24*3600*40+10 || len(r.Course) < maxPoints/2 || len(r.Course) > maxPoints {
+		t.Errorf("dimmed for %v, %d points, %+v", r.Throttled, len(r.Course), r.Calls)
 	}
 	for _, p := range r.Course {
 		switch {
-		case p.At <= 12*time.Hour && (p.Phi != .1 || p.Attempts != 4 || p.Failed != 4 || p.Refused != 36):
+		case p.At <= 12*time.Hour && (p.AdmitRatio != .1 || p.Attempts != 4 || p.Failed != 4 || p.Refused != 36):
 			t.Errorf("in the first half: %+v", p)
-		case p.At >= 13*time.Hour && p.At < 24*time.Hour && (p.Phi != .5 || p.Attempts != 40 || p.Failed != 40 || p.Refused != 0):
+		case p.At >= 13*time.Hour && p.At < 24*time.Hour && (p.AdmitRatio != .5 || p.Attempts != 40 || p.Failed != 40 || p.Refused != 0):
 			t.Errorf("in the second half: %+v", p)
 		}
 	}
@@ -289,8 +289,8 @@ func TestLogLine(t *testing.T) {
 	r.ID, r.Member, r.Zone, r.Service, r.Endpoint = "m/1", "m", "z", "payments", "eu"
 	r.Shadow, r.Would.Hold.OK = true, 3
 	var line bytes.Buffer
-	slog.New(slog.NewJSONHandler(&line, nil)).LogAttrs(t.Context(), slog.LevelInfo, "over", r.Attrs()...)
-	var got Record
+	slog.New(slog.NewJSONHandler(&line, nil)).LogAttrs(t.Context(), slog.LevelInfo, "over", Attrs(r)...)
+	var got inspect.Incident
 	if err := json.Unmarshal(line.Bytes(), &got); err != nil {
 		t.Fatal(err)
 	}
@@ -300,7 +300,7 @@ func TestLogLine(t *testing.T) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
 	line.Reset()
-	slog.New(slog.NewTextHandler(&line, nil)).LogAttrs(t.Context(), slog.LevelInfo, "over", r.Attrs()...)
+	slog.New(slog.NewTextHandler(&line, nil)).LogAttrs(t.Context(), slog.LevelInfo, "over", Attrs(r)...)
 	for _, part := range []string{" service=payments endpoint=eu ", " found_by=cluster ", " evidence.steward=a ", " dimmed=1s ", " calls.refused=36 "} {
 		if !strings.Contains(line.String(), part) {
 			t.Errorf("no%sin %s", part, line.String())

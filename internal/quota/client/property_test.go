@@ -42,7 +42,7 @@ func TestEqualShare(t *testing.T) {
 		t.Errorf("%v a second by %v, want 10 by its part", s.Level, s.By)
 	}
 	m.Apply(0, "y", quota.Allocation{Level: 70})
-	if s := m.Explain(0); s.Level != 70 || s.By != limits.ByStewards {
+	if s := m.Explain(0); s.Level != 70 || s.By != limits.ByAggregators {
 		t.Errorf("%v a second by %v, want 70 by stewards", s.Level, s.By)
 	}
 	if s := m.Explain(quota.Lease); s.Level != 10 {

@@ -22,10 +22,10 @@ func (m *Member) Explain(now time.Duration) limits.State {
 	}
 	var allocated bool
 	if s.Level, allocated = m.allowed(now); allocated {
-		s.By = limits.ByStewards
+		s.By = limits.ByAggregators
 	} else if m.live+m.missing > 1 {
 		s.By = limits.ByPart
-		limits.SetOutage(&s, m.outage(now))
+		s.Outage = m.outage(now)
 	}
 	s.Paused = max(m.pause.until-now, 0)
 	s.FleetWanted = s.Wanted

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
 // receipt is a context that tells the next transport in a stack which limiters have admitted a
@@ -15,7 +15,7 @@ import (
 type receipt struct {
 	context.Context //nolint:containedctx // it is a context itself
 	request         http.Request
-	paid            []*limits.Limiter
+	paid            []*quota.Limiter
 	used            atomic.Bool
 }
 
@@ -44,13 +44,13 @@ func (r *receipt) redeem(req *http.Request) bool {
 
 // withReceipt returns a receipt for the limiters with a copy of req, and those of them that have yet
 // to admit it.
-func withReceipt(req *http.Request, limiters []*limits.Limiter) (_ *receipt, due []*limits.Limiter) {
+func withReceipt(req *http.Request, limiters []*quota.Limiter) (_ *receipt, due []*quota.Limiter) {
 	next := &receipt{Context: req.Context(), paid: limiters}
 	due = limiters
 	if r, ok := req.Context().Value(receiptKey{}).(*receipt); ok {
 		redeemed := r.redeem(req)
 		if redeemed {
-			due = slices.DeleteFunc(slices.Clone(limiters), func(l *limits.Limiter) bool { return slices.Contains(r.paid, l) })
+			due = slices.DeleteFunc(slices.Clone(limiters), func(l *quota.Limiter) bool { return slices.Contains(r.paid, l) })
 			next.paid = slices.Concat(r.paid, due)
 		}
 	}

@@ -5,11 +5,11 @@ import (
 	"net/http"
 
 	"github.com/murmuration-go/murmuration/internal/base/httpstack"
-	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/internal/quota/acquire"
 )
 
 // Report passes a response with the given status to a ticket, which may replace its body.
-func Report(ticket limits.Ticket, status int, resp *http.Response) {
+func Report(ticket acquire.Ticket, status int, resp *http.Response) {
 	ticket.AnsweredHTTP(status, resp.Header, &resp.Body, resp.ContentLength)
 	if p, ok := resp.Body.(peeker); ok && p.Peeking() {
 		resp.Body = stalledBody{p, resp}

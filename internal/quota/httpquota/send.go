@@ -8,11 +8,12 @@ import (
 	"slices"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/internal/quota/acquire"
+	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
 // Send sends a request with base once the limiters have admitted it, and reports the response to them.
-func Send(base http.RoundTripper, req *http.Request, limiters []*limits.Limiter) (*http.Response, error) {
+func Send(base http.RoundTripper, req *http.Request, limiters []*quota.Limiter) (*http.Response, error) {
 	if len(limiters) == 0 {
 		return base.RoundTrip(req)
 	}
@@ -50,20 +51,15 @@ func Send(base http.RoundTripper, req *http.Request, limiters []*limits.Limiter)
 	return resp, nil
 }
 
-// coster is implemented by the value behind a quota.Limiter.
-type coster interface {
-	SameCost(a, b context.Context) bool
-}
-
-// begin is like limits.Begin, but leaves the waiting to an enclosing group, if there is one.
-func begin(ctx context.Context, limiters []*limits.Limiter) (limits.Ticket, error) {
-	if b, ok := ctx.Value(limits.AcquirerKey{}).(limits.Acquirer); ok {
+// begin is like acquire.Begin, but leaves the waiting to an enclosing group, if there is one.
+func begin(ctx context.Context, limiters []*quota.Limiter) (acquire.Ticket, error) {
+	if b, ok := ctx.Value(acquire.AcquirerKey{}).(acquire.Acquirer); ok {
 		ticket, err := b.Begin(ctx, limiters, sameCost)
 		if ticket != nil || err != nil {
 			return ticket, err
 		}
 	}
-	_, ticket, err := limits.Begin(ctx, limiters)
+	_, ticket, err := acquire.Begin(ctx, limiters)
 	return ticket, err
 }
 
@@ -98,6 +94,6 @@ func (b *body) Close() error {
 }
 
 // sameCost reports whether calls with two contexts have the same expected cost in all quotas.
-func sameCost(a, b context.Context, all []*limits.Limiter) bool {
-	return !slices.ContainsFunc(all, func(l *limits.Limiter) bool { return l != nil && !limits.Impl(l).(coster).SameCost(a, b) })
+func sameCost(a, b context.Context, all []*quota.Limiter) bool {
+	return !slices.ContainsFunc(all, func(l *quota.Limiter) bool { return l != nil && l.Expected(a) != l.Expected(b) })
 }

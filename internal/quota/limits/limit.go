@@ -1,3 +1,5 @@
+// Package limits defines the values that the implementation of quotas shares with the cluster and the console: a
+// limit, its state and a provider's status. Package retry/quota converts them to its public types.
 package limits
 
 import (

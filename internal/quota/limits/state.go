@@ -22,16 +22,16 @@ type By uint8
 
 // The values of By.
 const (
-	ByItself   By = iota // the member is standalone, and has the whole limit
-	ByStewards           // two aggregators agree on its level
-	ByPart               // it has no allocation, and uses an equal share of the limit
+	ByItself      By = iota // the member is standalone, and has the whole limit
+	ByAggregators           // two aggregators agree on its level
+	ByPart                  // it has no allocation, and uses an equal share of the limit
 )
 
 func (b By) String() string {
 	switch b {
 	case ByItself:
 		return "itself"
-	case ByStewards:
+	case ByAggregators:
 		return "stewards"
 	case ByPart:
 		return "part"
@@ -65,7 +65,7 @@ type State struct {
 	Others      float64 // estimated usage per second by clients outside the cluster
 	FleetWanted float64 // the demand per second of all members
 
-	outage Outage // only selects the text for ByPart
+	Outage Outage // only selects the text for ByPart
 }
 
 // Outage describes the aggregators' failure to respond to a member.
@@ -77,10 +77,6 @@ const (
 	OneResponds                // an allocation needs two
 	NoneResponds               // the responses of all are overdue
 )
-
-// SetOutage records why a member has no allocation. It is not a method, because the methods and
-// exported fields of State are public.
-func SetOutage(s *State, o Outage) { s.outage = o }
 
 // Needed returns the limit per second that would cover all demand.
 func (s *State) Needed() float64 { return s.FleetWanted + s.Others }

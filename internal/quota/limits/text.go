@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // String describes the whole state in one line.
@@ -20,7 +20,7 @@ func (s State) String() string {
 		fmt.Fprintf(&b, "; other clients of the account use %s", formatRate(s.Others))
 	}
 	if s.Paused > 0 {
-		fmt.Fprintf(&b, "; the provider accepts no calls for %s", clock.Format(s.Paused))
+		fmt.Fprintf(&b, "; the provider accepts no calls for %s", inspect.FormatDuration(s.Paused))
 	}
 	if s.Needed() > s.Rate && s.Rate > 0 {
 		fmt.Fprintf(&b, "; total demand is %s", formatRate(s.Needed()))
@@ -56,7 +56,7 @@ func (s State) decided() string {
 	switch {
 	case s.Live+s.Missing <= 1:
 		return ""
-	case s.By == ByStewards:
+	case s.By == ByAggregators:
 		return fmt.Sprintf(" (allocated by the aggregators of %d members)", s.Live)
 	}
 	return fmt.Sprintf(" (an equal share among %d members, %s)", s.Live+s.Missing, s.whyEqualShare())
@@ -65,9 +65,9 @@ func (s State) decided() string {
 // whyEqualShare explains why the member has no allocation.
 func (s State) whyEqualShare() string {
 	switch {
-	case s.Live < 2, s.outage == NoneResponds:
+	case s.Live < 2, s.Outage == NoneResponds:
 		return "because no aggregators respond"
-	case s.outage == OneResponds:
+	case s.Outage == OneResponds:
 		return "because only one aggregator responds"
 	}
 	return "until its next allocation"

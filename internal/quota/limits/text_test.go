@@ -17,7 +17,7 @@ func TestStateInWords(t *testing.T) {
 			"api: the limit is 10 per second; this process uses 3 per second, which covers its demand; used so far 0, rejected by the provider 0, waited 0, not sent 0",
 		},
 		{
-			limits.State{Rate: .5, Level: .1, By: limits.ByStewards, Live: 7, Wanted: .2, FleetWanted: 2, Others: .001, Sums: limits.Sums{Used: 12, Refused: 1}},
+			limits.State{Rate: .5, Level: .1, By: limits.ByAggregators, Live: 7, Wanted: .2, FleetWanted: 2, Others: .001, Sums: limits.Sums{Used: 12, Refused: 1}},
 			"the limit is 30 per minute; this process may use 6 per minute (allocated by the aggregators of 7 members), and wants 12 per minute; other clients of the account use 3.6 per hour; " +
 				"total demand is 2 per second; used so far 12, rejected by the provider 1, waited 0, not sent 0",
 		},

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/quota"
 	"github.com/murmuration-go/murmuration/internal/quota/retryshare"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
@@ -102,7 +102,7 @@ func TestMemberSpendsWhatOthersEarn(t *testing.T) {
 	f, paid := newFleet(members, budget.Rules{Ratio: 0.1, BaseRate: -1}), 0
 	for range ticks {
 		for _, a := range f.accounts {
-			a.FirstAttempt(f.now, coord.RetryAll)
+			a.FirstAttempt(f.now, inspect.RetryAll)
 		}
 		paid += f.retries(0, 5)
 		f.tick()

@@ -24,6 +24,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
@@ -234,12 +235,12 @@ func orDefault(v, def float64) float64 {
 // FirstAttempt adds the tokens that a first attempt earns. mode is the retry mode of its endpoint.
 // Under RetryNone it earns nothing, because tokens that were saved up and then spent together would
 // overload the endpoint again.
-func (b *Budget) FirstAttempt(now time.Duration, mode coord.Mode) {
+func (b *Budget) FirstAttempt(now time.Duration, mode inspect.RetryMode) {
 	if b.FirstAttemptFast(mode) {
 		return
 	}
 	b.applyAdvice(now, mode)
-	if mode != coord.RetryNone {
+	if mode != inspect.RetryNone {
 		b.bucket.Earn(b.rules.Load().ratio, b.limit())
 	}
 }
@@ -247,7 +248,7 @@ func (b *Budget) FirstAttempt(now time.Duration, mode coord.Mode) {
 // NestedFirstAttempt replaces FirstAttempt for a call that is made within another call's retry. To
 // the endpoint, this first attempt is a retry too. It therefore earns nothing and costs a token, so
 // that both loops together send no more retries than one may.
-func (b *Budget) NestedFirstAttempt(now time.Duration, mode coord.Mode) {
+func (b *Budget) NestedFirstAttempt(now time.Duration, mode inspect.RetryMode) {
 	b.applyAdvice(now, mode)
 	b.bucket.Charge(One)
 }
@@ -275,7 +276,7 @@ func (b *Budget) Success(afterTimeout bool) {
 	if r.success == 0 {
 		return
 	}
-	if limit := r.size() + Tokens(b.surplus.Load()); !b.bucket.holds(limit) && b.shared.Mode() != coord.RetryNone {
+	if limit := r.size() + Tokens(b.surplus.Load()); !b.bucket.holds(limit) && b.shared.Mode() != inspect.RetryNone {
 		b.bucket.Earn(r.success, limit)
 	}
 }
@@ -292,7 +293,7 @@ func (b *Budget) Hard() bool { return b.rules.Load().hard }
 
 // Ratio returns what the next first attempt earns. It is 0 while retries are off.
 func (b *Budget) Ratio() Tokens {
-	if b.shared.Mode() == coord.RetryNone {
+	if b.shared.Mode() == inspect.RetryNone {
 		return 0
 	}
 	return b.rules.Load().ratio
@@ -301,8 +302,8 @@ func (b *Budget) Ratio() Tokens {
 // FirstAttemptFast is the fast path of FirstAttempt. It needs no clock reading, which would be a
 // tenth of the cost of a healthy call. If there is new advice to apply first, it does nothing and
 // returns false, and the caller must use FirstAttempt.
-func (b *Budget) FirstAttemptFast(mode coord.Mode) bool {
-	if mode == coord.RetryNone || b.shared.Burns() != b.bucket.Drains() {
+func (b *Budget) FirstAttemptFast(mode inspect.RetryMode) bool {
+	if mode == inspect.RetryNone || b.shared.Burns() != b.bucket.Drains() {
 		return false
 	}
 	if r := b.rules.Load(); r.burst > 0 && b.bucket.holds(r.burst+Tokens(b.surplus.Load())) {
@@ -316,7 +317,7 @@ func (b *Budget) FirstAttemptFast(mode coord.Mode) bool {
 
 // Retry describes a retry that needs a token.
 type Retry struct {
-	Mode coord.Mode // retry mode of its endpoint
+	Mode inspect.RetryMode // retry mode of its endpoint
 	// Nested means that the call is itself part of a retry. This retry then costs twice as much,
 	// because only one of the two loops should retry.
 	Nested bool
@@ -366,7 +367,7 @@ const (
 // uniform in [0, 1) (see Bucket.Take).
 func (b *Budget) Take(now time.Duration, w Retry, random float64) (t Token, ok bool) {
 	b.applyAdvice(now, w.Mode)
-	if w.Mode == coord.RetryNone {
+	if w.Mode == inspect.RetryNone {
 		return Token{}, false
 	}
 	b.bucket.Refill(now, b.baseRate(now, w.Mode), b.limit())
@@ -408,7 +409,7 @@ func (b *Budget) Refund(t Token) {
 // Tokens returns the balance, without the base rate since the last Take. It is at most the burst,
 // and at least -1, which is a debt.
 func (b *Budget) Tokens(now time.Duration) float64 {
-	b.applyAdvice(now, coord.RetryAll)
+	b.applyAdvice(now, inspect.RetryAll)
 	if b.Pooled() { // the rest is about to be lent
 		return min(b.bucket.Balance(), b.size()).Float()
 	}
@@ -423,9 +424,9 @@ func (b *Budget) Totals() Totals { return b.bucket.Totals() }
 
 // applyAdvice drains the bucket if a new verdict demands that. The base rate for the time before is
 // then lost too, as it is while retries are off.
-func (b *Budget) applyAdvice(now time.Duration, mode coord.Mode) {
+func (b *Budget) applyAdvice(now time.Duration, mode inspect.RetryMode) {
 	burned, ok := b.bucket.Drain(b.shared.Burns(), min(b.Reserve(), b.size()))
-	if ok || mode == coord.RetryNone {
+	if ok || mode == inspect.RetryNone {
 		b.bucket.Refill(now, 0, b.limit())
 	}
 	if h := b.hooks.Load(); burned > 0 && h != nil {
@@ -462,8 +463,8 @@ func (b *Budget) size() Tokens {
 }
 
 // baseRate returns this member's share of the base rate, in tokens per second.
-func (b *Budget) baseRate(now time.Duration, mode coord.Mode) float64 {
-	if mode == coord.RetryNone {
+func (b *Budget) baseRate(now time.Duration, mode inspect.RetryMode) float64 {
+	if mode == inspect.RetryNone {
 		return 0
 	}
 	r := b.rules.Load()

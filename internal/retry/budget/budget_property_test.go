@@ -10,9 +10,9 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
-	. "github.com/murmuration-go/murmuration/internal/retry/budget"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -20,13 +20,13 @@ import (
 // bound returns the most that the rules allow a budget in a cluster of width members: tokens per
 // first attempt, per success and per second, and tokens saved up. It is written from the design and
 // not from the code.
-func bound(r Rules, cluster bool, width int) (ratio, success, stipend, saved float64) {
+func bound(r budget.Rules, cluster bool, width int) (ratio, success, stipend, saved float64) {
 	ratio, stipend, saved = r.Ratio, r.BaseRate, r.Burst
 	if ratio == 0 {
-		ratio = DefaultRatio
+		ratio = budget.DefaultRatio
 	}
 	if stipend == 0 {
-		stipend = DefaultBaseRate
+		stipend = budget.DefaultBaseRate
 	}
 	switch {
 	case r.MaxMembers > 0:
@@ -40,16 +40,16 @@ func bound(r Rules, cluster bool, width int) (ratio, success, stipend, saved flo
 	case saved < 0:
 		saved = 1
 	case saved == 0 && cluster:
-		saved = MaxClusterBurst
+		saved = budget.MaxClusterBurst
 	case saved == 0:
-		saved = DefaultBurst
+		saved = budget.DefaultBurst
 	}
 	ratio = max(ratio, 0)
 	if cluster && (r.Ratio == 0 || r.MaxRatio > 0) {
-		success = max(min(SuccessCredit, cmp.Or(r.MaxRatio, DefaultMaxRatio)-ratio), 0)
+		success = max(min(budget.SuccessCredit, cmp.Or(r.MaxRatio, budget.DefaultMaxRatio)-ratio), 0)
 	}
 	if success > 0 && r.Burst == 0 {
-		saved = CreditBurst
+		saved = budget.CreditBurst
 	}
 	return ratio, success, max(stipend, 0), saved
 }
@@ -66,7 +66,7 @@ func TestBudgetBoundHoldsInEveryPeriod(t *testing.T) {
 		given := func(most float64) *rapid.Generator[float64] {
 			return rapid.OneOf(rapid.SampledFrom([]float64{0, -1}), rapid.Float64Range(0, most))
 		}
-		rules := Rules{
+		rules := budget.Rules{
 			Ratio:      given(1.5).Draw(t, "ratio"),
 			MaxRatio:   given(3).Draw(t, "max ratio"),
 			Burst:      given(4).Draw(t, "burst"),
@@ -81,7 +81,7 @@ func TestBudgetBoundHoldsInEveryPeriod(t *testing.T) {
 		ratio, success, stipend, saved := bound(rules, service != nil, width)
 		if service != nil && rapid.Bool().Draw(t, "alone at first") {
 			if service.ClusterSize().BeginStandalone(); rules.Burst == 0 && rules.MaxMembers == 0 && success == 0 {
-				saved = DefaultBurst // the same as without a cluster
+				saved = budget.DefaultBurst // the same as without a cluster
 			}
 		}
 		const rounding = 1e-4
@@ -91,12 +91,12 @@ func TestBudgetBoundHoldsInEveryPeriod(t *testing.T) {
 			firsts, ok, sent, ret int
 		}
 		var m mark
-		a := New(m.now, rules, joined(service))
-		twin := New(m.now, rules, joined(service)) // driven like the hot path, without a clock if possible
-		var out, twinOut []Token
+		a := budget.New(m.now, rules, joined(service))
+		twin := budget.New(m.now, rules, joined(service)) // driven like the hot path, without a clock if possible
+		var out, twinOut []budget.Token
 		marks := []mark{m}
 		for range rapid.IntRange(1, 80).Draw(t, "ops") {
-			mode := rapid.SampledFrom([]coord.Mode{all, all, all, ratioOnly, none}).Draw(t, "mode")
+			mode := rapid.SampledFrom([]inspect.RetryMode{all, all, all, ratioOnly, none}).Draw(t, "mode")
 			switch rapid.IntRange(0, 10).Draw(t, "op") {
 			case 0, 1, 2:
 				a.FirstAttempt(m.now, mode)
@@ -108,8 +108,8 @@ func TestBudgetBoundHoldsInEveryPeriod(t *testing.T) {
 				}
 			case 3, 4, 5:
 				coin := rapid.Float64Range(0, unlucky).Draw(t, "coin")
-				token, ok := a.Take(m.now, Retry{Mode: mode}, coin)
-				twinToken, _ := twin.Take(m.now, Retry{Mode: mode}, coin)
+				token, ok := a.Take(m.now, budget.Retry{Mode: mode}, coin)
+				twinToken, _ := twin.Take(m.now, budget.Retry{Mode: mode}, coin)
 				if ok && mode == none {
 					t.Fatal("a retry although the cluster wants none")
 				}
@@ -173,12 +173,12 @@ func TestBudgetBoundHoldsInEveryPeriod(t *testing.T) {
 // goroutines, retries at double the price, and verdicts that come and go.
 func TestBudgetBoundHoldsConcurrently(t *testing.T) {
 	const hands, steps, width = 8, 4000, 10
-	rules := Rules{Burst: 3, BaseRate: 500}
+	rules := budget.Rules{Burst: 3, BaseRate: 500}
 	service := upstream.NewService("svc")
 	service.SetLoad(0, 1000, width)
 	ratio, _, stipend, saved := bound(rules, true, width)
 	const start = 5 * time.Second // The member is old enough to get the base rate.
-	a := New(start, rules, joined(service))
+	a := budget.New(start, rules, joined(service))
 	var clock, sent, firsts atomic.Int64
 	clock.Store(int64(start))
 	var wg sync.WaitGroup
@@ -196,7 +196,7 @@ func TestBudgetBoundHoldsConcurrently(t *testing.T) {
 					firsts.Add(1)
 					a.FirstAttempt(now, all)
 				default:
-					w := Retry{Mode: all, Nested: r.IntN(4) == 0}
+					w := budget.Retry{Mode: all, Nested: r.IntN(4) == 0}
 					switch token, ok := a.Take(now, w, r.Float64()); {
 					case !ok:
 					case r.IntN(8) == 0:
@@ -214,7 +214,7 @@ func TestBudgetBoundHoldsConcurrently(t *testing.T) {
 	wg.Wait()
 	books := a.Totals()
 	limit := ratio*float64(firsts.Load()) + stipend*(time.Duration(clock.Load())-start).Seconds() + saved + 1
-	if got := Tokens(sent.Load()).Float(); got > limit || got < limit/2 {
+	if got := budget.Tokens(sent.Load()).Float(); got > limit || got < limit/2 {
 		t.Errorf("retries for %v tokens; the bound is %v, and half of it should be reached", got, limit)
 	}
 	if got := books.Balance(); got != a.Balance() {

@@ -3,7 +3,7 @@ package budget
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // This file connects a Budget to the fleet's retry budget. While the budget is pooled, most of its
@@ -27,7 +27,7 @@ type Fleet interface {
 
 	// Stats returns the state of the fleet's budget, how many requests this member has sent, and
 	// how many of them were not granted in full.
-	Stats(now time.Duration) (f coord.FleetBudget, asked, short uint64)
+	Stats(now time.Duration) (f inspect.FleetBudget, asked, short uint64)
 }
 
 // Sharer registers the settings of one user of a service's Budget. Package upstream implements it,
@@ -79,10 +79,10 @@ func (b *Budget) Lend(now time.Duration) {
 	}
 	mode := b.shared.Mode()
 	if b.InOutage() {
-		mode = coord.RetryNone
+		mode = inspect.RetryNone
 	}
 	b.bucket.Refill(now, b.baseRate(now, mode), b.limit())
-	lent := b.bucket.Lend(b.size(), mode != coord.RetryNone && b.Pooled())
+	lent := b.bucket.Lend(b.size(), mode != inspect.RetryNone && b.Pooled())
 	if h := b.hooks.Load(); lent > 0 && h != nil {
 		h.Lent(lent)
 	}
@@ -148,7 +148,7 @@ func (b *Budget) Deny(w Retry) {
 }
 
 // FleetStats returns the result of Fleet.Stats, or zeros if there is no Fleet.
-func (b *Budget) FleetStats(now time.Duration) (f coord.FleetBudget, asked, short uint64) {
+func (b *Budget) FleetStats(now time.Duration) (f inspect.FleetBudget, asked, short uint64) {
 	if fleet := b.fleet.Load(); fleet != nil {
 		return (*fleet).Stats(now)
 	}

@@ -4,8 +4,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/tokenbucket"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // burstSeconds is how many seconds' worth of Rules.PerSecond may be spent at once.
@@ -17,7 +17,7 @@ func (b *Budget) PerSecond() float64 { return b.rules.Load().perSecond }
 // withinRate applies Rules.PerSecond to a retry that the local bucket has paid for, and refunds the
 // token if the retry exceeds it. A member that is cut off keeps to an equal share of the limit.
 func (b *Budget) withinRate(now time.Duration, t Token) bool {
-	if b.takeShare(now, coord.FleetBudget{}) {
+	if b.takeShare(now, inspect.FleetBudget{}) {
 		return true
 	}
 	b.Refund(t)
@@ -30,7 +30,7 @@ func (b *Budget) withinRate(now time.Duration, t Token) bool {
 // The aggregators grant only tokens that were earned, and none in an outage. A pooled budget
 // therefore takes an equal share of the rate that the fleet's paid retries leave unused.
 func (b *Budget) TakeSpare(now time.Duration) bool {
-	var fleet coord.FleetBudget
+	var fleet inspect.FleetBudget
 	if b.Pooled() {
 		fleet, _, _ = b.FleetStats(now)
 	}
@@ -38,7 +38,7 @@ func (b *Budget) TakeSpare(now time.Duration) bool {
 }
 
 // takeShare takes one retry from this member's share of what the fleet leaves of Rules.PerSecond.
-func (b *Budget) takeShare(now time.Duration, fleet coord.FleetBudget) bool {
+func (b *Budget) takeShare(now time.Duration, fleet inspect.FleetBudget) bool {
 	r := b.rules.Load()
 	if r.limiter == nil {
 		return true

@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
@@ -70,7 +70,7 @@ func TestStandaloneIsATokenBucket(t *testing.T) {
 		for range rapid.IntRange(1, 100).Draw(t, "steps") {
 			switch rapid.IntRange(0, 7).Draw(t, "step") {
 			case 0, 1, 2:
-				if !a.FirstAttemptFast(coord.RetryAll) {
+				if !a.FirstAttemptFast(inspect.RetryAll) {
 					t.Fatal("a first try needs a clock though there is no cluster")
 				}
 				b.add(b.ratio)
@@ -78,7 +78,7 @@ func TestStandaloneIsATokenBucket(t *testing.T) {
 				price := float64(rapid.IntRange(1, 2).Draw(t, "price"))
 				coin := rapid.Float64Range(0, math.Nextafter(1, 0)).Draw(t, "coin")
 				before := b.tokens + b.stipend*(now-b.last).Seconds()
-				token, got := a.Take(now, Retry{Mode: coord.RetryAll, Nested: price == 2}, coin)
+				token, got := a.Take(now, Retry{Mode: inspect.RetryAll, Nested: price == 2}, coin)
 				ok := b.take(now, price, coin)
 				if got != ok {
 					for _, edge := range []float64{price, 0, price - 1, coin * price} {

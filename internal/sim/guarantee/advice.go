@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
@@ -41,7 +41,7 @@ type entry struct {
 	origin     wire.Origin
 	asOf       time.Duration // by the member's clock
 	admitRatio model.Ratio
-	mode       coord.Mode
+	mode       inspect.RetryMode
 	shedShare  model.Share // share to shed although the admit ratio is 1, if calls have criticalities
 	state      wire.State
 	reporters  uint64
@@ -52,7 +52,7 @@ type entry struct {
 }
 
 func (e *entry) fresh(now time.Duration) bool {
-	if e.state == wire.Closed && e.admitRatio == model.AdmitAll && e.mode == coord.RetryAll && !e.ejects && !e.outage {
+	if e.state == wire.Closed && e.admitRatio == model.AdmitAll && e.mode == inspect.RetryAll && !e.ejects && !e.outage {
 		return now-e.asOf < closedValidity
 	}
 	return now-e.asOf < restrictiveValidity
@@ -190,7 +190,7 @@ func (c *Checker) checkAdvice(w *sim.World, m *sim.Member, p place) {
 	}
 
 	var ratios []model.Ratio
-	var modes []coord.Mode
+	var modes []inspect.RetryMode
 	var backs []model.Share
 	// A verdict may bind only some members: its sole reporter, or those with short timeouts. The
 	// log does not know which members those are.
@@ -214,7 +214,7 @@ func (c *Checker) checkAdvice(w *sim.World, m *sim.Member, p place) {
 		ratio -= model.RatioOf(back.Float())
 	}
 	if a.Advisory && a.AdmitRatio < model.AdmitAll && back == 0 {
-		mode = coord.RetryAll
+		mode = inspect.RetryAll
 	}
 	c.check(w, "G3", a.AdmitRatio >= ratio && a.Mode <= mode,
 		"%s: admit ratio %.4f, retries %v; no two of its aggregators' fresh verdicts agree on more than %.4f, %v", m.Name, a.AdmitRatio.Float(), a.Mode, ratio.Float(), mode)
@@ -232,7 +232,7 @@ func (c *Checker) checkEvidence(w *sim.World, m *sim.Member, p place) {
 	}
 	a, now := m.Advice(p.service, p.endpoint), m.Local(w.Now())
 	why := &a.Evidence
-	c.check(w, "why", w.Forged() || !a.InForce() || (why.Steward != "") == (a.Source == model.SourceCluster) && why.State != wire.Closed.String() && why.Reporters > 0 && why.Outcomes > 0 && a.AsOf <= now,
+	c.check(w, "why", w.Forged() || !a.InForce() || (why.Aggregator != "") == (a.Source == inspect.SourceCluster) && why.State != wire.Closed.String() && why.Reporters > 0 && why.Outcomes > 0 && a.AsOf <= now,
 		"%s: admit ratio %.4f, retries %v as of %v, %v, because of %+v", m.Name, a.AdmitRatio.Float(), a.Mode, a.AsOf, now, *why)
 }
 
@@ -252,7 +252,7 @@ func (c *Checker) checkFading(w *sim.World, m *sim.Member, p place, now time.Dur
 		if fresh > 0 {
 			guarantee = "G3" // a single verdict must not restrict
 		}
-		c.check(w, guarantee, a.AdmitRatio == model.AdmitAll && a.Mode == coord.RetryAll,
+		c.check(w, guarantee, a.AdmitRatio == model.AdmitAll && a.Mode == inspect.RetryAll,
 			"%s: admit ratio %.4f, retries %v, with fewer than two fresh verdicts", m.Name, a.AdmitRatio.Float(), a.Mode)
 		return
 	}
@@ -265,6 +265,6 @@ func (c *Checker) checkFading(w *sim.World, m *sim.Member, p place, now time.Dur
 	most := was.held.Float() * math.Exp2(math.Floor((gone+fadeSlack).Seconds())+1)
 	c.check(w, "G4", a.AdmitRatio.Float() <= most+1./65535,
 		"%s: admit ratio %.4f, %v after the last two fresh verdicts; at most %.4f is due", m.Name, a.AdmitRatio.Float(), gone, most)
-	c.check(w, "G4", a.AdmitRatio == model.AdmitAll || a.Advisory || a.Mode == coord.RetryNone,
+	c.check(w, "G4", a.AdmitRatio == model.AdmitAll || a.Advisory || a.Mode == inspect.RetryNone,
 		"%s: retries %v while advice fades", m.Name, a.Mode)
 }

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/sim"
 	"github.com/murmuration-go/murmuration/internal/sim/guarantee"
@@ -171,7 +171,7 @@ func injectVerdict(t *testing.T, w *sim.World, x *rigged, member, agg *sim.Membe
 	}
 	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{
 		Origin: wire.Origin{Member: agg.Name, Incarnation: 1, Seq: 1 << 40},
-		Rows:   []wire.VerdictRow{{Service: "svc", Endpoint: "a", Phi: ratio, Mode: coord.RetryAll, State: state}},
+		Rows:   []wire.VerdictRow{{Service: "svc", Endpoint: "a", Phi: ratio, Mode: inspect.RetryAll, State: state}},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -228,7 +228,7 @@ func TestDetectsViolations(t *testing.T) {
 			x.before = func(_ *sim.World, m *sim.Member) { m.Advice(0, 0).AdmitRatio = 1000 }
 		}, false},
 		{"advice that is laxer than two have given", "G3", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
-			x.before = func(_ *sim.World, m *sim.Member) { m.Advice(0, 0).Mode = coord.RetryAll }
+			x.before = func(_ *sim.World, m *sim.Member) { m.Advice(0, 0).Mode = inspect.RetryAll }
 		}, true},
 		{"advice that gives no reasons", "why", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
 			x.before = func(_ *sim.World, m *sim.Member) { m.Advice(0, 0).Evidence.Outcomes = 0 }
@@ -242,7 +242,7 @@ func TestDetectsViolations(t *testing.T) {
 			x.before = func(_ *sim.World, m *sim.Member) {
 				if m == far && w.Now() > sim.Start+57*time.Second {
 					a := m.Advice(0, 0)
-					a.AdmitRatio, a.Mode = model.RatioOf(3./800), coord.RetryNone // the value that was held
+					a.AdmitRatio, a.Mode = model.RatioOf(3./800), inspect.RetryNone // the value that was held
 				}
 			}
 		}, true},

@@ -139,7 +139,7 @@ func play(t *testing.T, s subject, tr trace, wrong func(*Breaker) machine) (diff
 			c.Cluster, w.cluster, w.advice = cl, cl, cl.endpoint().Advice()
 		} else if s.jitter != jitterNone { // Unlike gobreaker, a Breaker has a concurrency limit even without a cluster.
 			w.advice = &upstream.Standalone
-			tr.Config.Sequential = func(time.Duration) bool { return w.original.status().UnderWay == 0 }
+			tr.Config.Sequential = func(time.Duration) bool { return w.original.status().InFlight == 0 }
 		}
 		for _, a := range tr.Before {
 			w.publish(a)

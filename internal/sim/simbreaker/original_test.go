@@ -3,13 +3,18 @@ package simbreaker
 import (
 	"context"
 	"errors"
+	"reflect"
 	"testing/synctest"
 	"time"
 
 	"github.com/sony/gobreaker/v2"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/upstream/health"
 )
 
 // original is an implementation with which the stand-in is compared. It uses the virtual time of
@@ -47,16 +52,17 @@ func decisionOf(err error) decision {
 		return went
 	case e.Window > 0:
 		return limited
-	case e.Source == breaker.SourceLocal:
+	case e.Source == inspect.SourceLocal:
 		return refused
 	}
 	return throttled
 }
 
-// doer is a Breaker that is used through DoAttempt, which runs the whole attempt.
+// doer is a Breaker that is used through Do, which runs the whole attempt.
 type doer struct{ b *breaker.Breaker }
 
 func (m doer) do(n int, end func() result) (got decision) {
+	ctx, _ := attempts.Of(context.Background()).Begin(context.Background(), context.Background(), n, 0, clock.Now())
 	ran := false
 	defer func() {
 		if ran {
@@ -64,7 +70,7 @@ func (m doer) do(n int, end func() result) (got decision) {
 			got = went
 		}
 	}()
-	return decisionOf(m.b.DoAttempt(context.Background(), n, func(context.Context) error {
+	return decisionOf(m.b.Do(ctx, func(context.Context) error {
 		ran = true
 		r := end()
 		if r.Err == errPanic {
@@ -90,19 +96,23 @@ func (m doer) begin(s step) (decision, func(result)) {
 
 func (m doer) state() State { return State(m.b.State()) }
 
-func (m doer) hasten() bool { return m.b.Hasten() }
+// hasten does what a group does with the record that it shares with its breaker.
+func (m doer) hasten() bool {
+	record := reflect.ValueOf(m.b).Elem().FieldByName("record")
+	return (*health.Record)(record.UnsafePointer()).Hasten(false)
+}
 
 func (m doer) status() breaker.Status { return m.b.Status() }
 
 func (m doer) openFor() time.Duration {
 	var e *breaker.OpenError
-	if !errors.As(m.b.DoAttempt(context.Background(), 1, func(context.Context) error { return nil }), &e) {
+	if !errors.As(m.b.Do(context.Background(), func(context.Context) error { return nil }), &e) {
 		return 0
 	}
 	return e.RetryIn + e.Age
 }
 
-// allower is a Breaker that is used through Allow, and through DoAttempt for retries and where a
+// allower is a Breaker that is used through Allow, and through Do for retries and where a
 // step asks for it. Both use the same machine.
 type allower struct{ doer }
 

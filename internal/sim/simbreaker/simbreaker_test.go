@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -134,7 +134,7 @@ func TestStandalone(t *testing.T) {
 
 func TestNothingIsAllocated(t *testing.T) {
 	b := New(Config{OpenTimeout: 50 * time.Millisecond}, rand.New(rand.NewPCG(1, 2)), nil)
-	advice := []*model.Advice{nil, {AdmitRatio: model.AdmitAll, RecentlyCoordinated: true}, {AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio}, {AdmitRatio: model.AdmitAll, Generation: 1}}
+	advice := []*model.Advice{nil, {AdmitRatio: model.AdmitAll, RecentlyCoordinated: true}, {AdmitRatio: model.AdmitAll, Mode: inspect.RetryRatio}, {AdmitRatio: model.AdmitAll, Generation: 1}}
 	now, i, seen := time.Duration(0), 0, [3]int{}
 	allocations := testing.AllocsPerRun(20_000, func() {
 		i++

@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // trace is a history to play on two machines. It is data, so that rapid can draw and shrink it, and
@@ -98,12 +98,12 @@ var (
 // drawn.
 var advices = []model.Advice{
 	{AdmitRatio: model.AdmitAll}, {AdmitRatio: model.AdmitAll}, {AdmitRatio: model.AdmitAll}, {AdmitRatio: model.AdmitAll},
-	{AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio, Source: model.SourceCluster},
-	{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster},
-	{AdmitRatio: model.AdmitAll, Source: model.SourceOperator},
-	{AdmitRatio: model.RatioOf(.6), Mode: coord.RetryNone, Source: model.SourceCluster},
-	{AdmitRatio: model.RatioOf(.05), Mode: coord.RetryNone, Source: model.SourceCluster},
-	{AdmitRatio: 0, Mode: coord.RetryNone, Source: model.SourceOperator},
+	{AdmitRatio: model.AdmitAll, Mode: inspect.RetryRatio, Source: inspect.SourceCluster},
+	{AdmitRatio: model.AdmitAll, Mode: inspect.RetryNone, Source: inspect.SourceCluster},
+	{AdmitRatio: model.AdmitAll, Source: inspect.SourceOperator},
+	{AdmitRatio: model.RatioOf(.6), Mode: inspect.RetryNone, Source: inspect.SourceCluster},
+	{AdmitRatio: model.RatioOf(.05), Mode: inspect.RetryNone, Source: inspect.SourceCluster},
+	{AdmitRatio: 0, Mode: inspect.RetryNone, Source: inspect.SourceOperator},
 }
 
 func drawConfig(t *rapid.T, openTimes []time.Duration) Config {
@@ -184,7 +184,7 @@ func drawStep(t *rapid.T, do what) step {
 func drawAdvice(t *rapid.T) model.Advice {
 	a := rapid.SampledFrom(advices).Draw(t, "advice")
 	a.RecentlyCoordinated = rapid.Bool().Draw(t, "lately")
-	a.Advisory = a.Source != model.SourceOperator && rapid.IntRange(0, 2).Draw(t, "told") == 2
+	a.Advisory = a.Source != inspect.SourceOperator && rapid.IntRange(0, 2).Draw(t, "told") == 2
 	if rapid.IntRange(0, 3).Draw(t, "others fare well") == 3 {
 		a.FreshVerdicts, a.HealthyFrom, a.HealthyUntil = 2, math.MinInt64, math.MaxInt64
 	}

@@ -67,7 +67,7 @@ func (w *twins) run(tr trace) (difference error) {
 // limitClosed reports whether missing responses have closed the original's concurrency limit.
 func (w *twins) limitClosed() bool {
 	if w.cluster == nil {
-		return w.original.status().Window > 0
+		return w.original.status().Limit > 0
 	}
 	return w.cluster.endpoint().LimiterState(clock.Now()).Unresponsive
 }

@@ -13,6 +13,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
@@ -92,15 +93,15 @@ func (v *views) addSample(status failover.Status, explanation failover.Explanati
 	noCauseIn := map[string][]string{}
 	lessWeight := map[string]bool{}
 	for _, e := range explanation.Endpoints {
-		lessWeight[e.URL] = e.Part != 0
-		if !statusHasCause(status, e.URL) {
-			noCauseIn[e.URL] = append(noCauseIn[e.URL], "Status")
+		lessWeight[e.Name] = e.Part != 0
+		if !statusHasCause(status, e.Name) {
+			noCauseIn[e.Name] = append(noCauseIn[e.Name], "Status")
 		}
-		if !statusHasCause(explanation.Status, e.URL) {
-			noCauseIn[e.URL] = append(noCauseIn[e.URL], "Explain")
+		if !statusHasCause(explanation.Status, e.Name) {
+			noCauseIn[e.Name] = append(noCauseIn[e.Name], "Explain")
 		}
-		if !metricsHaveCause(metrics, e.URL) && !shownAsRecovering(status, metrics, e.URL) {
-			noCauseIn[e.URL] = append(noCauseIn[e.URL], "the metrics")
+		if !metricsHaveCause(metrics, e.Name) && !shownAsRecovering(status, metrics, e.Name) {
+			noCauseIn[e.Name] = append(noCauseIn[e.Name], "the metrics")
 		}
 	}
 	v.samples = append(v.samples, sample{
@@ -110,7 +111,7 @@ func (v *views) addSample(status failover.Status, explanation failover.Explanati
 }
 
 func statusHasCause(status failover.Status, endpoint string) bool {
-	return slices.ContainsFunc(status.Endpoints, func(e failover.EndpointStatus) bool { return e.Name == endpoint && e.Cause != "" })
+	return slices.ContainsFunc(status.Endpoints, func(e inspect.Endpoint) bool { return e.Name == endpoint && e.Cause != "" })
 }
 
 func metricsHaveCause(metrics *metricdata.ResourceMetrics, endpoint string) bool {
@@ -124,13 +125,13 @@ func metricsHaveCause(metrics *metricdata.ResourceMetrics, endpoint string) bool
 	return false
 }
 
-// causeRecovering is failover.CauseRecovering. TestRelease compiles this file with a release that lacks that name.
+// causeRecovering is inspect.CauseRecovering. TestRelease compiles this file with a release that lacks that name.
 const causeRecovering = "recovering"
 
 // shownAsRecovering reports whether the status and the metrics agree that an ejected endpoint works
 // again. It is not unhealthy then, so only the gauge of the ejections has it.
 func shownAsRecovering(status failover.Status, metrics *metricdata.ResourceMetrics, endpoint string) bool {
-	inStatus := slices.ContainsFunc(status.Endpoints, func(e failover.EndpointStatus) bool {
+	inStatus := slices.ContainsFunc(status.Endpoints, func(e inspect.Endpoint) bool {
 		return e.Name == endpoint && e.Cause == causeRecovering
 	})
 	for _, point := range seriesOf(metrics, "murmuration.endpoint.avoided") {

@@ -21,7 +21,7 @@ func TestLostAggregatorsDoNotProlongThrottling(t *testing.T) {
 		f.send(traffic{id: 1, rate: 15, to: faded + 4*time.Second, callers: always(replicas...), tally: &later, countedFrom: faded})
 
 		time.Sleep(hung.ends())
-		if ratio := replicas[0].group.Explain().Endpoints[0].Phi; ratio > 0.5 {
+		if ratio := replicas[0].group.Explain().Endpoints[0].AdmitRatio; ratio > 0.5 {
 			t.Errorf("the admit ratio is %.2f at the end of the hang", ratio)
 		}
 		f.network.block(func(_, _ string) bool { return true })

@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
@@ -140,7 +141,7 @@ func (f *fleet) join(addr string) *gossip.Cluster {
 }
 
 // place places an override on the service for a minute.
-func (f *fleet) place(kind gossip.OverrideKind) {
+func (f *fleet) place(kind inspect.OverrideKind) {
 	signed, err := gossip.SignOverride(operatorKey, "fleet", gossip.Override{
 		Kind: kind, Service: service, Author: "test", Reason: "test", Issued: time.Now(), Expires: time.Now().Add(time.Minute),
 	})

@@ -39,7 +39,7 @@ func (h handover) run(t *testing.T, l layout) *handoverResult {
 		for at := breaks; at < ends; at += 250 * time.Millisecond {
 			time.Sleep(at - f.now())
 			for _, e := range next.group.Explain().Endpoints {
-				if e.Avoided.Share > 0 {
+				if e.Ejected {
 					r.ejections++
 				}
 			}

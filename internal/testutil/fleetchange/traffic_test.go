@@ -113,8 +113,8 @@ func (f *fleet) logTimeline(s *server, t traffic) {
 		for ; f.now() < t.to; time.Sleep(interval) {
 			line := fmt.Sprintf("%v: %.0f requests a second", f.now(), s.load(f.now()-interval, f.now()))
 			for _, r := range t.callers() {
-				status := r.group.Explain().Endpoints[0].Status
-				line += fmt.Sprintf(" | %v %.2f (%v)", status.State, status.Phi, status.Source)
+				status := r.group.Explain().Endpoints[0]
+				line += fmt.Sprintf(" | %v %.2f (%v)", status.State, status.AdmitRatio, status.Source)
 			}
 			f.t.Log(line)
 		}

@@ -53,7 +53,7 @@ var importable = func() map[string]string {
 		all[path.Base(p)] = p
 	}
 	for _, p := range strings.Fields(`
-		breaker failover failover/failovergrpc failover/failoverhttp failover/settings gossip gossip/console gossip/gossiptest otel
+		breaker failover failover/failovergrpc failover/failoverhttp failover/settings gossip gossip/console gossip/gossiptest inspect otel
 		retry retry/lastgood retry/priority retry/quota retry/quota/quotahttp retry/retrygrpc retry/retryhttp`) {
 		all[path.Base(p)] = module + "/" + p
 	}

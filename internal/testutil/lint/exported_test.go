@@ -21,8 +21,8 @@ const (
 )
 
 // TestExportedNames checks that .ci/exported.txt lists the API, so that a review sees each new name.
-// An exported field or method of an internal type is public too if a public type aliases or embeds
-// that type, or has it as a field.
+// The members of a type are listed once, in the package that defines it, and not again under an alias. The
+// test also checks that go doc shows them all: no public alias or field has an internal type.
 func TestExportedNames(t *testing.T) {
 	root := filepath.Join("..", "..", "..")
 	names := exportedNames(t, root)
@@ -68,17 +68,20 @@ func exportedNames(t *testing.T, root string) []string {
 		}
 	}
 	for _, object := range objects {
-		if _, isType := object.(*types.TypeName); isType {
+		if typeName, isType := object.(*types.TypeName); isType && !typeName.IsAlias() {
 			api.named[declarationOf(object.Type())] = true
 		}
 	}
 	for name, object := range objects {
 		api.names = append(api.names, name)
-		if _, isType := object.(*types.TypeName); isType {
+		if typeName, isType := object.(*types.TypeName); isType && !typeName.IsAlias() {
 			api.addMembers(name, object.Type())
 		} else {
 			api.addMembersIfUnnamed(name, object.Type())
 		}
+	}
+	for _, name := range api.hidden {
+		t.Errorf("%s has an internal type, whose fields and methods go doc does not show", name)
 	}
 	slices.Sort(api.names)
 	return slices.Compact(api.names)
@@ -109,8 +112,9 @@ func publicFolders(t *testing.T, root string) (folders []string) {
 
 // apiNames collects the names of the API.
 type apiNames struct {
-	names []string
-	named map[*types.TypeName]bool // the types that have a public name
+	names  []string
+	hidden []string                 // the names that have an internal type
+	named  map[*types.TypeName]bool // the types that have a public name
 }
 
 // addMembers adds the exported methods and fields of a type, including the promoted ones.
@@ -155,6 +159,9 @@ func (a *apiNames) addMembersIfUnnamed(name string, of types.Type) {
 	}
 	if a.named[declaration] || declaration.Pkg() == nil { // The type error has no package.
 		return
+	}
+	if isInternal(declaration.Pkg().Path()) {
+		a.hidden = append(a.hidden, name)
 	}
 	a.named[declaration] = true // This ends the recursion if the type refers to itself.
 	a.addMembers(name, of)

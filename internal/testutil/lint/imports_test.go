@@ -105,7 +105,7 @@ func isFolder(name string) bool {
 func TestTopLevel(t *testing.T) {
 	allowed := []string{
 		"go.mod", "go.sum", "README.md", "ARCHITECTURE.md", "LICENSE", "retry", "breaker", "failover",
-		"gossip", "otel", "examples", "benchmarks", "docs", "internal",
+		"gossip", "otel", "inspect", "examples", "benchmarks", "docs", "internal",
 	}
 	entries, err := os.ReadDir("../../..")
 	if err != nil {

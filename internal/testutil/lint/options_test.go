@@ -71,7 +71,7 @@ var options = []struct {
 // TestOptionsTable generates the tables of docs/configuration.md from the field comments, and
 // checks that these state the defaults that the code has.
 func TestOptionsTable(t *testing.T) {
-	types := allTypes(t)
+	types := publicTypes(t)
 	for _, d := range types {
 		name := filepath.Base(d.folder) + "." + d.name
 		known := slices.ContainsFunc(options, func(o struct {
@@ -80,18 +80,18 @@ func TestOptionsTable(t *testing.T) {
 		}) bool {
 			return o.name == name
 		})
-		if d.spec.Name.IsExported() && !isInternal(d.folder) && strings.HasSuffix(d.name, "Config") && !known {
+		if strings.HasSuffix(d.name, "Config") && !known {
 			t.Errorf("the options above lack %s", name)
 		}
 	}
 	var tables strings.Builder
 	for _, o := range options {
 		i := slices.IndexFunc(types, func(d declared) bool {
-			return !isInternal(d.folder) && filepath.Base(d.folder)+"."+d.name == o.name
+			return filepath.Base(d.folder)+"."+d.name == o.name
 		})
 		fmt.Fprintf(&tables, "### [%s](../%s)\n\n", o.name, types[i].folder)
 		var rows [][2]string // names, and their default
-		for _, f := range structOf(types, types[i]).Fields.List {
+		for _, f := range types[i].spec.Type.(*ast.StructType).Fields.List {
 			doc := strings.Join(strings.Fields(f.Doc.Text()), " ")
 			var names []string
 			for _, id := range f.Names {
@@ -99,7 +99,7 @@ func TestOptionsTable(t *testing.T) {
 					names = append(names, "`"+id.Name+"`")
 				}
 			}
-			if len(names) == 0 || strings.Contains(doc, "Deprecated:") {
+			if len(names) == 0 {
 				continue
 			}
 			for _, from := range o.defaults[f.Names[0].Name] {
@@ -129,15 +129,6 @@ func TestOptionsTable(t *testing.T) {
 		}
 	}
 	made(t, "docs/configuration.md", "options", strings.TrimSuffix(tables.String(), "\n"))
-}
-
-// structOf returns the struct that d declares, or the internal one of which d is an alias.
-func structOf(types []declared, d declared) *ast.StructType {
-	if d.spec.Assign.IsValid() {
-		target := hidden(d)[0]
-		d = types[slices.IndexFunc(types, func(d declared) bool { return [2]string{d.folder, d.name} == target })]
-	}
-	return d.spec.Type.(*ast.StructType)
 }
 
 // ofDefault matches the statement of the default in a comment.

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestSizeOfAClient checks that a program without a cluster and quotas links no code that only they
-// need. It logs how much larger the program is than a plain net/http client. Debug information,
+// TestSizeOfAClient checks that a program without a cluster links no code that only a cluster
+// needs. It logs how much larger the program is than a plain net/http client. Debug information,
 // which is not loaded, does not count.
 func TestSizeOfAClient(t *testing.T) {
 	deps, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "./testdata/group").Output()
@@ -17,16 +17,13 @@ func TestSizeOfAClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	for dep := range strings.Lines(string(deps)) {
-		if strings.TrimSpace(dep) == module+"/internal/quota" {
-			t.Errorf("a client without a cluster and quotas imports %s", dep)
-		}
 		for _, never := range []string{
-			module + "/gossip", module + "/otel", module + "/retry/quota", module + "/internal/quota/client", module + "/internal/quota/quotaqueue", module + "/internal/quota/ratelimit", module + "/internal/quota/retryshare", module + "/internal/cluster/member", "github.com/hashicorp", "go.opentelemetry.io", "google.golang.org",
+			module + "/gossip", module + "/otel", module + "/internal/quota/retryshare", module + "/internal/cluster/member", "github.com/hashicorp", "go.opentelemetry.io", "google.golang.org",
 			module + "/internal/monitor/incident/handover", module + "/internal/balancer/subset/assign",
 			module + "/internal/monitor/clusterlog",
 		} {
 			if strings.HasPrefix(dep, never) {
-				t.Errorf("a client without a cluster and quotas imports %s", dep)
+				t.Errorf("a client without a cluster imports %s", dep)
 			}
 		}
 	}

@@ -10,7 +10,7 @@
 // TestSample runs a few small worlds. TestTargets runs as many of each kind as -worlds says, with
 // separate processes and in a cluster. It prints two tables, and checks the shares in goals_test.go.
 //
-//	go test ./internal/testutil/rootcause -v -timeout 0 -run Targets -worlds 12 -seed 272965168
+//	go test ./internal/testutil/rootcause -v -timeout 0 -run Targets -worlds 6 -seed 58113001 -only cluster
 //	go test ./internal/testutil/rootcause -v -timeout 0 -run Targets -worlds 6 -services 12 -pods 5 -rate 60
 //	go test ./internal/testutil/rootcause -v -run Targets -worlds 1 -seed 4 -kinds cycle -only cluster -transcripts
 //
@@ -25,28 +25,20 @@
 //
 // # Results
 //
-// The first command above, whose applications have up to eight services, gave these counts. For the
-// status, the log and the alerts, a cell has the runs in which that view names the culprit, and
-// those in which it accuses something healthy even once. The last column has the members whose
-// RootCauses name the culprit after 15 s.
+// The first command above, whose applications have up to eight services, gave these counts. For the status and
+// the log, a cell has the worlds in which that view names the culprit, and those in which it accuses something
+// healthy even once. The other columns count the members that have exactly one incident with the culprit, whose
+// incident is within 5 s of the fault's duration, and whose entry ends within 10 s of the fault.
 //
-//	fault                                 runs   status   log     alerts   members
-//	one service, one pod or a flood       192    190, 2   192, 1  141, 0   614 of 640
+//	fault                                 worlds  status  log    one incident  duration     entry ends
+//	one service, or a flood               42      42, 0   42, 0  297 of 297    296 of 297   289 of 297
 //	two faults, an optional dependency,
-//	a cycle, or a new member              120    120, 2   120, 1  111, 2   407 of 407
-//	one replica's network                 24     19, 23   19, 22  0, 4     55 of 61
-//	none                                  24     0, 0     0, 0    0, 0
+//	a cycle, a new member, a crash loop,
+//	or clients that hang up               42      42, 4   42, 4  274 of 279    261 of 279   271 of 279
+//	one pod                               6       5, 0    5, 0   25 of 25      3 of 25      18 of 25
+//	one replica's network                 6       5, 5    5, 5   29 of 34      24 of 34     29 of 34
 //
-// The first row varied as follows in 20 repetitions, of which ten had that seed and ten had drawn ones:
-//
-//	                                        range        target
-//	runs in which the status accuses        0 to 4       at most 6
-//	in which the log does                   0 to 6       at most 6
-//	in which the alerts do                  0 to 2       0
-//	members that name the culprit           95 to 99 %   at least 95.3 %
-//
-// The alerts accused something healthy in 4 of those 3,840 runs of a world. A replica that is also cut off
-// from the gossip can only be named by its callers, as a bad pod. They often avoid it before enough calls
-// have failed for an entry. At up to 6 % of all members, an entry outlasted its fault by more than 15 s.
+// No rolling restart named a service. Callers often avoid a bad pod before enough calls have failed for an
+// entry, which two of its six worlds lacked. They then send it too few calls to show when its fault ends.
 // docs/root-cause.md lists the cases in which the result can be wrong.
 package rootcause

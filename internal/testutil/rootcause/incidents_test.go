@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // This file checks that each fault which was a root cause is afterwards exactly one incident.
@@ -19,7 +20,7 @@ const (
 // wasShown reports whether a pod has had the right entry for a fault.
 func (p *pod) wasShown(f *fault) bool {
 	return slices.ContainsFunc(p.answers, func(a answer) bool {
-		return slices.ContainsFunc(a.causes, func(c gossip.RootCause) bool { return p.w.describes(c, f) })
+		return slices.ContainsFunc(a.causes, func(c inspect.RootCause) bool { return p.w.describes(c, f) })
 	})
 }
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 )
 
 // This file checks the Health of each member.
@@ -45,12 +45,12 @@ const (
 // An answer is the Health of a member at one time.
 type answer struct {
 	at       time.Duration
-	causes   []gossip.RootCause
+	causes   []inspect.RootCause
 	ownPaths []string
 }
 
 func (p *pod) ask(at time.Duration) {
-	h := p.member.Health()
+	h := diagnostics.Of(p.member).Health()
 	p.answers = append(p.answers, answer{at, h.RootCauses, h.OwnPaths})
 	for _, c := range h.RootCauses {
 		p.says(inRoots, c.Service, c.Says)
@@ -68,9 +68,9 @@ func (p *pod) answerAt(at time.Duration) (_ answer, asked bool) {
 // isOutdated reports whether an entry should be gone after the recovery. That of a faulty pod may stay,
 // because an ejected pod can go without a probe for half a minute. So may that of a pod that was cut off:
 // while it is ejected, it makes no calls that would show its recovery.
-func (w *world) isOutdated(c gossip.RootCause) bool {
-	harmlessPod := c.Kind == failover.CulpritEndpoint && len(c.Affected) == 0
-	mayStay := harmlessPod || c.Kind == failover.CulpritNetworkPath
+func (w *world) isOutdated(c inspect.RootCause) bool {
+	harmlessPod := c.Kind == inspect.CulpritEndpoint && len(c.Affected) == 0
+	mayStay := harmlessPod || c.Kind == inspect.CulpritNetworkPath
 	return !mayStay || w.judge(statement{text: c.Says}) != right
 }
 
@@ -97,7 +97,7 @@ func (w *world) checkMember(p *pod) map[check]bool {
 		passed[hasCulprits] = w.hasCulprits(a)
 	}
 	passed[hasNoOther] = w.hasNoOther(a)
-	if found := filter(a.causes, func(c gossip.RootCause) bool { return w.faultOf(c) != nil }); len(found) > 0 {
+	if found := filter(a.causes, func(c inspect.RootCause) bool { return w.faultOf(c) != nil }); len(found) > 0 {
 		passed[hasSince] = w.hasSince(found)
 		passed[hasAffected] = w.hasAffected(found)
 	}
@@ -111,7 +111,7 @@ func (w *world) checkMember(p *pod) map[check]bool {
 }
 
 func accusesMoreThanAPod(a answer) bool {
-	return slices.ContainsFunc(a.causes, func(c gossip.RootCause) bool { return c.Kind != failover.CulpritEndpoint })
+	return slices.ContainsFunc(a.causes, func(c inspect.RootCause) bool { return c.Kind != inspect.CulpritEndpoint })
 }
 
 // isVisible reports whether the cluster hears from the culprit or from a caller of it.
@@ -127,7 +127,7 @@ func (w *world) mustBeKnown(f *fault) bool {
 }
 
 // faultOf returns the fault whose kind and culprit an entry has, or nil.
-func (w *world) faultOf(c gossip.RootCause) *fault {
+func (w *world) faultOf(c inspect.RootCause) *fault {
 	for _, f := range w.faults {
 		if w.describes(c, f) {
 			return f
@@ -136,18 +136,18 @@ func (w *world) faultOf(c gossip.RootCause) *fault {
 	return nil
 }
 
-func (w *world) describes(c gossip.RootCause, f *fault) bool {
+func (w *world) describes(c inspect.RootCause, f *fault) bool {
 	first := f.culprit.pods[0]
 	namesMember := c.Program == w.program(f.culprit) && c.Addr == first.ip+gossipPort
 	switch {
 	case f.symptom == flood:
-		return c.Kind == failover.CulpritFlood && namesMember && c.Service == f.culprit.calls[0].to.name
+		return c.Kind == inspect.CulpritFlood && namesMember && c.Service == f.culprit.calls[0].to.name
 	case f.symptom == cut && !f.isolated:
-		return c.Kind == failover.CulpritNetworkPath && namesMember
+		return c.Kind == inspect.CulpritNetworkPath && namesMember
 	case f.onePod:
-		return c.Kind == failover.CulpritEndpoint && c.Service == f.culprit.name && c.Endpoint == first.addr()
+		return c.Kind == inspect.CulpritEndpoint && c.Service == f.culprit.name && c.Endpoint == first.addr()
 	}
-	return c.Kind == failover.CulpritService && c.Service == f.culprit.name
+	return c.Kind == inspect.CulpritService && c.Service == f.culprit.name
 }
 
 func (w *world) saysCulprit(a answer) bool {
@@ -160,11 +160,11 @@ func (w *world) saysCulprit(a answer) bool {
 
 func (w *world) hasCulprits(a answer) bool {
 	for _, f := range filter(w.faults, w.mustBeKnown) {
-		if !slices.ContainsFunc(a.causes, func(c gossip.RootCause) bool { return w.describes(c, f) }) {
+		if !slices.ContainsFunc(a.causes, func(c inspect.RootCause) bool { return w.describes(c, f) }) {
 			return false
 		}
 	}
-	return slices.ContainsFunc(a.causes, func(c gossip.RootCause) bool { return w.faultOf(c) != nil })
+	return slices.ContainsFunc(a.causes, func(c inspect.RootCause) bool { return w.faultOf(c) != nil })
 }
 
 func (w *world) hasNoOther(a answer) bool {
@@ -179,7 +179,7 @@ func (w *world) hasNoOther(a answer) bool {
 	return true
 }
 
-func (w *world) hasSince(found []gossip.RootCause) bool {
+func (w *world) hasSince(found []inspect.RootCause) bool {
 	for _, c := range found {
 		delay := c.Since.Sub(*w.origin.Load()) - w.faultOf(c).begins
 		if delay < -maxSinceEarly || delay > maxSinceLate {
@@ -191,7 +191,7 @@ func (w *world) hasSince(found []gossip.RootCause) bool {
 
 // hasAffected reports whether an optional dependency affects exactly its callers, and another fault the
 // entry service if the requests of that fail.
-func (w *world) hasAffected(found []gossip.RootCause) bool {
+func (w *world) hasAffected(found []inspect.RootCause) bool {
 	var affected []string
 	hasRequired := false
 	for _, c := range found {

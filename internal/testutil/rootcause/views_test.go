@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // A view is a place in which people look for the culprit.
@@ -107,14 +110,14 @@ func (w *world) watch() {
 
 func (p *pod) readGroup(g *failover.Group) {
 	status := g.Status()
-	affected := status.Impact == failover.ImpactFailing || status.Impact == failover.ImpactDelayed
+	affected := status.Impact == inspect.ImpactFailing || status.Impact == inspect.ImpactDelayed
 	if status.Cause == "" && !affected {
 		return
 	}
 	text := status.Summary
 	p.says(inStatus, status.Service, text)
-	for _, e := range g.Explain().Endpoints {
-		if chain := e.Because.Services; chain != "" && !strings.Contains(text, chain+" failed") {
+	for _, e := range upstream.ServiceOf(g).Endpoints() {
+		if chain := e.Describe(clock.Now()).Because.Services; chain != "" && !strings.Contains(text, chain+" failed") {
 			text += "; its call to " + chain + " failed"
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/failover/settings"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
@@ -202,7 +203,7 @@ func TestNamesThatResembleALoginStayApart(t *testing.T) {
 		for _, name := range []string{"model:70b@gpu-1", "model:8b@gpu-1"} {
 			defer breaker.New(name, breaker.Config{Cluster: members[0], Service: "llm"}).Close()
 		}
-		if all := members[0].Endpoints(); len(all) != 2 {
+		if all := diagnostics.Of(members[0]).Endpoints(); len(all) != 2 {
 			t.Errorf("the endpoints are %+v", all)
 		}
 	})

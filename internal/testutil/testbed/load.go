@@ -10,11 +10,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 )
 
-// Gap draws the time between two events of a Poisson process with the given rate per second.
-func Gap(rate float64) time.Duration {
-	return time.Duration(random.ExpFloat64() / rate * float64(time.Second))
-}
-
 // Arrivals returns the times of a Poisson process with the given rate per second, up to length. The
 // result is reproducible; each stream of a seed is an independent process.
 func Arrivals(seed uint64, stream int, rate float64, length time.Duration) []time.Duration {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/balancer/probing"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
@@ -214,8 +215,8 @@ func TestSummary(t *testing.T) {
 		{"unreached a minute ago", func(r *Record) { r.Reached(at(0), false) }, Summary{Unreached: true}},
 		{"reached again", func(r *Record) { r.Reached(at(1), false); r.Reached(at(2), true) }, Summary{}},
 		{"a failed health check", func(r *Record) { r.SetFailsCheck(true) }, Summary{FailsCheck: true}},
-		{"bypassed for errors", func(r *Record) { openBreaker(r, model.Failure); r.Bypassed(at(1)) }, Summary{Unwell: true, Bypassed: model.CauseFailing}},
-		{"bypassed for timeouts", func(r *Record) { openBreaker(r, model.Slow); r.Bypassed(at(1)) }, Summary{Unwell: true, Bypassed: model.CauseUnresponsive}},
+		{"bypassed for errors", func(r *Record) { openBreaker(r, model.Failure); r.Bypassed(at(1)) }, Summary{Unwell: true, Bypassed: inspect.CauseFailing}},
+		{"bypassed for timeouts", func(r *Record) { openBreaker(r, model.Slow); r.Bypassed(at(1)) }, Summary{Unwell: true, Bypassed: inspect.CauseUnresponsive}},
 	}.check(t, func(r *Record) Summary {
 		s := Summary{Strained: true} // Summarize must overwrite this.
 		r.Summarize(at(60_000), &s)

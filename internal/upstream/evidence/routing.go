@@ -3,6 +3,7 @@ package evidence
 import (
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/balancer/probing"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
@@ -98,7 +99,7 @@ func (r *Record) FailureEndsCall(now time.Duration, k probing.Kind) bool {
 }
 
 // BypassEvidence returns why AdmitsProbe withholds calls; see probing.Schedule.Evidence.
-func (r *Record) BypassEvidence(now time.Duration) (_ model.Evidence, age time.Duration) {
+func (r *Record) BypassEvidence(now time.Duration) (_ inspect.Evidence, age time.Duration) {
 	t := r.lockTrouble()
 	defer r.unlockTrouble(t, now)
 	return t.probes.Evidence(now)

@@ -3,9 +3,9 @@ package evidence
 import (
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/limiter"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // Facts is everything that the state of an endpoint depends on.
@@ -18,18 +18,18 @@ type Facts struct {
 	Limiter    limiter.State
 
 	// These only refine State.Cause, so the request path leaves them out.
-	Ejected      bool        // outlier detection has ejected the endpoint
-	Fault        model.Fault // for this reason
-	Recovered    bool        // but its latest attempts have all succeeded
-	TimesOut     bool        // its latest attempts have timed out
-	Streak       model.Cause // what a streak of failures in the counters of the whole process suggests
-	FailedLately bool        // those counters show a failure within the last minute
+	Ejected      bool          // outlier detection has ejected the endpoint
+	Fault        inspect.Fault // for this reason
+	Recovered    bool          // but its latest attempts have all succeeded
+	TimesOut     bool          // its latest attempts have timed out
+	Streak       inspect.Cause // what a streak of failures in the counters of the whole process suggests
+	FailedLately bool          // those counters show a failure within the last minute
 }
 
 // State is the state of an endpoint, with its reason.
 type State struct {
 	model.Restriction
-	Cause model.Cause // what is wrong with it; never empty if calls avoid it
+	Cause inspect.Cause // what is wrong with it; never empty if calls avoid it
 	Use   Use
 
 	Accepts bool // its breakers and the advice admit all calls
@@ -83,7 +83,7 @@ func (f *Facts) Accepts() bool {
 	case a.Outage.Down():
 		return false
 	case a.ReplacesBreaker():
-		return a.AdmitRatio == model.AdmitAll && a.Mode != coord.RetryNone
+		return a.AdmitRatio == model.AdmitAll && a.Mode != inspect.RetryNone
 	}
 	return f.Breaker != model.StateOpen
 }
@@ -97,61 +97,61 @@ func carries(f *Facts) bool {
 
 // cause returns what is wrong with an endpoint. The first rule that applies decides. The numbers are
 // those of docs/states.md.
-func cause(f *Facts, r *model.Restriction) model.Cause {
+func cause(f *Facts, r *model.Restriction) inspect.Cause {
 	a := f.Advice
 	limit := &f.Limiter
 	stalled := a.ReplacesBreaker() && a.AdmitRatio < model.AdmitAll && a.Evidence.Stalled()
 	switch {
-	case r.DecidedBy == model.SourceOperator && r.State != model.StateClosed: // 1. An operator restricts it.
-		return model.CauseOverride
+	case r.Source == inspect.SourceOperator && r.State != model.StateClosed: // 1. An operator restricts it.
+		return inspect.CauseOverride
 
 	case r.Shared && a.Outage.State == model.Failing: // 2. The shared breaker is open.
-		return model.CauseFailing
+		return inspect.CauseFailing
 	case r.Shared:
-		return model.CauseUnresponsive
+		return inspect.CauseUnresponsive
 
 	case limit.MissingResponses && limit.Limit > 0, limit.Unresponsive: // 3. Responses are missing.
-		return model.CauseUnresponsive
+		return inspect.CauseUnresponsive
 
 	case limit.SpikeAdmitRatio > 0: // 4. This process throttles its own spike.
-		return model.CauseTrafficSpike
+		return inspect.CauseTrafficSpike
 
 	// 5. The cluster sees hardly any success, or the endpoint is an outlier.
-	case stalled && 2*a.Evidence.Silent >= a.Evidence.Failures:
-		return model.CauseUnresponsive
-	case f.Ejected && f.Fault == model.FaultSlow: // Successes do not show that it is fast again.
-		return model.CauseSlow
+	case stalled && 2*a.Evidence.TimedOut >= a.Evidence.Failures:
+		return inspect.CauseUnresponsive
+	case f.Ejected && f.Fault == inspect.FaultSlow: // Successes do not show that it is fast again.
+		return inspect.CauseSlow
 	case f.Ejected && f.Recovered:
-		return model.CauseRecovering
-	case f.Ejected && (f.Fault == model.FaultHangs || f.TimesOut):
-		return model.CauseUnresponsive
+		return inspect.CauseRecovering
+	case f.Ejected && (f.Fault == inspect.FaultHangs || f.TimesOut):
+		return inspect.CauseUnresponsive
 	case stalled, f.Ejected:
-		return model.CauseFailing
+		return inspect.CauseFailing
 
 	case r.State == model.StateThrottled: // 6. The cluster or the concurrency limit sheds load.
-		return model.CauseOverloaded
+		return inspect.CauseOverloaded
 
 	case f.Streak != "": // 7. Attempts keep failing.
 		return f.Streak
 	case r.State == model.StateOpen:
-		return model.CauseFailing
+		return inspect.CauseFailing
 	case f.Bypassed != "":
 		return f.Bypassed
 
 	case f.Pause != NoPause: // 8. It throttles all requests.
-		return model.CauseThrottling
+		return inspect.CauseThrottling
 
 	case f.FailsCheck: // 9. It fails its health check.
-		return model.CauseHealthCheck
+		return inspect.CauseHealthCheck
 
-	case a.ReplacesBreaker() && a.Source == model.SourceCluster && a.Mode == coord.RetryNone: // 10. The cluster stops retries.
-		return model.CauseOverloaded
+	case a.ReplacesBreaker() && a.Source == inspect.SourceCluster && a.Mode == inspect.RetryNone: // 10. The cluster stops retries.
+		return inspect.CauseOverloaded
 
 	// 11. Calls have yet to show its recovery, as between two batches.
 	case r.State == model.StateHalfOpen && f.FailedLately:
-		return model.CauseFailing
+		return inspect.CauseFailing
 	case limit.Shedding && !a.Overridden():
-		return model.CauseOverloaded
+		return inspect.CauseOverloaded
 	}
 	return ""
 }

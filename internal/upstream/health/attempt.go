@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/limiter"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
@@ -67,7 +67,7 @@ const (
 )
 
 // RetryMode returns the retry mode of the advice under which the attempt was sent.
-func (at *Attempt) RetryMode() coord.Mode { return at.advice.RetryMode() }
+func (at *Attempt) RetryMode() inspect.RetryMode { return at.advice.RetryMode() }
 
 // Context derives the attempt's context from that of its caller. The result may mark the attempt as
 // a probe, ask for a new connection, or carry a permit for nested calls.

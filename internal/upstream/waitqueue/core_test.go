@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
@@ -57,12 +58,12 @@ func (r *rig) succeed(c *Call, latency time.Duration) []*Call {
 }
 
 func (r *rig) fail(c *Call) Diagnosis {
-	return r.Failed(r.now, c, Failure{Reason: Unavailable, Everywhere: true, Median: usual})
+	return r.Failed(r.now, c, Failure{Reason: inspect.WaitUnavailable, Everywhere: true, Median: usual})
 }
 
 func TestOneProbeAtATime(t *testing.T) {
 	r := newRig()
-	r.fill(10, Request{Reason: Unavailable})
+	r.fill(10, Request{Reason: inspect.WaitUnavailable})
 	probes := r.advance(probeLease - 10*ms)
 	if len(probes) != 1 || probes[0].outcome != Probe {
 		t.Fatalf("%d calls were woken while the first probe was in flight", len(probes))
@@ -74,8 +75,8 @@ func TestOneProbeAtATime(t *testing.T) {
 
 func TestProbesRotate(t *testing.T) {
 	r := newRig()
-	post, _ := r.add(Request{Reason: Unavailable, Unrepeatable: true})
-	gets := r.fill(2, Request{Reason: Unavailable})
+	post, _ := r.add(Request{Reason: inspect.WaitUnavailable, Unrepeatable: true})
+	gets := r.fill(2, Request{Reason: inspect.WaitUnavailable})
 	var order []*Call
 	for range 2*unrepeatableHandicap + 1 {
 		c := r.advance(DefaultProbeInterval)[0]
@@ -106,8 +107,8 @@ func TestUrgentCallTakesTheNextProbe(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			r := newRig()
 			end := r.now + tc.left
-			old, _ := r.add(Request{Reason: Unavailable, ProbeAt: end, Until: end, Deadline: end + usual, MayHurry: tc.mayHurry, Unrepeatable: tc.unrepeatable})
-			r.add(Request{Reason: Unavailable})
+			old, _ := r.add(Request{Reason: inspect.WaitUnavailable, ProbeAt: end, Until: end, Deadline: end + usual, MayHurry: tc.mayHurry, Unrepeatable: tc.unrepeatable})
+			r.add(Request{Reason: inspect.WaitUnavailable})
 			if probes := r.advance(10 * ms); len(probes) != 1 || (probes[0] == old) != tc.wantOld {
 				t.Errorf("%d probes, of which the old call is one: %v", len(probes), slices.Contains(probes, old))
 			}
@@ -119,9 +120,9 @@ func TestCallNearItsDeadlineTakesNoTurnAtASlowServer(t *testing.T) {
 	for _, slow := range []bool{false, true} {
 		r := newRig()
 		end := r.now + 500*ms
-		old, _ := r.add(Request{Reason: Unavailable, ProbeAt: end, Until: end, Deadline: end, MayHurry: true, Late: slow})
+		old, _ := r.add(Request{Reason: inspect.WaitUnavailable, ProbeAt: end, Until: end, Deadline: end, MayHurry: true, Late: slow})
 		old.since -= 500 * ms // It has used half of its time.
-		due, _ := r.add(Request{Reason: Unavailable})
+		due, _ := r.add(Request{Reason: inspect.WaitUnavailable})
 		if got := r.mayTakeTurn(r.now, old, due); got == slow {
 			t.Errorf("the server is slow: %v; the call may take the turn: %v", slow, got)
 		}
@@ -131,9 +132,9 @@ func TestCallNearItsDeadlineTakesNoTurnAtASlowServer(t *testing.T) {
 func TestBadRequestTakesFewTurns(t *testing.T) {
 	r := newRig()
 	end := r.now + time.Minute
-	bad, _ := r.add(Request{Reason: Unavailable, ProbeAt: end, Until: end, Deadline: end + usual, MayHurry: true})
+	bad, _ := r.add(Request{Reason: inspect.WaitUnavailable, ProbeAt: end, Until: end, Deadline: end + usual, MayHurry: true})
 	bad.since -= time.Minute // It has used half of its time.
-	r.fill(3, Request{Reason: Unavailable})
+	r.fill(3, Request{Reason: inspect.WaitUnavailable})
 	turns := 0
 	for range 20 {
 		c := r.advance(DefaultProbeInterval)[0]
@@ -164,7 +165,7 @@ func TestSlowStart(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			r := newRig()
-			r.fill(500, Request{Reason: Unavailable})
+			r.fill(500, Request{Reason: inspect.WaitUnavailable})
 			round := func(flying []*Call, latency time.Duration) (next []*Call) {
 				for _, c := range flying {
 					next = append(next, r.succeed(c, latency)...)
@@ -187,9 +188,9 @@ func TestSlowStart(t *testing.T) {
 
 func TestReleaseOrder(t *testing.T) {
 	r := newRig()
-	untimed := r.fill(2, Request{Reason: Limited, NewestFirst: true})
-	usualClass := r.fill(2, Request{Reason: Unavailable})
-	high := r.fill(2, Request{Reason: Unavailable, Class: -1})
+	untimed := r.fill(2, Request{Reason: inspect.WaitConcurrencyLimit, NewestFirst: true})
+	usualClass := r.fill(2, Request{Reason: inspect.WaitUnavailable})
+	high := r.fill(2, Request{Reason: inspect.WaitUnavailable, Class: -1})
 	r.release(r.now, &r.main, 6)
 	if got := r.TakeWoken(); !slices.Equal(got, slices.Concat(high, usualClass, []*Call{untimed[1], untimed[0]})) {
 		t.Error("want the higher class first, then the oldest call, then calls without a timeout newest first")
@@ -224,10 +225,10 @@ func TestOutageIsConfirmedByDistinctCalls(t *testing.T) {
 
 func TestLongOutage(t *testing.T) {
 	r := newRig()
-	calls := r.fill(50, Request{Reason: Unavailable})
-	exempt, _ := r.add(Request{Reason: Unavailable, Exempt: true, ProbeAt: r.now + time.Hour})
+	calls := r.fill(50, Request{Reason: inspect.WaitUnavailable})
+	exempt, _ := r.add(Request{Reason: inspect.WaitUnavailable, Exempt: true, ProbeAt: r.now + time.Hour})
 	r.advance(DefaultMaxOutage - time.Second)
-	late, outcome := r.add(Request{Reason: Unavailable})
+	late, outcome := r.add(Request{Reason: inspect.WaitUnavailable})
 	if outcome != 0 {
 		t.Fatalf("a call is turned away with %v while the outage is short", outcome)
 	}
@@ -235,18 +236,18 @@ func TestLongOutage(t *testing.T) {
 	if calls[49].outcome != Evicted || late.outcome != Evicted || !exempt.waiting {
 		t.Error("want all calls evicted but the exempt one")
 	}
-	if _, outcome := r.add(Request{Reason: Unavailable}); outcome != Declined {
+	if _, outcome := r.add(Request{Reason: inspect.WaitUnavailable}); outcome != Declined {
 		t.Errorf("a call in a long outage gets %v", outcome)
 	}
 	r.succeed(nil, usual)
-	if _, outcome := r.add(Request{Reason: Unavailable}); outcome != 0 {
+	if _, outcome := r.add(Request{Reason: inspect.WaitUnavailable}); outcome != 0 {
 		t.Errorf("a call in the next outage gets %v", outcome)
 	}
 }
 
 func TestUnrelatedSuccessesReleaseNoBackoff(t *testing.T) {
 	r := newRig()
-	r.fill(10, Request{Reason: Dependency})
+	r.fill(10, Request{Reason: inspect.WaitDependency})
 	for range 100 {
 		r.now += usual
 		if woken := r.succeed(nil, usual); len(woken) > 0 {
@@ -273,7 +274,7 @@ func TestSaturatedServerGetsFewRetries(t *testing.T) {
 		if !d.Saturated {
 			t.Fatalf("rejection %d is not taken for saturation", i)
 		}
-		r.Join(r.now, c, Request{Reason: Unavailable, Until: r.now + time.Minute, Exempt: true}, false)
+		r.Join(r.now, c, Request{Reason: inspect.WaitUnavailable, Until: r.now + time.Minute, Exempt: true}, false)
 		released += len(r.advance(10*ms)) + len(r.succeed(nil, 4*usual))
 	}
 	if released > 0 {
@@ -294,7 +295,7 @@ func TestShedCallsKeepTheirTurn(t *testing.T) {
 		c := new(Call)
 		r.fail(c)
 		r.succeed(nil, latency)
-		r.Join(r.now, c, Request{Reason: Unavailable, Resent: true, ByDeadline: true, Until: r.now + urgency}, false)
+		r.Join(r.now, c, Request{Reason: inspect.WaitUnavailable, Resent: true, ByDeadline: true, Until: r.now + urgency}, false)
 		if got := r.Urgent(r.now); got != want {
 			t.Errorf("latency %v: an expiring call gets the turn of a new one: %v, want %v", latency, got, want)
 		}
@@ -320,7 +321,7 @@ func TestInvariants(t *testing.T) {
 		join := func(t *rapid.T, c *Call, swap bool) {
 			some := func(name string) time.Duration { return time.Duration(rapid.IntRange(0, 3000).Draw(t, name)) * ms }
 			request := Request{
-				Reason: Reason(rapid.IntRange(1, int(Dependency)).Draw(t, "reason")), Class: rapid.IntRange(-1, 0).Draw(t, "class"),
+				Reason: inspect.WaitReason(rapid.IntRange(1, int(inspect.WaitDependency)).Draw(t, "reason")), Class: rapid.IntRange(-1, 0).Draw(t, "class"),
 				NotBefore: r.now + some("pause") - 2*time.Second, ProbeAt: r.now + some("backoff")/4, Until: r.now + some("wait"),
 				ByDeadline: rapid.Bool().Draw(t, "last"), Exempt: rapid.Bool().Draw(t, "exempt"), Swap: swap,
 			}
@@ -391,7 +392,7 @@ func TestInvariants(t *testing.T) {
 func TestSharedOutageAllowsForTheRecoveryDelay(t *testing.T) {
 	for gated, limit := range map[bool]time.Duration{false: 10 * time.Second, true: 11500 * ms} {
 		r := newRig()
-		c, _ := r.add(Request{Reason: Unavailable, Gated: gated, ProbeAt: r.now + time.Minute})
+		c, _ := r.add(Request{Reason: inspect.WaitUnavailable, Gated: gated, ProbeAt: r.now + time.Minute})
 		if r.advance(limit - 50*ms); !c.waiting {
 			t.Errorf("gated %v: the wait ended before %v", gated, limit)
 		}
@@ -404,11 +405,11 @@ func TestSharedOutageAllowsForTheRecoveryDelay(t *testing.T) {
 func TestStaleRejectionDoesNotResumeAnOutage(t *testing.T) {
 	for delay, wantDown := range map[time.Duration]bool{0: false, ms: false, DefaultProbeInterval: true} {
 		r := newRig()
-		r.fill(10, Request{Reason: Unavailable})
+		r.fill(10, Request{Reason: inspect.WaitUnavailable})
 		probes := r.advance(5 * time.Second)
 		r.succeed(probes[0], usual)
 		r.now += delay
-		r.add(Request{Reason: Unavailable})
+		r.add(Request{Reason: inspect.WaitUnavailable})
 		if got := r.InShortOutage(r.now); got != wantDown {
 			t.Errorf("rejection %v after the recovery: outage is %v, want %v", delay, got, wantDown)
 		}

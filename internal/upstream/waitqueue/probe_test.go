@@ -3,10 +3,12 @@ package waitqueue
 import (
 	"testing"
 	"time"
+
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 func TestTimeOfTheNextProbe(t *testing.T) {
-	pause := Failure{Reason: Unavailable, Pause: 3 * sec}
+	pause := Failure{Reason: inspect.WaitUnavailable, Pause: 3 * sec}
 	loaded := func(r *rig, c *Call) { r.setLoad(3); r.expected = 60 * ms }
 	rules[time.Duration]{
 		{"one per interval", unchanged, 250 * ms},
@@ -29,9 +31,9 @@ func TestTimeOfTheNextProbe(t *testing.T) {
 		{"but at most a second", func(r *rig, c *Call) { loaded(r, c); r.expected = sec }, sec},
 		{"a high latency alone is no load", func(r *rig, c *Call) { r.expected = sec }, 250 * ms},
 		{"an outage overrides the load", func(r *rig, c *Call) { loaded(r, c); r.fail(c) }, 250 * ms},
-		{"so does the concurrency limit", func(r *rig, c *Call) { loaded(r, c); r.join(c, Request{Reason: Limited}) }, 250 * ms},
+		{"so does the concurrency limit", func(r *rig, c *Call) { loaded(r, c); r.join(c, Request{Reason: inspect.WaitConcurrencyLimit}) }, 250 * ms},
 	}.check(t, (*rig).probeWith, func(r *rig, c *Call) time.Duration {
-		r.join(new(Call), Request{Reason: Throttled})
+		r.join(new(Call), Request{Reason: inspect.WaitThrottled})
 		for r.lastProbe == start && r.now < start+5*sec {
 			r.advance(10 * ms)
 		}
@@ -45,7 +47,7 @@ func TestTickIsDueForTheNextProbe(t *testing.T) {
 		{"the end of the interval", func(r *rig, c *Call) { r.nextProbe = start + 70*ms }, 70 * ms},
 		{"the earliest end of a backoff", func(r *rig, c *Call) {
 			for _, d := range []time.Duration{90 * ms, 30 * ms, 60 * ms} {
-				r.add(Request{Reason: Unavailable, ProbeAt: start + d})
+				r.add(Request{Reason: inspect.WaitUnavailable, ProbeAt: start + d})
 			}
 		}, 30 * ms},
 	}.check(t, unchanged, func(r *rig, c *Call) time.Duration { return r.Tick(start) - start })
@@ -73,7 +75,7 @@ func (r *rig) probes(c *Call) bool {
 
 func TestOlderOfTwoCallsProbes(t *testing.T) {
 	stall := func(r *rig, c *Call) {
-		r.Failed(r.now, c, Failure{Reason: Unavailable, TimedOut: true})
+		r.Failed(r.now, c, Failure{Reason: inspect.WaitUnavailable, TimedOut: true})
 		r.main.calls[1].request.Unrepeatable = true
 	}
 	rules[bool]{
@@ -90,7 +92,7 @@ func TestOlderOfTwoCallsProbes(t *testing.T) {
 		{"the server is not slow", func(r *rig, c *Call) { c.request.Deadline = start + sec; r.now += 300 * ms }, true},
 		{"the other lane has its turn", func(r *rig, c *Call) {
 			r.probeWith(new(Call))
-			r.add(Request{Reason: Throttled})
+			r.add(Request{Reason: inspect.WaitThrottled})
 			r.now += sec
 			r.unreached = true
 		}, false},
@@ -107,7 +109,7 @@ func TestOldestCallProbesAClosedPort(t *testing.T) {
 		{"a POST does not replace a GET", func(r *rig, c *Call) { c.request.Unrepeatable = true }, false},
 		{"a POST replaces a POST", func(r *rig, c *Call) { c.request.Unrepeatable, r.main.calls[1].request.Unrepeatable = true, true }, true},
 	}.check(t, func(r *rig, c *Call) {
-		r.Failed(r.now, c, Failure{Reason: Unavailable, Unreached: true})
+		r.Failed(r.now, c, Failure{Reason: inspect.WaitUnavailable, Unreached: true})
 		r.join(c, Request{})
 		r.join(new(Call), Request{})
 	}, (*rig).probes)

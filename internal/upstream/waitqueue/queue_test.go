@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
@@ -43,7 +44,7 @@ func TestHowAWaitEnds(t *testing.T) {
 				if tc.act != nil {
 					time.AfterFunc(time.Second, func() { tc.act(q, cancel) })
 				}
-				request := waitqueue.Request{Reason: waitqueue.Unavailable, NotBefore: now + tc.pause, ProbeAt: now + tc.backoff, Until: now + 5*time.Second}
+				request := waitqueue.Request{Reason: inspect.WaitUnavailable, NotBefore: now + tc.pause, ProbeAt: now + tc.backoff, Until: now + 5*time.Second}
 				got := q.Wait(ctx, nil, new(waitqueue.Call), request, true, func() {})
 				if took := (clock.Now() - now).Round(time.Millisecond); got != tc.want || took != tc.after || q.Len() != 0 {
 					t.Errorf("outcome %d after %v with %d calls left, want %d after %v", got, took, q.Len(), tc.want, tc.after)
@@ -67,7 +68,7 @@ func TestConcurrentUse(t *testing.T) {
 				go cancel()
 			}
 			c := new(waitqueue.Call)
-			if q.Wait(ctx, nil, c, waitqueue.Request{Reason: waitqueue.Limited, Until: clock.Now() + time.Hour}, true, func() {}).Proceeds() {
+			if q.Wait(ctx, nil, c, waitqueue.Request{Reason: inspect.WaitConcurrencyLimit, Until: clock.Now() + time.Hour}, true, func() {}).Proceeds() {
 				q.Succeeded(c, waitqueue.Success{})
 			} else if i%2 == 1 {
 				t.Error("a call has left the queue whose caller still waits")
@@ -96,9 +97,9 @@ func TestReleasedCallsReserveTheirSlots(t *testing.T) {
 		request       waitqueue.Request
 		waiting, each int // Ahead counts this much for a waiting call, and for a released one.
 	}{
-		{"at the concurrency limit", waitqueue.Request{Reason: waitqueue.Limited}, 1, 1},
-		{"without a timeout", waitqueue.Request{Reason: waitqueue.Limited, NewestFirst: true}, 0, 0},
-		{"in an outage", waitqueue.Request{Reason: waitqueue.Unavailable}, 1, 0},
+		{"at the concurrency limit", waitqueue.Request{Reason: inspect.WaitConcurrencyLimit}, 1, 1},
+		{"without a timeout", waitqueue.Request{Reason: inspect.WaitConcurrencyLimit, NewestFirst: true}, 0, 0},
+		{"in an outage", waitqueue.Request{Reason: inspect.WaitUnavailable}, 1, 0},
 	} {
 		virtualtime.Test(t, func(t *testing.T) {
 			q := newQueue()
@@ -141,7 +142,7 @@ func TestQueuesShareMaxCalls(t *testing.T) {
 		} {
 			step.before()
 			for range 2 {
-				enqueue(t, step.queue, waitqueue.Request{Reason: waitqueue.Throttled})
+				enqueue(t, step.queue, waitqueue.Request{Reason: inspect.WaitThrottled})
 			}
 			if got := step.queue.Len(); got != step.want {
 				t.Errorf("%s: %d calls wait, want %d", step.name, got, step.want)
@@ -164,12 +165,12 @@ func TestQueueReportsAnOutage(t *testing.T) {
 		virtualtime.Test(t, func(t *testing.T) {
 			q := newQueue()
 			for range 3 {
-				q.Failed(new(waitqueue.Call), waitqueue.Failure{Reason: waitqueue.Unavailable, Everywhere: true})
+				q.Failed(new(waitqueue.Call), waitqueue.Failure{Reason: inspect.WaitUnavailable, Everywhere: true})
 			}
 			if !q.Busy() || !q.Watching() {
 				t.Error("calls would bypass the queue in an outage")
 			}
-			c := enqueue(t, q, waitqueue.Request{Reason: waitqueue.Unavailable})
+			c := enqueue(t, q, waitqueue.Request{Reason: inspect.WaitUnavailable})
 			tc.event(q)
 			time.Sleep(time.Millisecond)
 			failed, age, holds := q.Holds()

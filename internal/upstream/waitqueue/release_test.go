@@ -3,12 +3,14 @@ package waitqueue
 import (
 	"testing"
 	"time"
+
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // tooLate returns a queue that has just skipped a call, because responses take longer than it has left.
 func tooLate(resent bool) (*rig, *Call) {
 	r := newRig()
-	c, _ := r.add(Request{Reason: Limited, Late: true, Resent: resent, Deadline: r.now + 2*time.Second})
+	c, _ := r.add(Request{Reason: inspect.WaitConcurrencyLimit, Late: true, Resent: resent, Deadline: r.now + 2*time.Second})
 	r.succeed(nil, 6*time.Second)
 	return r, c
 }
@@ -53,7 +55,7 @@ func TestSetAsideWhileLatencyIsRaised(t *testing.T) {
 		"the call has enough time": {left: 5 * sec, latency: raised, want: Released},
 	} {
 		r := newRig()
-		call, _ := r.add(Request{Reason: Limited, Deadline: r.now + c.left, RaisedLatency: raised})
+		call, _ := r.add(Request{Reason: inspect.WaitConcurrencyLimit, Deadline: r.now + c.left, RaisedLatency: raised})
 		r.markDown(r.now-sec, r.MaxOutage)
 		r.succeed(nil, raised)
 		r.succeed(nil, c.latency)
@@ -72,12 +74,16 @@ func TestCallsThatASuccessReleases(t *testing.T) {
 	rules[int]{
 		{"at most two", func(r *rig, c *Call) { r.main.size = 10 }, 2},
 		{"none if the window is full", func(r *rig, c *Call) { full(r, Request{}) }, 0},
-		{"the concurrency limit replaces the window", func(r *rig, c *Call) { full(r, Request{Reason: Limited}) }, 2},
-		{"but not for a backlog", func(r *rig, c *Call) { full(r, Request{Reason: Limited}); r.main.rate = 1 }, 0},
-		{"a rate limit does not", func(r *rig, c *Call) { full(r, Request{Reason: Limited, Paced: true}) }, 0},
+		{"the concurrency limit replaces the window", func(r *rig, c *Call) { full(r, Request{Reason: inspect.WaitConcurrencyLimit}) }, 2},
+		{"but not for a backlog", func(r *rig, c *Call) { full(r, Request{Reason: inspect.WaitConcurrencyLimit}); r.main.rate = 1 }, 0},
+		{"a rate limit does not", func(r *rig, c *Call) { full(r, Request{Reason: inspect.WaitConcurrencyLimit, Paced: true}) }, 0},
 		{"none at a saturated server", func(r *rig, c *Call) { r.saturate() }, 0},
 		{"until it has served many in a row", func(r *rig, c *Call) { r.saturate(); r.streak = recoveredStreak }, 2},
-		{"the last throttled call releases the main lane", func(r *rig, c *Call) { r.join(c, Request{Reason: Throttled}); r.startProbe(r.now, c); r.TakeWoken() }, 2},
+		{"the last throttled call releases the main lane", func(r *rig, c *Call) {
+			r.join(c, Request{Reason: inspect.WaitThrottled})
+			r.startProbe(r.now, c)
+			r.TakeWoken()
+		}, 2},
 	}.check(t, func(r *rig, c *Call) {
 		r.probeWith(c)
 		for range 5 {
@@ -104,8 +110,12 @@ func TestSlowCallsAreReleasedByTime(t *testing.T) {
 		{"a probe that no longer fails fast starts that", func(r *rig, c *Call) { r.fail(c); r.probeWith(c); r.now += sec }, [3]int{1, 2, 4}},
 		{"up to twice the usual concurrency", func(r *rig, c *Call) { slow(r, c); r.main.rate = 2 }, [3]int{2, 2, 0}},
 		{"until an attempt fails", func(r *rig, c *Call) { slow(r, c); r.fail(c) }, [3]int{}},
-		{"or is rejected", func(r *rig, c *Call) { slow(r, c); r.add(Request{Reason: Limited}) }, [3]int{}},
-		{"a rate limit only takes off what it has rejected", func(r *rig, c *Call) { slow(r, c); r.ramp = 6; r.add(Request{Reason: Limited, Paced: true}) }, [3]int{4, 8, 16}},
+		{"or is rejected", func(r *rig, c *Call) { slow(r, c); r.add(Request{Reason: inspect.WaitConcurrencyLimit}) }, [3]int{}},
+		{"a rate limit only takes off what it has rejected", func(r *rig, c *Call) {
+			slow(r, c)
+			r.ramp = 6
+			r.add(Request{Reason: inspect.WaitConcurrencyLimit, Paced: true})
+		}, [3]int{4, 8, 16}},
 		{"a probe stays in flight while other calls succeed", func(r *rig, c *Call) { besideOthers(r, c, 2) }, [3]int{1, 2, 4}},
 		{"not while their latency rises", func(r *rig, c *Call) { besideOthers(r, c, 2); r.succeed(nil, 5*usual) }, [3]int{}},
 		{"not if the server has responded only once", func(r *rig, c *Call) { besideOthers(r, c, 1) }, [3]int{}},
@@ -142,12 +152,14 @@ func TestUrgent(t *testing.T) {
 func TestNewCallGivesItsTurn(t *testing.T) {
 	rules[bool]{
 		{"when it asks to", func(r *rig, c *Call) { r.join(new(Call), Request{Swap: true}) }, true},
-		{"when it has left a slot to waiting calls", func(r *rig, c *Call) { r.add(Request{Reason: Limited}) }, true},
-		{"not while nothing succeeds", func(r *rig, c *Call) { r.now += sec; r.add(Request{Reason: Limited}) }, false},
-		{"not if it was sent", func(r *rig, c *Call) { r.add(Request{Reason: Limited, Resent: true}) }, false},
-		{"not if it has waited before", func(r *rig, c *Call) { r.join(&Call{arrival: 9, since: r.now}, Request{Reason: Limited}) }, false},
-		{"not at an open breaker", func(r *rig, c *Call) { r.add(Request{Reason: Unavailable}) }, false},
-	}.check(t, func(r *rig, c *Call) { r.succeed(nil, usual); r.join(c, Request{Reason: Limited}) }, func(r *rig, c *Call) bool {
+		{"when it has left a slot to waiting calls", func(r *rig, c *Call) { r.add(Request{Reason: inspect.WaitConcurrencyLimit}) }, true},
+		{"not while nothing succeeds", func(r *rig, c *Call) { r.now += sec; r.add(Request{Reason: inspect.WaitConcurrencyLimit}) }, false},
+		{"not if it was sent", func(r *rig, c *Call) { r.add(Request{Reason: inspect.WaitConcurrencyLimit, Resent: true}) }, false},
+		{"not if it has waited before", func(r *rig, c *Call) {
+			r.join(&Call{arrival: 9, since: r.now}, Request{Reason: inspect.WaitConcurrencyLimit})
+		}, false},
+		{"not at an open breaker", func(r *rig, c *Call) { r.add(Request{Reason: inspect.WaitUnavailable}) }, false},
+	}.check(t, func(r *rig, c *Call) { r.succeed(nil, usual); r.join(c, Request{Reason: inspect.WaitConcurrencyLimit}) }, func(r *rig, c *Call) bool {
 		return c.Outcome() == Released && r.main.inFlight == 0 // The exchange adds no load.
 	})
 }
@@ -155,7 +167,7 @@ func TestNewCallGivesItsTurn(t *testing.T) {
 func TestCallsAheadOfANewOne(t *testing.T) {
 	rules[int]{
 		{"an unsent call", func(r *rig, c *Call) { r.join(c, Request{}) }, 1},
-		{"a retry that waits for a slot", func(r *rig, c *Call) { r.join(c, Request{Reason: Limited, Resent: true}) }, 1},
+		{"a retry that waits for a slot", func(r *rig, c *Call) { r.join(c, Request{Reason: inspect.WaitConcurrencyLimit, Resent: true}) }, 1},
 		{"a call that has failed", func(r *rig, c *Call) { r.join(c, Request{Resent: true}) }, 0},
 		{"a suspect call", func(r *rig, c *Call) { c.suspect = true; r.join(c, Request{}) }, 0},
 		{"a call without a timeout", func(r *rig, c *Call) { r.join(c, Request{NewestFirst: true}) }, 0},
@@ -174,7 +186,7 @@ func TestCallThatIsSetAside(t *testing.T) {
 		{"fast responses release it", func(r *rig) { r.succeed(nil, ms); r.succeed(nil, ms) }, Released},
 	} {
 		r, c := tooLate(false)
-		paused, _ := r.add(Request{Reason: Limited, NotBefore: r.now + 30*sec})
+		paused, _ := r.add(Request{Reason: inspect.WaitConcurrencyLimit, NotBefore: r.now + 30*sec})
 		if tc.event(r); c.outcome != tc.want || !paused.waiting {
 			t.Errorf("%s: outcome %d, and %d for a call in a pause; want %d and none", tc.name, c.outcome, paused.outcome, tc.want)
 		}

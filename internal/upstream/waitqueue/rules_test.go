@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"testing"
 	"time"
+
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 const sec = time.Second
@@ -33,7 +35,7 @@ func unchanged(*rig, *Call) {}
 // join queues a call without reporting a rejection. By default it waits for an unavailable service
 // for a minute.
 func (r *rig) join(c *Call, request Request) Outcome {
-	request.Reason = cmp.Or(request.Reason, Unavailable)
+	request.Reason = cmp.Or(request.Reason, inspect.WaitUnavailable)
 	request.Until = cmp.Or(request.Until, r.now+time.Minute)
 	return r.Join(r.now, c, request, false)
 }

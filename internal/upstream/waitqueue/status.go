@@ -1,19 +1,23 @@
 package waitqueue
 
-import "time"
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/inspect"
+)
 
 // Status describes the calls that are waiting at one instant. The zero Status means that none is.
 type Status struct {
 	Waiting int           // how many calls wait
 	Longest time.Duration // time since the oldest of them first joined a queue
 
-	byReason [Dependency + 1]int
+	byReason [inspect.WaitDependency + 1]int
 }
 
 // Reason returns the reason for which most of the calls wait, or 0 if no call waits.
-func (s Status) Reason() Reason {
-	var most Reason
-	for r := Unavailable; r <= Dependency; r++ {
+func (s Status) Reason() inspect.WaitReason {
+	var most inspect.WaitReason
+	for r := inspect.WaitUnavailable; r <= inspect.WaitDependency; r++ {
 		if s.byReason[r] > s.byReason[most] {
 			most = r
 		}
@@ -54,4 +58,4 @@ func (q *Queue) Closed() bool {
 }
 
 // Because returns a clause that explains a reason, such as "because the service was unavailable".
-func Because(r Reason) string { return "because " + r.clause() }
+func Because(r inspect.WaitReason) string { return "because " + r.Explain() }

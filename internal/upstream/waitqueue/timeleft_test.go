@@ -3,6 +3,8 @@ package waitqueue
 import (
 	"testing"
 	"time"
+
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // waitWith queues a call that has the given time until its deadline.
@@ -14,7 +16,7 @@ func (r *rig) timeOut(c *Call, left time.Duration) {
 	r.now += 5*sec - left
 	r.startProbe(r.now, c)
 	r.now += left
-	r.Failed(r.now, c, Failure{Reason: Unavailable, TimedOut: true})
+	r.Failed(r.now, c, Failure{Reason: inspect.WaitUnavailable, TimedOut: true})
 	r.TakeWoken()
 }
 

@@ -2,6 +2,8 @@ package waitqueue
 
 import (
 	"testing"
+
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 func TestWindowAfterASuccess(t *testing.T) {
@@ -48,7 +50,7 @@ func TestWindowAfterAnOutage(t *testing.T) {
 		{"a higher rate of the same backlog stays", func(r *rig, c *Call) { r.now += 2 * sec; r.main.rate = 7 }, window{rate: 7}},
 		{"a short gap is no outage", func(r *rig, c *Call) { r.now += 100 * ms }, window{size: 8}},
 		{"the rate ends with the backlog", func(r *rig, c *Call) { r.main.rate = 7; r.close() }, window{size: 8}},
-	}.check(t, func(r *rig, c *Call) { r.fill(10, Request{Reason: Unavailable}); r.main.size = 8 }, func(r *rig, c *Call) window {
+	}.check(t, func(r *rig, c *Call) { r.fill(10, Request{Reason: inspect.WaitUnavailable}); r.main.size = 8 }, func(r *rig, c *Call) window {
 		r.Recovered(r.now)
 		return r.main.window
 	})

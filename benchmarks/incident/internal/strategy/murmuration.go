@@ -78,8 +78,8 @@ func (c *groupClient) Call(ctx context.Context) error { return c.client.Call(ctx
 
 func (c *groupClient) AdmitRatio() float64 {
 	for _, e := range c.client.Group.Explain().Endpoints {
-		if e.Name == c.preferred {
-			return min(e.Phi, 1-e.Avoided.Share)
+		if e.Name == c.preferred && !e.Ejected {
+			return e.AdmitRatio
 		}
 	}
 	return 0

@@ -13,8 +13,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/gossip/gossiptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -127,7 +127,7 @@ func TestKeysLeaveAnEndpointThatIsOutOfUse(t *testing.T) {
 		"ejected": func(t *testing.T) *failover.Group {
 			config, c := cluster(t)
 			g := calltest.NewGroup(t, config)
-			c.Avoid("api", "pod-3", model.FaultHangs)
+			c.Avoid("api", "pod-3", inspect.FaultHangs)
 			return g
 		},
 		"open breaker": func(t *testing.T) *failover.Group {

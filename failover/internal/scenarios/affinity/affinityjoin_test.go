@@ -10,7 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip/gossiptest"
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 )
 
@@ -105,7 +105,7 @@ func TestAPodThatJoinsTakesOnlyItsOwnKeys(t *testing.T) {
 		"after an ejection": func(t *testing.T) (*failover.Group, func()) {
 			c := gossiptest.For(t)
 			g := calltest.NewGroup(t, failover.Config{Endpoints: calltest.Pods(3), Cluster: c})
-			c.Avoid("api", "pod-2", model.FaultHangs)
+			c.Avoid("api", "pod-2", inspect.FaultHangs)
 			return g, func() { c.Well("api", "pod-2") }
 		},
 		"after a failed health check": func(t *testing.T) (*failover.Group, func()) {

@@ -8,6 +8,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -149,7 +150,7 @@ func (c *client) addHooks() {
 			w.openAttempts.Add(-1)
 			w.checkText(err)
 		},
-		Queued:  func(_ context.Context, _ string, wait retry.QueueWait) { w.checkText(wait) },
+		Queued:  func(_ context.Context, _ string, wait inspect.QueueWait) { w.checkText(wait) },
 		Decided: func(_ context.Context, decision retry.Decision) { w.checkText(decision) },
 	}
 	c.config.Hooks = failover.Hooks{

@@ -111,8 +111,8 @@ func (c *client) checkGroupsIdle() {
 			continue // A health check may be in flight.
 		}
 		for _, e := range explanation.Endpoints {
-			if e.UnderWay != 0 {
-				c.w.violate("idle", "an idle group has %d requests in flight:\n%v", e.UnderWay, explanation)
+			if e.InFlight != 0 {
+				c.w.violate("idle", "an idle group has %d requests in flight:\n%v", e.InFlight, explanation)
 			}
 		}
 	}

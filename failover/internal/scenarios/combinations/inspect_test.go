@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
+
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 )
 
 // startInspections inspects random replicas at random times.
@@ -52,12 +54,12 @@ func (c *client) inspect() {
 // inspectCluster also works with a nil cluster.
 func (r *replica) inspectCluster(d dice) {
 	c := r.cluster
-	r.w.checkJSON(c.Health(), c.Members(), c.Services(), c.Endpoints(), c.Budgets(), c.Queues(), c.Active())
-	r.w.checkJSON(c.Verdicts(), c.Decisions(20), c.Incidents(), c.OngoingIncidents(), c.Overrides())
+	r.w.checkJSON(diagnostics.Of(c).Health(), c.Members(), c.Services(), diagnostics.Of(c).Endpoints(), diagnostics.Of(c).Budgets(), diagnostics.Of(c).Queues(), diagnostics.Of(c).Active())
+	r.w.checkJSON(diagnostics.Of(c).Verdicts(), diagnostics.Of(c).Decisions(20), c.Incidents(), diagnostics.Of(c).OngoingIncidents(), c.Overrides())
 	if d.chance(.2) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		r.w.checkJSON(c.Probe(ctx))
+		r.w.checkJSON(diagnostics.Of(c).Probe(ctx))
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/otel"
 )
@@ -114,7 +115,7 @@ func (r *replica) gossipHooks() gossip.Hooks {
 	var joined atomic.Pointer[gossip.Cluster]
 	return gossip.Hooks{
 		Joined:         joined.Store,
-		ModeChange:     func(_, _ gossip.Mode, _ string) { r.w.checkJSON(joined.Load().Health()) },
+		ModeChange:     func(_, _ gossip.Mode, _ string) { r.w.checkJSON(diagnostics.Of(joined.Load()).Health()) },
 		MembersChanged: func(int) { joined.Load().Members() },
 		Incident:       func(i gossip.Incident) { r.w.checkJSON(i, joined.Load().Services()) },
 	}

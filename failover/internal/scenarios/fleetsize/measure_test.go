@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 )
 
@@ -83,7 +84,7 @@ func measure(t *testing.T, p *profiler, size int, steady time.Duration) result {
 		fault := time.Now()
 		f.server.requests.Store(0)
 		f.server.failing.Store(true)
-		f.await("the verdict", func(r *replica) bool { return r.group.Explain().Endpoints[0].Status.Shared })
+		f.await("the verdict", func(r *replica) bool { return r.group.Explain().Endpoints[0].Shared })
 		r.verdictTime = time.Since(fault)
 		time.Sleep(onsetPeriod - r.verdictTime)
 		r.onsetRequests = float64(f.server.requests.Swap(0))
@@ -117,7 +118,7 @@ func (f *fleet) usageIn(p *profiler, name string, phase func()) usage {
 }
 
 func (r *replica) traffic() counters {
-	h := r.member.Health()
+	h := diagnostics.Of(r.member).Health()
 	return counters{
 		messagesIn: float64(h.Received), bytesIn: float64(h.BytesIn), bytesOut: float64(h.BytesOut),
 		streamed: float64(r.meter.Sent().Bytes) - float64(h.BytesOut),

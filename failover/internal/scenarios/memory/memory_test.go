@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
@@ -57,7 +58,7 @@ func checkPlateau(w *world, lasting int, round func()) {
 	for range warmUpPeriods + measuredPeriods {
 		heap := lowestHeap(round)
 		heaps = append(heaps, heap)
-		decisions := len(w.replicas[0].Group.Explain().Decisions)
+		decisions := len(grouptest.Decisions(w.replicas[0].Group))
 		w.t.Logf("%4d pods replaced, %3d decisions in the log: %d kB", w.service.replaced.Load(), decisions, heap/1000)
 	}
 	if w.incidents.Load() == 0 {

@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -70,7 +71,7 @@ func (w *world) addMember() {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	member.History("", time.Now())
+	diagnostics.Of(member).History("", time.Now())
 	w.addReplica(member)
 }
 

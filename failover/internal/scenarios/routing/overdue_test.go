@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/quota"
@@ -61,7 +62,7 @@ func TestTheStatusAndTheLogNameAnOverdueEndpoint(t *testing.T) {
 		var log warnings
 		g := log.group(t, failover.Config{})
 		time.AfterFunc(8*time.Second, func() {
-			if s := g.Status(); s.Cause != failover.CauseUnresponsive || !s.FailedOver || s.Endpoints[0].State != "closed" {
+			if s := g.Status(); s.Cause != inspect.CauseUnresponsive || !s.FailedOver || s.Endpoints[0].State != inspect.Closed {
 				t.Errorf("the status is %+v", s)
 			}
 		})

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/publicname"
@@ -32,7 +33,7 @@ type Scope struct {
 }
 
 func (s Scope) String() string {
-	return model.Scope(&model.Override{Service: s.Service, Endpoint: s.Endpoint})
+	return model.Scope(&inspect.Override{Service: s.Service, Endpoint: s.Endpoint})
 }
 
 // Endpoint is an endpoint that a member uses, with its other names.
@@ -59,7 +60,7 @@ type Resolution struct {
 // endpoints. Each of them then gets an override. If they are all endpoints of the service, one
 // override for the service takes their place, because it also covers pods that this member does
 // not use or that start later.
-func Resolve(kind model.OverrideKind, typed Scope, known []Endpoint) Resolution {
+func Resolve(kind inspect.OverrideKind, typed Scope, known []Endpoint) Resolution {
 	asTyped := Resolution{Scopes: []Scope{typed}}
 	if typed.Service == model.AllServices {
 		return asTyped
@@ -81,7 +82,7 @@ func Resolve(kind model.OverrideKind, typed Scope, known []Endpoint) Resolution 
 	for _, e := range found {
 		r.Scopes = append(r.Scopes, Scope{e.Service, e.Name})
 	}
-	routes := kind == model.Drain || kind == model.Prefer // these need an endpoint
+	routes := kind == inspect.Drain || kind == inspect.Prefer // these need an endpoint
 	switch {
 	case len(found) == 0:
 		asTyped.Unknown = fmt.Sprintf("this member knows no endpoint %q of %s; it knows %s",

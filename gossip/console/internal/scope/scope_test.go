@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 func TestResolve(t *testing.T) {
@@ -64,7 +64,7 @@ func TestResolve(t *testing.T) {
 		{"stock", "10.2.0.1", "unknown: no endpoint"},
 	} {
 		typed := Scope{tt.service, tt.endpoint}
-		r := Resolve(model.ForceOpen, typed, known)
+		r := Resolve(inspect.ForceOpen, typed, known)
 		asTyped := len(r.Scopes) == 1 && r.Scopes[0] == typed
 		if part, unknown := strings.CutPrefix(tt.want, "unknown: "); unknown {
 			if !strings.Contains(r.Unknown, part) || !asTyped {
@@ -74,7 +74,7 @@ func TestResolve(t *testing.T) {
 			t.Errorf("%q: %+v, want %s", typed, r, tt.want)
 		}
 	}
-	if r := Resolve(model.Drain, Scope{"search", "search.svc:80"}, known); len(r.Scopes) != 2 {
+	if r := Resolve(inspect.Drain, Scope{"search", "search.svc:80"}, known); len(r.Scopes) != 2 {
 		t.Errorf("a drain needs endpoints, but applies to %v", r.Scopes)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/model/publicname"
@@ -24,11 +25,11 @@ const (
 // Read decodes a record that another member has encoded with incident.Record.Hand. It returns nil
 // if the record is invalid or has a later version. Such a record could otherwise displace valid
 // ones, or corrupt the output in which it is printed.
-func Read(b []byte, now time.Time) *incident.Record {
+func Read(b []byte, now time.Time) *inspect.Incident {
 	if len(b) > incident.MaxHandoverBytes {
 		return nil
 	}
-	var r incident.Record
+	var r inspect.Incident
 	if err := json.Unmarshal(b, &r); err != nil {
 		return nil
 	}
@@ -49,7 +50,7 @@ func Read(b []byte, now time.Time) *incident.Record {
 	if !fitsItsTimes(&r) {
 		return nil
 	}
-	if r.LowestPhi < 0 || r.LowestPhi > 1 {
+	if r.LowestAdmitRatio < 0 || r.LowestAdmitRatio > 1 {
 		return nil
 	}
 	e := &r.Evidence
@@ -68,12 +69,12 @@ func Read(b []byte, now time.Time) *incident.Record {
 	if len(r.Override) > maxTextBytes || len(r.Because) > model.MaxBlames {
 		return nil
 	}
-	for _, name := range []string{r.ID, r.Member, r.Program, r.Addr, r.Zone, e.Steward, e.State} {
+	for _, name := range []string{r.ID, r.Member, r.Program, r.Addr, r.Zone, e.Aggregator, e.State} {
 		if len(name) > maxNameBytes {
 			return nil
 		}
 	}
-	texts := []string{r.ID, r.Member, r.Program, r.Addr, r.Zone, r.Service, r.Endpoint, r.Override, e.Steward, e.State}
+	texts := []string{r.ID, r.Member, r.Program, r.Addr, r.Zone, r.Service, r.Endpoint, r.Override, e.Aggregator, e.State}
 	for _, b := range r.Because {
 		texts = append(texts, b.Services...)
 	}
@@ -94,7 +95,7 @@ func Read(b []byte, now time.Time) *incident.Record {
 const maxOverhang = 24 * time.Hour
 
 // fitsItsTimes reports whether the other times and the durations of a record agree with its start and end.
-func fitsItsTimes(r *incident.Record) bool {
+func fitsItsTimes(r *inspect.Incident) bool {
 	from, to := r.Began, r.Ended
 	if incident.HasRootCause(r) {
 		from = from.Add(-maxOverhang)
@@ -104,13 +105,13 @@ func fitsItsTimes(r *incident.Record) bool {
 	if isOutside(r.Decided) || isOutside(r.Recovered) {
 		return false
 	}
-	durations := []time.Duration{r.Dimmed, r.Recovery, r.BreakerOpen, r.Avoided}
+	durations := []time.Duration{r.Throttled, r.Recovery, r.BreakerOpen, r.Ejected}
 	return slices.Min(durations) >= 0 && slices.Max(durations) <= to.Sub(from)
 }
 
 // maskNames removes the secrets from a record of an earlier release, which names an endpoint by its
 // whole address.
-func maskNames(r *incident.Record) {
+func maskNames(r *inspect.Incident) {
 	mask := func(name *string) {
 		public := publicname.Of(r.Service, *name)
 		r.Summary = strings.ReplaceAll(r.Summary, *name, public)

@@ -3,7 +3,7 @@ package records
 import (
 	"slices"
 
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // maxChain bounds the services in the cause chain of a culprit. It is several times what members record.
@@ -11,16 +11,16 @@ const maxChain = 16
 
 // validCulprit reports whether the fields of a culprit fit its kind. A kind that a later release has
 // added may use any of them.
-func validCulprit(c *model.Culprit) bool {
+func validCulprit(c *inspect.Culprit) bool {
 	if len(c.Chain) > maxChain || slices.Contains(c.Chain, "") {
 		return false
 	}
 	switch c.Kind {
-	case model.CulpritDependency:
+	case inspect.CulpritDependency:
 		return c.Endpoint == ""
-	case model.CulpritEndpoint:
+	case inspect.CulpritEndpoint:
 		return c.Endpoint != "" && len(c.Chain) == 0
-	case "", model.CulpritService, model.CulpritNetworkPath, model.CulpritFlood:
+	case "", inspect.CulpritService, inspect.CulpritNetworkPath, inspect.CulpritFlood:
 		return c.Endpoint == "" && len(c.Chain) == 0
 	}
 	return true

@@ -8,23 +8,24 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
 func TestCulpritInLogs(t *testing.T) {
-	for _, c := range []model.Culprit{
-		{Kind: model.CulpritFlood},
-		{Kind: model.CulpritEndpoint, Endpoint: "[::1]:80"},
-		{Kind: model.CulpritDependency},
-		{Kind: model.CulpritDependency, Chain: []string{"null"}},
-		{Kind: model.CulpritDependency, Chain: []string{"fraud checks", `"a" > {b}`, "bank"}},
+	for _, c := range []inspect.Culprit{
+		{Kind: inspect.CulpritFlood},
+		{Kind: inspect.CulpritEndpoint, Endpoint: "[::1]:80"},
+		{Kind: inspect.CulpritDependency},
+		{Kind: inspect.CulpritDependency, Chain: []string{"null"}},
+		{Kind: inspect.CulpritDependency, Chain: []string{"fraud checks", `"a" > {b}`, "bank"}},
 		{Kind: "later", Chain: []string{"bank"}, Endpoint: "eu"},
 	} {
 		r := record(1)
 		r.Culprit = c
 		var text, js bytes.Buffer
 		for _, h := range []slog.Handler{slog.NewTextHandler(&text, nil), slog.NewJSONHandler(&js, nil)} {
-			slog.New(h).LogAttrs(t.Context(), slog.LevelInfo, "gossip: record of an incident of an endpoint", r.Attrs()...)
+			slog.New(h).LogAttrs(t.Context(), slog.LevelInfo, "gossip: record of an incident of an endpoint", incident.Attrs(&r)...)
 		}
 		for _, line := range []string{text.String(), js.String(), slogDefault(t, r)} {
 			var s Set
@@ -40,13 +41,13 @@ func TestCulpritInLogs(t *testing.T) {
 
 // TestDamagedCulprit checks that the rest of the record is kept.
 func TestDamagedCulprit(t *testing.T) {
-	for _, c := range []model.Culprit{
+	for _, c := range []inspect.Culprit{
 		{Chain: []string{"bank"}},
-		{Kind: model.CulpritEndpoint},
-		{Kind: model.CulpritFlood, Chain: []string{"bank"}},
-		{Kind: model.CulpritDependency, Endpoint: "eu"},
-		{Kind: model.CulpritDependency, Chain: []string{"bank", ""}},
-		{Kind: model.CulpritDependency, Chain: slices.Repeat([]string{"bank"}, maxChain+1)},
+		{Kind: inspect.CulpritEndpoint},
+		{Kind: inspect.CulpritFlood, Chain: []string{"bank"}},
+		{Kind: inspect.CulpritDependency, Endpoint: "eu"},
+		{Kind: inspect.CulpritDependency, Chain: []string{"bank", ""}},
+		{Kind: inspect.CulpritDependency, Chain: slices.Repeat([]string{"bank"}, maxChain+1)},
 	} {
 		r := record(1)
 		r.Culprit = c

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
 // runtimes format one part of a line as a container runtime does.
@@ -49,7 +50,7 @@ func recordLine(t *testing.T, r gossip.Incident, text bool, padding int) string 
 	// The time is fixed because JSON omits its trailing zeros, and tests need lines of the same length.
 	entry := slog.NewRecord(time.Date(2026, 12, 15, 14, 3, 51, 123456789, time.UTC), slog.LevelInfo, "gossip: record of an incident of an endpoint", 0)
 	entry.AddAttrs(slog.String("padding", strings.Repeat("x", padding)))
-	entry.AddAttrs(r.Attrs()...)
+	entry.AddAttrs(incident.Attrs(&r)...)
 	if err := h.Handle(t.Context(), entry); err != nil {
 		t.Fatal(err)
 	}

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
 var began = time.Date(2026, 12, 15, 14, 2, 11, 250e6, time.UTC)
@@ -24,13 +24,13 @@ var began = time.Date(2026, 12, 15, 14, 2, 11, 250e6, time.UTC)
 func record(n int) gossip.Incident {
 	return gossip.Incident{
 		Version: 1, ID: fmt.Sprintf("shop-1/%d", n), Member: "shop-1", Zone: "eu", Service: "payments", Endpoint: `a "b" <img src=x> {c}`,
-		Shadow: true, Began: began, Ended: began.Add(90 * time.Second), FoundBy: breaker.SourceCluster, Decided: began.Add(250 * time.Millisecond),
-		Evidence:  gossip.Evidence{Steward: "shop-2", State: "dim", Reporters: 5, Failures: 41, Outcomes: 60, Window: 2 * time.Second, Latency: 1200 * time.Millisecond, Baseline: 40 * time.Millisecond, Demand: 81.5},
-		Override:  `freeze by ada until 2026-12-15T15:00:00Z: "carts = broken"`,
-		LowestPhi: .05, Dimmed: 42 * time.Second, Recovery: 12 * time.Second, Retries: breaker.RetryNone, BreakerOpen: time.Second, Avoided: 70 * time.Second, Fault: model.FaultHangs,
-		Because:  []model.Blame{{Services: []string{"ledger", "fraud > (7) checks"}, Answers: 41}, {Answers: 3}, {Services: []string{`"quoted" store`}, Answers: 1}},
-		Calls:    gossip.IncidentCalls{Wanted: 1200, Attempts: 1300, Failed: 400, Retries: 100, Refused: 9, ByBreaker: 9, Held: 1, Denied: 2, Diverted: 3},
-		Would:    gossip.IncidentWould{Refuse: gossip.Spared{OK: 1, Failed: 300}, Hold: gossip.Spared{OK: 2, Failed: 30}, Divert: 200, Miss: model.Missed{Sent: 50, Lost: 3}, ByClass: gossip.ClassCounts{Critical: 1, Sheddable: 300}},
+		Shadow: true, Began: began, Ended: began.Add(90 * time.Second), FoundBy: inspect.SourceCluster, Decided: began.Add(250 * time.Millisecond),
+		Evidence:         inspect.Evidence{Aggregator: "shop-2", State: "dim", Reporters: 5, Failures: 41, Outcomes: 60, Window: 2 * time.Second, Latency: 1200 * time.Millisecond, Baseline: 40 * time.Millisecond, Demand: 81.5},
+		Override:         `freeze by ada until 2026-12-15T15:00:00Z: "carts = broken"`,
+		LowestAdmitRatio: .05, Throttled: 42 * time.Second, Recovery: 12 * time.Second, Retries: inspect.RetryNone, BreakerOpen: time.Second, Ejected: 70 * time.Second, Fault: inspect.FaultHangs,
+		Because:  []inspect.Blame{{Services: []string{"ledger", "fraud > (7) checks"}, Responses: 41}, {Responses: 3}, {Services: []string{`"quoted" store`}, Responses: 1}},
+		Calls:    inspect.IncidentCalls{Wanted: 1200, Attempts: 1300, Failed: 400, Retries: 100, Refused: 9, ByBreaker: 9, Held: 1, Denied: 2, Diverted: 3},
+		Would:    inspect.ShadowCalls{Refuse: inspect.Spared{OK: 1, Failed: 300}, Hold: inspect.Spared{OK: 2, Failed: 30}, Divert: 200, Miss: inspect.Missed{Sent: 50, Lost: 3}, ByClass: inspect.ClassCounts{Critical: 1, Sheddable: 300}},
 		Borrowed: 3.5,
 	}
 }
@@ -39,10 +39,10 @@ func record(n int) gossip.Incident {
 func TestFormats(t *testing.T) {
 	want := record(1)
 	file := want
-	file.Course = []gossip.IncidentPoint{{At: time.Second, Phi: .5, Attempts: 10, Failed: 2}}
+	file.Course = []inspect.IncidentPoint{{At: time.Second, AdmitRatio: .5, Attempts: 10, Failed: 2}}
 	logged := func(h func(io.Writer) slog.Handler, with ...any) string {
 		var b strings.Builder
-		slog.New(h(&b)).With(with...).LogAttrs(t.Context(), slog.LevelInfo, "gossip: record of an incident of an endpoint", want.Attrs()...)
+		slog.New(h(&b)).With(with...).LogAttrs(t.Context(), slog.LevelInfo, "gossip: record of an incident of an endpoint", incident.Attrs(&want)...)
 		return b.String()
 	}
 	asJSON := func(w io.Writer) slog.Handler { return slog.NewJSONHandler(w, nil) }
@@ -91,7 +91,7 @@ func TestOddNames(t *testing.T) {
 		r.Service, r.Endpoint = name, name+name
 		var text, js bytes.Buffer
 		for _, h := range []slog.Handler{slog.NewTextHandler(&text, nil), slog.NewJSONHandler(&js, nil)} {
-			slog.New(h).LogAttrs(t.Context(), slog.LevelInfo, "gossip: record of an incident of an endpoint", r.Attrs()...)
+			slog.New(h).LogAttrs(t.Context(), slog.LevelInfo, "gossip: record of an incident of an endpoint", incident.Attrs(&r)...)
 		}
 		for _, line := range []string{text.String(), js.String(), slogDefault(t, r)} {
 			var s Set
@@ -129,7 +129,7 @@ func slogDefault(t *testing.T, r gossip.Incident) string {
 	var b strings.Builder
 	defer log.SetOutput(log.Writer())
 	log.SetOutput(&b)
-	slog.Default().LogAttrs(t.Context(), slog.LevelInfo, "gossip: record of an incident of an endpoint", r.Attrs()...)
+	slog.Default().LogAttrs(t.Context(), slog.LevelInfo, "gossip: record of an incident of an endpoint", incident.Attrs(&r)...)
 	return b.String()
 }
 
@@ -144,11 +144,11 @@ func TestUntidy(t *testing.T) {
 	}
 	one, two := record(1), record(2)
 	withCourse := one
-	withCourse.Course = []gossip.IncidentPoint{{At: time.Second, Phi: 1}}
+	withCourse.Course = []inspect.IncidentPoint{{At: time.Second, AdmitRatio: 1}}
 	wrong := record(3)
 	wrong.Ended = wrong.Began.Add(-time.Hour)
 	absurd := record(4)
-	absurd.Course = []gossip.IncidentPoint{{At: time.Second, Attempts: 1e300}}
+	absurd.Course = []inspect.IncidentPoint{{At: time.Second, Attempts: 1e300}}
 	later := strings.Replace(line(record(5)), `"version":1`, `"version":2,"new":{"a":[1]}`, 1)
 	newField := strings.Replace(line(two), `"version":1`, `"version":1,"new":{"a":[1]}`, 1)
 	newField = strings.Replace(newField, `"found_by":"cluster"`, `"found_by":"somebody new"`, 1)
@@ -168,7 +168,7 @@ func TestUntidy(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 		all := s.All()
-		if len(all) != 3 || len(all[0].Course) != 1 || all[1].ID != two.ID || all[1].FoundBy != breaker.SourceCluster || all[2].Course != nil {
+		if len(all) != 3 || len(all[0].Course) != 1 || all[1].ID != two.ID || all[1].FoundBy != inspect.SourceCluster || all[2].Course != nil {
 			t.Errorf("%s: %+v", name, all)
 		}
 		if s.Duplicates != 2 || s.Later != 1 || s.Broken != 2 || !strings.Contains(s.FirstBroken.Error(), "line 6: the record is damaged") {
@@ -215,7 +215,7 @@ func FuzzRead(f *testing.F) {
 		var s Set
 		_ = s.Read("log", strings.NewReader(log)) // it may be no text, or a broken archive
 		for _, r := range s.All() {
-			if r.Service == "" || r.Ended.Before(r.Began) || !(r.LowestPhi >= 0 && r.LowestPhi <= 1) || r.FoundBy > model.SourceOperator {
+			if r.Service == "" || r.Ended.Before(r.Began) || !(r.LowestAdmitRatio >= 0 && r.LowestAdmitRatio <= 1) || r.FoundBy > inspect.SourceOperator {
 				t.Errorf("%+v", r)
 			}
 		}

@@ -10,7 +10,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"log"
 	"log/slog"
 	"os"
 	"reflect"
@@ -21,10 +20,10 @@ import (
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/encoding/unicode/utf32"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/logsummary"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
 func enc(t *testing.T, v any, indent string) string {
@@ -53,7 +52,7 @@ func logged(t *testing.T, r *gossip.Incident, text bool, way func(slog.Value) sl
 	if text {
 		h = slog.NewTextHandler(&b, o)
 	}
-	slog.New(h).LogAttrs(t.Context(), slog.LevelInfo, "gossip: record of an incident of an endpoint", r.Attrs()...)
+	slog.New(h).LogAttrs(t.Context(), slog.LevelInfo, "gossip: record of an incident of an endpoint", incident.Attrs(r)...)
 	return b.String()
 }
 
@@ -72,7 +71,7 @@ func row(t *testing.T, comma rune, cells ...string) string {
 // TestSaved reads the same records from files as people, consoles and log stores save them.
 func TestSaved(t *testing.T) {
 	want := []gossip.Incident{record(1), record(2), record(3)}
-	want[1].Course = []gossip.IncidentPoint{{At: time.Second, Phi: .5, Attempts: 10, Failed: 2}, {At: 2 * time.Second, Phi: 1}}
+	want[1].Course = []inspect.IncidentPoint{{At: time.Second, AdmitRatio: .5, Attempts: 10, Failed: 2}, {At: 2 * time.Second, AdmitRatio: 1}}
 	want[1].Service, want[2].Service = `café "1"; 2, 3`, "日本"
 	var lines, texts, semicolons, pretty, mac string
 	var grafana, elastic, loki []any
@@ -124,9 +123,7 @@ func TestSaved(t *testing.T) {
 		for code, e := range map[string]encoding.Encoding{
 			"UTF-8": unicode.UTF8, "UTF-8 with a mark": unicode.UTF8BOM,
 			"UTF-16":                       unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
-			"UTF-16 without a mark":        unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
-			"UTF-16, the other way around": unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM),
-			"UTF-32":                       utf32.UTF32(utf32.LittleEndian, utf32.UseBOM),
+			"UTF-16, the other way around": unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
 		} {
 			file, err := e.NewEncoder().String(tt.file)
 			if err != nil {
@@ -192,7 +189,7 @@ func TestUnits(t *testing.T) {
 	// Was the endpoint throttled for 300 s or for 300 ms of the 10 minutes?
 	unclear := record(2)
 	unclear.Ended = unclear.Began.Add(10 * time.Minute)
-	unclear.Dimmed, unclear.Recovery, unclear.BreakerOpen, unclear.Avoided, unclear.Evidence = 300*time.Second, 0, 0, 0, gossip.Evidence{}
+	unclear.Throttled, unclear.Recovery, unclear.BreakerOpen, unclear.Ejected, unclear.Evidence = 300*time.Second, 0, 0, 0, inspect.Evidence{}
 	var s Set
 	if err := s.Read("log", strings.NewReader(logged(t, &unclear, false, number(time.Second)))); err != nil || len(s.All()) != 0 || s.Broken != 1 || !strings.Contains(s.FirstBroken.Error(), "seconds, milliseconds") {
 		t.Errorf("%v, %v, %+v", err, s.FirstBroken, s.All())
@@ -306,9 +303,9 @@ func TestJoined(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, tt := range map[string]struct{ file, problem string }{
-		"UTF-16 after UTF-8":        {one + wide, "a part of this file is in UTF-16"},
-		"UTF-8 after UTF-16":        {wide + one, "a part of this file is in UTF-16"},
-		"the same, shifted by half": {wide + "\n" + one, "a part of this file is in UTF-16"},
+		"UTF-16 after UTF-8":        {one + wide, "a part of it is in UTF-16"},
+		"UTF-8 after UTF-16":        {wide + one, "a part of it is in UTF-16"},
+		"the same, shifted by half": {wide + "\n" + one, "a part of it is in UTF-16"},
 		"gzip after text":           {one + packed.String(), "compressed data follows text"},
 		"text after gzip":           {packed.String() + one, "something else follows the compressed text"},
 	} {
@@ -365,56 +362,6 @@ func TestWithoutInfo(t *testing.T) {
 		}
 		if told := s.WarningCount == 1; told != strings.Contains(text, "WARN") || s.WarningCount > 1 {
 			t.Errorf("%s: %d lines tell of trouble", name, s.WarningCount)
-		}
-	}
-}
-
-// TestLinesAboutWaitingCalls checks that both the present wording and that of earlier releases are
-// read, whether or not calls have failed too.
-func TestLinesAboutWaitingCalls(t *testing.T) {
-	const (
-		begins = "WARN gossip: orders hangs since 16:06:08, and no cause behind it is known. "
-		ends   = "INFO gossip: orders answers again. From 16:06:08 to 16:06:28 "
-		failed = "3 of 50 calls failed, 2 of them not sent; "
-		waited = "40 calls had to wait in the queue"
-	)
-	for _, wording := range []string{waited, "40 calls without any timeout had to wait for room"} {
-		for text, want := range map[string]string{
-			begins + wording:          "No call failed; " + waited,
-			ends + wording:            "No call failed; " + waited,
-			begins + failed + wording: failed + waited,
-			ends + failed + wording:   failed + waited,
-		} {
-			var s Set
-			err := s.Read("log", strings.NewReader(text+" service=orders\n"))
-			if all := logsummary.Merge(s.Warnings); err != nil || len(all) != 1 || !strings.HasSuffix(all[0].String(), ". "+want) {
-				t.Errorf("%q is read as %v, with error %v", text, all, err)
-			}
-		}
-	}
-}
-
-// TestWarningLines checks that the warnings about services are found in a log that has no records.
-func TestWarningLines(t *testing.T) {
-	const first, last = `orders fails since 16:06:08, because its calls to payments fail: look at payments. 11 of 12 calls failed, 2 of them not sent`, `orders hangs on 1 of 3 pods since 16:06:08: look at 10.0.0.1:80. 0 of 40 calls failed`
-	const want = "orders fails since 16:06:08, because its calls to payments fail: look at payments. "
-	var b, standard strings.Builder
-	text, asJSON := slog.New(slog.NewTextHandler(&b, nil)), slog.New(slog.NewJSONHandler(&b, nil))
-	log.SetOutput(&standard)
-	defer log.SetOutput(os.Stderr)
-	for _, l := range []*slog.Logger{text, asJSON, slog.Default()} {
-		l.Warn("gossip: "+first, "service", "orders", "failures", 11)
-		l.Warn("gossip: "+last, "service", "orders", "failures", 0)
-	}
-	for name, text := range map[string]string{"handlers": b.String(), "no handler": standard.String()} {
-		var s Set
-		err := s.Read("log", strings.NewReader(text))
-		lines := strings.Count(text, "\n")
-		if all := logsummary.Merge(s.Warnings); err != nil || len(s.Warnings) != lines || len(all) != 1 || !strings.HasPrefix(all[0].String(), want) {
-			t.Errorf("%s: %v, %+v\n%s", name, err, s.Warnings, text)
-		}
-		if err := s.Read("the same log", strings.NewReader(text)); err != nil || len(s.Warnings) != lines {
-			t.Errorf("%s: %d lines, after it was read again %d: %v", name, lines, len(s.Warnings), err)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // flat returns the fields of a record as log stores keep them, such as calls.wanted.
@@ -28,7 +29,7 @@ func flat(t *testing.T, r *gossip.Incident) map[string]string {
 func TestTable(t *testing.T) {
 	want := []gossip.Incident{record(1), record(2), record(3)}
 	want[1].Service, want[2].Service = `café "1"; 2, 3`, "日本"
-	want[1].Evidence, want[1].Zone, want[1].Would = gossip.Evidence{}, "", gossip.IncidentWould{}
+	want[1].Evidence, want[1].Zone, want[1].Would = inspect.Evidence{}, "", inspect.ShadowCalls{}
 	columns := map[string]string{"message": ""}
 	for i := range want {
 		maps.Copy(columns, flat(t, &want[i]))

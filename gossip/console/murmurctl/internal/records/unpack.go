@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"strings"
 
+	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
 
@@ -56,7 +57,7 @@ func unpack(name string, file io.Reader, depth int, read func(name string, text 
 	case begins("PK\x03\x04"), begins("PK\x05\x06"):
 		return unzip(name, in, depth+1, read)
 	}
-	return read(name, bufio.NewReaderSize(transform.NewReader(in, Decoder(head)), 64<<10))
+	return read(name, bufio.NewReaderSize(transform.NewReader(in, unicode.BOMOverride(transform.Nop)), 64<<10))
 }
 
 // isBzip2 reports whether a file that begins with head is compressed by bzip2. Plain text may begin

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
@@ -23,13 +24,13 @@ const maxOngoingListed = 10
 func (x *Incident) countCallers() {
 	type run struct {
 		ended time.Time
-		calls model.CallCounts
+		calls inspect.CallCounts
 	}
 	runs := map[string]run{}   // by member
 	for i := range x.Records { // in the order in which they began
 		r := &x.Records[i]
 		last := runs[r.Member]
-		c := r.Callers.Counts()
+		c := incident.CallCountsOf(&r.Callers)
 		if !r.Began.Before(last.ended) {
 			x.Callers.Add(last.calls)
 			last = run{}
@@ -75,8 +76,8 @@ func (x *Incident) summary() string {
 	affected := x.endpoints(func(r *gossip.Incident) bool { return r.Cause == worst.Cause })
 	slices.Sort(servedBy)
 	servedBy = slices.DeleteFunc(slices.Compact(servedBy), func(name string) bool { return slices.Contains(affected, name) })
-	c := gossip.IncidentCallers{
-		Impact: x.Callers.Impact(), ServedBy: servedBy,
+	c := inspect.IncidentCallers{
+		Impact: model.ImpactOf(x.Callers), ServedBy: servedBy,
 		Succeeded: x.Callers.Succeeded, Failed: x.Callers.Failed, Rejected: x.Callers.Rejected, Waited: x.Callers.Waited,
 	}
 	if len(affected) > 1 || strings.HasPrefix(worst.Summary, x.Service+" is ") {
@@ -89,7 +90,7 @@ func (x *Incident) summary() string {
 }
 
 // outcomes counts calls by what their callers got. It returns "" if there are none.
-func outcomes(c model.CallCounts) string {
+func outcomes(c inspect.CallCounts) string {
 	total := c.Succeeded + c.Failed
 	if total == 0 {
 		return ""
@@ -131,20 +132,20 @@ func (r *Report) lead() (paragraphs []string) {
 // impacts says in how many incidents callers were affected. It returns "" for a single incident,
 // which lead has described.
 func (r *Report) impacts() string {
-	n := map[model.Impact]int{}
+	n := map[inspect.Impact]int{}
 	for _, x := range r.Groups {
 		n[x.impact()]++
 	}
-	if len(r.Groups) == 1 || n[model.ImpactIdle] == len(r.Groups) {
+	if len(r.Groups) == 1 || n[inspect.ImpactIdle] == len(r.Groups) {
 		return ""
 	}
 	var parts []string
 	for _, p := range []struct {
-		impact model.Impact
+		impact inspect.Impact
 		words  string
 	}{
-		{model.ImpactFailing, "failed"}, {model.ImpactDelayed, "were delayed"},
-		{model.ImpactSucceeding, "succeeded"}, {model.ImpactIdle, "were not counted"},
+		{inspect.ImpactFailing, "failed"}, {inspect.ImpactDelayed, "were delayed"},
+		{inspect.ImpactSucceeding, "succeeded"}, {inspect.ImpactIdle, "were not counted"},
 	} {
 		if n[p.impact] > 0 {
 			parts = append(parts, fmt.Sprintf("%s in %d", p.words, n[p.impact]))

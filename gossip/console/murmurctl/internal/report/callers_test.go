@@ -5,17 +5,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
 // unresponsive returns a member's record of an endpoint of payments that did not respond.
-func unresponsive(member int, endpoint string, callers gossip.IncidentCallers) gossip.Incident {
+func unresponsive(member int, endpoint string, callers inspect.IncidentCallers) gossip.Incident {
 	r := record(member, stall, "payments", endpoint, false)
-	callers.Impact = callers.Counts().Impact()
-	r.Cause, r.DecidedBy, r.Callers = model.CauseUnresponsive, breaker.SourceCluster, callers
+	callers.Impact = model.ImpactOf(incident.CallCountsOf(&callers))
+	r.Cause, r.DecidedBy, r.Callers = inspect.CauseUnresponsive, inspect.SourceCluster, callers
 	r.Summary = incident.Summarize(endpoint, r.Cause, &callers)
 	return r
 }
@@ -29,7 +29,7 @@ func head(t *testing.T, records ...gossip.Incident) string {
 }
 
 func TestReportLeadsWithWorkingFailover(t *testing.T) {
-	callers := gossip.IncidentCallers{Succeeded: 1240, ServedBy: []string{"us"}}
+	callers := inspect.IncidentCallers{Succeeded: 1240, ServedBy: []string{"us"}}
 	const want = "The last incident began on 15 December at 14:02:09: payments: eu is unresponsive; calls go to us and succeed (63 s). 2,480 of 2,480 calls succeeded."
 	if text := head(t, unresponsive(0, "eu", callers), unresponsive(1, "eu", callers)); !strings.HasPrefix(text, want) {
 		t.Errorf("the report does not begin with %q:\n%s", want, text)
@@ -37,7 +37,7 @@ func TestReportLeadsWithWorkingFailover(t *testing.T) {
 }
 
 func TestReportLeadsWithOngoingIncident(t *testing.T) {
-	ongoing := unresponsive(0, "eu", gossip.IncidentCallers{Succeeded: 10, Failed: 90, Waited: 80})
+	ongoing := unresponsive(0, "eu", inspect.IncidentCallers{Succeeded: 10, Failed: 90, Waited: 80})
 	ongoing.Ongoing = true
 	later := record(0, stall.Add(time.Second), "search", "a", false)
 	text := head(t, ongoing, later)
@@ -49,7 +49,7 @@ func TestReportLeadsWithOngoingIncident(t *testing.T) {
 
 // TestCallsAreCountedOnce has records of two endpoints that cover the same calls to their service.
 func TestCallsAreCountedOnce(t *testing.T) {
-	callers := gossip.IncidentCallers{Failed: 100}
+	callers := inspect.IncidentCallers{Failed: 100}
 	a, b, again := unresponsive(0, "a", callers), unresponsive(0, "b", callers), unresponsive(0, "a", callers)
 	again.Began, again.Ended = a.Ended, a.Ended.Add(time.Second)
 	x := Merge([]gossip.Incident{a, b, again, unresponsive(1, "a", callers)})[0]
@@ -61,10 +61,10 @@ func TestCallsAreCountedOnce(t *testing.T) {
 // TestWhoRejected checks that the report names the same authority as errors and metrics, even if
 // the cluster noticed the incident first.
 func TestWhoRejected(t *testing.T) {
-	for source, want := range map[breaker.Source]string{
-		breaker.SourceLocal: "the replica itself", breaker.SourceCluster: "the cluster", breaker.SourceOperator: "an override",
+	for source, want := range map[inspect.Source]string{
+		inspect.SourceLocal: "the replica itself", inspect.SourceCluster: "the cluster", inspect.SourceOperator: "an override",
 	} {
-		r := unresponsive(0, "eu", gossip.IncidentCallers{Failed: 1240})
+		r := unresponsive(0, "eu", inspect.IncidentCallers{Failed: 1240})
 		r.DecidedBy = source
 		if text := head(t, r); !strings.Contains(text, "803 first attempts were rejected by "+want+".") {
 			t.Errorf("%v: %s", source, text)

@@ -17,8 +17,8 @@ func (x *Incident) causeParagraph() string {
 	sum := uint64(0)
 	for i := range x.Records {
 		for _, b := range x.Records[i].Because {
-			responses[textutil.Printable(causechain.Clause(b.Services))] += b.Answers
-			sum += b.Answers
+			responses[textutil.Printable(causechain.Clause(b.Services))] += b.Responses
+			sum += b.Responses
 		}
 	}
 	if sum == 0 {

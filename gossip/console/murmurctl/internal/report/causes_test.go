@@ -5,15 +5,16 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // TestCauseChains checks that the report adds up the cause chains that several members have
 // received.
 func TestCauseChains(t *testing.T) {
 	a, b := record(1, stall, "orders", "eu", false), record(2, stall, "orders", "eu", false)
-	a.Evidence.Silent = 41
-	a.Because = []gossip.Blame{{Services: []string{"payments", "ledger"}, Answers: 200}, {Answers: 3}}
-	b.Because = []gossip.Blame{{Services: []string{"payments", "ledger"}, Answers: 50}, {Services: []string{"\x1b[2J"}, Answers: 1}}
+	a.Evidence.TimedOut = 41
+	a.Because = []inspect.Blame{{Services: []string{"payments", "ledger"}, Responses: 200}, {Responses: 3}}
+	b.Because = []inspect.Blame{{Services: []string{"payments", "ledger"}, Responses: 50}, {Services: []string{"\x1b[2J"}, Responses: 1}}
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{a, b}, nil))
 	for _, want := range []string{
 		"orders was failing for 63 s, because its calls to payments fail, and those of payments to ledger fail: look at ledger. Affected endpoints: eu.", "41 of 60 attempts timed out",

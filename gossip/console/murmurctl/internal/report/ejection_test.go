@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
@@ -15,11 +15,11 @@ import (
 func TestEjectedPod(t *testing.T) {
 	r := gossip.Incident{
 		Version: 1, ID: "shop-1/1", Member: "shop-1", Service: "payments", Endpoint: "10.0.0.7:80", Began: stall, Ended: stall.Add(time.Minute),
-		FoundBy: breaker.SourceCluster, Decided: stall, Evidence: gossip.Evidence{Steward: "shop-2", Reporters: 4, Failures: 2, Outcomes: 2},
-		LowestPhi: 1, Retries: breaker.RetryRatio, Avoided: 59 * time.Second, Fault: model.FaultHangs, Calls: gossip.IncidentCalls{Wanted: 9, Attempts: 9, Failed: 8},
+		FoundBy: inspect.SourceCluster, Decided: stall, Evidence: inspect.Evidence{Aggregator: "shop-2", Reporters: 4, Failures: 2, Outcomes: 2},
+		LowestAdmitRatio: 1, Retries: inspect.RetryRatio, Ejected: 59 * time.Second, Fault: inspect.FaultHangs, Calls: inspect.IncidentCalls{Wanted: 9, Attempts: 9, Failed: 8},
 	}
 	alone := r
-	alone.FoundBy, alone.Decided, alone.Evidence, alone.Fault = breaker.SourceLocal, time.Time{}, gossip.Evidence{State: "closed"}, model.FaultFails
+	alone.FoundBy, alone.Decided, alone.Evidence, alone.Fault = inspect.SourceLocal, time.Time{}, inspect.Evidence{State: "closed"}, inspect.FaultFails
 	watched := r
 	watched.Shadow, watched.Fault = true, model.LastFault+1
 	replaced := r
@@ -48,11 +48,11 @@ func TestOneServiceOneIncident(t *testing.T) {
 	var all []gossip.Incident
 	for pod := range 12 {
 		r := record(pod%2, stall.Add(time.Duration(pod)*time.Second), "payments", fmt.Sprintf("10.0.0.%d:80", 10+pod), false)
-		r.Evidence.Silent = r.Evidence.Failures
+		r.Evidence.TimedOut = r.Evidence.Failures
 		all = append(all, r)
 	}
 	slow := record(0, stall.Add(-time.Minute), "payments", "10.0.0.9:80", false)
-	slow.Evidence, slow.Dimmed, slow.Avoided, slow.Fault, slow.Calls = gossip.Evidence{}, 0, 50*time.Second, model.FaultSlow, gossip.IncidentCalls{Wanted: 9, Attempts: 9}
+	slow.Evidence, slow.Throttled, slow.Ejected, slow.Fault, slow.Calls = inspect.Evidence{}, 0, 50*time.Second, inspect.FaultSlow, inspect.IncidentCalls{Wanted: 9, Attempts: 9}
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, append(all, slow), nil))
 	for _, want := range []string{
 		"There was 1 incident of 1 service", "payments was unresponsive on 12 pods for 2 min; no downstream cause is known. Affected endpoints: 10.0.0.10:80, 10.0.0.11:80,", "10.0.0.19:80, 3 others.",
@@ -67,7 +67,7 @@ func TestOneServiceOneIncident(t *testing.T) {
 // TestNothingWrong checks that a service under an override is reported only as restricted.
 func TestNothingWrong(t *testing.T) {
 	r := record(1, stall, "payments", "eu", false)
-	r.FoundBy, r.Override, r.Evidence = breaker.SourceOperator, "force-open by ada until 2026-12-15T15:00:00Z: \"x\"", gossip.Evidence{}
+	r.FoundBy, r.Override, r.Evidence = inspect.SourceOperator, "force-open by ada until 2026-12-15T15:00:00Z: \"x\"", inspect.Evidence{}
 	if text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r}, nil)); !strings.Contains(text, "payments was restricted at eu for 62 s. An override was in force: force-open by ada") {
 		t.Error(text)
 	}

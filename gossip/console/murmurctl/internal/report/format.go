@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
 // number writes a number with commas, as in 12,000.
@@ -52,7 +52,7 @@ func countWere(n uint64) string {
 
 // byClass returns a sentence that breaks n calls down by criticality, omitting the class critical.
 // It returns "" if all calls were critical.
-func byClass(n uint64, refused string, c *gossip.ClassCounts) string {
+func byClass(n uint64, refused string, c *inspect.ClassCounts) string {
 	var parts []string
 	for _, x := range []struct {
 		n     uint64

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
@@ -20,7 +20,7 @@ type Group struct {
 	Parts        []*Incident // those of the culprit's service first; otherwise in the order in which they began
 	Sums
 
-	cause   model.RootCause // zero if the records have none; there is then exactly one part
+	cause   inspect.RootCause // zero if the records have none; there is then exactly one part
 	ongoing bool
 }
 
@@ -138,7 +138,7 @@ func (g *Group) Headline() string {
 	if g.Recovered.IsZero() && !g.ongoing {
 		lasted += " or longer"
 	} else if lag := g.Recovered.Sub(g.Ended); lag >= time.Second {
-		lasted += "; calls were back to normal " + clock.Format(lag) + " later"
+		lasted += "; calls were back to normal " + inspect.FormatDuration(lag) + " later"
 	}
 	return g.cause.Says + " (" + lasted + ")"
 }
@@ -153,13 +153,13 @@ func (g *Group) Heading(x *Incident) string {
 }
 
 // impact returns the most severe impact on the callers of any service.
-func (g *Group) impact() model.Impact {
-	for _, impact := range []model.Impact{model.ImpactFailing, model.ImpactDelayed, model.ImpactSucceeding} {
-		if slices.ContainsFunc(g.Parts, func(x *Incident) bool { return x.Callers.Impact() == impact }) {
+func (g *Group) impact() inspect.Impact {
+	for _, impact := range []inspect.Impact{inspect.ImpactFailing, inspect.ImpactDelayed, inspect.ImpactSucceeding} {
+		if slices.ContainsFunc(g.Parts, func(x *Incident) bool { return model.ImpactOf(x.Callers) == impact }) {
 			return impact
 		}
 	}
-	return model.ImpactIdle
+	return inspect.ImpactIdle
 }
 
 // in changes the time zone of the group and its parts.

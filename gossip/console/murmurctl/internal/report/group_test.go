@@ -7,29 +7,29 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 )
 
-var itself = model.Culprit{Kind: model.CulpritService}
+var itself = inspect.Culprit{Kind: inspect.CulpritService}
 
-func behind(chain ...string) model.Culprit {
-	return model.Culprit{Kind: model.CulpritDependency, Chain: chain}
+func behind(chain ...string) inspect.Culprit {
+	return inspect.Culprit{Kind: inspect.CulpritDependency, Chain: chain}
 }
 
 // blaming is a member's record of 30 s in which its calls to a service have failed.
-func blaming(member, service string, c model.Culprit) gossip.Incident {
+func blaming(member, service string, c inspect.Culprit) gossip.Incident {
 	r := gossip.Incident{
-		Member: member, Service: service, Endpoint: service, Began: stall, Ended: stall.Add(30 * time.Second), LowestPhi: 1,
-		Summary: service + " is unresponsive", Cause: model.CauseUnresponsive, Culprit: c,
-		Calls: gossip.IncidentCalls{Wanted: 10, Attempts: 10, Failed: 10}, Callers: gossip.IncidentCallers{Failed: 10},
+		Member: member, Service: service, Endpoint: service, Began: stall, Ended: stall.Add(30 * time.Second), LowestAdmitRatio: 1,
+		Summary: service + " is unresponsive", Cause: inspect.CauseUnresponsive, Culprit: c,
+		Calls: inspect.IncidentCalls{Wanted: 10, Attempts: 10, Failed: 10}, Callers: inspect.IncidentCallers{Failed: 10},
 	}
 	return r
 }
 
 // released is a record of an earlier release, which has only the cause chain of the responses.
 func released(member, service string, chain ...string) gossip.Incident {
-	r := blaming(member, service, model.Culprit{})
-	r.Because = []gossip.Blame{{Services: chain, Answers: 10}}
+	r := blaming(member, service, inspect.Culprit{})
+	r.Because = []inspect.Blame{{Services: chain, Responses: 10}}
 	return r
 }
 
@@ -40,7 +40,7 @@ func later(d time.Duration, r gossip.Incident) gossip.Incident {
 
 // causedBy gives a record the root cause that a service hangs, with one affected program.
 func causedBy(service, program string, r gossip.Incident) gossip.Incident {
-	r.RootCause = model.RootCause{Kind: model.CulpritService, Service: service, LookAt: service, Cause: model.CauseUnresponsive, Affected: []string{program}}
+	r.RootCause = inspect.RootCause{Kind: inspect.CulpritService, Service: service, LookAt: service, Cause: inspect.CauseUnresponsive, Affected: []string{program}}
 	r.Recovered = r.Ended.Add(3 * time.Second)
 	return r
 }
@@ -123,8 +123,8 @@ func TestReportBeginsWithTheCulprit(t *testing.T) {
 // TestThrottling has an endpoint that goes on serving some of the calls.
 func TestThrottling(t *testing.T) {
 	r := blaming("o", "bank", itself)
-	r.Cause = model.CauseThrottling
-	r.Callers = gossip.IncidentCallers{Succeeded: 60, Failed: 40, ServedBy: []string{r.Endpoint}}
+	r.Cause = inspect.CauseThrottling
+	r.Callers = inspect.IncidentCallers{Succeeded: 60, Failed: 40, ServedBy: []string{r.Endpoint}}
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r}, nil))
 	for _, want := range []string{"bank is throttling requests; some calls fail (30 s)", "with 429"} {
 		if !strings.Contains(text, want) {

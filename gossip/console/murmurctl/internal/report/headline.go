@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
@@ -18,14 +18,14 @@ import (
 // duration says how long an incident has lasted.
 func duration(lasted time.Duration, ongoing bool) string {
 	if ongoing {
-		return "ongoing, " + clock.Format(lasted) + " so far"
+		return "ongoing, " + inspect.FormatDuration(lasted) + " so far"
 	}
-	return clock.Format(lasted)
+	return inspect.FormatDuration(lasted)
 }
 
 // culprit returns the culprit of the longest record that names one. Records of early releases name none, so
 // their failed responses are the evidence.
-func (x *Incident) culprit() (found model.Culprit) {
+func (x *Incident) culprit() (found inspect.Culprit) {
 	var all culprit.Endpoint
 	longest := time.Duration(-1)
 	for i := range x.Records {
@@ -48,9 +48,9 @@ func (x *Incident) culprit() (found model.Culprit) {
 func (x *Incident) Headline() string {
 	found := x.culprit()
 	lasted := duration(x.Ended.Sub(x.Began), x.Ongoing())
-	downstream := found.Kind == model.CulpritDependency
+	downstream := found.Kind == inspect.CulpritDependency
 	if summary := x.summary(); summary != "" {
-		unnamedEndpoint := found.Kind == model.CulpritEndpoint && !strings.Contains(summary, found.Endpoint+" is ")
+		unnamedEndpoint := found.Kind == inspect.CulpritEndpoint && !strings.Contains(summary, found.Endpoint+" is ")
 		if downstream || unnamedEndpoint {
 			summary += monitor.CauseSuffix(x.Service, &found)
 		}
@@ -59,21 +59,21 @@ func (x *Incident) Headline() string {
 
 	// Records of earlier releases have no summary, so the fault is inferred from their evidence.
 	fault := x.fault()
-	at := x.endpoints(func(r *gossip.Incident) bool { return fault == model.FaultNone || faultOf(r) == fault })
+	at := x.endpoints(func(r *gossip.Incident) bool { return fault == inspect.FaultNone || faultOf(r) == fault })
 	state := monitor.FaultPhrase(fault)
 	var where string
 	switch {
 	case downstream:
-		state = monitor.FaultPhrase(model.FaultFails)
+		state = monitor.FaultPhrase(inspect.FaultFails)
 	case len(at) > 1:
 		where = fmt.Sprintf(" on %d pods", len(at))
 	case x.firstEjection() != nil:
 		where = " on 1 pod"
-		found = model.Culprit{Kind: model.CulpritEndpoint, Endpoint: at[0]}
+		found = inspect.Culprit{Kind: inspect.CulpritEndpoint, Endpoint: at[0]}
 	case at[0] != x.Service:
 		where = " at " + at[0]
 	}
-	if fault == model.FaultNone && !downstream {
+	if fault == inspect.FaultNone && !downstream {
 		return textutil.Printable(x.Service + " was restricted" + where + " for " + lasted)
 	}
 	return textutil.Printable(x.Service + " was" + strings.TrimPrefix(state, "is") + where + " for " + lasted + monitor.CauseSuffix(x.Service, &found))
@@ -81,11 +81,11 @@ func (x *Incident) Headline() string {
 
 // fault returns the fault that accounts for the most calls that failed, were rejected, or would
 // have been rejected.
-func (x *Incident) fault() (worst model.Fault) {
-	cost := map[model.Fault]uint64{}
+func (x *Incident) fault() (worst inspect.Fault) {
+	cost := map[inspect.Fault]uint64{}
 	for i := range x.Records {
 		r := &x.Records[i]
-		if f := faultOf(r); f != model.FaultNone {
+		if f := faultOf(r); f != inspect.FaultNone {
 			cost[f] += 1 + r.Calls.Failed + r.Calls.Refused + all(r.Would.Refuse)
 		}
 	}
@@ -98,19 +98,19 @@ func (x *Incident) fault() (worst model.Fault) {
 }
 
 // faultOf infers an endpoint's fault from a record.
-func faultOf(r *gossip.Incident) model.Fault {
+func faultOf(r *gossip.Incident) inspect.Fault {
 	switch e := &r.Evidence; {
-	case r.Fault != model.FaultNone && r.Dimmed == 0:
+	case r.Fault != inspect.FaultNone && r.Throttled == 0:
 		return r.Fault
 	case e.Failures == 0 || 10*e.Failures < e.Outcomes:
 		if e.Strained() {
-			return model.FaultSlow
+			return inspect.FaultSlow
 		}
 		return r.Fault
-	case 2*e.Silent >= e.Failures:
-		return model.FaultHangs
+	case 2*e.TimedOut >= e.Failures:
+		return inspect.FaultHangs
 	}
-	return model.FaultFails
+	return inspect.FaultFails
 }
 
 // endpoints returns the sorted endpoint names of the matching records.

@@ -63,7 +63,7 @@ func (x *Incident) first(fits func(*gossip.Incident) bool) *gossip.Incident {
 
 // firstEjection returns the first record in which the endpoint was ejected, or nil.
 func (x *Incident) firstEjection() *gossip.Incident {
-	return x.first(func(r *gossip.Incident) bool { return r.Avoided > 0 })
+	return x.first(func(r *gossip.Incident) bool { return r.Ejected > 0 })
 }
 
 // decisionTime returns the time of a record's first decision.
@@ -93,7 +93,7 @@ func (x *Incident) longest(of func(*gossip.Incident) time.Duration) (most time.D
 func (x *Incident) lowestAdmitRatio() float64 {
 	ratio := 1.
 	for i := range x.Records {
-		ratio = min(ratio, x.Records[i].LowestPhi)
+		ratio = min(ratio, x.Records[i].LowestAdmitRatio)
 	}
 	return ratio
 }

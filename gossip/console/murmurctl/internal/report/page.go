@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
@@ -23,7 +23,7 @@ const maxExpanded = 10
 const maxPlotted = 200
 
 var page = template.Must(template.New("page").Funcs(template.FuncMap{
-	"number": number, "count": count, "span": clock.Format, "share": share, "plain": textutil.Printable, "all": all,
+	"number": number, "count": count, "span": inspect.FormatDuration, "share": share, "plain": textutil.Printable, "all": all,
 }).Parse(source))
 
 // Page writes the report as a self-contained HTML page.

@@ -42,7 +42,7 @@ func (x *Incident) Plot() *Plot {
 			to := r.Began.Sub(x.Began) + p.At
 			forEachBucket(from, to, lasted, func(part int, share float64) {
 				weight[part] += share
-				admitRatio[part] += share * p.Phi
+				admitRatio[part] += share * p.AdmitRatio
 				for q, rate := range [...]float64{p.Attempts, p.Failed, p.Refused, p.Spared} {
 					rates[q][part] += share * rate
 				}

@@ -13,10 +13,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/logsummary"
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/property"
 )
 
@@ -34,16 +32,16 @@ func record(member int, at time.Time, service, endpoint string, watches bool) go
 	skew := time.Duration(member%5-2) * time.Second
 	r := gossip.Incident{
 		Version: 1, ID: fmt.Sprint(member, at, service, endpoint), Member: fmt.Sprint("shop-", member), Service: service, Endpoint: endpoint,
-		Shadow: watches, Began: at.Add(skew), Ended: at.Add(skew + 62*time.Second), FoundBy: breaker.SourceCluster, Decided: at.Add(skew),
-		Evidence:  gossip.Evidence{Steward: "shop-1", State: "dim", Reporters: 12, Failures: 41, Outcomes: 60, Window: 2 * time.Second, Latency: 1200 * time.Millisecond, Baseline: 40 * time.Millisecond},
-		LowestPhi: .05, Dimmed: 62 * time.Second, Recovery: 20 * time.Second, Retries: breaker.RetryNone,
+		Shadow: watches, Began: at.Add(skew), Ended: at.Add(skew + 62*time.Second), FoundBy: inspect.SourceCluster, Decided: at.Add(skew),
+		Evidence:         inspect.Evidence{Aggregator: "shop-1", State: "dim", Reporters: 12, Failures: 41, Outcomes: 60, Window: 2 * time.Second, Latency: 1200 * time.Millisecond, Baseline: 40 * time.Millisecond},
+		LowestAdmitRatio: .05, Throttled: 62 * time.Second, Recovery: 20 * time.Second, Retries: inspect.RetryNone,
 	}
 	for i := range 60 {
 		t := time.Duration(i+1) * 62 * time.Second / 60
-		p := gossip.IncidentPoint{At: t, Phi: .05, Attempts: 1, Refused: 19}
+		p := inspect.IncidentPoint{At: t, AdmitRatio: .05, Attempts: 1, Refused: 19}
 		if i > 40 {
-			p.Phi = float64(i-40) / 20
-			p.Attempts, p.Refused = 20*p.Phi, 20*(1-p.Phi)
+			p.AdmitRatio = float64(i-40) / 20
+			p.Attempts, p.Refused = 20*p.AdmitRatio, 20*(1-p.AdmitRatio)
 		} else {
 			p.Failed = 1
 		}
@@ -56,10 +54,10 @@ func record(member int, at time.Time, service, endpoint string, watches bool) go
 		r.Course = append(r.Course, p)
 	}
 	if watches {
-		r.Calls = gossip.IncidentCalls{Wanted: 1240, Attempts: 1480, Failed: 1010, Retries: 240}
-		r.Would = gossip.IncidentWould{Refuse: gossip.Spared{OK: 3, Failed: 800}, Hold: gossip.Spared{OK: 1, Failed: 210}, Divert: 400}
+		r.Calls = inspect.IncidentCalls{Wanted: 1240, Attempts: 1480, Failed: 1010, Retries: 240}
+		r.Would = inspect.ShadowCalls{Refuse: inspect.Spared{OK: 3, Failed: 800}, Hold: inspect.Spared{OK: 1, Failed: 210}, Divert: 400}
 	} else {
-		r.Calls = gossip.IncidentCalls{Wanted: 1240, Attempts: 437, Failed: 42, Retries: 0, Refused: 803, Held: 12, Diverted: 300}
+		r.Calls = inspect.IncidentCalls{Wanted: 1240, Attempts: 437, Failed: 42, Retries: 0, Refused: 803, Held: 12, Diverted: 300}
 	}
 	return r
 }
@@ -77,8 +75,8 @@ func story() (all []gossip.Incident) {
 	}
 	own := gossip.Incident{
 		Version: 1, ID: "own", Member: "shop-7", Service: "mail", Endpoint: "smtp", Began: stall.AddDate(0, 0, 3), Ended: stall.AddDate(0, 0, 3).Add(11 * time.Second),
-		FoundBy: breaker.SourceLocal, Evidence: gossip.Evidence{Failures: 10, Outcomes: 10}, LowestPhi: 1, BreakerOpen: 11 * time.Second,
-		Calls: gossip.IncidentCalls{Wanted: 30, Attempts: 10, Failed: 10, Refused: 20, ByBreaker: 20},
+		FoundBy: inspect.SourceLocal, Evidence: inspect.Evidence{Failures: 10, Outcomes: 10}, LowestAdmitRatio: 1, BreakerOpen: 11 * time.Second,
+		Calls: inspect.IncidentCalls{Wanted: 30, Attempts: 10, Failed: 10, Refused: 20, ByBreaker: 20},
 	}
 	return append(all, own)
 }
@@ -163,22 +161,12 @@ func TestCalendar(t *testing.T) {
 	}
 }
 
-// TestZoneOfLogs checks that the page does not claim its own time zone for times from log lines.
-func TestZoneOfLogs(t *testing.T) {
-	r := New(now.AddDate(0, 0, -14), now, nil, nil)
-	r.Outages = []*logsummary.Outage{{Service: "cart", Began: stall}}
-	_, page := write(t, r)
-	if want := "09:00 CET. The times below are in the time zone of the logs."; !strings.Contains(page, want) {
-		t.Errorf("the page lacks %q", want)
-	}
-}
-
 // TestStrategies checks the estimates for other strategies, and that an unknown outcome gets no
 // number.
 func TestStrategies(t *testing.T) {
 	follow, watch := record(0, stall, "payments", "eu", false), record(1, stall, "payments", "eu", true)
 	free := follow // its calls failed fast, and the cluster admitted them all
-	free.Calls = gossip.IncidentCalls{Wanted: 1094, Attempts: 1094, Failed: 910}
+	free.Calls = inspect.IncidentCalls{Wanted: 1094, Attempts: 1094, Failed: 910}
 	for _, tt := range []struct {
 		name    string
 		records []gossip.Incident
@@ -203,7 +191,7 @@ func TestStrategies(t *testing.T) {
 // there is one.
 func TestShadowSampleTooSmall(t *testing.T) {
 	follow, watch := record(0, stall, "payments", "eu", false), record(1, stall, "payments", "eu", true)
-	watch.Would.Refuse = gossip.Spared{Failed: minShadowSample - 1}
+	watch.Would.Refuse = inspect.Spared{Failed: minShadowSample - 1}
 	text, _ := write(t, New(now, now, []gossip.Incident{follow, watch}, nil))
 	if !strings.Contains(text, "their outcome is unknown. The replicas in shadow mode made too few such calls for an estimate") {
 		t.Error(text)
@@ -249,11 +237,11 @@ func TestAnyNumbers(t *testing.T) {
 			r := gossip.Incident{
 				ID: fmt.Sprint(i), Member: fmt.Sprint(i % 3), Service: "s", Endpoint: rapid.SampledFrom([]string{"a", "b"}).Draw(t, "endpoint"),
 				Began: at, Ended: at.Add(time.Duration(rapid.IntRange(0, 100).Draw(t, "lasted")) * time.Second), Shadow: rapid.Bool().Draw(t, "shadow"),
-				FoundBy:   rapid.SampledFrom([]breaker.Source{breaker.SourceLocal, breaker.SourceCluster, breaker.SourceOperator}).Draw(t, "by"),
-				LowestPhi: rapid.Float64Range(0, 1).Draw(t, "phi"),
-				Calls:     gossip.IncidentCalls{Wanted: n.Draw(t, "wanted"), Attempts: n.Draw(t, "attempts"), Failed: n.Draw(t, "failed"), Retries: n.Draw(t, "retries"), Refused: n.Draw(t, "refused")},
-				Would:     gossip.IncidentWould{Refuse: gossip.Spared{OK: n.Draw(t, "ok")}},
-				Course:    []gossip.IncidentPoint{{At: time.Duration(rapid.IntRange(0, 200).Draw(t, "at")) * time.Second, Attempts: 3, Phi: .5}},
+				FoundBy:          rapid.SampledFrom([]inspect.Source{inspect.SourceLocal, inspect.SourceCluster, inspect.SourceOperator}).Draw(t, "by"),
+				LowestAdmitRatio: rapid.Float64Range(0, 1).Draw(t, "phi"),
+				Calls:            inspect.IncidentCalls{Wanted: n.Draw(t, "wanted"), Attempts: n.Draw(t, "attempts"), Failed: n.Draw(t, "failed"), Retries: n.Draw(t, "retries"), Refused: n.Draw(t, "refused")},
+				Would:            inspect.ShadowCalls{Refuse: inspect.Spared{OK: n.Draw(t, "ok")}},
+				Course:           []inspect.IncidentPoint{{At: time.Duration(rapid.IntRange(0, 200).Draw(t, "at")) * time.Second, Attempts: 3, AdmitRatio: .5}},
 			}
 			all = append(all, r)
 		}
@@ -288,12 +276,12 @@ func TestAnyNumbers(t *testing.T) {
 func TestStandaloneStory(t *testing.T) {
 	r := gossip.Incident{
 		Version: 1, ID: "job/1", Member: "job", Alone: true, Service: "payments", Endpoint: "eu", Began: stall, Ended: stall.Add(20 * time.Second),
-		FoundBy: breaker.SourceLocal, Evidence: gossip.Evidence{State: "dim", Reporters: 1, Failures: 41, Outcomes: 60}, LowestPhi: .05, Dimmed: 9 * time.Second, Retries: breaker.RetryNone,
-		Calls: gossip.IncidentCalls{Wanted: 100, Attempts: 60, Failed: 41, Refused: 40},
+		FoundBy: inspect.SourceLocal, Evidence: inspect.Evidence{State: "dim", Reporters: 1, Failures: 41, Outcomes: 60}, LowestAdmitRatio: .05, Throttled: 9 * time.Second, Retries: inspect.RetryNone,
+		Calls: inspect.IncidentCalls{Wanted: 100, Attempts: 60, Failed: 41, Refused: 40},
 	}
 	watched := r
 	watched.ID, watched.Shadow, watched.Began, watched.Ended = "job/2", true, stall.Add(time.Hour), stall.Add(time.Hour+20*time.Second)
-	watched.Calls.Refused, watched.Would.Refuse = 0, gossip.Spared{OK: 4, Failed: 30}
+	watched.Calls.Refused, watched.Would.Refuse = 0, inspect.Spared{OK: 4, Failed: 30}
 	text, page := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r, watched}, nil))
 	for _, want := range []string{
 		"At the affected endpoints, the replica itself rejected 40 of 100 first attempts.",
@@ -314,8 +302,8 @@ func TestStandaloneStory(t *testing.T) {
 // enforcing the cluster's decisions would have lost.
 func TestMissed(t *testing.T) {
 	watch := record(1, stall, "payments", "eu", true)
-	watch.Calls = gossip.IncidentCalls{Wanted: 900, Attempts: 100, Failed: 80, Refused: 800, ByBreaker: 800}
-	watch.Would = gossip.IncidentWould{Refuse: gossip.Spared{OK: 6, Failed: 30}, Divert: 32, Miss: model.Missed{Sent: 50, Lost: 10}}
+	watch.Calls = inspect.IncidentCalls{Wanted: 900, Attempts: 100, Failed: 80, Refused: 800, ByBreaker: 800}
+	watch.Would = inspect.ShadowCalls{Refuse: inspect.Spared{OK: 6, Failed: 30}, Divert: 32, Miss: inspect.Missed{Sent: 50, Lost: 10}}
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{watch}, nil))
 	want := "They sent 60 calls to another endpoint by themselves, of which the cluster would have sent 50 to the unhealthy one and rejected the others. " +
 		"So outside shadow mode, up to 54 calls would have failed that succeeded."
@@ -328,8 +316,8 @@ func TestMissed(t *testing.T) {
 // come from a release without classes.
 func TestClasses(t *testing.T) {
 	follow, old, watch := record(0, stall, "payments", "eu", false), record(1, stall, "payments", "eu", false), record(2, stall, "payments", "eu", true)
-	follow.Calls.ByClass, follow.Calls.Denied = gossip.ClassCounts{Critical: 3, Sheddable: 800}, 1
-	watch.Would.ByClass = gossip.ClassCounts{Critical: 2, SheddablePlus: 1, Sheddable: 800}
+	follow.Calls.ByClass, follow.Calls.Denied = inspect.ClassCounts{Critical: 3, Sheddable: 800}, 1
+	watch.Would.ByClass = inspect.ClassCounts{Critical: 2, SheddablePlus: 1, Sheddable: 800}
 	text, page := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{follow, old, watch}, nil))
 	if one := "and 1 was not, because the budget was empty"; !strings.Contains(text, one) {
 		t.Errorf("the text lacks %q:\n%s", one, text)
@@ -348,8 +336,8 @@ func TestClasses(t *testing.T) {
 // by themselves.
 func TestShadowReplicasReject(t *testing.T) {
 	r := record(1, stall, "payments", "eu", true)
-	r.FoundBy, r.Decided, r.Would, r.LowestPhi, r.Dimmed, r.Retries = breaker.SourceLocal, time.Time{}, gossip.IncidentWould{}, 1, 0, breaker.RetryAll
-	r.Evidence.Steward, r.Evidence.Reporters = "", 1
+	r.FoundBy, r.Decided, r.Would, r.LowestAdmitRatio, r.Throttled, r.Retries = inspect.SourceLocal, time.Time{}, inspect.ShadowCalls{}, 1, 0, inspect.RetryAll
+	r.Evidence.Aggregator, r.Evidence.Reporters = "", 1
 	r.Calls.Refused, r.Calls.ByBreaker = 120, 20
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r}, nil))
 	for _, want := range []string{
@@ -390,7 +378,7 @@ func TestSwitchedOff(t *testing.T) {
 // TestOverrideRejections checks that rejections by an override are not attributed to the cluster.
 func TestOverrideRejections(t *testing.T) {
 	r, other := record(1, stall, "payments", "eu", false), record(1, stall.Add(time.Hour), "payments", "eu", false)
-	r.FoundBy, r.Override, r.Evidence = breaker.SourceOperator, "force-open by ada until 2026-12-15T15:00:00Z: \"x\"", gossip.Evidence{}
+	r.FoundBy, r.Override, r.Evidence = inspect.SourceOperator, "force-open by ada until 2026-12-15T15:00:00Z: \"x\"", inspect.Evidence{}
 	watched := record(2, stall.Add(time.Hour), "payments", "eu", true) // which records refusals by the cluster, and not by an override
 	text, page := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r, other, watched}, nil))
 	for _, want := range []string{

@@ -6,10 +6,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
-	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // Story describes the incident in paragraphs, for a reader who did not witness it.
@@ -39,36 +37,36 @@ func (x *Incident) endpointsParagraph() string {
 
 // detectionParagraph says who detected the incident, and on what evidence.
 func (x *Incident) detectionParagraph() string {
-	by := func(s model.Source) *gossip.Incident {
+	by := func(s inspect.Source) *gossip.Incident {
 		return x.first(func(r *gossip.Incident) bool { return r.FoundBy == s })
 	}
-	if r := x.first(func(r *gossip.Incident) bool { return !r.Decided.IsZero() && r.Evidence.Steward != "" }); r != nil {
+	if r := x.first(func(r *gossip.Incident) bool { return !r.Decided.IsZero() && r.Evidence.Aggregator != "" }); r != nil {
 		e := &r.Evidence
 		text := "The cluster detected it" + evidenceClause(e) + "."
 		if e.Reporters > 1 {
 			text = fmt.Sprintf("The cluster detected it from the reports of %d replicas%s.", e.Reporters, evidenceClause(e))
 		}
-		if early := by(model.SourceLocal); early != nil && early.BreakerOpen > 0 && early.Began.Add(time.Second).Before(r.Decided) {
-			text += fmt.Sprintf(" By then the local breaker of a replica had been open for %s.", clock.Format(r.Decided.Sub(early.Began)))
+		if early := by(inspect.SourceLocal); early != nil && early.BreakerOpen > 0 && early.Began.Add(time.Second).Before(r.Decided) {
+			text += fmt.Sprintf(" By then the local breaker of a replica had been open for %s.", inspect.FormatDuration(r.Decided.Sub(early.Began)))
 		}
 		return text
 	}
 	if r := x.first(func(r *gossip.Incident) bool { return r.Override != "" }); r != nil {
 		return "An override was in force: " + textutil.Printable(r.Override) + "."
 	}
-	if r := x.first(func(r *gossip.Incident) bool { return r.Cause == model.CauseHealthCheck }); r != nil {
+	if r := x.first(func(r *gossip.Incident) bool { return r.Cause == inspect.CauseHealthCheck }); r != nil {
 		return "A health check reported it."
 	}
-	if r := x.first(func(r *gossip.Incident) bool { return r.Cause == model.CauseThrottling }); r != nil {
+	if r := x.first(func(r *gossip.Incident) bool { return r.Cause == inspect.CauseThrottling }); r != nil {
 		return "It refused requests with 429 or a similar response, so check its rate limit or quota. The attempts below do not include those."
 	}
-	if r := x.first(func(r *gossip.Incident) bool { return r.Alone && (r.Dimmed > 0 || r.Retries != coord.RetryAll) }); r != nil {
+	if r := x.first(func(r *gossip.Incident) bool { return r.Alone && (r.Throttled > 0 || r.Retries != inspect.RetryAll) }); r != nil {
 		return "The replica detected it by itself" + evidenceClause(&r.Evidence) + "."
 	}
-	if r := x.first(func(r *gossip.Incident) bool { return r.FoundBy == model.SourceLocal && r.Evidence.State != "" }); r != nil {
+	if r := x.first(func(r *gossip.Incident) bool { return r.FoundBy == inspect.SourceLocal && r.Evidence.State != "" }); r != nil {
 		return "A replica detected it by itself" + evidenceClause(&r.Evidence) + "."
 	}
-	if r := by(model.SourceLocal); r != nil {
+	if r := by(inspect.SourceLocal); r != nil {
 		text := "Only local breakers stopped calls."
 		if x.clustered {
 			text = "Only local breakers stopped calls; the cluster did not."
@@ -91,7 +89,7 @@ func (x *Incident) ejectionParagraph() string {
 		return ""
 	}
 	whom := "it"
-	switch at := x.endpoints(func(r *gossip.Incident) bool { return r.Avoided > 0 }); {
+	switch at := x.endpoints(func(r *gossip.Incident) bool { return r.Ejected > 0 }); {
 	case len(at) > 1:
 		whom = fmt.Sprintf("%d pods", len(at))
 	case x.endpointsParagraph() != "":
@@ -101,7 +99,7 @@ func (x *Incident) ejectionParagraph() string {
 		whom += ", or would have without shadow mode,"
 	}
 	text := fmt.Sprintf("Outlier detection ejected %s for %s.",
-		whom, clock.Format(x.longest(func(r *gossip.Incident) time.Duration { return r.Avoided })))
+		whom, inspect.FormatDuration(x.longest(func(r *gossip.Incident) time.Duration { return r.Ejected })))
 	if x.clustered && x.Members() == 1 && r.Decided.IsZero() {
 		text += " The cluster did not confirm that." + checkMemberHint(r)
 	}
@@ -115,7 +113,7 @@ func checkMemberHint(r *gossip.Incident) string {
 }
 
 // evidenceClause formats the evidence for a decision in the same wording as errors.
-func evidenceClause(e *gossip.Evidence) string {
+func evidenceClause(e *inspect.Evidence) string {
 	if e.Outcomes == 0 {
 		return ""
 	}
@@ -129,8 +127,8 @@ func (x *Incident) restrictionParagraph() string {
 		were, lasted = "would have been", "The restriction would have lasted"
 	}
 	admitRatio := x.lowestAdmitRatio()
-	throttled := x.longest(func(r *gossip.Incident) time.Duration { return r.Dimmed })
-	mode := coord.RetryAll
+	throttled := x.longest(func(r *gossip.Incident) time.Duration { return r.Throttled })
+	mode := inspect.RetryAll
 	for i := range x.Records {
 		mode = max(mode, x.Records[i].Retries)
 	}
@@ -142,9 +140,9 @@ func (x *Incident) restrictionParagraph() string {
 		text = fmt.Sprintf("For a time no calls %s admitted.", were)
 	case admitRatio < 1:
 		text = fmt.Sprintf("At worst %s of the calls %s admitted.", percent(admitRatio), were)
-	case mode == coord.RetryNone:
+	case mode == inspect.RetryNone:
 		return fmt.Sprintf("All calls %s admitted, but no retries.", were)
-	case mode == coord.RetryRatio:
+	case mode == inspect.RetryRatio:
 		return fmt.Sprintf("All calls %s admitted, and one retry for ten of them.", were)
 	default:
 		return ""
@@ -152,9 +150,9 @@ func (x *Incident) restrictionParagraph() string {
 	if throttled == 0 {
 		return text
 	}
-	text += fmt.Sprintf(" %s %s", lasted, clock.Format(throttled))
+	text += fmt.Sprintf(" %s %s", lasted, inspect.FormatDuration(throttled))
 	if back := x.longest(func(r *gossip.Incident) time.Duration { return r.Recovery }); back > 0 {
-		text += fmt.Sprintf("; in the last %s of that traffic was restored gradually", clock.Format(min(back, throttled)))
+		text += fmt.Sprintf("; in the last %s of that traffic was restored gradually", inspect.FormatDuration(min(back, throttled)))
 	}
 	return text + "."
 }

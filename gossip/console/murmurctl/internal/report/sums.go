@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
@@ -15,11 +15,11 @@ import (
 type Sums struct {
 	Enforcing  GroupSums // members that enforced the cluster's decisions
 	Shadow     GroupSums // members in shadow mode, which only recorded the cluster's decisions
-	Would      gossip.IncidentWould
+	Would      inspect.ShadowCalls
 	Overridden uint64 // calls rejected in incidents with an override, whether by it or by the cluster
 
 	// Callers counts calls by their final outcome, as far as the records have that.
-	Callers model.CallCounts
+	Callers inspect.CallCounts
 
 	rejecters       rejecters
 	clustered       bool   // at least one member was in a cluster
@@ -57,14 +57,14 @@ func rejectersOf(r *gossip.Incident) rejecters {
 	}
 	decider := r.DecidedBy
 	if r.Summary == "" && !r.Alone { // earlier releases did not record who decided
-		decider = model.SourceCluster
+		decider = inspect.SourceCluster
 	}
 	switch {
-	case decider == model.SourceOperator:
+	case decider == inspect.SourceOperator:
 		return byOverride
-	case decider == model.SourceLocal && r.Override != "":
+	case decider == inspect.SourceLocal && r.Override != "":
 		return byReplica | byOverride
-	case decider == model.SourceLocal:
+	case decider == inspect.SourceLocal:
 		return byReplica
 	case r.Override != "":
 		return byCluster | byOverride
@@ -92,7 +92,7 @@ func (s *Sums) Refuser() string {
 
 // GroupSums has the call totals of the members in one mode: enforcing or shadow.
 type GroupSums struct {
-	gossip.IncidentCalls
+	inspect.IncidentCalls
 	RejectedWhileDown uint64 // rejected calls that would have failed, since no attempt succeeded at the time
 	members           map[string]bool
 }
@@ -100,7 +100,7 @@ type GroupSums struct {
 // Members returns the number of members in the group.
 func (s *GroupSums) Members() int { return len(s.members) }
 
-func (s *GroupSums) add(c *gossip.IncidentCalls, members map[string]bool) {
+func (s *GroupSums) add(c *inspect.IncidentCalls, members map[string]bool) {
 	if s.members == nil {
 		s.members = map[string]bool{}
 	}
@@ -201,7 +201,7 @@ func (s *Sums) Lost() uint64 {
 func (s *Sums) attempts() uint64 { return s.Enforcing.Attempts + s.Shadow.Attempts }
 func (s *Sums) ok() uint64       { return clampedSub(s.attempts(), s.Enforcing.Failed+s.Shadow.Failed) }
 
-func all(s gossip.Spared) uint64 { return s.OK + s.Failed }
+func all(s inspect.Spared) uint64 { return s.OK + s.Failed }
 
 // clampedSub returns a-b, or 0 if inconsistent records make b larger than a.
 func clampedSub(a, b uint64) uint64 { return a - min(a, b) }

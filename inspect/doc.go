@@ -1,0 +1,13 @@
+// Package inspect defines the values that the other packages report: the status of a [Service] and of each
+// [Endpoint], the [Culprit] and [RootCause] of failures, an [Incident], and an operator's [Override].
+//
+//	status := group.Status()
+//	if status.Impact == inspect.ImpactFailing {
+//		log.Print(status.Summary)
+//	}
+//
+// The log, the metrics and the console are made from the same values. Their JSON keys, and the words of the
+// types that are strings, do not change between releases.
+//
+// The package imports only the standard library, so a program that reads stored incident records needs no other.
+package inspect

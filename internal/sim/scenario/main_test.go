@@ -1,9 +1,0 @@
-package scenario
-
-import (
-	"testing"
-
-	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
-)
-
-func TestMain(m *testing.M) { testenv.RunCPUBound(m) }
