@@ -34,6 +34,64 @@ import (
 // New waits for up to a second for the choice of the other replicas, and calls wait until it is
 // known. The group runs a goroutine until Close. Watch, Drain and Explanation.Endpoints cover only
 // the endpoints of the active entry.
+//
+// # When the fleet switches
+//
+// Without a health check, the fleet tries the endpoints in turn until a call succeeds, and a one-way group
+// waits a minute before it tries one again. A failover that has produced no success is undone when the old
+// endpoint's check recovers. If the other replicas are idle, the failures of one cause a switch after at least
+// 5 s. The active endpoint is left in these cases:
+//
+//   - It fails its check or has none, several attempts or checks have failed, and no replica has had a success
+//     for Grace.
+//   - It fails at least six checks in a row, although some calls succeed.
+//   - It passes its check, but at least eight different calls have failed over at least 5 s, and none has
+//     succeeded.
+//
+// A switch moves the whole fleet and does not undo itself, so uncertain evidence causes one late or never. Only
+// these outcomes count as failures:
+//
+//   - The connection is refused, the status is 5xx, the attempt times out, or it fails otherwise for the
+//     breaker.
+//   - The response stalls, breaks within 4 s, or breaks within 30 s before its Content-Length.
+//   - The program calls Group.Report. In a one-way group, the last response must have begun within 4 s.
+//   - An attempt without an AttemptTimeout hangs, and the endpoint has not responded for half of the deadline,
+//     or for 5 s without one. A one-way group waits another quarter of the deadline, but at most 5 s. Without a
+//     check the switch takes 1.5 s more, and hanging attempts that may be repeated then move to the standby.
+//   - Eight callers over 5 s each leave within 5 s, by a cancellation or by a deadline that is shorter than
+//     that of others. Before the first success, a one-way group takes every deadline under 5 s for short.
+//   - In a two-way group without a health check, a wrapper or the credentials fail, and probes show that only
+//     the active endpoint is affected.
+//   - In a two-way group, five or more responses since a failover are all 401, 402 or UNAUTHENTICATED, which
+//     were rare before.
+//
+// A stream that is cut later, a 429, and the deadline of a long poll never count. Mark long polls with
+// breaker.WithLongPoll, or they can look like a hang. A 404 or any other 401 is a success. So is an error that
+// your function marks as neutral, so do not mark a rejected login.
+//
+// The probes of the credentials are OPTIONS requests or gRPC health checks, which pass through the wrappers
+// that you add with failoverhttp.Wrap. Configure a health check if they do not suit your signer. Give token
+// requests their own timeout, or a token service that hangs looks like a hanging endpoint.
+//
+// A one-way group never switches to an endpoint that fails its check. A two-way group disregards a check that
+// fails everywhere if the servers reject it, as with 401, or if calls succeed meanwhile. It then fails over
+// untested, so correct the check when the log warns of it. A 404 at the standby alone can mean that it is not
+// the leader, so a starting program does not use it. Let it serve that path, or remove the check.
+//
+// # Several programs
+//
+// Replicas identify a server by the host and path of its URL, so you may reorder or rename entries. Removing
+// the active entry from all replicas is a switch. Different programs that use one service name switch together
+// if their lists have a common URL, or the same hosts with other ports, as with a connection pooler. To keep
+// them apart, give the services different names.
+//
+// # A replica that starts
+//
+// Join the cluster before New. A replica that finds no peer with a choice makes one itself, and in a two-way
+// group it also does so if its peers have not replied for 5 s. To rule out such a guess, set FleetSize. A new
+// one-way fleet then makes no call until more than half of it runs, so start its replicas in parallel. A new
+// fleet forgets which endpoints were deposed, so a process with neither a cluster nor a check that returns
+// ErrStandby must restart, or make a new group, to use one again.
 type ActivePassive struct {
 	// Grace is how long all replicas must go without a success, counted from the first failure,
 	// before the fleet fails over. The default is 1 s. If you set more than 8 s, raise

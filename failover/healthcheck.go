@@ -31,6 +31,16 @@ import (
 // checks an endpoint on its own machine itself. A group with a check runs a goroutine until Close.
 //
 // With Config.Shadow, a replica runs its own checks. Without a Cluster, it then only logs the results.
+//
+// The HTTP and gRPC checks use the transport from failoverhttp.NewTransport or failovergrpc.NewClient, with its
+// TLS settings and credentials. Headers that you add outside of it are not sent. Port selects another port of
+// the same host. For the endpoint https://a.example/v1, the path /healthz is at the root of the server, and
+// healthz means /v1/healthz. A client for any host accepts checks in Hosts, but not in Default. The first check
+// begins during New, so add such a function with Reconfigure once the client exists.
+//
+// A wrong check must not overload the remaining endpoints, so an excluded endpoint gets calls for a while if
+// the others appear overloaded. The group takes 503s and timeouts as signs of that. A call that gets a 429 goes
+// to an excluded endpoint only instead of giving up.
 type HealthCheck struct {
 	// Check returns nil if e can take calls. It must be safe for concurrent use, and return when ctx
 	// ends: an endpoint has only one check at a time, and fails while that is overdue. A panic counts

@@ -61,6 +61,9 @@ func (g *Group) current() *snapshot { return g.live.Load() }
 // on a Route, it reconfigures the whole group. An endpoint is also invalid if the group's newest HTTP
 // or gRPC transport cannot use its URL, or if it has a variable such as ${HOST} and the present
 // endpoints have none.
+//
+// To change any other field, make a new group and close the old one. If the new group leaves Budget unset in a
+// cluster, it inherits the old one's. Call Reconfigure on it to restore the default.
 func (g *Group) Reconfigure(c Config) error {
 	g = cmp.Or(g.parent, g)
 	if err := c.validateFor(g.service); err != nil {

@@ -20,7 +20,7 @@ func join(ctx context.Context) (*gossip.Cluster, error) {
 
 // TestDeploymentPage checks that the page shows the code above, which compiles.
 func TestDeploymentPage(t *testing.T) {
-	page, err := os.ReadFile("../docs/deployment.md")
+	page, err := os.ReadFile("../docs/cluster.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +31,7 @@ func TestDeploymentPage(t *testing.T) {
 	_, body, _ := strings.Cut(string(source), "(*gossip.Cluster, error) {\n")
 	body, _, _ = strings.Cut(body, "\n}\n")
 	if want := strings.ReplaceAll("\n"+body, "\n\t", "\n"); !strings.Contains(string(page), "```go"+want+"\n```") {
-		t.Errorf("docs/deployment.md does not have this code:%s", want)
+		t.Errorf("docs/cluster.md does not have this code:%s", want)
 	}
 	if _, err := join(t.Context()); err == nil {
 		t.Error("it joined without a key")

@@ -30,6 +30,24 @@ func (f *Fault) UnmarshalText(text []byte) error {
 }
 
 // Cause is what is wrong with an endpoint. The empty Cause means that it is healthy.
+//
+// Routing, the status, the log and the console all read one state of an endpoint. The first case that applies
+// gives its cause:
+//
+//   - An operator restricts it: override.
+//   - The shared breaker is open: failing, or unresponsive for timeouts.
+//   - Responses are missing: unresponsive.
+//   - The concurrency limit throttles a traffic spike of this process: traffic_spike.
+//   - Almost all of the cluster's attempts fail, or the endpoint is ejected: failing, unresponsive or slow. It
+//     is recovering if it is still ejected, but its latest attempts succeed.
+//   - The cluster or the concurrency limit sheds load: overloaded.
+//   - Attempts keep failing: failing or unresponsive.
+//   - It asks all requests to pause: throttling.
+//   - It fails a health check that another endpoint passes: health_check.
+//   - The cluster stops retries: overloaded.
+//   - Its breaker is half-open after a recent failure, or most of its latest calls were shed: failing or
+//     overloaded.
+//   - At least a tenth of its attempts keep failing, even if retries hide that: failing, or slow for timeouts.
 type Cause string
 
 // The causes. Programs compare these words.

@@ -38,6 +38,26 @@ func (c *Culprit) Dependency() string {
 
 // RootCause is a place at which failures in the cluster begin. All texts come from other members. They
 // are printable and bounded in size, but are not escaped for any format.
+//
+// Members are trusted, so a wrong member can add an entry, but it changes no call. If a program is not named
+// after the service that it provides, a victim that sends no responses is recognised only if its callers know
+// its pods' IP addresses. The result can also be wrong in these cases:
+//
+//   - A replica that is cut off blames its dependencies at first. It keeps doing so if it has lost its cluster
+//     too, or if few other replicas call them.
+//   - An overloaded service can serve some callers and not others. A starved replica then suspects its own
+//     network path, and its callers may take it for a bad pod.
+//   - A pod that keeps failing after an outage of its dependency blames that dependency, until a probe fails at
+//     least 20 s after the pod or its siblings have last named it.
+//   - The entry of a pod can outlast its fault by half a minute or more if a probe would cost its call, as with
+//     writes that get errors or hang. An ejected pod gets few such calls, and only new calls show a recovery.
+//     The incident's duration is then wrong too.
+//   - A replica that was cut off can stay a suspect, because its callers avoid it and it makes no calls. At a
+//     few calls a second, the status can name a recovered dependency for over two minutes.
+//   - A process that is short of CPU can hide a dependency that hangs, and its own status and log still blame
+//     its dependencies.
+//   - A slow service is not named while one of its dependencies fails too.
+//   - Two bad pods among many can appear as their service, and a pod that fails only a few calls gets no entry.
 type RootCause struct {
 	// Kind is CulpritDependency only if Service reports a failing dependency that no member has named.
 	Kind CulpritKind `json:"kind"`

@@ -42,6 +42,9 @@ func (c CallCounts) SuccessRate() float64 {
 
 // Service describes what the callers of a service experience in one process, and why. The log, incident
 // records, metrics and the console are made from the same value.
+//
+// Without a group, the failed calls are those of retry.Do if it has a budget with the service and the cluster.
+// With only a breaker, they are estimates. The cause CauseRecovering is no fault.
 type Service struct {
 	Service string `json:"service"`
 	Impact  Impact `json:"impact"`

@@ -10,10 +10,10 @@ import (
 
 // Each metric is defined once, where its instrument is created: with its name, unit and
 // description, and with its attributes in a comment that begins with "by". The table in
-// docs/telemetry.md is generated from these definitions.
+// docs/reference.md#metrics is generated from these definitions.
 
 // essentialMetrics are the metrics that WithFewMetrics keeps: those used by the alerts, the
-// dashboard's row "Calls" and the first table of docs/telemetry.md.
+// dashboard's row "Calls" and the first table of docs/reference.md#metrics.
 var essentialMetrics = []string{
 	"murmuration.client.call.duration", "murmuration.client.call.failure", "murmuration.client.call.refusal", "murmuration.client.retry",
 	"murmuration.root_cause", "murmuration.service.impact", "murmuration.endpoint.unhealthy", "murmuration.endpoint.serving",

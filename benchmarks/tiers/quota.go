@@ -12,7 +12,7 @@ const (
 	pollInterval = 2 * time.Millisecond   // between readings of a running pod's CPU time
 
 	// memberAllowance is the share of a core that a cluster member gets on top of its quota, as
-	// docs/deployment.md recommends.
+	// docs/cluster.md recommends.
 	memberAllowance = 0.01
 )
 

@@ -58,7 +58,7 @@ spec:
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
             # Overrides need an operator key, so configure one before an incident.
-            # docs/deployment.md#overrule-the-cluster has the code.
+            # docs/observability.md#enable-overrides has the code.
             # - {name: OPERATOR_KEY, value: "what murmurctl keygen has printed"}
           lifecycle:
             preStop:

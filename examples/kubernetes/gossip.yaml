@@ -1,6 +1,6 @@
 # Discovery and network access for the replicas of all services in an environment. Their pods have
 # the label "gossip: shop". If you change the name "shop", also change the settings that
-# docs/deployment.md derives from it.
+# docs/cluster.md derives from it.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,5 +1,5 @@
 // Package kubernetes has manifests for services whose replicas form a cluster, and tests that
-// decode them with the API types of Kubernetes and the Prometheus operator. docs/deployment.md
+// decode them with the API types of Kubernetes and the Prometheus operator. docs/cluster.md
 // explains them. It is a separate module, so that users of the library do not depend on those
 // types.
 package kubernetes
@@ -185,7 +185,7 @@ func TestAlertsAreExplained(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names, err := os.ReadFile("../../docs/telemetry.md") // internal/testutil/lint checks that it has the names of package otel, and no others
+	names, err := os.ReadFile("../../docs/reference.md") // internal/testutil/lint checks that it has the names of package otel, and no others
 	if err != nil {
 		t.Fatal(err)
 	}

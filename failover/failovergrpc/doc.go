@@ -77,4 +77,36 @@
 // The caller's deadline is a failure of the endpoint if it expires clearly later than the endpoint
 // usually responds. Mark calls and streams that normally end by their deadline, such as long polls,
 // with breaker.WithLongPoll.
+//
+// # Redirecting an existing client
+//
+// With Conn.DialOptions, close the Conn too, because closing only the client does not end its calls. The
+// client's interceptors and call options still apply. Pass all other options to failovergrpc.NewClient, such as
+// credentials, dialers, keepalive, service configs and stats handlers. WithAuthority and WithUserAgent apply to
+// the whole Conn, so give clients that differ a Conn each.
+//
+// Do not redirect a client that does not expose its credentials, or that dials particular servers with the same
+// options. If a client with its own resolver blocks while it dials, add grpc.WithDisableServiceConfig() or
+// remove WithBlock.
+//
+// # Interceptors
+//
+// Your interceptors run for each attempt if you pass them to failovergrpc.NewClient or chain them after either
+// DialOptions, and otherwise once for each call. WithResend and WithoutResend also work in an interceptor. If
+// that runs for each attempt, its WithResend allows no hedge, and yields to the caller's WithoutResend.
+// grpc.WithDisableRetry removes a retryPolicy only in NewClient.
+//
+// If you use only interceptors, from failovergrpc or retrygrpc, add grpc.WithDisableRetry. A retryPolicy then
+// marks no call, and WithResend must precede the interceptors of failovergrpc.
+//
+// # etcd
+//
+// With go.etcd.io/etcd/client/v3, set MaxUnaryRetries of clientv3.Config to 1, which means one attempt, and its
+// DialOptions to
+//
+//	failovergrpc.Options{Resend: func(m string) bool { return m == "/etcdserverpb.KV/Range" }}.DialOptions(group)
+//
+// Without the first field, an AttemptTimeout can apply a write twice. With it, the client no longer retries
+// after renewing an expired token. Avoid Conn.DialOptions if you log in with a password, or call single
+// members.
 package failovergrpc

@@ -87,4 +87,31 @@
 // current one. They can respond that a retry is useless, which ends the call, or that a downstream
 // dependency is at fault; see package retryhttp. For all other endpoints the Transport removes
 // these headers from requests and responses.
+//
+// # RPC codes
+//
+// The code resource_exhausted counts as 429, unavailable as 503, deadline_exceeded as 504, and unknown,
+// internal and data_loss as 500. Any other error counts as 400. A plain error from a handler has the code
+// unknown, so give bad requests a code such as invalid_argument.
+//
+// The transport waits 20 ms after the headers for a code or a message. A later code causes no retry, and counts
+// against the endpoint only if it maps to 5xx. The call counts as a success until the caller reads that code,
+// so a probe whose failure comes late closes the circuit breaker. A process that is short of CPU can miss the
+// 20 ms too.
+//
+// # Special connections
+//
+//   - To rotate a client certificate, call CloseIdleConnections on the http.Client. The Transport makes copies
+//     of its base, whose connections a call on the base itself misses.
+//   - For HTTP/2 without TLS, give NewTransport an http.Transport whose Protocols has only UnencryptedHTTP2.
+//   - A POST fails if the server resets its HTTP/2 stream with PROTOCOL_ERROR, which a Go server with a low
+//     stream limit can do in a burst. If it may run twice, mark it with Resend.
+//   - With your own GetBody, let Close interrupt a Read that blocks. If a base transport logs the body, let it
+//     read its copy before RoundTrip returns.
+//
+// # Many hosts
+//
+// Only the hosts in Hosts and Groups, and up to 32 others, share their state with the cluster and appear in the
+// log. Metrics count the rest together as other_hosts. List the hosts that you need to monitor. To change the
+// settings of a host at run time, create its group yourself and list it in Groups.
 package failoverhttp

@@ -14,7 +14,18 @@
 // are matched without regard to letter case, underscores and hyphens. For viper and koanf, use
 // FromMap.
 //
-// The keys are listed in docs/settings.md.
+// The keys are listed in docs/reference.md#settings.
+//
+// A key that a file leaves out has the value from the base, and ActivePassive always comes from there. The key
+// endpoints replaces the list of the base, whereas routes are merged with those of the base, up to 16 in all.
+// health_check.path selects the ready-made check for HTTP, and grpc or grpc_service that for gRPC. Either
+// replaces the check of the base. The package expands no variables, such as $HOST, and does not watch files.
+//
+// YAML libraries accept an empty file, so replace a file by renaming, and decode each reload into a new
+// variable. Avoid the Unmarshal of viper and koanf, which accepts mistakes. With viper, write routes as a list,
+// because it lower-cases keys and splits them at dots: routes: [{name: /shop.Reports/Get, max_attempts: 1}]. To
+// let the environment override a file, apply both: env.Config(file.Config(base)). Quotes around a value are
+// removed. Write the endpoints as JSON if a URL contains ',.
 package settings
 
 import (

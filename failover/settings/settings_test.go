@@ -314,7 +314,7 @@ func FuzzDuration(f *testing.F) {
 }
 
 func TestManualListsEveryKey(t *testing.T) {
-	page, err := os.ReadFile("../../docs/settings.md")
+	page, err := os.ReadFile("../../docs/reference.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -327,7 +327,7 @@ func TestManualListsEveryKey(t *testing.T) {
 			limits := strings.Replace(reflect.TypeOf(section).Field(i).Tag.Get("range"), ",", " to ", 1)
 			row := fmt.Sprintf("| `%s%s` | %s |", path, key, strings.Replace(limits, ",off", ", or `off`", 1))
 			if limits != "" && !strings.Contains(withoutMarks, row) {
-				t.Errorf("docs/settings.md lacks the row %s", row)
+				t.Errorf("docs/reference.md lacks the row %s", row)
 			}
 		}
 	}

@@ -18,6 +18,8 @@
 // so work for a sheddable request cannot displace other calls.
 //
 // A server ignores the class CriticalPlus unless it trusts its clients; see [Trust].
+//
+// For gRPC, call Trust in an interceptor that runs before that of retrygrpc.
 package priority
 
 import (

@@ -1,3 +1,3 @@
-// Package configfiles tests the ways in which docs/settings.md loads settings with viper and koanf.
+// Package configfiles tests the ways in which docs/reference.md#settings loads settings with viper and koanf.
 // It is in this module so that the library depends on neither.
 package configfiles

@@ -1,4 +1,4 @@
-// Package recipes has the code of docs/recipes.md, so that tests can run it.
+// Package recipes has tested code to copy. docs/recipes.md shows a part of it.
 package recipes
 
 import (
@@ -52,6 +52,8 @@ func getJSON(ctx context.Context, client *http.Client, url string, into any) err
 }
 
 // poll calls ready every second until it reports true, fails, or the deadline is near.
+//
+// Poll outside the group, because "not ready" is not a failure of the endpoint.
 func poll(ctx context.Context, ready func(context.Context) (bool, error)) error {
 	policy := retry.Policy{MinDelay: time.Second, MaxDelay: time.Second, KeepTrying: true}
 	return retry.Do(ctx, policy, func(ctx context.Context) error {
@@ -64,6 +66,9 @@ func poll(ctx context.Context, ready func(context.Context) (bool, error)) error 
 }
 
 // withBulkhead allows n attempts in flight and n calls in the queue, and rejects further calls.
+//
+// A quota limits only the attempts in flight. Limit the wait queue too, or an outage holds thousands of
+// callers.
 func withBulkhead(config *failover.Config, name string, n int) error {
 	slots, err := quota.New(name, quota.Config{Limit: quota.Limit{Count: float64(n)}, MaxWait: -1})
 	if err != nil {
@@ -81,6 +86,9 @@ func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // belowCache returns the transport to give to the cache. guarded is the group's transport.
+//
+// Put a cache that honours stale-if-error above the group, where it cannot hide an outage. Its requests must
+// fail fast, or a stale response comes only after the wait.
 func belowCache(guarded http.RoundTripper) http.RoundTripper {
 	return roundTripFunc(func(r *http.Request) (*http.Response, error) {
 		return guarded.RoundTrip(r.WithContext(retry.WithFailFast(r.Context())))
@@ -88,6 +96,10 @@ func belowCache(guarded http.RoundTripper) http.RoundTripper {
 }
 
 // signer signs each attempt. Its function sign may set headers, and reads the body from GetBody.
+//
+// A signature that covers the host, the time or a nonce is valid for only one attempt, so it belongs below the
+// group, where each attempt has its endpoint's URL and Host. Health checks, redirects and requests for other
+// hosts also pass the signer, so sign should check req.URL.Host.
 type signer struct {
 	next http.RoundTripper
 	sign func(*http.Request) error

@@ -36,7 +36,7 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestPageMatches checks that the page shows the code that the other tests run.
+// TestPageMatches checks that the recipes on the page are those that the other tests run.
 func TestPageMatches(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/recipes.md")
 	if err != nil {
@@ -47,8 +47,15 @@ func TestPageMatches(t *testing.T) {
 		t.Fatal(err)
 	}
 	function := regexp.MustCompile(`(?ms)^func .*?^}$`)
-	if shown, tested := function.FindAllString(string(page), -1), function.FindAllString(string(source), -1); !slices.Equal(shown, tested) {
-		t.Errorf("the page has\n%s\n\nbut recipes.go has\n%s", strings.Join(shown, "\n"), strings.Join(tested, "\n"))
+	recipes, _, _ := strings.Cut(string(page), "\n## A database")
+	shown := function.FindAllString(recipes, -1)
+	if len(shown) == 0 {
+		t.Error("the page shows no function")
+	}
+	for _, f := range shown {
+		if !slices.Contains(function.FindAllString(string(source), -1), f) {
+			t.Errorf("recipes.go lacks this function of the page:\n%s", f)
+		}
 	}
 }
 

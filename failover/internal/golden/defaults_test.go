@@ -11,7 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// documentedDefaults has the default of each numeric setting, as docs/configuration.md gives it.
+// documentedDefaults has the default of each numeric setting, as docs/reference.md gives it.
 var documentedDefaults = map[string]any{
 	"DrainOver":                   10 * time.Second,
 	"Subset":                      64,

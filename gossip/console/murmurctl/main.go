@@ -57,6 +57,14 @@
 //
 // The exit status is 0 on success, and 2 on wrong usage. It is 1 on failure, if check has found a
 // problem, or if status does not find the cluster healthy.
+//
+// -endpoint accepts a name as any alert or log line spells it. If the name stands for several pods, the
+// overrides may not cover pods that start later, so check what place reports. Add -force for a name that the
+// console does not know yet. If your override contradicts another person's, confirm that with -over and its ID.
+//
+// To run check in a pod that has a shell, build the command with CGO_ENABLED=0 GOOS=linux, and copy it there:
+//
+//	kubectl exec -i deploy/checkout -- sh -c 'cat > /tmp/murmurctl && chmod +x /tmp/murmurctl && /tmp/murmurctl check' < murmurctl
 package main
 
 import (

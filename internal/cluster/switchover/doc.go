@@ -4,7 +4,7 @@
 //
 // An entry is an endpoint in one member's list; the lists of members may differ. The checkers are
 // the three members that run the health checks. A witness is a member that has only failures at the
-// active endpoint. Releases are named by their commits, as in docs/upgrading.md.
+// active endpoint. Releases are named by their commits, as in CHANGELOG.md.
 //
 // # Agreement
 //

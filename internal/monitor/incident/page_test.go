@@ -12,11 +12,12 @@ import (
 
 // TestPage checks that the example of a record in the manual is valid.
 func TestPage(t *testing.T) {
-	b, err := os.ReadFile("../../../docs/telemetry.md")
+	b, err := os.ReadFile("../../../docs/reference.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, example, _ := strings.Cut(string(b), "```json\n")
+	_, section, _ := strings.Cut(string(b), "\n## Incident records\n")
+	_, example, _ := strings.Cut(section, "```json\n")
 	example, _, _ = strings.Cut(example, "```")
 	read := json.NewDecoder(strings.NewReader(example))
 	read.DisallowUnknownFields()

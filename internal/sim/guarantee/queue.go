@@ -6,7 +6,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// The terms of the bound that docs/waiting.md states for each queue, in any period:
+// The terms of the bound that docs/contract.md#the-wait-queue states for each queue, in any period:
 //
 //	calls sent again <= 1 + 10 * seconds + 2 * successes + new calls that wait in their place
 const (

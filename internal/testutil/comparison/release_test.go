@@ -32,7 +32,7 @@ var suites = []struct {
 // An exemption leaves worlds out of the comparison, because they lose calls on purpose. The safety rules still apply.
 type exemption struct {
 	release string // the commit in .ci/released; the exemption ends when that changes
-	step    string // a quotation from its step in docs/upgrading.md
+	step    string // a quotation from its step in CHANGELOG.md
 	applies func(world) bool
 }
 
@@ -50,7 +50,7 @@ func TestExemptionsAreCurrent(t *testing.T) {
 		if !contains(".ci/released", e.release) {
 			t.Errorf("delete the exemption %q, which has ended with the release after %s", e.step, e.release)
 		}
-		if !contains("docs/upgrading.md", e.step) {
+		if !contains("CHANGELOG.md", e.step) {
 			t.Errorf("the exemption %q has no upgrade step", e.step)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "regenerate .ci/exported.txt, and the tables of docs/configuration.md and docs/telemetry.md")
+var update = flag.Bool("update", false, "regenerate .ci/exported.txt, and the tables of docs/reference.md")
 
 // mark precedes generated text on a page, and madeEnd follows it.
 const (

@@ -104,7 +104,7 @@ func isFolder(name string) bool {
 // TestTopLevel limits the entries at the root of the repository.
 func TestTopLevel(t *testing.T) {
 	allowed := []string{
-		"go.mod", "go.sum", "README.md", "ARCHITECTURE.md", "LICENSE", "retry", "breaker", "failover",
+		"go.mod", "go.sum", "README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "retry", "breaker", "failover",
 		"gossip", "otel", "inspect", "examples", "benchmarks", "docs", "internal",
 	}
 	entries, err := os.ReadDir("../../..")

@@ -13,7 +13,7 @@ var (
 	logLine    = regexp.MustCompile("(?m)^\\| `((?:gossip|failover): (?:the cluster)?([^`…]+))")
 )
 
-// TestNamesAreDocumented checks that docs/telemetry.md has every metric, span and attribute of
+// TestNamesAreDocumented checks that docs/reference.md has every metric, span and attribute of
 // package otel, and no others.
 func TestNamesAreDocumented(t *testing.T) {
 	names := func(text string, which *regexp.Regexp) (all []string) {
@@ -23,7 +23,7 @@ func TestNamesAreDocumented(t *testing.T) {
 		slices.Sort(all)
 		return slices.Compact(all)
 	}
-	page := read(t, "docs/telemetry.md")
+	page := read(t, "docs/reference.md")
 	shown, known := names(page, shownName), names(otelSource(t), quotedName)
 	if len(known) < 60 {
 		t.Errorf("package otel has %d names only; are they elsewhere?", len(known))
@@ -32,22 +32,22 @@ func TestNamesAreDocumented(t *testing.T) {
 		// Attributes of metrics are listed in a column, without their prefix.
 		column := regexp.MustCompile(`[|,] ` + regexp.QuoteMeta(strings.TrimPrefix(name, "murmuration.")) + `(,| \|)`)
 		if !slices.Contains(shown, name) && !column.MatchString(page) && name != "murmuration.previous_attempts" { // baggage
-			t.Errorf("docs/telemetry.md does not have %s", name)
+			t.Errorf("docs/reference.md does not have %s", name)
 		}
 	}
 	for _, name := range shown {
 		if !slices.Contains(known, name) {
-			t.Errorf("docs/telemetry.md has %s, which package otel does not", name)
+			t.Errorf("docs/reference.md has %s, which package otel does not", name)
 		}
 	}
 }
 
-// TestLogLinesAreDocumented checks that the log lines in docs/telemetry.md exist. Package monitor assembles some lines
+// TestLogLinesAreDocumented checks that the log lines in docs/reference.md exist. Package monitor assembles some lines
 // from a prefix, the deciding party and the decision.
 func TestLogLinesAreDocumented(t *testing.T) {
-	lines := logLine.FindAllStringSubmatch(read(t, "docs/telemetry.md"), -1)
+	lines := logLine.FindAllStringSubmatch(read(t, "docs/reference.md"), -1)
 	if len(lines) < 10 {
-		t.Errorf("docs/telemetry.md has %d log lines only", len(lines))
+		t.Errorf("docs/reference.md has %d log lines only", len(lines))
 	}
 	missing := map[string]string{}
 	for _, m := range lines {

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// options are the types that docs/configuration.md describes field by field, in the page's order,
+// options are the types that docs/reference.md describes field by field, in the page's order,
 // and the constants (folder, then name) whose values a field's comment must state.
 var options = []struct {
 	name     string
@@ -68,7 +68,7 @@ var options = []struct {
 	{"console.Options", nil},
 }
 
-// TestOptionsTable generates the tables of docs/configuration.md from the field comments, and
+// TestOptionsTable generates the tables of docs/reference.md from the field comments, and
 // checks that these state the defaults that the code has.
 func TestOptionsTable(t *testing.T) {
 	types := publicTypes(t)
@@ -128,7 +128,7 @@ func TestOptionsTable(t *testing.T) {
 			fmt.Fprintf(&tables, "Others: %s.\n\n", strings.Join(others, ", "))
 		}
 	}
-	made(t, "docs/configuration.md", "options", strings.TrimSuffix(tables.String(), "\n"))
+	made(t, "docs/reference.md", "options", strings.TrimSuffix(tables.String(), "\n"))
 }
 
 // ofDefault matches the statement of the default in a comment.

@@ -21,7 +21,7 @@ type page struct {
 // allPages reads the README, the folder docs and the pages of the benchmarks.
 func allPages(t *testing.T) (all []page) {
 	t.Helper()
-	for _, pattern := range []string{"README.md", "ARCHITECTURE.md", "docs/*.md", "benchmarks/README.md", "benchmarks/*/*.md"} {
+	for _, pattern := range []string{"README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "docs/*.md", "benchmarks/README.md", "benchmarks/*/*.md"} {
 		files, err := fs.Glob(os.DirFS("../../.."), pattern)
 		if err != nil || len(files) == 0 {
 			t.Fatalf("%d pages are %s: %v", len(files), pattern, err)
@@ -88,11 +88,6 @@ var (
 	named = regexp.MustCompile(`\b(?:docs/[a-z-]+\.md|benchmarks/(?:[a-z]+/)?[A-Za-z-]+\.md)(?:#[\w-]+)?`)
 )
 
-// moved reports whether a page is a one-line redirect, which is kept so that existing links work.
-func (p page) moved() bool {
-	return strings.Count(strings.TrimSpace(p.text), "\n") == 0 && link.MatchString(p.text)
-}
-
 // anchors returns the anchors that GitHub generates for the headings of a page.
 func (p page) anchors(t *testing.T) (all []string) {
 	t.Helper()
@@ -105,12 +100,12 @@ func (p page) anchors(t *testing.T) (all []string) {
 }
 
 // TestLinks checks that every link between pages, and every page that the source names, leads to an
-// existing file and heading. No link may lead to a page that has moved.
+// existing file and heading.
 func TestLinks(t *testing.T) {
-	anchors, moved := map[string][]string{}, map[string]bool{}
+	anchors := map[string][]string{}
 	pages := allPages(t)
 	for _, p := range pages {
-		anchors[p.file], moved[p.file] = p.anchors(t), p.moved()
+		anchors[p.file] = p.anchors(t)
 	}
 	check := func(from, to string) {
 		file, anchor, _ := strings.Cut(to, "#")
@@ -118,9 +113,7 @@ func TestLinks(t *testing.T) {
 			t.Errorf("%s leads to %s, which does not exist", from, to)
 			return
 		}
-		if moved[file] {
-			t.Errorf("%s leads to %s, whose text is elsewhere now", from, to)
-		} else if anchor != "" && !slices.Contains(anchors[file], anchor) {
+		if anchor != "" && !slices.Contains(anchors[file], anchor) {
 			t.Errorf("%s leads to %s, but the headings there are %q", from, to, anchors[file])
 		}
 	}
@@ -142,7 +135,7 @@ func TestLinks(t *testing.T) {
 		}
 	}
 	for _, file := range slices.Sorted(maps.Keys(anchors)) {
-		if !reached[file] && !moved[file] {
+		if !reached[file] {
 			t.Errorf("no README.md has a link to %s", file)
 		}
 	}

@@ -32,7 +32,7 @@ func otelSource(t *testing.T) (all string) {
 	return all
 }
 
-// TestMetricsTable generates the table of metrics in docs/telemetry.md from the instruments of
+// TestMetricsTable generates the table of metrics in docs/reference.md from the instruments of
 // package otel.
 func TestMetricsTable(t *testing.T) {
 	attributes := map[string]string{}
@@ -61,12 +61,12 @@ func TestMetricsTable(t *testing.T) {
 		}
 		table += fmt.Sprintf("| `%s`%s | %s |\n", i.name, with, i.description)
 	}
-	made(t, "docs/telemetry.md", "metrics", table)
+	made(t, "docs/reference.md", "metrics", table)
 }
 
 // TestFewMetrics compares the metrics that otel.WithFewMetrics keeps with those that on-call
 // engineers need: the metrics of the alerts, of the dashboard's variables and its row "Calls", and
-// of the first table of docs/telemetry.md.
+// of the first table of docs/reference.md.
 func TestFewMetrics(t *testing.T) {
 	between := func(file, from, to string) string {
 		_, text, begins := strings.Cut(read(t, file), from)
@@ -78,7 +78,7 @@ func TestFewMetrics(t *testing.T) {
 	}
 	const dashboard = "examples/observe/grafana.json"
 	asked := read(t, "examples/kubernetes/monitoring.yaml") + between(dashboard, `"title": "Calls"`, `"title": "Retries"`) +
-		between(dashboard, `"templating"`, "\n  }") + strings.ReplaceAll(between("docs/telemetry.md", "| if you watch only a few |", "\n\n"), ".", "_")
+		between(dashboard, `"templating"`, "\n  }") + strings.ReplaceAll(between("docs/reference.md", "| if you watch only a few |", "\n\n"), ".", "_")
 	var all, few instruments
 	if _, err := otel.New(otel.WithMeterProvider(provider{meter: &all})); err != nil {
 		t.Fatal(err)
@@ -97,7 +97,7 @@ func TestFewMetrics(t *testing.T) {
 	}
 }
 
-// TestAttributesTable generates the table of attributes in docs/telemetry.md from the comments in
+// TestAttributesTable generates the table of attributes in docs/reference.md from the comments in
 // otel/keys.go.
 func TestAttributesTable(t *testing.T) {
 	f, err := parser.ParseFile(token.NewFileSet(), "../../../otel/keys.go", nil, parser.ParseComments)
@@ -123,7 +123,7 @@ func TestAttributesTable(t *testing.T) {
 			table += fmt.Sprintf("| `%s` | %s |\n", name, strings.TrimSpace(key.Comment.Text()))
 		}
 	}
-	made(t, "docs/telemetry.md", "attributes", table)
+	made(t, "docs/reference.md", "attributes", table)
 }
 
 // instruments is a meter that records the metadata of its instruments.

@@ -40,5 +40,5 @@
 //
 // No rolling restart named a service. Callers often avoid a bad pod before enough calls have failed for an
 // entry, which two of its six worlds lacked. They then send it too few calls to show when its fault ends.
-// docs/root-cause.md lists the cases in which the result can be wrong.
+// docs/service-chains.md#root-cause lists the cases in which the result can be wrong.
 package rootcause

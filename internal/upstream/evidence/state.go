@@ -96,7 +96,7 @@ func carries(f *Facts) bool {
 }
 
 // cause returns what is wrong with an endpoint. The first rule that applies decides. The numbers are
-// those of docs/states.md.
+// those of docs/observability.md#the-status-of-a-service.
 func cause(f *Facts, r *model.Restriction) inspect.Cause {
 	a := f.Advice
 	limit := &f.Limiter

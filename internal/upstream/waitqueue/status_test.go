@@ -42,7 +42,7 @@ func TestStatusDescribesWaitingCalls(t *testing.T) {
 	})
 }
 
-// TestReasonNames follows the table in docs/waiting.md.
+// TestReasonNames follows the table in docs/contract.md#the-wait-queue.
 func TestReasonNames(t *testing.T) {
 	for _, tc := range []struct {
 		reason       inspect.WaitReason

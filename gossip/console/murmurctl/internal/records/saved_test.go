@@ -345,7 +345,7 @@ const bzipped = "QlpoOTFBWSZTWf/wQ1AAAKjbgAIQUAf/EAQQv+/fqjAA2JhqnlNqan6p5G1T1Gg
 
 // TestWithoutInfo reads a log that lacks the level at which records are written.
 func TestWithoutInfo(t *testing.T) {
-	page, err := os.ReadFile("../../../../../docs/telemetry.md")
+	page, err := os.ReadFile("../../../../../docs/reference.md")
 	if err != nil {
 		t.Fatal(err)
 	}
