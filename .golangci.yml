@@ -57,6 +57,7 @@ linters:
             - "!${config-path}/internal/cluster/switchover/peerlink/**"
             - "!${config-path}/internal/cluster/network/**"
             - "!${config-path}/internal/quota/httpquota/**"
+            - "!${config-path}/internal/quota/acquire/**" # calls the public Limiter for groups and transports
           deny:
             - pkg: github.com/murmuration-go/murmuration/retry
             - pkg: github.com/murmuration-go/murmuration/breaker
