@@ -241,6 +241,18 @@ func (r *replica) checkStatus(k *incidentKind, s *failover.Status) {
 	}
 }
 
+// withoutDetails clears the fields that the console has in its list of endpoints, and not in a service.
+func withoutDetails(s failover.Status) failover.Status {
+	s.Endpoints = slices.Clone(s.Endpoints)
+	for i, e := range s.Endpoints {
+		s.Endpoints[i] = inspect.Endpoint{
+			Name: e.Name, Cause: e.Cause, State: e.State, AdmitRatio: e.AdmitRatio, Shared: e.Shared, Source: e.Source,
+			Retries: e.Retries, RetriesSource: e.RetriesSource, Ejected: e.Ejected, Spare: e.Spare, Serving: e.Serving,
+		}
+	}
+	return s
+}
+
 func (r *replica) checkConsole(s *failover.Status) {
 	if r.cluster == nil {
 		return
@@ -254,7 +266,7 @@ func (r *replica) checkConsole(s *failover.Status) {
 	if err := json.Unmarshal(w.Body.Bytes(), &page); err != nil || len(page.Services) != 1 || len(page.Endpoints) != len(s.Endpoints) {
 		r.tb.Fatalf("console: %v: %s", err, w.Body)
 	}
-	if got, want := fmt.Sprintf("%+v", page.Services[0]), fmt.Sprintf("%+v", *s); got != want {
+	if got, want := fmt.Sprintf("%+v", page.Services[0]), fmt.Sprintf("%+v", withoutDetails(*s)); got != want {
 		r.tb.Errorf("the console has %s, and the status %s", got, want)
 	}
 	for _, is := range page.Endpoints {

@@ -34,7 +34,7 @@ var mutants = []struct {
 	{"G4", "lost verdicts delay retries for longer", "cluster/member/advice.go", "notYet(now, v.advice.PushbackUntil)", "notYet(now, v.advice.PushbackUntil) + time.Millisecond", 0},
 	{"G4", "what has faded is held on to", "cluster/member/advice.go", "gone > 0 {", "gone > 10*time.Second {", 0},
 	{"G4", "who was only told phi follows it once it is lost", "cluster/member/advice.go", "if v.compact.informational {", "if false {", 0},
-	{"G4", "retries go on while advice fades", "cluster/member/advice.go", "a.Mode = coord.RetryNone", "a.Mode = coord.RetryAll", 0},
+	{"G4", "retries go on while advice fades", "cluster/member/advice.go", "a.Mode = inspect.RetryNone", "a.Mode = inspect.RetryAll", 0},
 	{"G6", "a hundred times as many probes", "cluster/aggregator/admission.go", "c.admitRatio = m.floor", "c.admitRatio = 100 * m.floor", 0},
 	{"G6", "phi rises by leaps", "cluster/aggregator/admission.go", "fastGrowth = 3.", "fastGrowth = 30.", 0},
 	{"G6", "phi rises though nobody is answered", "cluster/aggregator/admission.go", "if c.admitRatio < 1 {\n\t\t\treturn Unresponsive", "if c.admitRatio < 1 {\n\t\t\tc.admitRatio *= 3\n\t\t\treturn Unresponsive", 0},
