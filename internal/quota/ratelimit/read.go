@@ -19,7 +19,7 @@ type Wanted struct {
 // several limits match, Read returns the one with the same numbers, or else the one with the
 // smallest remaining fraction. It ignores a cached response, whose headers are stale.
 func Read(h map[string][]string, w Wanted, now time.Time) (Limit, bool) {
-	if Cached(h) {
+	if len(h) == 0 || Cached(h) {
 		return Limit{}, false
 	}
 	r := reader{now: now}
