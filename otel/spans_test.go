@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"go.opentelemetry.io/otel/metric/noop"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
@@ -22,6 +23,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
+	"github.com/murmuration-go/murmuration/otel"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/priority"
 )
@@ -414,6 +416,33 @@ func TestNotSampled(t *testing.T) {
 	if got := outer.spans()[0]; got != "murmuration.call error.type=_OTHER attempt_count=3 endpoint=a service=svc Error" {
 		t.Error(got)
 	}
+}
+
+// dropNested samples only a call without a parent, and its attempts.
+type dropNested struct{ sdktrace.Sampler }
+
+func (s dropNested) ShouldSample(p sdktrace.SamplingParameters) sdktrace.SamplingResult {
+	if p.Name == "murmuration.call" && trace.SpanContextFromContext(p.ParentContext).IsValid() {
+		return sdktrace.SamplingResult{Decision: sdktrace.Drop}
+	}
+	return s.Sampler.ShouldSample(p)
+}
+
+func TestAnUnsampledNestedCallLeavesTheOuterAttemptOpen(t *testing.T) {
+	withoutMetrics := otel.WithMeterProvider(noop.NewMeterProvider())
+	l := newLabWith(t, withoutMetrics, sdktrace.WithSampler(dropNested{sdktrace.ParentBased(sdktrace.AlwaysSample())}))
+	inner := l.group(func(c *failover.Config) { c.Retry.MaxAttempts = 1 }, "in")
+	err := l.group(nil, "out").Do(t.Context(), func(ctx context.Context, _ failover.Endpoint) error {
+		_ = inner.Do(ctx, inSequence(errDown))
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantLines(t, l.spans(),
+		"murmuration.call attempt_count=1 endpoint=out service=svc",
+		"  murmuration.attempt attempt=1 endpoint=out service=svc",
+	)
 }
 
 // A nested call writes only to its own span.
