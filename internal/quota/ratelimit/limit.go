@@ -28,19 +28,10 @@ type Limit struct {
 // hasUnit reports whether the limit counts the wanted unit.
 func (l *Limit) hasUnit(w Wanted) bool {
 	unit, per := cutPeriod(w.Unit)
-	if sameUnit(withoutProject(l.Unit), unit) && l.matchesWindow(per) {
+	if sameUnit(l.Unit, unit) && l.matchesWindow(per) {
 		return true
 	}
 	return w.Unit != "" && (strings.EqualFold(l.Unit, w.Unit) || strings.EqualFold(l.name, w.Unit))
-}
-
-// withoutProject returns "Tokens" for "Project-Tokens". OpenAI reports the limit of a project beside that
-// of its account, and a call counts towards both.
-func withoutProject(unit string) string {
-	if scope, rest := cut(unit, '-'); strings.EqualFold(scope, "project") {
-		return rest
-	}
-	return unit
 }
 
 // equals reports whether the limit has the wanted count and window.

@@ -180,6 +180,9 @@ func (r *reader) best(w Wanted) (Limit, bool) {
 	if best == nil {
 		return Limit{}, false
 	}
+	if project := r.lowerForProject(best); project != nil && !best.equals(w) {
+		return *project, true
+	}
 	for _, l := range r.limits[:r.n] { // one header may have the window length, and another its end
 		if l.hasUnit(w) && l.Count == best.Count && l.Left == best.Left {
 			best.Window = max(best.Window, l.Window)
@@ -189,4 +192,19 @@ func (r *reader) best(w Wanted) (Limit, bool) {
 		}
 	}
 	return *best, true
+}
+
+// lowerForProject returns the limit of an OpenAI project if it is below that of the account, or else nil.
+// A call counts towards both. The choice ignores what is left, so that it is the same in each response.
+func (r *reader) lowerForProject(account *Limit) *Limit {
+	if !strings.EqualFold(account.Unit, "tokens") {
+		return nil
+	}
+	for i := range r.limits[:r.n] {
+		l := &r.limits[i]
+		if strings.EqualFold(l.Unit, "project-tokens") && l.Count > 0 && l.Count < account.Count {
+			return l
+		}
+	}
+	return nil
 }

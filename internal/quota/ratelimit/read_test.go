@@ -25,6 +25,7 @@ func headers(lines string) http.Header {
 
 func TestRead(t *testing.T) {
 	const none = -1
+	const project = "X-Ratelimit-Limit-Tokens: 9000\nX-Ratelimit-Remaining-Tokens: 8000\nX-Ratelimit-Limit-Project-Tokens: 600\nX-Ratelimit-Remaining-Project-Tokens: 590"
 	unix := fmt.Sprint(now.Unix() + 90)
 	for _, tc := range []struct {
 		name, headers string
@@ -126,10 +127,8 @@ func TestRead(t *testing.T) {
 		},
 		{"OpenAI, requests", openAI, Wanted{}, Limit{Unit: "Requests", Count: 5000, Left: 4999, Reset: 12 * time.Millisecond, Fills: true}},
 		{"OpenAI, tokens", openAI, Wanted{Unit: "tokens"}, Limit{Unit: "Tokens", Count: 160000, Left: 0, Reset: 6 * time.Minute, Fills: true}},
-		{
-			"OpenAI, a project with less than its account", "X-Ratelimit-Limit-Tokens: 9000\nX-Ratelimit-Remaining-Tokens: 8990\nX-Ratelimit-Limit-Project-Tokens: 600\nX-Ratelimit-Remaining-Project-Tokens: 590",
-			Wanted{Unit: "tokens"}, Limit{Unit: "Project-Tokens", Count: 600, Left: 590, Reset: none},
-		},
+		{"OpenAI, a project with a lower limit than its account", project, Wanted{Unit: "tokens"}, Limit{Unit: "Project-Tokens", Count: 600, Left: 590, Reset: none}},
+		{"OpenAI, the account's limit if that is stated", project, Wanted{Unit: "tokens", Count: 9000}, Limit{Unit: "Tokens", Count: 9000, Left: 8000, Reset: none}},
 		{"OpenAI, something else", openAI, Wanted{Unit: "images"}, Limit{}},
 		{"Anthropic, requests", anthropic, Wanted{}, Limit{Unit: "Requests", Count: 50, Window: time.Minute, Left: 49, Reset: 2 * time.Second, Fills: true}},
 		{"Anthropic, tokens", anthropic, Wanted{Unit: "input-tokens"}, Limit{Unit: "Input-Tokens", Count: 30000, Window: time.Minute, Left: 10000, Reset: 40 * time.Second, Fills: true}},
