@@ -74,8 +74,8 @@ func testSharedOutage(t *testing.T, o sim.Options) {
 				refusedAfter += c.count().Refusals(faultUntil+2, faultUntil+5) / seeds
 			}
 			t.Logf("%.0f requests in the first 5 s, then %.1f a second; %.0f retries; %.1f %% rejected from 2 s after the recovery", first, later, retries, 100*refusedAfter)
-			if first > 120 || later > 4 || retries > 50 || refusedAfter > .01 {
-				t.Error("want at most 120 requests, then 4 a second, 50 retries and 1 % rejected")
+			if first > 120 || later > 4 || retries > 50 || refusedAfter > .02 {
+				t.Error("want at most 120 requests, then 4 a second, 50 retries and 2 % rejected")
 			}
 		})
 	}

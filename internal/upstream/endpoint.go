@@ -36,6 +36,7 @@ type Endpoint struct {
 	ended   bool       // the endpoint is forgotten; later advice is ignored
 	sums    sums
 	tagged  uint64 // the attempts of the sums that were sent under the present tag
+	overrun overrunCounter
 	history localHistory
 	logged  *model.Advice // the advice as of the last logged decision; see skipLog
 	recent  recentOutcomes

@@ -25,3 +25,18 @@ func TestWindowMovesWhenSecondsExceed32Bits(t *testing.T) {
 		}
 	}
 }
+
+func TestAllowedTimeSurvivesTheWrapOfSummedLatencies(t *testing.T) {
+	const latency = 10 * time.Second
+	var counter overrunCounter
+	var s model.Sample
+	for day := range 400 { // with a thousand calls in flight
+		s.Totals.OK += uint64(1000 * 24 * time.Hour / latency)
+		s.Totals.OKLatency += 1000 * 24 * time.Hour
+		s.Totals.OKLatency %= model.LatencyWrap * time.Microsecond
+		counter.record(time.Duration(day)*24*time.Hour, &s, true)
+		if got := counter.allowed.Round(time.Millisecond); got != 10*latency {
+			t.Fatalf("on day %d an attempt is overdue after %v", day, got)
+		}
+	}
+}

@@ -19,13 +19,14 @@ type evidence struct {
 
 // evidence returns the outcomes of the last two ticks. If the endpoint is unhealthy and no attempt
 // has completed, it returns the previous evidence, on which the decision is still based, so the
-// rolling window grows. Without previous evidence it uses what other aggregators have seen.
-func (agg *Aggregator) evidence(t *Pool, w *completed, d *Decision) evidence {
+// rolling window grows. Without previous evidence it uses what other aggregators have seen, or else
+// the overrun in-flight attempts.
+func (agg *Aggregator) evidence(t *Pool, w *completed, d *Decision, missing uint64) evidence {
 	switch n := count(w.outcomes()); {
 	case n == 0 && d.State != wire.Closed && agg.last.outcomes > 0:
 		return agg.last.evidence
 	case n == 0 && (d.State == wire.Throttled || d.Outage.Down()):
-		return t.inherited()
+		return cmp.Or(t.inherited(), evidence{missing, missing, missing, 0, t.now - 2*Tick})
 	default:
 		return evidence{count(w.slow + w.fast), n, count(w.slow), seconds(w.latency.value()), t.now - 2*Tick}
 	}
@@ -42,7 +43,7 @@ func (t *Pool) inherited() evidence {
 		}
 	}
 	if len(all) == 0 {
-		return evidence{from: t.now - 2*Tick}
+		return evidence{}
 	}
 	slices.SortFunc(all, func(a, b model.Grounds) int {
 		return cmp.Or(cmp.Compare(a.Outcomes, b.Outcomes), cmp.Compare(a.Failures, b.Failures))

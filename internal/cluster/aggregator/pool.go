@@ -153,7 +153,7 @@ func (t *Pool) crossCheck() (longest float64, doubted *contribution) {
 			r.lastSuccess = now
 		}
 		missed := r.missed.Get()
-		if r.slow > 0 {
+		if r.slow > 0 || r.distress.Get().overrun > 0 {
 			missed.at = now
 		} else if now-missed.at >= confirmWithin {
 			missed.at = 0

@@ -70,6 +70,7 @@ type totals struct {
 
 // distress holds the parts of a row that are zero while the endpoint is healthy.
 type distress struct {
+	overrun  uint64
 	backlog  uint64
 	pushback model.Pushback
 	grounds  model.Grounds
@@ -131,7 +132,7 @@ func (r *reporter) record(now time.Duration, from wire.Origin, row *wire.ReportR
 	r.spillover = p.Spillover
 	r.called = row.Totals != model.Totals{} || row.Flow.Sent > 0
 	r.sent = uint16(row.Flow.Sent)
-	r.distress.Set(distress{row.Flow.Backlog, row.Pushback, row.Grounds})
+	r.distress.Set(distress{row.Flow.Late, row.Flow.Backlog, row.Pushback, row.Grounds})
 }
 
 // contribution is what one reporter adds to one tick.

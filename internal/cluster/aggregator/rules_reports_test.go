@@ -142,6 +142,7 @@ func TestContentsOfADecision(t *testing.T) {
 		{"the window is two ticks", mixed.Window, 2 * Tick},
 		{"it grows in an outage without outcomes", failingFleet().run(4*Tick, saw{}).Window, 5 * Tick},
 		{"a healthy endpoint keeps no old outcomes", working().run(sec, saw{}).Outcomes, uint64(0)},
+		{"overrun requests replace missing outcomes", fleetOf(2).tick(saw{late: 15, withheld: 15}).Silent, uint64(30)},
 		{"the median of echoed evidence comes first", heir.Failures, uint64(50)},
 		{"echoed evidence keeps its window", heir.Window, 3 * sec},
 		{"many failures are unhealthy", mixed.State, wire.NotLoad},
@@ -253,6 +254,7 @@ func TestMissedResponsesOfTheFleet(t *testing.T) {
 	slow := saw{slow: 3}
 	checkRules(t, []rule{
 		{"timeouts add up over ticks", working().tick(slow).tick(slow).Reason, Unresponsive},
+		{"overrun requests add to them", working().tick(saw{slow: 3, late: 2}).Reason, Unresponsive},
 		{"any success resets them", working().tick(slow).tick(saw{ok: 1}, saw{}).tick(slow).Reason, Healthy},
 		{"the worst member counts as the second worst", working().tick(saw{slow: 99}, saw{slow: 4}).Reason, Healthy},
 	})

@@ -57,6 +57,7 @@ type saw struct {
 	probes            uint64        // This is 1 if the member has offered a probe.
 	latency           time.Duration // The default is 200 ms.
 	inFlight, backlog uint64
+	late              uint64 // These further attempts are in flight, and have overrun.
 	place             model.Place
 	grounds           model.Grounds
 	overridden        bool
@@ -90,7 +91,7 @@ func (f *fleet) report(seen ...saw) *fleet {
 		row.Totals.Retries += s.retries
 		row.Totals.ProbeDemand += s.probes * model.ProbeDemandUnit
 		row.Flow.Sent += s.ok + s.slow + s.fast
-		row.Flow.InFlight, row.Flow.Backlog = s.inFlight, s.backlog
+		row.Flow.InFlight, row.Flow.Late, row.Flow.Backlog = s.inFlight+s.late, s.late, s.backlog
 		f.agg.Report(f.now, wire.Origin{Member: fmt.Sprint(i), Seq: uint64(f.now)}, row)
 	}
 	return f

@@ -135,7 +135,6 @@ func TestRetiredFields(t *testing.T) {
 		t.Fatal(files, err)
 	}
 	messages := goldenMessages()
-	messages["report-late"] = messages["report-in-flight"]
 	messages["verdicts-relief"] = Message{Kind: KindVerdicts, Verdicts: &Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
 		{Service: "s", Endpoint: "e", Phi: model.AdmitAll}, {Service: "s", Endpoint: "f", Phi: model.AdmitAll},
 	}}}

@@ -181,8 +181,8 @@ func goldenMessages() map[string]Message {
 			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "f", AdmitRatio: model.AdmitAll, Flow: model.Flow{Sent: 7}}},
 		}}),
 		"report-policy": report(policyReport()),
-		"report-in-flight": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
-			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", AdmitRatio: model.AdmitAll, Flow: model.Flow{Sent: 700, InFlight: 41}}},
+		"report-late": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
+			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", AdmitRatio: model.AdmitAll, Flow: model.Flow{Sent: 700, InFlight: 41, Late: 12}}},
 			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "f", AdmitRatio: model.AdmitAll, Flow: model.Flow{Sent: 700, InFlight: 41}}},
 		}}),
 		"report-ordered": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{

@@ -129,7 +129,7 @@ func genReport(rows int) *rapid.Generator[*Report] {
 				TaggedSent: count.Draw(t, "sent"),
 				Pushback:   model.Pushback{Left: perhaps(span).Draw(t, "pushback"), Ago: perhaps(span).Draw(t, "ago")},
 				Flow: model.Flow{
-					Sent: perhaps(count).Draw(t, "attempts"), SlowOK: perhaps(count).Draw(t, "strained"),
+					Sent: perhaps(count).Draw(t, "attempts"), SlowOK: perhaps(count).Draw(t, "strained"), Late: perhaps(count).Draw(t, "late"),
 					Denied: perhaps(count).Draw(t, "denied"), InFlight: perhaps(count).Draw(t, "in flight"), Backlog: perhaps(count).Draw(t, "backlog"),
 				},
 				Mix:          genMix(t),
