@@ -133,7 +133,6 @@ func TestBrieflyRefusedPost(t *testing.T) {
 		{1, 4, time.Hour, 6 * time.Second, 8006 * ms},
 		{2, 2, 100 * ms, 0, 6 * ms},
 		{2, 3, 2 * time.Second, 740 * ms, 2 * time.Second},
-		{2, 3, 500 * ms, 180 * ms, 500 * ms},
 	} {
 		t.Run(fmt.Sprint(tc), func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {

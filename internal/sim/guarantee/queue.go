@@ -6,7 +6,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// The terms of the bound that docs/contract.md#the-wait-queue states for each queue, in any period:
+// The terms of the bound on the resends of each queue that cost no token, in any period:
 //
 //	calls sent again <= 1 + 10 * seconds + 2 * successes + new calls that wait in their place
 const (
@@ -65,15 +65,16 @@ func (c *Checker) AttemptEnded(w *sim.World, m *sim.Member, service int, a *sim.
 	}
 }
 
-// checkResends checks the bound when a queue has released an attempt. With a budget that the
-// program has configured, such attempts cost tokens, and G1 bounds them instead.
+// checkResends checks the bound when a queue has released an attempt. G1 bounds the attempts
+// that cost a token instead, because the wait for a token can move them closer together. With a budget
+// that the program has configured, all of them do.
 func (c *Checker) checkResends(w *sim.World, m *sim.Member, service int, a *sim.Attempt) {
 	l := c.resends(w, m, service)
 	for _, sent := range l.inFlight {
 		l.long = l.long || l.at-sent >= longAttempt
 	}
 	switch l.inFlight[a] = l.at; {
-	case a.N == 1, l.long, c.budget != defaultBudget:
+	case a.N == 1, a.Paid, l.long, c.budget != defaultBudget:
 	case l.joined > 0:
 		l.joined--
 	default:
