@@ -308,6 +308,7 @@ func testRules(t *testing.T, promtool string, series scrapedSeries, checks strin
 	}
 	_, groups, _ := strings.Cut(string(manifests), "\n  groups:\n")
 	groups = strings.ReplaceAll(groups, `{{ printf "%.0f" $value }}`, "N")
+	groups = strings.ReplaceAll(groups, ", most of them with 429", "") // Chance decides whether the client's own rejections are more.
 	folder := t.TempDir()
 	for name, text := range map[string]string{"rules.yaml": "groups:\n" + groups, "test.yaml": test.String()} {
 		if err := os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600); err != nil {

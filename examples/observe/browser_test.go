@@ -194,10 +194,11 @@ func TestConsoleInABrowser(t *testing.T) {
 	page.until("its end", says("#now", "nothing is restricted"))
 
 	// The incident is in the list ten seconds after its end, and opens with the keyboard.
-	page.until("the record", says("#incidents", "payments / payments-a")+" && !"+says("#incidents", "ongoing"))
+	page.until("the record", says("#incidents", "look at payments")+" && !"+says("#incidents", "ongoing"))
 	eval[bool](page, `document.querySelector("#incidents button").focus(), true`)
 	page.do("enter", chromedp.KeyEvent(kb.Enter))
 	page.until("its story", says("#incident-story", "of them failed")+` && document.activeElement.id === "incident-title"`)
+	page.until("its endpoint", says("#incident-facts", "payments / payments-a"))
 	page.until("its plots", `document.querySelectorAll("#incident-plots canvas").length === 2`)
 	page.shoot("record")
 	page.do("close", chromedp.Click("#incident-close"))
