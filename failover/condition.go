@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
@@ -63,12 +64,15 @@ func (l *retryLoop) readView(ctx context.Context) {
 // checkRetryAt completes the route of a retry at t. If t would reject the retry, that may give the
 // call a reason to wait.
 func (l *retryLoop) checkRetryAt(ctx context.Context, t *target, to *call.Route) {
-	if to.Off == nil {
+	if to.Off == nil && !l.Last.TimedOut {
 		return // Nothing speaks against the retry.
 	}
 	var c call.Condition
 	now := clock.Now()
 	l.readCondition(now, t, &c)
+	if c.TimedOutWhileSlow(&l.Last) {
+		to.Mode, to.Off = inspect.RetryNone, t.NoRetry()
+	}
 	if r := attempts.Classify(ctx, to.Off, false, nil); r.Err != nil && (l.Reason == 0 || r.OpenFor > 0) {
 		t.readExpectedHang(now, &r, &c)
 		l.Rejected(&l.Limits, &r, &c)

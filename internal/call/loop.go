@@ -70,7 +70,8 @@ type Loop struct {
 	Waited inspect.QueueWait // all its time in the queue, with the reason for the last wait
 	Stop   error             // why there is no further attempt; nil if the last error says it
 
-	interrupted bool // the caller has given up during a wait
+	interrupted bool  // the caller has given up during a wait
+	lastOff     error // the latest Route.Off, which has the evidence that ErrRetriesOff lacks
 }
 
 // Start resolves the limits of the call. t must be the Terms of its context.
@@ -140,6 +141,9 @@ func (l *Loop) view(ctx context.Context, now time.Duration, look func()) *View {
 	v := &l.View
 	*v = View{}
 	look()
+	if v.Off != nil {
+		l.lastOff = v.Off
+	}
 	v.Now = now
 	v.Left = Forever
 	v.source = processRandom{}
@@ -252,6 +256,8 @@ func (l *Loop) fail(ctx context.Context, step *Step, v *View, held time.Duration
 	}
 	if l.Denied == ErrRetriesOff && v.Off != nil && errors.Is(stop, v.Off) { // a breaker has opened during the backoff
 		stop = fmt.Errorf("%w; %w", ErrRetriesOff, stop)
+	} else if stop == ErrRetriesOff && l.lastOff != nil { // it has closed again since
+		stop = fmt.Errorf("%w; %w", ErrRetriesOff, l.lastOff)
 	}
 	l.End(stop)
 }

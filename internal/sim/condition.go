@@ -87,6 +87,8 @@ func (c *libraryClient) retryRoute(a *Attempt, at int) call.Route {
 	}
 	var off rejection
 	switch {
+	case is.TimedOutWhileSlow(&t.Last):
+		off = byLimiter(true)
 	case !adv.AllowsRetries():
 		off = byAdvice(adv, true)
 	case adv.ReplacesBreaker():
