@@ -14,20 +14,17 @@ import (
 	"bufio"
 	"context"
 	"crypto/ed25519"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"log/slog"
 	"os"
 	"os/signal"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
@@ -176,29 +173,4 @@ func (r *replica) execute(command []string) error {
 		return r.revoke(command[1])
 	}
 	return fmt.Errorf("invalid command %q", command)
-}
-
-// status is one line of the output.
-type status struct {
-	callStats
-	Addr      string                 `json:"addr"`
-	Health    diagnostics.Health     `json:"health"`
-	Endpoints []diagnostics.Endpoint `json:"endpoints"` // without those of -extra-services
-	Overrides []gossip.Override      `json:"overrides"`
-	Console   string                 `json:"console"` // URL
-	Sharing   int                    `json:"sharing"` // members that share the quota, according to its aggregators
-}
-
-func (r *replica) printStatus() error {
-	m := r.member
-	s := status{callStats: r.traffic.snapshot(), Console: r.console, Addr: m.Addr(), Health: diagnostics.Of(m).Health(), Overrides: m.Overrides()}
-	s.Endpoints = slices.DeleteFunc(diagnostics.Of(m).Endpoints(), func(e diagnostics.Endpoint) bool {
-		return !slices.Contains(commaList(r.services), e.Service)
-	})
-	if r.quota != nil {
-		if q := r.quota.Explain(); q.By == quota.ByAggregators {
-			s.Sharing = q.Live
-		}
-	}
-	return json.NewEncoder(os.Stdout).Encode(s)
 }

@@ -49,7 +49,7 @@ func TestNginxRestartsInADownload(t *testing.T) {
 		statuses = append(statuses, r.StatusCode)
 		return false
 	}
-	body := open(t, via)
+	body := openURL(t, via, "http://files/file")
 	var got bytes.Buffer
 	io.CopyN(&got, body, 1<<20)
 	kill()

@@ -3,7 +3,7 @@
 //
 //	SLOW=1 go test -v ./failover/internal/scenarios/memory
 //
-// The heap levels off at about 0.9 MB for one process, and 5 MB for three members together. The
+// The heap levels off at about 0.9 MB for one process, and 8 MB for three members together. The
 // tests turn keep-alives off, because net/http itself would keep a small entry for each host whose
 // last connection never became idle.
 package memory

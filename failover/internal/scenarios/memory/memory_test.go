@@ -14,9 +14,9 @@ const (
 	// periodRounds covers more than 512 replaced pods. The HTTP transport's cache of parsed URLs is
 	// emptied at that size, so every period includes the lowest point of that cycle.
 	periodRounds = 17
-	// warmUpPeriods lets the bounded lists and tables fill up. The decision log is the last, and takes
-	// its final entries in the period after them.
-	warmUpPeriods = 4
+	// warmUpPeriods lets the bounded lists and tables fill up. The members' list of incidents is the
+	// last, because all pods of a fault share one record.
+	warmUpPeriods = 12
 	// measuredPeriods follow the warm-up. The first is compared with the last. On the plateau, the heap
 	// of three members varies by 300 kB, so the accepted growth over these periods must be well above that.
 	measuredPeriods = 7
