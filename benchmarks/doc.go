@@ -3,6 +3,6 @@
 //
 //	cd benchmarks && go test -bench . -benchmem
 //
-// Absolute times depend on the machine, so compare the ratios that BenchmarkRatios reports. Tests
+// Absolute times depend on the machine, so compare the ratios that BenchmarkPaths reports. Tests
 // limit allocations and memory, but not times.
 package benchmarks

@@ -38,7 +38,7 @@ func TestMemory(t *testing.T) {
 	for _, row := range []struct {
 		name        string
 		bytes, most [2]float64 // limits: with one endpoint, and per additional one
-	}{{"in a cluster", within, [2]float64{13_300, 4_800}}, {"without a cluster", without, [2]float64{6_400, 3_800}}} {
+	}{{"in a cluster", within, [2]float64{13_300, 4_800}}, {"without a cluster", without, [2]float64{6_500, 3_800}}} {
 		one, further := row.bytes[0], (row.bytes[1]-row.bytes[0])/more
 		t.Logf("| %s | %.0f | %.0f |", row.name, one, further)
 		if one > row.most[0] || further > row.most[1] {

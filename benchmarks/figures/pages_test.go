@@ -15,6 +15,7 @@ func lookAtFlags(script string) string {
 	lines := strings.Split(script, "\n")
 	for i, line := range lines {
 		line, _, _ = strings.Cut(line, " #")
+		line, _, _ = strings.Cut(line, " | ")
 		switch {
 		case strings.Contains(line, "go run "):
 			line += " -h"

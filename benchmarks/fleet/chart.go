@@ -2,7 +2,7 @@ package main
 
 import (
 	"fmt"
-	"strconv"
+	"image/color"
 
 	"gonum.org/v1/plot"
 	"gonum.org/v1/plot/plotter"
@@ -15,6 +15,7 @@ import (
 // text that explains the names, so each entry names the library.
 var legends = map[string]string{
 	"plain":           "plain calls",
+	"retries":         "plain retries",
 	"alone":           "Murmuration, standalone",
 	"cluster":         "Murmuration, cluster",
 	"alone-timeout":   "Murmuration, standalone, AttemptTimeout",
@@ -24,39 +25,44 @@ var legends = map[string]string{
 }
 
 // legendHeadroom extends the vertical axis, so that the legend is above the lines.
-const legendHeadroom = 1.6
+const legendHeadroom = 1.35
 
-// writeChart plots the server's load in a section against the number of replicas.
+// writeChart plots the course of a section's trials with the largest fleet.
 func writeChart(file string, s section) error {
 	return chart.WriteSVG(file,
-		panel(s, fmt.Sprintf("First %.0f s of the fault", onset.Seconds()), "requests",
-			func(f figures) float64 { return f.onsetRequests }),
-		panel(s, "Rest of the fault", "requests per second",
-			func(f figures) float64 { return f.laterRate }))
+		panel(s, "Requests at the server", func(c course) timeline { return c.requests }),
+		panel(s, "Calls that succeed, by their start", func(c course) timeline { return c.successes }))
 }
 
-func panel(s section, title, unit string, value func(figures) float64) *plot.Plot {
+func panel(s section, title string, values func(course) timeline) *plot.Plot {
 	p := plot.New()
-	p.Title.Text = fmt.Sprintf("%s\n%s; %g calls/s", title, s.title, s.series[0][0].rate)
-	p.X.Label.Text, p.Y.Label.Text = "replicas (logarithmic scale)", unit
+	p.X.Label.Text, p.Y.Label.Text = "seconds (the fault is shaded)", "per second"
 	p.Legend.Top, p.Legend.Left = true, true
 	p.Legend.TextStyle.Font.Size = 10
+	var lines []plot.Plotter
+	highest := 1.0
 	for i, series := range s.series {
+		largest := series[len(series)-1]
+		p.Title.Text = fmt.Sprintf("%s\n%d replicas, %g calls/s in all", title, largest.replicas, largest.rate)
 		line := &plotter.Line{LineStyle: chart.Style(i)}
-		line.Dashes = plotutil.Dashes(i) // They keep overlapping lines visible.
-		for _, r := range series {
-			line.XYs = append(line.XYs, plotter.XY{X: float64(r.replicas), Y: value(r.figures)})
+		line.Dashes = plotutil.Dashes(len(s.series) - 1 - i) // They keep overlapping lines visible.
+		for second, value := range values(largest.course) {
+			line.XYs = append(line.XYs, plotter.XY{X: float64(second) + 0.5, Y: value})
+			highest = max(highest, value)
 		}
-		points := &plotter.Scatter{XYs: line.XYs, GlyphStyle: plotter.DefaultGlyphStyle}
-		points.Color = line.Color
-		p.Add(line, points)
-		p.Legend.Add(legends[series[0].client.name], line)
+		lines = append(lines, line)
+		p.Legend.Add(legends[largest.client.name], line)
 	}
-	var sizes plot.ConstantTicks
-	for _, r := range s.series[0] { // All series have the same fleet sizes.
-		sizes = append(sizes, plot.Tick{Value: float64(r.replicas), Label: strconv.Itoa(r.replicas)})
-	}
-	p.X.Scale, p.X.Tick.Marker = plot.LogScale{}, sizes
-	p.X.Min, p.X.Max, p.Y.Min, p.Y.Max = p.X.Min/1.1, p.X.Max*1.1, 0, max(p.Y.Max, 1)*legendHeadroom
+	p.Add(faultShade(highest))
+	p.Add(lines...)
+	p.X.Min, p.X.Max, p.Y.Min, p.Y.Max = 0, trialEnd.Seconds(), 0, highest*legendHeadroom
 	return p
+}
+
+// faultShade returns a grey area that covers the time of the fault.
+func faultShade(height float64) *plotter.Line {
+	return &plotter.Line{
+		XYs:       plotter.XYs{{X: faultStart.Seconds(), Y: height}, {X: faultEnd.Seconds(), Y: height}},
+		FillColor: color.Gray{Y: 0xee},
+	}
 }

@@ -54,7 +54,7 @@ func parseFlags(args []string, stderr io.Writer) (options, error) {
 	flags.BoolVar(&o.share, "share", false, "run the faults of a client as separate services of one cluster, which saves batches")
 	flags.BoolVar(&o.summary, "summary", false, "print a table for each measure, with the faults and fleet sizes side by side")
 	flags.BoolVar(&o.compact, "compact", false, "print a table for each fault, with all fleet sizes in each cell")
-	flags.StringVar(&o.svg, "svg", "", "write a chart of the first protocol and fault to `file`")
+	flags.StringVar(&o.svg, "svg", "", "write a chart over time of the first protocol and fault, with the largest fleet, to `file`")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}

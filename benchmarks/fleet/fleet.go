@@ -20,6 +20,7 @@ func (c client) String() string { return c.name }
 
 var clients = []client{
 	{"plain", false, openPlain},
+	{"retries", false, openRetries},
 	{"alone", false, defaults.openAlone},
 	{"cluster", true, defaults.openCluster},
 	{"alone-timeout", false, withTimeout.openAlone},

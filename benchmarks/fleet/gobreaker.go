@@ -32,6 +32,21 @@ type breaker interface {
 	Execute(func() (any, error)) (any, error)
 }
 
+// noBreaker admits every attempt.
+type noBreaker struct{}
+
+func (noBreaker) Execute(attempt func() (any, error)) (any, error) { return attempt() }
+
+// openRetries adds replicas that have the retry loop without a breaker.
+func openRetries(f *fleet, s *trial.Server, n int) error {
+	for range n {
+		if err := addBreaker(f, s, noBreaker{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func openGobreaker(f *fleet, s *trial.Server, n int) error {
 	for range n {
 		if err := addBreaker(f, s, gobreaker.NewCircuitBreaker[any](breakerSettings)); err != nil {

@@ -22,11 +22,11 @@
 // # Clients
 //
 //   - plain makes one attempt for each call, without any library.
+//   - retries is a loop of three attempts that time out after 1 s.
 //   - alone is a failover.Group with the default settings, which have no attempt timeout.
 //   - cluster is the same group with a real gossip member.
 //   - alone-timeout and cluster-timeout are the same two with an AttemptTimeout of 1 s.
-//   - gobreaker is an independent sony/gobreaker in each replica, inside a loop of three attempts
-//     that time out after 1 s.
+//   - gobreaker is an independent sony/gobreaker in each replica, inside the loop of retries.
 //   - distributed is the same with gobreaker's DistributedCircuitBreaker and an in-memory store.
 //
 // # Faults
@@ -68,7 +68,7 @@
 // Trials run in batches, which -parallel and the number of gossip members per core limit. Their
 // starts are 250 ms apart. With -share, trials that differ only in their fault use one cluster, in
 // which each is a separate service with its own server, groups and connections. This command
-// compares the three kinds of hang, in 14 batches on two cores:
+// compares the three kinds of hang, in 16 batches on two cores:
 //
 //	GOGC=off GOMEMLIMIT=4GiB go run ./fleet -compact -fault 503,hang,hang-tight,hang-drop \
 //		-runs 3 -share -parallel 24

@@ -71,6 +71,7 @@ func TestTally(t *testing.T) {
 		{Call: 1, At: faultStart}, {Call: 2, At: faultStart}, {Call: trial.NoCall, At: faultStart}, {Call: trial.NoCall, At: faultStart + onset - 1},
 		{Call: 2, At: faultStart + onset}, {Call: 3, At: faultEnd - 1},
 		{Call: 3, At: faultEnd}, // This follows the fault.
+		{Call: 4, At: trialEnd}, // This follows the trial.
 	}
 	outcomes := []trial.Outcome{
 		{At: faultStart - 1, Lag: time.Millisecond, Failed: true},
@@ -78,6 +79,8 @@ func TestTally(t *testing.T) {
 		{At: faultEnd},
 	}
 	want := result{onsetRequests: 4, laterRequests: 2, retries: 2, calls: 2, succeeded: 1, maxLag: time.Millisecond}
+	want.requests = timeline{7: 2, 8: 3, 12: 1, 13: 1, 27: 1, 28: 1}
+	want.successes = timeline{28: 1}
 	if got := tally(outcomes, requests); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
@@ -104,10 +107,10 @@ func TestRecovery(t *testing.T) {
 	}
 }
 
-func TestDocumentedCommandTakes14Batches(t *testing.T) {
+func TestDocumentedCommandTakes16Batches(t *testing.T) {
 	o := mustParse(t, "-fault 503,hang,hang-tight,hang-drop -runs 3 -share -parallel 24")
-	if got := len(batches(o.cohorts(), o.parallel, 2*membersPerCore)); got != 14 {
-		t.Errorf("got %d batches, want 14", got)
+	if got := len(batches(o.cohorts(), o.parallel, 2*membersPerCore)); got != 16 {
+		t.Errorf("got %d batches, want 16", got)
 	}
 }
 
@@ -248,9 +251,8 @@ func TestCompact(t *testing.T) {
 }
 
 func TestChartIsWellFormed(t *testing.T) {
-	for args, r := range map[string]result{"-n 3,10,100": {onsetRequests: 730, laterRequests: 9}, "-n 1": {}} {
+	for args, r := range map[string]result{"-n 3,10,100": {course: course{requests: timeline{9: 730}}}, "-n 1": {}} {
 		s := sampleSections(t, args, r)[0]
-		s.title += " <&>"
 		file := filepath.Join(t.TempDir(), "chart.svg")
 		if err := writeChart(file, s); err != nil {
 			t.Fatal(err)

@@ -7,6 +7,8 @@ import (
 
 // figures are the values that the tables and the chart show for a trial.
 type figures struct {
+	course
+
 	onsetRequests     float64
 	laterRate         float64 // requests per second
 	retries           float64
@@ -23,7 +25,13 @@ func medians(runs ...result) figures {
 		}
 		return median(values)
 	}
+	var c course
+	for second := range c.requests {
+		c.requests[second] = of(func(r result) float64 { return r.requests[second] })
+		c.successes[second] = of(func(r result) float64 { return r.successes[second] })
+	}
 	return figures{
+		course:        c,
 		onsetRequests: of(func(r result) float64 { return float64(r.onsetRequests) }),
 		laterRate:     of(result.laterRate),
 		retries:       of(func(r result) float64 { return float64(r.retries) }),

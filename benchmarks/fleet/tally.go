@@ -18,6 +18,8 @@ const (
 
 // A result summarizes one run of a trial.
 type result struct {
+	course
+
 	onsetRequests    int           // requests in the onset of the fault
 	laterRequests    int           // requests in the rest of the fault
 	retries          int           // retries during the fault
@@ -50,7 +52,7 @@ func (r result) percentOfCalls(n int) float64 {
 
 // tally summarizes a trial. The outcomes and the requests must both be in order of time.
 func tally(outcomes []trial.Outcome, requests []trial.Request) result {
-	var r result
+	r := result{course: newCourse(outcomes, requests)}
 	seen := make(map[trial.CallID]bool)
 	for _, req := range requests {
 		isRetry := req.Call != trial.NoCall && seen[req.Call]

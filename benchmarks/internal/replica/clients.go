@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
@@ -46,6 +47,7 @@ func (r *replica) addGroup(service string, endpoints ...string) error {
 	config := failover.Config{
 		Cluster: r.member,
 		Retry:   retry.Policy{AttemptTimeout: r.timeout, Hooks: retry.Hooks{AttemptEnd: recordAttempt}},
+		Breaker: breaker.Config{FailureRatio: 0.9}, // This default differs between the releases.
 	}
 	for _, name := range endpoints {
 		e := failover.Endpoint{Name: name, URL: r.url}
