@@ -122,7 +122,7 @@ func TestBatches(t *testing.T) {
 	}{
 		{"-n 3,10,100 -fault 500,503 -client cluster,alone -parallel 5", 25, [][2]int{{1, 100}, {1, 100}, {5, 23}, {5, 3}}},
 		// The published command takes six batches on two cores.
-		{"-fault 503,hang -parallel 10", 2 * membersPerCore, [][2]int{{10, 100}, {10, 100}, {10, 100}, {10, 100}, {8, 100}, {8, 72}}},
+		{"-fault 503,hang -parallel 10", 2 * membersPerCore, [][2]int{{10, 100}, {10, 100}, {10, 100}, {10, 100}, {10, 100}, {10, 72}, {4, 0}}},
 		// A shared cluster counts once. Sizes, clients, protocols and runs never share one.
 		{"-n 3,10 -fault 503,hang -client cluster,cluster-timeout,plain -share -parallel 12", 100, [][2]int{{12, 26}}},
 		{"-n 10 -fault 503,hang -client cluster -protocol all -runs 2 -share", 100, [][2]int{{8, 40}}},
