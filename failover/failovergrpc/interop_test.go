@@ -37,23 +37,27 @@ var interopCases = map[string]func(*testing.T, testpb.TestServiceClient, ...grpc
 	"unimplemented_method":        unimplementedMethod,
 }
 
+// Each case has a group of its own. Some cases ask for errors or timeouts, and in one group those
+// would add up to a fault of the primary.
 func TestInterop(t *testing.T) {
-	first, second := newServer(t, nil), newServer(t, nil)
-	s := newSetup(t, failover.Config{}, nil, first.addr, second.addr)
-	single, err := grpc.NewClient(first.addr, append(failovergrpc.DialOptions(s.group), plaintext)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer single.Close()
 	for name, run := range interopCases {
-		t.Run(name, func(t *testing.T) { run(t, s.client) })
-		t.Run(name+"/compressed", func(t *testing.T) { run(t, s.client, grpc.UseCompressor(gzip.Name)) })
-		t.Run(name+"/waits", func(t *testing.T) { run(t, s.client, grpc.WaitForReady(true)) })
-		t.Run(name+"/interceptors", func(t *testing.T) { run(t, testpb.NewTestServiceClient(single)) })
-	}
-	second.wants(t, 0, 0)
-	if n := s.conn.Stats().TransparentRetries; n != 0 {
-		t.Errorf("%d transparent retries of healthy calls", n)
+		t.Run(name, func(t *testing.T) {
+			first, second := newServer(t, nil), newServer(t, nil)
+			s := newSetup(t, failover.Config{}, nil, first.addr, second.addr)
+			single, err := grpc.NewClient(first.addr, append(failovergrpc.DialOptions(s.group), plaintext)...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer single.Close()
+			t.Run("plain", func(t *testing.T) { run(t, s.client) })
+			t.Run("compressed", func(t *testing.T) { run(t, s.client, grpc.UseCompressor(gzip.Name)) })
+			t.Run("waits", func(t *testing.T) { run(t, s.client, grpc.WaitForReady(true)) })
+			t.Run("interceptors", func(t *testing.T) { run(t, testpb.NewTestServiceClient(single)) })
+			second.wants(t, 0, 0)
+			if n := s.conn.Stats().TransparentRetries; n != 0 {
+				t.Errorf("%d transparent retries of healthy calls", n)
+			}
+		})
 	}
 }
 
