@@ -9,7 +9,8 @@
 //	go run ./outage -load [-rate 2000] [-down 4s] [-only NAME] [-svg FILE]
 //
 // With -load it measures one HTTP client after another, each in its own process, against a server
-// process of bounded capacity that is killed and restarted. See "Recovery under load" on that page.
+// process of bounded capacity that is killed and restarted. See
+// benchmarks/outage/README.md#recovery-under-load.
 package main
 
 import (

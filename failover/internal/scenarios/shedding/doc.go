@@ -2,7 +2,7 @@
 // still cure failures that are unrelated to load. It has only tests.
 //
 // Each world of internal/testutil/sheddingworlds runs with plain calls, separate replicas and a cluster.
-// benchmarks/README.md has the results, beside those of other libraries.
+// benchmarks/shedding/README.md has the results, beside those of other libraries.
 //
 //	go test ./failover/internal/scenarios/shedding -v -worlds 16 -seed 640100
 package shedding
