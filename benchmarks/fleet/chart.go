@@ -37,6 +37,7 @@ func writeChart(file string, s section) error {
 func panel(s section, title string, values func(course) timeline) *plot.Plot {
 	p := plot.New()
 	p.X.Label.Text, p.Y.Label.Text = "seconds (the fault is shaded)", "per second"
+	p.Y.Tick.Marker = plot.TickerFunc(chart.WholeTicks)
 	p.Legend.Top, p.Legend.Left = true, true
 	p.Legend.TextStyle.Font.Size = 10
 	var lines []plot.Plotter
