@@ -26,6 +26,9 @@ func (e *Endpoint) serverName() serverName {
 
 // haveSeveralServers reports whether a group's entries and endpoints differ in their serverName.
 func haveSeveralServers(entries []entry, targets []*target) bool {
+	if len(entries) == 1 && len(targets) == 1 {
+		return false
+	}
 	first := targets[0].serverName()
 	for _, e := range entries {
 		if e.member != nil && e.serverName() != first {

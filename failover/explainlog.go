@@ -19,7 +19,9 @@ func (x loggedExplanation) String() string { return Explanation(x).String() }
 
 // public returns a copy of x without secrets.
 func (x Explanation) public() Explanation {
-	x.Status = toPublic.Status(x.Status)
+	x.Status.Serving = slices.Clone(x.Status.Serving)
+	x.Status.Endpoints = slices.Clone(x.Status.Endpoints)
+	toPublic.Status(&x.Status)
 	if x.Active != nil {
 		x.Active = new(Active(toPublic.Active(model.Active(*x.Active))))
 	}
@@ -29,7 +31,7 @@ func (x Explanation) public() Explanation {
 	}
 	x.Endpoints = slices.Clone(x.Endpoints)
 	for i := range x.Endpoints {
-		x.Endpoints[i] = toPublic.Endpoint(x.Service, x.Endpoints[i])
+		toPublic.Endpoint(x.Service, &x.Endpoints[i])
 	}
 	x.Lookups = slices.Clone(x.Lookups)
 	for i := range x.Lookups {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -18,7 +19,9 @@ type Status = inspect.Service
 // Status returns what the callers of the service experience. It suits a status page or a periodic
 // check, but is too slow to call for every request. Explain adds the evidence and the history.
 func (g *Group) Status() Status {
-	return model.Renamer(g.givenName).Status(g.shared.Describe(clock.Now()))
+	s := g.shared.Describe(clock.Now())
+	model.Renamer(g.givenName).Status(&s)
+	return s
 }
 
 // countFailure counts a failed call for Status and Hooks.Failed. Every error counts, except for the
@@ -50,6 +53,9 @@ func (l *retryLoop) countFailure(ctx context.Context, err error) {
 
 // countQuotaRejection lets the status and the log know if a quota has caused the error of a call.
 func (l *retryLoop) countQuotaRejection(ctx context.Context, err error) {
+	if _, byBreaker := err.(*breaker.OpenError); byBreaker {
+		return // An outage makes this error frequent, and it wraps no other.
+	}
 	rejection, ok := errors.AsType[*quota.Error](err)
 	if !ok {
 		return

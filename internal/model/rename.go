@@ -6,8 +6,8 @@ import (
 	"github.com/murmuration-go/murmuration/inspect"
 )
 
-// Renamer translates between the program's name of an endpoint and its public name. Its methods
-// return copies, and leave their arguments unchanged.
+// Renamer translates between the program's name of an endpoint and its public name. The methods
+// that return a value leave their arguments unchanged.
 type Renamer func(service, endpoint string) string
 
 func (r Renamer) list(service string, endpoints []string) []string {
@@ -27,25 +27,24 @@ func (r Renamer) Active(a Active) Active {
 	return a
 }
 
-// Status renames the endpoints in s, except in its Summary.
-func (r Renamer) Status(s inspect.Service) inspect.Service {
-	s.Serving = r.list(s.Service, s.Serving)
+// Status renames the endpoints in s in place, except in its Summary.
+func (r Renamer) Status(s *inspect.Service) {
+	for i, name := range s.Serving {
+		s.Serving[i] = r(s.Service, name)
+	}
 	if s.Culprit.Endpoint != "" {
 		s.Culprit.Endpoint = r(s.Service, s.Culprit.Endpoint)
 	}
-	s.Endpoints = slices.Clone(s.Endpoints)
 	for i := range s.Endpoints {
-		s.Endpoints[i] = r.Endpoint(s.Service, s.Endpoints[i])
+		r.Endpoint(s.Service, &s.Endpoints[i])
 	}
-	return s
 }
 
-// Endpoint renames e, and the endpoint in its overrides.
-func (r Renamer) Endpoint(service string, e inspect.Endpoint) inspect.Endpoint {
+// Endpoint renames e in place, and gives it renamed copies of its overrides.
+func (r Renamer) Endpoint(service string, e *inspect.Endpoint) {
 	e.Name = r(service, e.Name)
 	e.Override = r.Override(e.Override)
 	e.Routing = r.Override(e.Routing)
-	return e
 }
 
 // Override renames the endpoint of o, which may be nil.

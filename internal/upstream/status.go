@@ -17,27 +17,30 @@ import (
 // Status returns what the callers of the service experience, with the status of each endpoint in
 // use. It takes the locks of all endpoints, so it is not for the request path.
 // The endpoints have only the fields that Endpoint.Status sets.
-func (s *Service) Status(now time.Duration) inspect.Service { return s.status(now, (*Endpoint).Status) }
+func (s *Service) Status(now time.Duration) inspect.Service {
+	return s.status(now, (*Endpoint).readStatus)
+}
 
 // Describe is like Status, with all fields of the endpoints.
 func (s *Service) Describe(now time.Duration) inspect.Service {
-	return s.status(now, func(e *Endpoint, now time.Duration) inspect.Endpoint {
-		described := e.Describe(now).Endpoint
-		described.Service = s.name
-		return described
+	return s.status(now, func(e *Endpoint, now time.Duration, d *inspect.Endpoint) {
+		e.describe(now, d)
+		d.Service = s.name
 	})
 }
 
-func (s *Service) status(now time.Duration, describe func(*Endpoint, time.Duration) inspect.Endpoint) inspect.Service {
+func (s *Service) status(now time.Duration, describe func(*Endpoint, time.Duration, *inspect.Endpoint)) inspect.Service {
 	st := inspect.Service{Service: s.name, Waiting: s.QueueStatus().Waiting, SchedulingDelay: procpause.RunQueueDelay(now)}
 	all := s.Endpoints()
 	inUse := make([]*Endpoint, 0, len(all))
-	st.Endpoints = make([]inspect.Endpoint, 0, len(all))
 	for _, e := range all {
 		if e.InUse() {
 			inUse = append(inUse, e)
-			st.Endpoints = append(st.Endpoints, describe(e, now))
 		}
+	}
+	st.Endpoints = make([]inspect.Endpoint, len(inUse))
+	for i, e := range inUse {
+		describe(e, now, &st.Endpoints[i])
 	}
 	var failed model.FailedAttempts
 	st.Calls, failed, st.Window = s.calls.recent(now)
@@ -58,9 +61,16 @@ func (s *Service) status(now time.Duration, describe func(*Endpoint, time.Durati
 
 // Status returns the endpoint's fault, which attempts may be sent to it, and the source of that
 // decision. In shadow mode it describes what this process does, not what the cluster advises.
-func (e *Endpoint) Status(now time.Duration) inspect.Endpoint {
+func (e *Endpoint) Status(now time.Duration) (st inspect.Endpoint) {
+	e.readStatus(now, &st)
+	return st
+}
+
+// readStatus writes the result of Status to st, which must be zero.
+func (e *Endpoint) readStatus(now time.Duration, st *inspect.Endpoint) {
 	if e == nil {
-		return inspect.Endpoint{AdmitRatio: 1}
+		st.AdmitRatio = 1
+		return
 	}
 	e.mu.Lock()
 	e.collectPresent()
@@ -83,43 +93,67 @@ func (e *Endpoint) Status(now time.Duration) inspect.Endpoint {
 		f.Limiter.Unresponsive = false
 	}
 	state := evidence.Assess(&f)
-	st := inspect.Endpoint{Name: e.name, Cause: cmp.Or(state.Cause, recent.partialCause(now)), Ejected: f.Ejected, Serving: recent.serving(now)}
+	st.Name = e.name
+	st.Cause = cmp.Or(state.Cause, recent.partialCause(now))
+	st.Ejected = f.Ejected
+	st.Serving = recent.serving(now)
 	if p := lastReported(e, func(u *User) *model.Place { return u.place.Load() }); p != nil {
 		st.Spare = p.Spillover
 	}
 	if st.Ejected {
 		st.Source = ejected.Source
 	}
-	model.SetRestriction(&st, state.Restriction)
-	return st
+	model.SetRestriction(st, state.Restriction)
 }
 
 // Describe is like Status, and adds the limits, the overrides and the evidence of the cluster. It is valid on a
 // nil Endpoint.
-func (e *Endpoint) Describe(now time.Duration) model.EndpointDetails {
-	d := model.EndpointDetails{Endpoint: e.Status(now)}
+func (e *Endpoint) Describe(now time.Duration) (d inspect.Endpoint) {
+	e.describe(now, &d)
+	return d
+}
+
+func (e *Endpoint) describe(now time.Duration, d *inspect.Endpoint) {
+	e.readStatus(now, d)
 	if e == nil {
-		return d
+		return
 	}
 	a := e.Advice()
 	d.Override = cmp.Or(a.Override, a.RetriesOff)
 	d.Routing = a.Routing
 	d.Pushback = a.Pushback(now)
+	d.Part = float64(e.Weight())
+	limit := e.LimiterState(now)
+	d.Limit = int(limit.Limit)
+	d.InFlight = limit.InFlight
+	if followsCluster(a, d) {
+		a.SetEvidence(d, now)
+	}
+}
+
+// followsCluster reports whether the cluster's evidence explains the state in d.
+func followsCluster(a *model.Advice, d *inspect.Endpoint) bool {
+	return a.ReplacesBreaker() || d.Restricted() && d.Source == inspect.SourceCluster
+}
+
+// Details is like Describe, and adds what only an explanation needs. It is valid on a nil Endpoint.
+func (e *Endpoint) Details(now time.Duration) model.EndpointDetails {
+	d := model.EndpointDetails{Endpoint: e.Describe(now)}
+	if e == nil {
+		return d
+	}
+	a := e.Advice()
 	d.Speed = a.Advised().Speed
 	d.Shadow = a.Shadow
-	d.Part = float64(e.Weight())
 	d.Ejection = e.Ejection(now)
 	d.Because = model.MostBlamed(e.Causes(now))
 
 	limit := e.LimiterState(now)
-	d.Limit = int(limit.Limit)
-	d.InFlight = limit.InFlight
 	d.SpikeAdmitRatio = limit.SpikeAdmitRatio
 	if d.Limit > 0 {
 		d.LimitReason = limit.Reason.String()
 	}
-	if a.ReplacesBreaker() || d.Restricted() && d.Source == inspect.SourceCluster {
-		a.SetEvidence(&d.Endpoint, now)
+	if followsCluster(a, &d.Endpoint) {
 		d.Classes = a.ByClass.Shares()
 		d.Began, d.For = a.LastInForce().OnsetEvidence(now)
 	}

@@ -41,7 +41,7 @@ func (l *Limiter) Wait(ctx context.Context) error { return l.WaitN(ctx, 1) }
 // WaitN is Wait for a call that costs n. If n exceeds the burst, the call waits for a full bucket, and later
 // calls wait until its debt is repaid. If n exceeds the whole limit, WaitN returns an *[Error] at once.
 func (l *Limiter) WaitN(ctx context.Context, n int) error {
-	_, err := l.wait(ctx, client.Request{Cost: cost(n)})
+	_, err := l.wait(ctx, clock.Now(), client.Request{Cost: cost(n)})
 	return err
 }
 
@@ -68,48 +68,52 @@ func (l *Limiter) release(cost float64) {
 
 func cost(n int) float64 { return float64(max(n, 0)) }
 
-// wait waits until a call is admitted, for as long as ctx and the configuration allow. It returns the
-// call's ID if it was queued.
-func (l *Limiter) wait(ctx context.Context, r client.Request) (client.WaitID, error) {
+// admission describes a call that a quota has admitted.
+type admission struct {
+	id client.WaitID // 0 unless the call was queued
+	at time.Duration // when the call could go on
+}
+
+// wait waits until a call is admitted, for as long as ctx and the configuration allow.
+func (l *Limiter) wait(ctx context.Context, now time.Duration, r client.Request) (admission, error) {
 	if ctx.Err() != nil {
-		return 0, l.reject(ctx, r, 0, context.Cause(ctx))
+		return admission{}, l.reject(ctx, r, 0, context.Cause(ctx))
 	}
 	maxWait, timeoutErr := l.maxWait(ctx)
 	r.MaxWait = maxWait
-	return l.take(ctx, r, timeoutErr)
+	return l.take(ctx, now, r, timeoutErr)
 }
 
 // take is like wait, with the MaxWait of r. timeoutErr is the reason if that is too short.
-func (l *Limiter) take(ctx context.Context, r client.Request, timeoutErr error) (client.WaitID, error) {
+func (l *Limiter) take(ctx context.Context, began time.Duration, r client.Request, timeoutErr error) (admission, error) {
 	r.MayAsk = true
 	if l.config.Shadow { // Nobody would wait for a later rejection.
 		r = client.Request{Cost: r.Cost, MaxWait: r.MaxWait}
 	}
-	began := clock.Now()
 	turn, ok := l.shared.Take(began, r)
 	switch {
 	case !ok && l.shadowed(r.Cost):
-		return 0, nil
+		return admission{at: began}, nil
 	case !ok:
-		return 0, l.refuse(ctx, r, timeoutErr)
+		return admission{}, l.refuse(ctx, r, timeoutErr)
 	case turn.ID == 0, l.config.Shadow:
 		// In shadow mode, the queue entry shows when the call would have been admitted.
-		return turn.ID, nil
+		return admission{turn.ID, began}, nil
 	}
 	rejected, err := await(ctx, turn, timeoutErr)
 	if rejected {
-		return 0, l.refuse(ctx, r, timeoutErr)
+		return admission{}, l.refuse(ctx, r, timeoutErr)
 	}
 	ended := clock.Now()
 	if err != nil {
 		l.shared.Abandon(ended, turn, r.Cost)
-		return 0, l.reject(ctx, r, ended-began, err)
+		return admission{}, l.reject(ctx, r, ended-began, err)
 	}
 	if ended-began >= attempts.MinDownstreamWait {
 		attempts.Of(ctx).Request().Waited(began, ended)
 	}
 	l.reportWait(ctx, r.Cost, ended-began)
-	return turn.ID, nil
+	return admission{turn.ID, clock.Now()}, nil // The hook may have taken time.
 }
 
 // reportWait calls the Waited hook for an admitted call. If the hook panics or ends its goroutine,

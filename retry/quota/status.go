@@ -30,8 +30,11 @@ func (l *Limiter) Heard(s Status) { l.shared.Heard(clock.Now(), limits.Status(s)
 // readStatus parses a response's headers for this quota. It returns false for a rejection that
 // concerns another resource.
 func (l *Limiter) readStatus(header map[string][]string, refused bool, now time.Time) (limits.Status, bool) {
-	limit := l.shared.Limit()
 	s := limits.Status{Refused: refused}
+	if len(header) == 0 {
+		return s, true
+	}
+	limit := l.shared.Limit()
 	parsed, known := ratelimit.Read(header, ratelimit.Wanted{Unit: l.config.Unit, Count: limit.Count, Window: limit.Per}, now)
 	if known {
 		s.HasLeft = parsed.Left >= 0

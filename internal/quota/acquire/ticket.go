@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
@@ -27,48 +26,19 @@ type Ticket interface {
 // Begin waits until all of the quotas admit a call, and returns the context for it. Nil quotas are
 // ignored. The Ticket is nil if there are no others.
 func Begin(ctx context.Context, all []*quota.Limiter) (context.Context, Ticket, error) {
-	began := clock.Now()
-	ctx, c, err := begin(ctx, all, quota.Begin)
-	if c == nil {
-		return ctx, nil, err
-	}
-	if clock.Now()-began < minDelay {
-		return ctx, c, nil
-	}
-	return ctx, &delayedTicket{c, busiest(all)}, nil
+	return begin(ctx, all, quota.Begin)
 }
 
-// minDelay is the shortest wait for which a call counts as delayed by a quota.
-const minDelay = 100 * time.Millisecond
-
-// delayedTicket is the Ticket of a call that has waited for at least minDelay.
-type delayedTicket struct {
-	Ticket
-	quota string
-}
-
-// DelayedBy returns the name of the quota that has delayed the call of a Ticket from Begin, or "".
+// DelayedBy returns the name of the quota that has delayed the call of a Ticket from Begin, or "". The
+// Ticket may be nil.
 func DelayedBy(c Ticket) string {
-	if delayed, ok := c.(*delayedTicket); ok {
-		return delayed.quota
+	if c == nil {
+		return ""
+	}
+	if l, _ := c.Context().Value(limits.DelayKey{}).(*quota.Limiter); l != nil {
+		return l.Name()
 	}
 	return ""
-}
-
-// busiest returns the name of the quota whose demand is highest in relation to its share.
-func busiest(all []*quota.Limiter) (name string) {
-	highest := -1.0
-	for _, l := range all {
-		if l == nil {
-			continue
-		}
-		s := l.Explain()
-		if load := s.Wanted / max(s.Level, math.SmallestNonzeroFloat64); load > highest {
-			highest = load
-			name = l.Name()
-		}
-	}
-	return name
 }
 
 // Try is like Begin for a call that cannot wait and has an alternative. Its error is therefore not

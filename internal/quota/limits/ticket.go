@@ -5,6 +5,10 @@ import "context"
 // TicketKey is the context key of a quota.Call.
 type TicketKey struct{}
 
+// DelayKey is the key under which the context of a quota.Call has the *quota.Limiter that has delayed it, or a
+// nil one.
+type DelayKey struct{}
+
 type noWaitKey struct{}
 
 // WithoutWait returns a context whose calls do not wait for quota. It is for hedges, which are

@@ -41,7 +41,11 @@ func Read(h map[string][]string, w Wanted, now time.Time) (Limit, bool) {
 
 // Cached reports whether a response comes from a cache.
 func Cached(h map[string][]string) bool {
-	age, ok := retryafter.Seconds(strings.Trim(retryafter.Header(h, "Age", "age"), " \t"))
+	value := retryafter.Header(h, "Age", "age")
+	if value == "" {
+		return false
+	}
+	age, ok := retryafter.Seconds(strings.Trim(value, " \t"))
 	return ok && age > 0
 }
 
