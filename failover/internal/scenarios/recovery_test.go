@@ -156,6 +156,17 @@ func TestEveryPatternOfCallsRecovers(t *testing.T) {
 	}
 }
 
+// Outer calls must not take all the slots that their inner calls need.
+func TestManyNestedCallsRecover(t *testing.T) {
+	for _, fault := range []string{"error", "503", "hang"} {
+		h := recoveryHistory{
+			Client: "group", Fault: fault, Outage: 24 * time.Second,
+			Workers: 100, Period: 2 * time.Second, Overlap: true, Nesting: "own context",
+		}
+		t.Run(fault, func(t *testing.T) { virtualtime.Test(t, h.run) })
+	}
+}
+
 func TestEveryPatternOfCallsRecoversInACluster(t *testing.T) {
 	seeds := testenv.Size[uint64](4, 10)
 	if testenv.Slow() {

@@ -13,9 +13,16 @@ import (
 // admission. Otherwise the outer attempt would hold the only probe or slot, the inner call would be
 // rejected, and nothing would ever reach the endpoint again.
 
-// maxNestedSlots is how many inner calls may be in flight that do not use the context of their
-// outer attempt.
-const maxNestedSlots = 16
+// These are how many inner calls may be in flight that do not use the context of their outer attempt.
+// New outer calls take such slots too. If a working endpoint had too few for both, its outer attempts
+// would time out, and that would keep its concurrency limit low for ever.
+const (
+	maxNestedSlotsFailing = 16
+	maxNestedSlotsWorking = 4096
+)
+
+// workingWithin is for how long a success shows that the endpoint works.
+const workingWithin = 5 * time.Second
 
 // nestedSlotsExpire is how long those slots last. Any call can take one, so they must not weaken
 // the limit for the whole of a lasting overload.
@@ -91,10 +98,20 @@ func (at *Attempt) endNesting(err error) {
 		n.outer.Add(-1)
 	}
 	if rejection, ok := errors.AsType[attempts.Rejection](err); ok && at.record.Made(rejection) {
-		n.learnedAt.Store(int64(clock.Now()))
-		n.slots.Store(min(max(2*n.slots.Load(), 1), maxNestedSlots))
+		at.record.addNestedSlots(clock.Now())
 	}
 	at.borrows = false
 	at.restricted = false
 	at.permit = nil
+}
+
+// addNestedSlots doubles the slots for inner calls, after the rejection of one has failed its outer attempt.
+func (r *Record) addNestedSlots(now time.Duration) {
+	most := int32(maxNestedSlotsFailing)
+	if r.Evidence.SucceededWithin(workingWithin, now) {
+		most = maxNestedSlotsWorking
+	}
+	n := &r.nesting
+	n.learnedAt.Store(int64(now))
+	n.slots.Store(min(max(2*n.slots.Load(), 1), most))
 }
