@@ -389,6 +389,17 @@ func TestConsoleCannotInjectEscapes(t *testing.T) {
 	}
 }
 
+// A console of release 3f664dc8 lists some kinds under a key of their own.
+func TestListAtAConsoleOfTheLastRelease(t *testing.T) {
+	const listed = `{"cluster": "shop", "overrides": [], "later_overrides": [{"id": "12ab", "kind": "kind-7", "service": "*"}]}`
+	console := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(listed)) }))
+	defer console.Close()
+	status, out, errs := ctl(t, "list", "-console", console.URL+"/")
+	if status != 0 || !strings.Contains(out, "12ab") || !strings.Contains(out, "local-rules") {
+		t.Errorf("%d: %s%s", status, out, errs)
+	}
+}
+
 // TestExposedKey checks that a world-readable key causes a warning but is accepted.
 func TestExposedKey(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "operator.pem")
