@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -53,21 +55,21 @@ func tidy(printed string) string {
 }
 
 // benchTable has a row per benchmark and a column per unit. A benchmark shares its row with its
-// "parallel/..." variant.
+// "parallel/..." variant. A cell has the median if the benchmark has run several times.
 type benchTable struct {
 	units []string
 	rows  [][2]string
-	cells map[[2]string]map[string]string
+	cells map[[2]string]map[string][]string
 }
 
 func (t *benchTable) add(name, subject string, parallel bool, values []string) {
 	row := [2]string{name, subject}
 	if t.cells == nil {
-		t.cells = map[[2]string]map[string]string{}
+		t.cells = map[[2]string]map[string][]string{}
 	}
 	if t.cells[row] == nil {
 		t.rows = append(t.rows, row)
-		t.cells[row] = map[string]string{}
+		t.cells[row] = map[string][]string{}
 	}
 	for _, v := range values {
 		value, unit, _ := strings.Cut(strings.TrimSpace(v), " ")
@@ -79,8 +81,21 @@ func (t *benchTable) add(name, subject string, parallel bool, values []string) {
 		if !slices.Contains(t.units, unit) {
 			t.units = append(t.units, unit)
 		}
-		t.cells[row][unit] = value
+		t.cells[row][unit] = append(t.cells[row][unit], value)
 	}
+}
+
+// median returns the middle one of some printed numbers, or "" if there is none.
+func median(numbers []string) string {
+	if len(numbers) == 0 {
+		return ""
+	}
+	sorted := slices.SortedFunc(slices.Values(numbers), func(a, b string) int {
+		x, _ := strconv.ParseFloat(a, 64)
+		y, _ := strconv.ParseFloat(b, 64)
+		return cmp.Compare(x, y)
+	})
+	return sorted[len(sorted)/2]
 }
 
 func (t *benchTable) String() string {
@@ -97,7 +112,7 @@ func (t *benchTable) String() string {
 		}
 		name = row[0]
 		for _, unit := range t.units {
-			cells = append(cells, t.cells[row][unit])
+			cells = append(cells, median(t.cells[row][unit]))
 		}
 		fmt.Fprintf(&out, "| %s |\n", strings.Join(cells, " | "))
 	}

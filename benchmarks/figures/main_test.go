@@ -138,7 +138,9 @@ cpu: AMD EPYC
 BenchmarkCall
 BenchmarkCall/ours
 BenchmarkCall/ours-2         	 5000000	       235.1 ns/op	       0 B/op
+BenchmarkCall/theirs-one-2   	 5000000	        99.5 ns/op	      16 B/op
 BenchmarkCall/theirs-one-2   	 5000000	       114.0 ns/op	      16 B/op
+BenchmarkCall/theirs-one-2   	 5000000	      1020 ns/op	      16 B/op
 BenchmarkCall/parallel/ours-2	 5000000	       253.0 ns/op	       0 B/op
 BenchmarkOnset-2             	      10	         1.300 s-median
 --- BENCH: BenchmarkOnset-2
