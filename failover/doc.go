@@ -74,7 +74,7 @@
 //
 //   - Long timeouts and large uploads delay the detection of a hang. Callers that give up within the usual
 //     latency give little evidence of one.
-//   - A nearly idle only endpoint that hangs can get up to 500 requests before calls are held back, because
+//   - A nearly idle only endpoint that hangs can get up to 500 requests before calls are queued, because
 //     they may be using up stale connections.
 //   - A slow pod that has had few calls can be ejected as unresponsive when it suddenly gets them all.
 //   - Without a cluster, each queue paces only its own calls, so many low-traffic replicas can overload a small

@@ -39,14 +39,21 @@ func (b Blame) String() string {
 		all := make([]string, len(b.Services))
 		for i, s := range b.Services {
 			all[i] = s
-			ambiguous := s == "" || s == NoneOfItsCalls || strings.ContainsAny(s, `>("`) || strings.TrimSpace(s) != s
-			if ambiguous {
+			if isAmbiguous(s) {
 				all[i] = strconv.Quote(s)
 			}
 		}
 		name = strings.Join(all, ChainSeparator)
 	}
 	return fmt.Sprintf("%s (%d)", name, b.Responses)
+}
+
+// isAmbiguous reports whether a parser of cause chains would misread the name of a service without quotes.
+func isAmbiguous(service string) bool {
+	if service == "" || service == NoneOfItsCalls {
+		return true
+	}
+	return strings.ContainsAny(service, `>("`) || strings.TrimSpace(service) != service
 }
 
 // Missed counts where obeying the cluster could have done harm. A process in shadow mode diverted

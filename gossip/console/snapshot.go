@@ -105,7 +105,10 @@ func buildSnapshot(c diagnostics.View, seq uint64, now time.Time) *snapshot {
 
 // sortKey is 0 for an endpoint that is unhealthy or restricted, and otherwise 1.
 func (e *endpoint) sortKey() int {
-	if e.Cause != "" || e.DecidedBy != "local" || e.AdmitRatio < 1 || e.OwnPathBroken || e.Breaker != "closed" || e.Pushback > 0 || e.Ejection.Share > 0 {
+	unhealthy := e.Cause != "" || e.OwnPathBroken
+	restricted := e.DecidedBy != "local" || e.AdmitRatio < 1 || e.Breaker != "closed"
+	bypassed := e.Pushback > 0 || e.Ejection.Share > 0
+	if unhealthy || restricted || bypassed {
 		return 0
 	}
 	return 1

@@ -225,6 +225,16 @@ func TestNextAsksTheFleet(t *testing.T) {
 	})
 }
 
+func TestRetriesOffQuotesAnEarlierRejection(t *testing.T) {
+	checkNext(t, Settings{}, []nextCase{
+		{name: "the breaker has closed again", result: unknown, setup: func(d *driver) {
+			d.Start(&d.policy, attempts.Of(d.ctx))
+			d.view(d.ctx, clock.Now(), func() { d.View.Off = rejectionError{} })
+			d.route.Mode = inspect.RetryNone
+		}, do: Fail, stop: rejectionError{}, log: "RetriesOff"},
+	})
+}
+
 func TestNextInASharedOutage(t *testing.T) {
 	// Three attempts of a second each would have ended 2 s after the first one.
 	checkNext(t, Settings{MaxAttempts: 3, Timeout: sec}, []nextCase{
