@@ -167,6 +167,48 @@ func TestManyNestedCallsRecover(t *testing.T) {
 	}
 }
 
+// The slots for inner calls are exempt from the concurrency limit, so an overloaded server must get few of them.
+func TestNestedCallsKeepTheLimitInAnOverload(t *testing.T) {
+	const (
+		interval = time.Second / 80 // between calls
+		healthy  = time.Second / 250
+		slow     = time.Second / 50 // These are the server's times for a request.
+		overload = time.Minute
+	)
+	virtualtime.Test(t, func(t *testing.T) {
+		h := recoveryHistory{Client: "group"}
+		do, start := h.guard(t), time.Now().Add(20*time.Second)
+		var mu sync.Mutex
+		var free time.Time
+		var longest time.Duration
+		serve := func(ctx context.Context) error { // It has one worker, and also serves abandoned requests.
+			mu.Lock()
+			work := healthy
+			if time.Now().After(start) {
+				work = slow
+			}
+			latency := max(time.Until(free), 0) + work
+			free = time.Now().Add(latency)
+			longest = max(longest, latency)
+			mu.Unlock()
+			return answerIn(ctx, latency+20*time.Millisecond, nil)
+		}
+		var all sync.WaitGroup
+		for i := 0; time.Since(start) < overload; i++ {
+			var caller recoveryHistory
+			if i%10 == 0 {
+				caller.Nesting = "own context"
+			}
+			all.Go(func() { _ = caller.call(t.Context(), do, serve) })
+			time.Sleep(interval)
+		}
+		all.Wait()
+		if longest > 4*time.Second {
+			t.Errorf("the server's queue grew to %v", longest)
+		}
+	})
+}
+
 func TestEveryPatternOfCallsRecoversInACluster(t *testing.T) {
 	seeds := testenv.Size[uint64](4, 10)
 	if testenv.Slow() {

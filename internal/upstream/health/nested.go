@@ -14,15 +14,20 @@ import (
 // rejected, and nothing would ever reach the endpoint again.
 
 // These are how many inner calls may be in flight that do not use the context of their outer attempt.
-// New outer calls take such slots too. If a working endpoint had too few for both, its outer attempts
-// would time out, and that would keep its concurrency limit low for ever.
+// New outer calls take such slots too. If an idle endpoint had too few for both, its outer attempts
+// would time out, and that would keep its concurrency limit low for ever. A failing or overloaded
+// endpoint gets only a few, because they are exempt from that limit.
 const (
-	maxNestedSlotsFailing = 16
-	maxNestedSlotsWorking = 4096
+	maxNestedSlotsBusy = 16
+	maxNestedSlotsIdle = 4096
 )
 
-// workingWithin is for how long a success shows that the endpoint works.
-const workingWithin = 5 * time.Second
+// An endpoint counts as idle if one of its last idleSamples attempts has succeeded within idleLatencyFactor times
+// its baseline latency.
+const (
+	idleSamples       = 8
+	idleLatencyFactor = 2
+)
 
 // nestedSlotsExpire is how long those slots last. Any call can take one, so they must not weaken
 // the limit for the whole of a lasting overload.
@@ -35,6 +40,7 @@ type nesting struct {
 	learnedAt atomic.Int64 // the time of the last such failure
 	inFlight  atomic.Int32 // calls that have a slot
 	outer     atomic.Int32 // attempts in flight that were admitted under a restriction
+	idleFor   atomic.Int32 // for how many further attempts the endpoint counts as idle
 }
 
 // admitNested reports whether the attempt is made within another one at the same endpoint.
@@ -98,20 +104,37 @@ func (at *Attempt) endNesting(err error) {
 		n.outer.Add(-1)
 	}
 	if rejection, ok := errors.AsType[attempts.Rejection](err); ok && at.record.Made(rejection) {
-		at.record.addNestedSlots(clock.Now())
+		n.learnedAt.Store(int64(clock.Now()))
+		n.resize(max(2*n.slots.Load(), 1))
+	} else if n.slots.Load() != 0 {
+		n.recordResponse(err == nil && at.wasFast())
 	}
 	at.borrows = false
 	at.restricted = false
 	at.permit = nil
 }
 
-// addNestedSlots doubles the slots for inner calls, after the rejection of one has failed its outer attempt.
-func (r *Record) addNestedSlots(now time.Duration) {
-	most := int32(maxNestedSlotsFailing)
-	if r.Evidence.SucceededWithin(workingWithin, now) {
-		most = maxNestedSlotsWorking
+// wasFast reports whether an attempt that has ended cannot have waited long at its endpoint.
+func (at *Attempt) wasFast() bool {
+	return at.Took > 0 && at.Took <= idleLatencyFactor*at.record.Shared.LimiterState(at.Ended).Baseline
+}
+
+// recordResponse records whether an attempt was a fast success, and withdraws the slots that a busy endpoint must
+// not have.
+func (n *nesting) recordResponse(fast bool) {
+	if fast {
+		n.idleFor.Store(idleSamples)
+		return
 	}
-	n := &r.nesting
-	n.learnedAt.Store(int64(now))
-	n.slots.Store(min(max(2*n.slots.Load(), 1), most))
+	n.idleFor.Store(max(n.idleFor.Load()-1, 0))
+	n.resize(n.slots.Load())
+}
+
+// resize sets the number of slots, up to the most that the endpoint may have now.
+func (n *nesting) resize(slots int32) {
+	most := int32(maxNestedSlotsBusy)
+	if n.idleFor.Load() > 0 {
+		most = maxNestedSlotsIdle
+	}
+	n.slots.Store(min(slots, most))
 }
