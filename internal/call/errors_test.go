@@ -46,6 +46,7 @@ func TestEndDiscouragesUselessRetries(t *testing.T) {
 		{name: "an ordinary failure", last: unknown, before: 1, since: now, at: Condition{HighBaseline: true}},
 		{name: "no token", last: unknown, stop: ErrBudgetExhausted, want: true},
 		{name: "retries are off", last: unknown, stop: ErrRetriesOff, want: true},
+		{name: "and a breaker was open", last: unknown, stop: errors.Join(ErrRetriesOff, rejectionError{}), want: true},
 		{name: "one timeout", last: timedOut, stop: ErrNoTime},
 		{name: "a timeout after a wait", last: timedOut, since: now, want: true},
 		{name: "a timeout in the client's retry", last: timedOut, before: 1, want: true},

@@ -256,7 +256,7 @@ func (l *Loop) fail(ctx context.Context, step *Step, v *View, held time.Duration
 	}
 	if l.Denied == ErrRetriesOff && v.Off != nil && errors.Is(stop, v.Off) { // a breaker has opened during the backoff
 		stop = fmt.Errorf("%w; %w", ErrRetriesOff, stop)
-	} else if stop == ErrRetriesOff && l.lastOff != nil { // it has closed again since
+	} else if stop == ErrRetriesOff && l.lastOff != nil { // one was open earlier in the call, at any endpoint
 		stop = fmt.Errorf("%w; %w", ErrRetriesOff, l.lastOff)
 	}
 	l.End(stop)
