@@ -117,7 +117,7 @@ func (p *pod) readGroup(g *failover.Group) {
 	text := status.Summary
 	p.says(inStatus, status.Service, text)
 	for _, e := range upstream.ServiceOf(g).Endpoints() {
-		if chain := e.Describe(clock.Now()).Because.Services; chain != "" && !strings.Contains(text, chain+" failed") {
+		if chain := e.Details(clock.Now()).Because.Services; chain != "" && !strings.Contains(text, chain+" failed") {
 			text += "; its call to " + chain + " failed"
 		}
 	}
