@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -131,6 +132,9 @@ func revoke(ctx context.Context, args []string, out, errs io.Writer) error {
 	o, err := state.find(*id)
 	if err != nil {
 		return err
+	}
+	if o.Kind == 0 {
+		return errors.New("this version of murmurctl does not know the kind of that override; use the version of the console's release")
 	}
 	if _, err := r.signAndPlace(ctx, errs, key, *cluster, o.Revocation(*author, *reason, time.Now().UTC().Truncate(time.Second))); err != nil {
 		return err
