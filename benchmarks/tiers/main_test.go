@@ -30,7 +30,7 @@ func TestInvalidFlags(t *testing.T) {
 }
 
 func TestInvalidRootCauseFlags(t *testing.T) {
-	for _, arg := range []string{"-fault=busy-frontends", "-client=grpc-go", "-cost", "-parallel=0"} {
+	for _, arg := range []string{"-fault=no-such-fault", "-client=grpc-go", "-cost", "-parallel=0"} {
 		if _, err := parseFlags([]string{"-root-cause", arg}, io.Discard); err == nil {
 			t.Errorf("%s was accepted", arg)
 		}
