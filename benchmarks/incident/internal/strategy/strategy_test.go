@@ -165,7 +165,7 @@ func TestBreakersOpen(t *testing.T) {
 		c := member(t, &w, "http", "S2")
 		refused := false
 		for range 30 {
-			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+			ctx, cancel := context.WithTimeout(retry.WithFailFast(t.Context()), 50*time.Millisecond)
 			ctx, trip := NewAttemptLog(ctx)
 			_ = c.Call(ctx)
 			cancel()
