@@ -126,6 +126,7 @@ func (f *fleet) operate(b built, m *member) error {
 		return err
 	case id == "" || !strings.Contains(listed, id):
 		return errors.New("the order is not in the list: " + listed)
+	case b.name == "released" && m.build == "next": // They are two releases apart, so the kind has no name there.
 	case !strings.Contains(listed, laterOrder) && !strings.Contains(listed, laterNumber):
 		return errors.New("an order of a later kind is not in the list: " + listed)
 	}
