@@ -13,7 +13,6 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
@@ -94,10 +93,10 @@ func (v *views) addSample(status failover.Status, explanation failover.Explanati
 	lessWeight := map[string]bool{}
 	for _, e := range explanation.Endpoints {
 		lessWeight[e.Name] = e.Part != 0
-		if !statusHasCause(status, e.Name) {
+		if causeIn(status, e.Name) == "" {
 			noCauseIn[e.Name] = append(noCauseIn[e.Name], "Status")
 		}
-		if !statusHasCause(explanation.Status, e.Name) {
+		if causeIn(explanation.Status, e.Name) == "" {
 			noCauseIn[e.Name] = append(noCauseIn[e.Name], "Explain")
 		}
 		if !metricsHaveCause(metrics, e.Name) && !shownAsRecovering(status, metrics, e.Name) {
@@ -110,8 +109,14 @@ func (v *views) addSample(status failover.Status, explanation failover.Explanati
 	})
 }
 
-func statusHasCause(status failover.Status, endpoint string) bool {
-	return slices.ContainsFunc(status.Endpoints, func(e inspect.Endpoint) bool { return e.Name == endpoint && e.Cause != "" })
+// causeIn returns the cause that a status gives for an endpoint, or "".
+func causeIn(status failover.Status, endpoint string) string {
+	for _, e := range status.Endpoints {
+		if e.Name == endpoint {
+			return string(e.Cause)
+		}
+	}
+	return ""
 }
 
 func metricsHaveCause(metrics *metricdata.ResourceMetrics, endpoint string) bool {
@@ -125,15 +130,16 @@ func metricsHaveCause(metrics *metricdata.ResourceMetrics, endpoint string) bool
 	return false
 }
 
-// causeRecovering is inspect.CauseRecovering. TestRelease compiles this file with a release that lacks that name.
-const causeRecovering = "recovering"
+// These are values of package inspect. TestRelease compiles the tests with a release that lacks that package.
+const (
+	causeRecovering = "recovering"
+	impactFailing   = "failing"
+)
 
 // shownAsRecovering reports whether the status and the metrics agree that an ejected endpoint works
 // again. It is not unhealthy then, so only the gauge of the ejections has it.
 func shownAsRecovering(status failover.Status, metrics *metricdata.ResourceMetrics, endpoint string) bool {
-	inStatus := slices.ContainsFunc(status.Endpoints, func(e inspect.Endpoint) bool {
-		return e.Name == endpoint && e.Cause == causeRecovering
-	})
+	inStatus := causeIn(status, endpoint) == causeRecovering
 	for _, point := range seriesOf(metrics, "murmuration.endpoint.avoided") {
 		fault, _ := point.Attributes.Value("murmuration.fault")
 		if fault.AsString() == causeRecovering && point.Value > 0 {

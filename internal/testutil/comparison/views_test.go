@@ -14,7 +14,6 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/otel"
 )
@@ -111,9 +110,10 @@ func (v *views) compare(group *failover.Group) error {
 	if n := sumOf(&collected, "murmuration.client.call.failure"); n != len(v.failed) {
 		return fmt.Errorf("%d calls have failed, and the metric says %d", len(v.failed), n)
 	}
-	open := slices.ContainsFunc(status.Endpoints, func(e inspect.Endpoint) bool {
-		return e.Shared || e.State == inspect.Open || e.State == inspect.HalfOpen
-	})
+	open := false
+	for _, e := range status.Endpoints {
+		open = open || e.Shared || strings.HasSuffix(fmt.Sprint(e.State), "open")
+	}
 	if n := sumOf(&collected, "murmuration.breaker.open"); open != (n > 0) {
 		return fmt.Errorf("the metric has %d open breakers, and the status is %+v", n, status)
 	}
@@ -183,7 +183,7 @@ func (v *views) Handle(_ context.Context, line slog.Record) error {
 		case "total_failed":
 			v.loggedFailures = int(field.Value.Uint64())
 		case "impact":
-			v.warned = v.warned || line.Level == slog.LevelWarn && field.Value.String() == string(inspect.ImpactFailing)
+			v.warned = v.warned || line.Level == slog.LevelWarn && field.Value.String() == impactFailing
 		}
 	}
 	return nil
