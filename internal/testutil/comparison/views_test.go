@@ -35,6 +35,7 @@ type views struct {
 
 	mu             sync.Mutex
 	failed         []time.Time // when each failed call returned
+	cancelled      []time.Time // the same for calls whose callers have left; they count if that was late
 	lastSuccess    time.Time
 	loggedFailures int  // the latest total in the log
 	warned         bool // a warning has had the impact "failing"
@@ -79,9 +80,12 @@ func (v *views) watch(t *testing.T, w world, group *failover.Group, call client)
 		err := call(ctx, op)
 		v.mu.Lock()
 		defer v.mu.Unlock()
-		if err == nil {
+		switch {
+		case err == nil:
 			v.lastSuccess = time.Now()
-		} else if !hasLeft(ctx) {
+		case hasLeft(ctx):
+			v.cancelled = append(v.cancelled, time.Now())
+		default:
 			v.failed = append(v.failed, time.Now())
 		}
 		return err
@@ -107,7 +111,7 @@ func (v *views) compare(group *failover.Group) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.addSample(status, explanation, &collected)
-	if n := sumOf(&collected, "murmuration.client.call.failure"); n != len(v.failed) {
+	if n := sumOf(&collected, "murmuration.client.call.failure"); !v.allowsTotal(n) {
 		return fmt.Errorf("%d calls have failed, and the metric says %d", len(v.failed), n)
 	}
 	open := false
@@ -118,11 +122,12 @@ func (v *views) compare(group *failover.Group) error {
 		return fmt.Errorf("the metric has %d open breakers, and the status is %+v", n, status)
 	}
 	least, most, n := v.failedWithin(shortestMemory), v.failedWithin(longestMemory), int(status.RecentFailures)
+	most += countWithin(v.cancelled, longestMemory)
 	_, effect, _ := strings.Cut(status.Summary, "call")
 	if n < least || n > most || (n > 0) != strings.Contains(effect, "fail") {
 		return fmt.Errorf("%d to %d calls have failed recently, and the status is %+v", least, most, status)
 	}
-	if due := len(v.failed) - v.failedWithin(maxLogDelay); v.loggedFailures < due || v.loggedFailures > len(v.failed) {
+	if due := len(v.failed) - v.failedWithin(maxLogDelay); v.loggedFailures < due || v.loggedFailures > len(v.failed)+len(v.cancelled) {
 		return fmt.Errorf("%d calls had failed a minute ago and %d by now, and the log says %d", due, len(v.failed), v.loggedFailures)
 	}
 	if streak := v.failedWithin(time.Since(v.lastSuccess)) - v.failedWithin(maxWarningDelay); streak >= 10 && !v.warned {
@@ -131,16 +136,24 @@ func (v *views) compare(group *failover.Group) error {
 	return nil
 }
 
-func (v *views) failedWithin(d time.Duration) int {
-	first, _ := slices.BinarySearchFunc(v.failed, time.Now().Add(-d), time.Time.Compare)
-	return len(v.failed) - first
+// allowsTotal reports whether a view may say that n calls have failed so far.
+func (v *views) allowsTotal(n int) bool {
+	return n >= len(v.failed) && n <= len(v.failed)+len(v.cancelled)
+}
+
+func (v *views) failedWithin(d time.Duration) int { return countWithin(v.failed, d) }
+
+// countWithin returns how many of some ascending times are within the last d.
+func countWithin(times []time.Time, d time.Duration) int {
+	first, _ := slices.BinarySearchFunc(times, time.Now().Add(-d), time.Time.Compare)
+	return len(times) - first
 }
 
 // checkFinalLog must be called once the replica is closed.
 func (v *views) checkFinalLog() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.loggedFailures != len(v.failed) {
+	if !v.allowsTotal(v.loggedFailures) {
 		return fmt.Errorf("%d calls have failed, and the log says %d", len(v.failed), v.loggedFailures)
 	}
 	return nil
