@@ -36,8 +36,8 @@ func (f *fleet) join(ctx context.Context, j *joinTimes) error {
 		// fleet delays its leave message too much.
 		m = f.Remove(1)
 		began = time.Now()
-		if err := m.Leave(ctx); err != nil {
-			return err
+		if err := m.Leave(ctx); err != nil { // Its message may still be on the way, which the next step measures.
+			f.note("a member left with an error: %v", err)
 		}
 		left, err := f.missed(ctx, m, began)
 		if err != nil {
