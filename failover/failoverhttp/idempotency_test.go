@@ -435,7 +435,7 @@ func TestKeyedWriteWaitsForItsEarlierAttempt(t *testing.T) {
 			charges        int
 			reads          bool
 		}{
-			{8 * time.Second, 10 * time.Second, 1, true},
+			{5 * time.Second, 10 * time.Second, 1, true}, // The backoff grows to 4 s.
 			{20 * time.Second, 30 * time.Second, 1, false},
 			{20 * time.Second, 30 * time.Second, 1, true},
 			{3 * time.Second, 10 * time.Second, 30, true},
