@@ -23,6 +23,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -176,7 +177,7 @@ func TestNoSecretIsInAnErrorAboutAMistake(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		o := newOutputs(t)
 		for _, text := range mistakes {
-			named := failover.Config{Endpoints: []failover.Endpoint{{Name: "a", URL: text}}}
+			named := failover.Config{Endpoints: []failover.Endpoint{{Name: "a", URL: text}}, DNS: dnstest.Piped().Resolver()}
 			o.add("errors", named.Validate(), failover.Config{Endpoints: []failover.Endpoint{{URL: text}, {URL: text, Host: text}}}.Validate())
 			o.add("errors", gossip.Config{Cluster: "shop", Seeds: []string{text}}.Validate())
 			if named.Validate() == nil {
