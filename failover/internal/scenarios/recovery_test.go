@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
@@ -35,6 +37,9 @@ type recoveryHistory struct {
 	Nesting string
 	cluster failover.Cluster
 	Sleepy  bool // the server fails the first request after a pause
+
+	NoTimeout bool                 // the group has no AttemptTimeout
+	latency   func() time.Duration // of the healthy server; nil means 5 ms
 }
 
 func drawRecoveryHistory(seed uint64) recoveryHistory {
@@ -57,6 +62,9 @@ type guard func(context.Context, func(context.Context) error) error
 
 func (h *recoveryHistory) guard(t *testing.T) guard {
 	c := failover.Config{Cluster: h.cluster, Endpoints: grouptest.Named("a"), Retry: retry.Policy{AttemptTimeout: time.Second}}
+	if h.NoTimeout {
+		c.Retry.AttemptTimeout = 0
+	}
 	switch h.Client {
 	case "breaker":
 		b := breaker.New("a", breaker.Config{Service: "svc", Cluster: h.cluster})
@@ -118,6 +126,9 @@ func (h *recoveryHistory) run(t *testing.T) {
 		case asleep:
 			return errors.New("the database is resuming")
 		}
+		if h.latency != nil {
+			return answerIn(ctx, h.latency(), nil)
+		}
 		return answerIn(ctx, 5*time.Millisecond, nil)
 	}
 	var all sync.WaitGroup
@@ -162,6 +173,20 @@ func TestManyNestedCallsRecover(t *testing.T) {
 		h := recoveryHistory{
 			Client: "group", Fault: fault, Outage: 24 * time.Second,
 			Workers: 100, Period: 2 * time.Second, Overlap: true, Nesting: "own context",
+		}
+		t.Run(fault, func(t *testing.T) { virtualtime.Test(t, h.run) })
+	}
+}
+
+// A server whose latency varies is still idle, so it must keep the slots for inner calls.
+func TestNestedCallsRecoverIfTheLatencyVaries(t *testing.T) {
+	for _, fault := range []string{"error", "503"} {
+		h := recoveryHistory{
+			Client: "group", Fault: fault, Outage: 24 * time.Second, NoTimeout: true,
+			Workers: 100, Period: 2 * time.Second, Overlap: true, Nesting: "own context",
+		}
+		h.latency = func() time.Duration { // It is exponential, with a mean of 30 ms.
+			return time.Duration(-math.Log(1-random.Float64()) * float64(30*time.Millisecond))
 		}
 		t.Run(fault, func(t *testing.T) { virtualtime.Test(t, h.run) })
 	}

@@ -22,15 +22,15 @@ const (
 	maxNestedSlotsIdle = 4096
 )
 
-// An endpoint counts as idle if one of its last idleSamples attempts has succeeded within idleLatencyFactor times
-// its baseline latency.
+// An endpoint counts as idle if one of its last idleSamples attempts has succeeded within a fraction of its
+// timeout. The baseline latency is no measure of that, because it follows the fastest responses.
 const (
-	idleSamples       = 8
-	idleLatencyFactor = 2
+	idleSamples        = 8
+	idleTimeoutDivisor = 8
 )
 
-// nestedSlotsExpire is how long those slots last. Any call can take one, so they must not weaken
-// the limit for the whole of a lasting overload.
+// nestedSlotsExpire is how long those slots last at a busy endpoint. Any call can take one, so they must
+// not weaken the limit for the whole of a lasting overload.
 const nestedSlotsExpire = 30 * time.Second
 
 // nesting recognises inner calls that have a context of their own, such as the request for an access
@@ -53,7 +53,7 @@ func (at *Attempt) admitNested(now time.Duration) bool {
 	if at.terms.Permits(r, now) {
 		return true
 	}
-	if now-time.Duration(n.learnedAt.Load()) > nestedSlotsExpire {
+	if !n.idle() && now-time.Duration(n.learnedAt.Load()) > nestedSlotsExpire {
 		n.slots.Store(0)
 	}
 	if n.slots.Load() == 0 || n.outer.Load() == 0 {
@@ -116,7 +116,7 @@ func (at *Attempt) endNesting(err error) {
 
 // wasFast reports whether an attempt that has ended cannot have waited long at its endpoint.
 func (at *Attempt) wasFast() bool {
-	return at.Took > 0 && at.Took <= idleLatencyFactor*at.record.Shared.LimiterState(at.Ended).Baseline
+	return at.Took > 0 && at.Took <= at.limit.Timeout/idleTimeoutDivisor
 }
 
 // recordResponse records whether an attempt was a fast success, and withdraws the slots that a busy endpoint must
@@ -130,10 +130,12 @@ func (n *nesting) recordResponse(fast bool) {
 	n.resize(n.slots.Load())
 }
 
+func (n *nesting) idle() bool { return n.idleFor.Load() > 0 }
+
 // resize sets the number of slots, up to the most that the endpoint may have now.
 func (n *nesting) resize(slots int32) {
 	most := int32(maxNestedSlotsBusy)
-	if n.idleFor.Load() > 0 {
+	if n.idle() {
 		most = maxNestedSlotsIdle
 	}
 	n.slots.Store(min(slots, most))
