@@ -13,6 +13,7 @@ import (
 //
 // Like FindError, it does not look inside the error of a nested call.
 func IsHopeless(err error) bool {
+	err = Unmarked(err)
 	if err != nil && slices.Contains(tlsErrorTypes, reflect.TypeOf(err).String()) {
 		return true
 	}
