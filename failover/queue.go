@@ -56,7 +56,7 @@ func (g *Group) reportSuccess(t *target, took time.Duration, released *waitqueue
 // if the call has failed.
 func (l *retryLoop) holdNewCall(ctx context.Context) bool {
 	g, t := l.group, l.at
-	if !l.Limits.Queue || t.Advice().Overridden() || t.MayNest(l.Terms, clock.Now()) {
+	if !l.Limits.Queue || t.Advice().Overridden() {
 		return true
 	}
 	if t.MinOpen() > 0 && t.State() != model.StateClosed {
@@ -81,6 +81,9 @@ func (l *retryLoop) holdNewCall(ctx context.Context) bool {
 		return true
 	}
 	now := clock.Now()
+	if t.MayNest(l.Terms, now) {
+		return true
+	}
 	l.Failed(now, new(attempts.Classify(ctx, rejection, false, nil)), &call.Condition{Latency: t.Evidence.Latency(), StalledUntil: stalledUntil})
 	first := l.step
 	l.Swap, l.step = swap, balancer.Step{}

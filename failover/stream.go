@@ -3,14 +3,25 @@ package failover
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/attempts/lifetime"
+	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/quota/acquire"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 	"github.com/murmuration-go/murmuration/retry"
 )
+
+// sentAttempt has what a stream needs to record the outcome of its attempt.
+type sentAttempt struct {
+	terms    *attempts.Terms
+	count    call.Count
+	released *waitqueue.Call // nil unless the wait queue has released the call for this attempt
+	timeout  time.Duration
+}
 
 // streamAttempt is the rest of attempt for a function that reports when its response begins; see
 // retry.WithStream. As in the transports, the attempt succeeds at that moment, and a later error is
@@ -22,7 +33,7 @@ func streamAttempt[T any](ctx, attemptCtx context.Context, t *target, at *health
 	success := *r // r must stay on the stack.
 	responded := func() {
 		open = t.inFlight.Open()
-		t.endAttempt(ctx, at, &sent, nil, &success)
+		t.endAttempt(ctx, sent.terms, at, &sent.count, sent.released, &success)
 		if ticket := acquire.TicketOf(ctx); ticket != nil {
 			ticket.Answered(nil, false) // The rest of the response is not its latency.
 		}
@@ -32,7 +43,10 @@ func streamAttempt[T any](ctx, attemptCtx context.Context, t *target, at *health
 		return err
 	})
 	if !begun {
-		t.endAttempt(ctx, at, &sent, err, r)
+		if err != nil {
+			t.group.classify(ctx, at, sent.timeout, err, r)
+		}
+		t.endAttempt(ctx, sent.terms, at, &sent.count, sent.released, r)
 		return v
 	}
 	*r = success

@@ -29,12 +29,8 @@ func Begin(ctx context.Context, all []*quota.Limiter) (context.Context, Ticket, 
 	return begin(ctx, all, quota.Begin)
 }
 
-// DelayedBy returns the name of the quota that has delayed the call of a Ticket from Begin, or "". The
-// Ticket may be nil.
+// DelayedBy returns the name of the quota that has delayed the call of a Ticket from Begin, or "".
 func DelayedBy(c Ticket) string {
-	if c == nil {
-		return ""
-	}
 	if l, _ := c.Context().Value(limits.DelayKey{}).(*quota.Limiter); l != nil {
 		return l.Name()
 	}
