@@ -35,7 +35,7 @@ type hedgeResult[T any] struct {
 func attemptWithHedge[T any](ctx context.Context, terms *attempts.Terms, g *Group, r *endpointTable, at int, count call.Count, fn attemptFunc[T]) hedgeResult[T] {
 	config, other := g.current(), -1
 	var results [2]attemptResult // of the first attempt and of the hedge
-	h := call.Hedge{Delay: config.Retry.Hedge.Delay, Tail: &r.targets[at].tailLatency, Budget: config.calls.Budget, To: func() (route call.Route) {
+	h := call.Hedge{Stream: terms.Stream, Delay: config.Retry.Hedge.Delay, Tail: &r.targets[at].tailLatency, Budget: config.calls.Budget, To: func() (route call.Route) {
 		other, route = r.hedgeRoute(at)
 		return route
 	}}

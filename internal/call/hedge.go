@@ -21,6 +21,8 @@ type Hedge struct {
 	Budget *Budget
 	To     func() Route // called just before the hedge is sent; a Mode other than RetryAll prevents it
 
+	Stream *attempts.Stream // from the Terms of the call
+
 	// Grace returns how long the other attempt may go on after a final error of the hedge or of the
 	// first attempt. Nil means not at all.
 	Grace func(ofHedge bool) time.Duration

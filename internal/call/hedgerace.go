@@ -28,6 +28,7 @@ import (
 type race struct {
 	count  Count // the hedge's own
 	budget *Budget
+	stream *attempts.Stream // nil unless the attempts report when their responses begin
 	grace  func(ofHedge bool) time.Duration
 	start  time.Duration
 	took   time.Duration // the latency of the first attempt
@@ -64,7 +65,7 @@ type runner = func(context.Context, *Count) attempts.Result
 // race returns. The attempt whose result race does not return is counted in c. A panic of the hedge
 // continues on the caller's goroutine.
 func (h *Hedge) race(ctx context.Context, c *Count, run runner) (hedge bool, res attempts.Result) {
-	r, tail := &race{count: Count{Sent: 1, HedgedAfter: h.delay()}, budget: h.Budget, grace: h.Grace, cancelHedge: func(error) {}}, h.Tail
+	r, tail := &race{count: Count{Sent: 1, HedgedAfter: h.delay()}, budget: h.Budget, stream: h.Stream, grace: h.Grace, cancelHedge: func(error) {}}, h.Tail
 	res = r.run(ctx, c, h.To, run)
 	if r.panicked != nil {
 		panic(r.panicked)
@@ -113,15 +114,14 @@ func (r *race) run(ctx context.Context, c *Count, to func() Route, run runner) (
 }
 
 // runFirst runs the first attempt, and measures its latency.
-func (r *race) runFirst(ctx context.Context, c *Count, run runner) attempts.Result {
-	s := attempts.Of(ctx).Stream
-	if s == nil {
-		res := run(ctx, c)
+func (r *race) runFirst(ctx context.Context, c *Count, run runner) (res attempts.Result) {
+	if r.stream == nil {
+		res = run(ctx, c)
 		r.took = clock.Now() - r.start
 		return res
 	}
-	l := s.Listen(ctx, func() error { return r.claim(firstAttempt) }, func() { r.took = clock.Now() - r.start })
-	res := run(l, c)
+	l := r.stream.Listen(ctx, func() error { return r.claim(firstAttempt) }, func() { r.took = clock.Now() - r.start })
+	res = run(l, c)
 	begun := l.End()
 	if !begun {
 		r.took = clock.Now() - r.start
@@ -182,8 +182,8 @@ func (r *race) hedge(ctx context.Context, to func() Route, run runner) {
 	if token, ok := r.pay(ctx, to()); ok {
 		own, cancel := context.WithCancelCause(attempts.WithHedge(ctx))
 		defer cancel(nil)
-		if s := attempts.Of(ctx).Stream; s != nil {
-			own = s.Listen(own, func() error { return r.claim(hedgeAttempt) }, func() {})
+		if r.stream != nil {
+			own = r.stream.Listen(own, func() error { return r.claim(hedgeAttempt) }, func() {})
 		}
 		r.count.Token = token
 		if r.begin(cancel) {
