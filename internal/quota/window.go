@@ -73,10 +73,11 @@ func (w *Window) index(at int64) int { n := int64(len(w.buckets)); return int((a
 // the negative cost.
 func (w *Window) Accepted(now time.Duration, cost float64) {
 	w.advance(now)
-	w.buckets[w.index(w.at)] += cost
+	current := w.index(w.at)
+	w.buckets[current] += cost
 	w.sum += cost
 	if cost > 0 {
-		w.lastUse[w.index(w.at)] = now
+		w.lastUse[current] = now
 	}
 	w.peak = max(w.peak, w.sum)
 }
