@@ -59,6 +59,9 @@ func (g *Group) rememberHosts(members []*member) {
 		}
 	}
 	for _, m := range members {
+		if m.pod == nil {
+			continue // It is one of the entries.
+		}
 		for _, h := range m.hosts() {
 			if _, err := netip.ParseAddr(h.name); err != nil {
 				known.add(h)

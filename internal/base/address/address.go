@@ -31,7 +31,7 @@ type Address struct {
 func Parse(text string) Address {
 	var a Address
 	a.Scheme, text = splitAt(text, schemeEnd(text))
-	if a.hasScheme(fileSchemes) && strings.HasPrefix(text, "/") {
+	if strings.HasPrefix(text, "/") && a.hasScheme(fileSchemes) {
 		a.Path, a.Options = splitAt(text, indexAny(text, "?"))
 		return a
 	}

@@ -16,7 +16,10 @@ import (
 type Values []byte
 
 // ValuesOf starts the values of a part. Several parts may have the same name.
-func ValuesOf(part string) Values { return Values{}.Text("part", part) }
+func ValuesOf(part string) Values { return make(Values, 0, usualSize).Text("part", part) }
+
+// usualSize is enough for the values of most parts.
+const usualSize = 128
 
 // Number adds a number; a duration is in nanoseconds.
 func (v Values) Number(name string, n float64) Values {
