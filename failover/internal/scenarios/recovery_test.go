@@ -175,6 +175,8 @@ func TestManyNestedCallsRecover(t *testing.T) {
 			Workers: 100, Period: 2 * time.Second, Overlap: true, Nesting: "own context",
 		}
 		t.Run(fault, func(t *testing.T) { virtualtime.Test(t, h.run) })
+		h.latency = func() time.Duration { return 200 * time.Millisecond }
+		t.Run(fault+" at a slow server", func(t *testing.T) { virtualtime.Test(t, h.run) })
 	}
 }
 

@@ -22,15 +22,17 @@ const (
 	maxNestedSlotsIdle = 4096
 )
 
-// An endpoint counts as idle if one of its last idleSamples attempts has succeeded within a fraction of its
-// timeout. The baseline latency is no measure of that, because it follows the fastest responses.
+// An endpoint counts as idle if one of its last idleSamples attempts has succeeded within idleLatencyFactor times
+// its baseline latency, or within a fraction of its timeout. The baseline follows the fastest responses, so
+// it is too strict for an endpoint whose latency varies. The fraction is too strict for a slow endpoint.
 const (
 	idleSamples        = 8
+	idleLatencyFactor  = 2
 	idleTimeoutDivisor = 8
 )
 
-// nestedSlotsExpire is how long those slots last at a busy endpoint. Any call can take one, so they must
-// not weaken the limit for the whole of a lasting overload.
+// nestedSlotsExpire is how long those slots last at a busy or throttled endpoint. Any call can take one,
+// so they must not weaken the limit for the whole of a lasting overload.
 const nestedSlotsExpire = 30 * time.Second
 
 // nesting recognises inner calls that have a context of their own, such as the request for an access
@@ -53,7 +55,8 @@ func (at *Attempt) admitNested(now time.Duration) bool {
 	if at.terms.Permits(r, now) {
 		return true
 	}
-	if !n.idle() && now-time.Duration(n.learnedAt.Load()) > nestedSlotsExpire {
+	busy := !n.idle() || throttles(at.advice)
+	if busy && now-time.Duration(n.learnedAt.Load()) > nestedSlotsExpire {
 		n.slots.Store(0)
 	}
 	if n.slots.Load() == 0 || n.outer.Load() == 0 {
@@ -116,7 +119,8 @@ func (at *Attempt) endNesting(err error) {
 
 // wasFast reports whether an attempt that has ended cannot have waited long at its endpoint.
 func (at *Attempt) wasFast() bool {
-	return at.Took > 0 && at.Took <= at.limit.Timeout/idleTimeoutDivisor
+	baseline := at.record.Shared.LimiterState(at.Ended).Baseline
+	return at.Took > 0 && at.Took <= max(idleLatencyFactor*baseline, at.limit.Timeout/idleTimeoutDivisor)
 }
 
 // recordResponse records whether an attempt was a fast success, and withdraws the slots that a busy endpoint must
