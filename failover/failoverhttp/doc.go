@@ -44,7 +44,8 @@
 //
 // A 409 means that the server is still working on the key if an earlier attempt got no response or a
 // 5xx status. The call then waits in the queue and asks again, until it gets another response or its
-// wait ends. Any other 409 is final.
+// wait ends. It asks up to 4 s apart, so the caller may get the 409 for a request that has just succeeded.
+// Any other 409 is final.
 //
 // # What counts against an endpoint
 //
