@@ -40,5 +40,7 @@
 //
 // No rolling restart named a service. Callers often avoid a bad pod before enough calls have failed for an
 // entry, which two of its six worlds lacked. They then send it too few calls to show when its fault ends.
+// They avoid a replica that is cut off too, so it learns late that its network works again. With some seeds,
+// TestTargets therefore fails the check of that incident's duration.
 // docs/service-chains.md#root-cause lists the cases in which the result can be wrong.
 package rootcause
