@@ -3,8 +3,8 @@ module github.com/murmuration-go/murmuration/examples/observe
 go 1.27.0
 
 require (
-	github.com/chromedp/cdproto v0.162.10
-	github.com/chromedp/chromedp v0.25.2
+	github.com/chromedp/cdproto v0.162.11
+	github.com/chromedp/chromedp v0.25.3
 	github.com/gregjones/httpcache v0.0.0-20190611155906-901d90724c79
 	github.com/hashicorp/memberlist v0.7.0
 	github.com/knadh/koanf/parsers/json v1.0.1
