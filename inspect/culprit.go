@@ -56,6 +56,8 @@ func (c *Culprit) Dependency() string {
 //     few calls a second, the status can name a recovered dependency for over two minutes.
 //   - A process that is short of CPU can hide a dependency that hangs, and its own status and log still blame
 //     its dependencies.
+//   - If services call each other in a cycle, one of them can get an entry for a second as an outage
+//     ends, and so an incident of its own.
 //   - A slow service is not named while one of its dependencies fails too.
 //   - Two bad pods among many can appear as their service, and a pod that fails only a few calls gets no entry.
 type RootCause struct {

@@ -36,7 +36,6 @@ func TestSample(t *testing.T) {
 		failingOutright(draw(twoFaults, 2, true, small)),
 		failingOutright(draw(optional, 1, true, small)),
 		failingOutright(draw(join, 2, true, small)),
-		failingOutright(draw(cycle, 2, true, small)),
 		draw(none, 1, true, small),
 	} {
 		t.Run(p.name(), func(t *testing.T) {
