@@ -42,10 +42,16 @@
 // If no such endpoint is in use any more, the call ends with its last result. Such a request is not
 // hedged.
 //
+// Later calls of the group with the same key, such as the retries of an SDK, stay at that server too,
+// and fail while it is down. The group remembers a key for 24 hours, as long as it is among the last
+// 16,384 that have failed, or the last 16,384 that have got a result. Other processes do not know it.
+//
 // A 409 means that the server is still working on the key if an earlier attempt got no response or a
 // 5xx status. The call then waits in the queue and asks again, until it gets another response or its
-// wait ends. It asks up to 4 s apart, so the caller may get the 409 for a request that has just succeeded.
-// Any other 409 is final.
+// wait ends. Any other 409 is final.
+//
+// If a write may have run, and its retries end with a transport error or with a status that concerns only
+// them, such as 409 or 429, the call returns an error that matches ErrResultUnknown.
 //
 // # What counts against an endpoint
 //

@@ -1,11 +1,17 @@
 package failoverhttp_test
 
 import (
+	"context"
+	"io"
+	"net"
 	"net/http"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -48,4 +54,74 @@ func TestWrap(t *testing.T) {
 			t.Errorf("3 attempts have passed %d wrappers, want 6", passed)
 		}
 	})
+}
+
+// The server runs a POST and then goes down, so the wrapper's own request is refused.
+func TestRefusalOfAWrappersRequestRepeatsNoWrite(t *testing.T) {
+	get := func(via http.RoundTripper, r *http.Request, url string) (*http.Response, error) {
+		own, _ := http.NewRequestWithContext(r.Context(), http.MethodGet, url, nil)
+		return via.RoundTrip(own)
+	}
+	then := func(next, via http.RoundTripper, r *http.Request, url string) (*http.Response, error) {
+		if resp, err := next.RoundTrip(r); err == nil {
+			_ = resp.Body.Close()
+		}
+		return get(via, r, url)
+	}
+	for name, wrapper := range map[string]func(next, own http.RoundTripper, r *http.Request) (*http.Response, error){
+		"another host": func(next, _ http.RoundTripper, r *http.Request) (*http.Response, error) {
+			return then(next, next, r, "http://receipts.example/")
+		},
+		"the same host": func(next, _ http.RoundTripper, r *http.Request) (*http.Response, error) {
+			return then(next, next, r, "http://one.example/status")
+		},
+		"its own transport": func(next, own http.RoundTripper, r *http.Request) (*http.Response, error) {
+			return then(next, own, r, "http://one.example/status")
+		},
+		"a rewritten request": func(next, _ http.RoundTripper, r *http.Request) (*http.Response, error) {
+			r = r.Clone(r.Context())
+			r.Method = http.MethodPut
+			return then(next, next, r, "http://one.example/status")
+		},
+		"a concurrent request": func(next, own http.RoundTripper, r *http.Request) (*http.Response, error) {
+			time.AfterFunc(10*ms, func() { _, _ = get(own, r, "http://audit.example/") })
+			return next.RoundTrip(r)
+		},
+	} {
+		for _, crashes := range []bool{false, true} {
+			t.Run(name, func(t *testing.T) {
+				virtualtime.Test(t, func(t *testing.T) {
+					var writes atomic.Int32
+					base := pipeServer(t, func(_ int, w http.ResponseWriter, r *http.Request) {
+						_, _ = io.Copy(io.Discard, r.Body)
+						writes.Add(1)
+						time.Sleep(20 * ms)
+						if crashes {
+							panic(http.ErrAbortHandler)
+						}
+						w.Header().Set("Connection", "close")
+					})
+					dial := base.DialContext
+					base.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+						if writes.Load() > 0 && addr != "other.example:80" {
+							return nil, grouptest.ErrClosedPort
+						}
+						return dial(ctx, network, addr)
+					}
+					own := &http.Transport{DialContext: base.DialContext}
+					wrapped := failoverhttp.Wrap(base, func(next http.RoundTripper) http.RoundTripper {
+						return stub(func(r *http.Request) (*http.Response, error) { return wrapper(next, own, r) })
+					})
+					rt := transportTo(t, wrapped, failover.Config{}, providerOne, providerOther)
+					defer rt.CloseIdleConnections()
+					if resp, err := rt.RoundTrip(request(t, http.MethodPost, "http://svc/", "amount=5")); err == nil {
+						_ = resp.Body.Close()
+					}
+					if got := writes.Load(); got != 1 {
+						t.Errorf("the write has run %d times, want once", got)
+					}
+				})
+			})
+		}
+	}
 }
