@@ -36,13 +36,7 @@ type exemption struct {
 	applies func(world) bool
 }
 
-var exemptions = []exemption{
-	{ // In a lasting overload, such calls now wait for the concurrency limit, and some run out of time.
-		release: "3f664dc8",
-		step:    "A group with its own retry, budget or breaker settings [waits in an outage]",
-		applies: func(w world) bool { return w.fault == overload && w.settings != defaults },
-	},
-}
+var exemptions []exemption
 
 func TestExemptionsAreCurrent(t *testing.T) {
 	contains := func(file, text string) bool {
