@@ -206,3 +206,16 @@ func TestUnknownNameOfARegistryIsAFailedLookup(t *testing.T) {
 		in(t, g, 5*time.Minute, oldPod)
 	})
 }
+
+// The address of a pod that has gone may belong to another service, or drop packets.
+func TestScaleDownCountsAtOnce(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		dns := dnstest.Piped()
+		dns.Set("pod.test.", "127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4")
+		g := grouptest.New(t, failover.Config{DNS: dns.Resolver(), Endpoints: []failover.Endpoint{{URL: "dns+http://pod.test."}}})
+		defer g.Close()
+		in(t, g, time.Second, "127.0.0.1:80 127.0.0.2:80 127.0.0.3:80 127.0.0.4:80")
+		dns.Set("pod.test.", "127.0.0.1")
+		in(t, g, 6*time.Second, "127.0.0.1:80")
+	})
+}

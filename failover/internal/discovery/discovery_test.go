@@ -33,12 +33,14 @@ func TestTimelines(t *testing.T) {
 		{"a third may go at once", `
 			0 a,b,c    | a b c
 			5 a,b      | a b`},
-		{"more go after half a minute", `
+		{"so may most", `
 			0 a,b,c,d  | a b c d
-			5 a,b      | a b c? d?
-			20 a,b     | a b c? d?
-			34 fails   | a b c? d?
-			35 fails   | a b`},
+			5 a        | a`},
+		{"missing pods go after half a minute, even if lookups fail", `
+			0 a,b      | a b
+			5 none     | a? b?
+			34 fails   | a? b?
+			35 fails   |`},
 		{"an empty answer lacks all pods", `
 			0 a,b      | a b
 			5 none     | a? b?
@@ -53,14 +55,14 @@ func TestTimelines(t *testing.T) {
 			99 fails   | a b`},
 		{"a pod that comes back was never away", `
 			0 a,b,c,d  | a b c d
-			5 a,b      | a b c? d?
-			20 b,c     | a? b c d?
-			36 a,b,c   | a b c`},
+			5 none     | a? b? c? d?
+			20 b,c     | b c
+			36 a,b,c   | a=0.10 b c`},
 		{"a missing pod that cannot be reached goes at once", `
 			0 a,b,c,d  | a b c d
-			5 a,b      | a b c? d?
-			6 !d       | a b c?
-			7 !a       | a b c?`},
+			4 !a       | a b c d
+			5 none     | a? b? c? d?
+			6 !d       | a? b? c?`},
 		{"a new pod gets its share gently", `
 			0 a,b,c    | a b c
 			5 a,b,c,d  | a b c d=0.10
@@ -80,9 +82,9 @@ func TestTimelines(t *testing.T) {
 		{"as many as before are all", `
 			0 a,b,c    | a b c
 			5 c,d,e    | c d=0.50 e=0.50`},
-		{"fewer may not be", `
+		{"so are fewer", `
 			0 a,b,c,d  | a b c d
-			5 e,f,g    | a? b? c? d? e f g`},
+			5 e,f,g    | e f g`},
 		{"pods that come back replace the others", `
 			0 a,b,c    | a b c
 			5 d,e,f    | d e f
@@ -169,9 +171,9 @@ func TestLookupSchedule(t *testing.T) {
 	}
 }
 
-// TestInvariants checks the rules on random histories. All pods of the latest result are in use. A
-// missing pod stays no longer than MissingGrace, and not after a call has failed to reach it. No pod
-// gets more than 1.5 times an even share.
+// TestInvariants checks the rules on random histories. The pods in use are those of the latest result,
+// unless that is empty. A missing pod stays no longer than MissingGrace, and not after a call has
+// failed to reach it. No pod gets more than 1.5 times an even share.
 func TestInvariants(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		var p discovery.Pods
@@ -202,7 +204,7 @@ func TestInvariants(t *testing.T) {
 			sum, most := 0., 0.
 			for _, q := range use {
 				sum, most = sum+q.Share, max(most, q.Share)
-				if q.Missing == slices.Contains(last, q.Name) {
+				if q.Missing != (len(last) == 0) || !q.Missing && !slices.Contains(last, q.Name) {
 					t.Fatalf("%+v, and the last answer is %q", q, last)
 				}
 				if q.Missing && (q.Name == lost || now-lacked[q.Name] >= discovery.MissingGrace) {

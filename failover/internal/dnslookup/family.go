@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"net/netip"
-	"strings"
 )
 
 // family is the IP family whose addresses are used. A server with an address of each must not count
@@ -41,18 +40,23 @@ func (f family) next(four, six []netip.Addr, reaches func(netip.Addr) bool) fami
 	return f
 }
 
-// fallbackNetworks returns the networks to query one by one if the combined lookup fails. Some name
-// servers always fail for one family, usually IPv6. The family in use is then sufficient, or IPv4
-// if none is in use yet. IPv6 is a substitute only if host ends with a dot: with search domains,
-// the failed query may have been the one for the right name's IPv4 addresses.
-func (f family) fallbackNetworks(host string) []string {
-	switch {
-	case f == ipv6:
-		return []string{"ip6"}
-	case f == unknown && strings.HasSuffix(host, "."):
-		return []string{"ip4", "ip6"}
+// network returns the name of a known family in package net.
+func (f family) network() string {
+	if f == ipv6 {
+		return "ip6"
 	}
-	return []string{"ip4"}
+	return "ip4"
+}
+
+// usedOf returns the family in use at a server with these addresses: f, unless it has only the other.
+func (f family) usedOf(addrs []netip.Addr) family {
+	switch four, six := split(addrs); {
+	case len(four) > 0 && len(six) == 0:
+		return ipv4
+	case len(six) > 0 && len(four) == 0:
+		return ipv6
+	}
+	return f
 }
 
 // Unreached records that no server found so far could be reached. The next lookup prefers the other
@@ -70,7 +74,6 @@ func (n *Name) choose(four, six []netip.Addr) {
 	case f == ipv6 && len(four) > 0 && hasRoute(four[0]):
 		f = ipv4
 	}
-	n.DiscardOld = n.avoid != unknown && n.family == n.avoid && f != n.avoid
 	n.family = f
 }
 

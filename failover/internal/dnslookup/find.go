@@ -48,9 +48,7 @@ func (n *Name) Find(ctx context.Context, r *net.Resolver, again bool) ([]Server,
 	}(*n)
 	list, err := n.Servers(strictCtx, strict, again)
 	n.strictOK = err == nil
-	if n.strictOK {
-		n.DiscardOld = n.DiscardOld || n.usedLenient
-	} else if failed(err) && !time.Now().Before(until) {
+	if failed(err) && !time.Now().Before(until) {
 		found := <-lenient
 		if len(found.servers) > 0 {
 			n.usedLenient = true

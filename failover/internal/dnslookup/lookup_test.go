@@ -73,6 +73,7 @@ type fixed struct {
 	addrs  map[string][]string
 	fails  string // the network for which lookups fail
 	broken string // the host for which they fail
+	denies string // the network for which queries are refused, which a lookup of both families hides
 	asked  func(host string)
 }
 
@@ -82,6 +83,12 @@ func (f fixed) LookupNetIP(_ context.Context, network, host string) (list []neti
 	}
 	if host == f.broken || f.fails != "" && (network == f.fails || network == "ip") {
 		return nil, &net.DNSError{Err: "server misbehaving", Name: host, IsTemporary: true}
+	}
+	if network == f.denies {
+		return nil, &net.DNSError{Err: "server misbehaving", Name: host}
+	}
+	if network == "ip" && f.denies != "" {
+		network = map[string]string{"ip4": "ip6", "ip6": "ip4"}[f.denies]
 	}
 	for _, a := range f.addrs[host] {
 		if ip := netip.MustParseAddr(a); network == "ip" || ip.Unmap().Is4() == (network == "ip4") {
@@ -96,6 +103,47 @@ func (f fixed) LookupNetIP(_ context.Context, network, host string) (list []neti
 
 func (f fixed) LookupSRV(context.Context, string, string, string) (string, []*net.SRV, error) {
 	return "", slices.Clone(f.srv), nil
+}
+
+// A refused query for the family in use is a failed lookup, whatever the other family's answer is.
+func TestRefusalIsAFailedLookup(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, after []string
+		denies        string
+		fails         bool
+	}{
+		"IPv4":                     {[]string{"127.0.0.1"}, []string{"127.0.0.1"}, "ip4", true},
+		"IPv6":                     {[]string{"::1"}, []string{"::1"}, "ip6", true},
+		"the other family answers": {[]string{"127.0.0.1"}, []string{"127.0.0.1", "::1"}, "ip4", true},
+		"the name has gone":        {[]string{"127.0.0.1"}, nil, "ip6", false},
+	} {
+		n, err := Parse("dns+http://a.")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := n.Servers(t.Context(), fixed{addrs: map[string][]string{"a.": c.before}}, false); err != nil {
+			t.Fatal(err)
+		}
+		list, err := n.Servers(t.Context(), fixed{addrs: map[string][]string{"a.": c.after}, denies: c.denies}, false)
+		if len(list) > 0 || failed(err) != c.fails {
+			t.Errorf("%s: got %v and %v", name, list, err)
+		}
+	}
+}
+
+func TestRefusalKeepsTheTargetsOfSRVRecords(t *testing.T) {
+	for _, denies := range []string{"ip4", "ip6"} {
+		n, err := Parse("dnssrv+http://_http._tcp.svc.")
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := fixed{srv: []*net.SRV{{Target: "a.", Port: 80}, {Target: "b.", Port: 80}}, addrs: map[string][]string{"a.": {"127.0.0.1"}, "b.": {"::1"}}}
+		for _, r.denies = range []string{"", denies} {
+			if list, err := n.Servers(t.Context(), r, true); len(list) != 2 {
+				t.Errorf("while %q is refused: got %v and %v", r.denies, list, err)
+			}
+		}
+	}
 }
 
 // TestFamilies checks that servers with an address of each family do not count twice, and that the

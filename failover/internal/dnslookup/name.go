@@ -40,10 +40,6 @@ type Name struct {
 	// OtherFamily says that the last result has addresses of an IP family that has not been tried.
 	OtherFamily bool
 
-	// DiscardOld says that the last result invalidates all earlier ones: their IP family was
-	// unreachable, or they may have been for a name in another search domain.
-	DiscardOld bool
-
 	absolute string   // the name to look up
 	srv      bool     // whether its SRV records are looked up, which have the port
 	url      *url.URL // template for the servers' URLs; nil for a target such as host:port
