@@ -33,7 +33,7 @@ type Override struct {
 }
 
 // String returns the override's kind, author, expiry and reason.
-func (o *Override) String() string {
+func (o Override) String() string {
 	author := strings.Trim(strconv.Quote(o.Author), `"`) // escapes unprintable characters
 	return fmt.Sprintf("%s by %s until %s: %q", o.Kind, author, o.Expires.UTC().Format(time.RFC3339), o.Reason)
 }

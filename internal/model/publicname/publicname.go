@@ -14,8 +14,11 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/address"
 )
+
+func init() { inspect.RegisterMask(Of) }
 
 // Of returns the name of an endpoint in errors, logs, gossip, incident records and the console. It
 // also accepts a name that is public already. service is empty if it is unknown.
@@ -146,6 +149,7 @@ func exceptionsOf(service string, list []Endpoint) map[key]names {
 		}
 		if n.public != defaultNames(name).public {
 			found[key{"", name}] = n
+			found[key{"", n.public}] = n
 		}
 	}
 	return found

@@ -2,6 +2,7 @@ package secrets
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"log"
@@ -18,9 +19,11 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
+	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/otel"
 )
@@ -33,6 +36,7 @@ type outputs struct {
 	metrics   *metric.ManualReader
 	spans     *tracetest.SpanRecorder
 	consoles  []http.Handler
+	members   []*gossip.Cluster
 	groups    []*failover.Group
 
 	mu   sync.Mutex
@@ -52,6 +56,17 @@ func (o *outputs) add(kind string, values ...any) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.text[kind] = fmt.Appendln(o.text[kind], values...)
+}
+
+// addValues adds values as text and as JSON, both directly and through slog.
+func (o *outputs) addValues(kind string, values ...any) {
+	var logged bytes.Buffer
+	for _, v := range values {
+		slog.New(slog.NewTextHandler(&logged, nil)).Info(kind, "value", v)
+		slog.New(slog.NewJSONHandler(&logged, nil)).Info(kind, "value", v)
+		o.add(kind, v, string(must(json.Marshal(v))))
+	}
+	o.add(kind, &logged)
 }
 
 func (o *outputs) Write(line []byte) (int, error) {
@@ -84,6 +99,7 @@ func (o *outputs) join(c gossip.Config) *gossip.Cluster {
 	}
 	member := must(gossip.Join(ctx, c))
 	o.t.Cleanup(func() { _ = member.Close() })
+	o.members = append(o.members, member)
 	o.consoles = append(o.consoles, console.Handler(member, console.Options{}))
 	return member
 }
@@ -91,6 +107,10 @@ func (o *outputs) join(c gossip.Config) *gossip.Cluster {
 func (o *outputs) newGroup(c failover.Config) *failover.Group {
 	c.Logger = o.log
 	c.Hooks.Incident = o.addIncident
+	c.Hooks.Switched = func(a failover.Active) { o.addValues("values", a) }
+	c.Hooks.DivertedFor = func(_ context.Context, why *failover.DivertedError) { o.addValues("values", why) }
+	c.Retry.Hooks.Decided = func(_ context.Context, d inspect.Decision) { o.addValues("values", d) }
+	c.Breaker.Hooks.Refused = func(_ context.Context, err *breaker.OpenError) { o.addValues("values", err) }
 	o.telemetry.Instrument(&c)
 	g := must(failover.New("orders", c))
 	o.t.Cleanup(func() { _ = g.Close() })
@@ -104,6 +124,11 @@ func (o *outputs) readViews() {
 		active, _ := g.Active()
 		o.add("Explain", g.Explain(), g.Status().Summary, active)
 		o.log.Info("state", "group", g.Explain())
+		x := g.Explain()
+		o.addValues("values", x, active, x.Status, x.Status.Culprit, x.Endpoints, x.FailingChecks, x.Lookups)
+	}
+	for _, m := range o.members {
+		o.addValues("values", m.Services(), m.Endpoints(), m.Overrides(), m.Incidents(), m.Health())
 	}
 	for _, h := range o.consoles {
 		for _, page := range []string{"snapshot", "health", "services", "endpoints", "decisions", "history", "overrides", "incidents?ongoing=true"} {

@@ -3,6 +3,7 @@ package secrets
 import (
 	"context"
 	"crypto/ed25519"
+	"encoding/json"
 	"fmt"
 	"net"
 	"net/url"
@@ -21,6 +22,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/failover/settings"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
@@ -145,7 +147,9 @@ func outage(t testing.TB, list []failover.Endpoint, mode string) {
 		t.Error("the override does not apply")
 	}
 	o.readViews()
-	o.search("errors", "log", "Explain", "metrics", "spans", "console", "incidents")
+	o.addValues("values", plain.Status(), inspect.Culprit{Endpoint: list[0].URL}, inspect.Decision{Endpoint: list[0].URL}, &failover.LookupError{Source: list[0].URL})
+	o.log.Info("configured", "endpoint", list[0], "text", fmt.Sprint(list))
+	o.search("values", "errors", "log", "Explain", "metrics", "spans", "console", "incidents")
 }
 
 func TestProgramReadsItsOwnNames(t *testing.T) {
@@ -162,6 +166,16 @@ func TestProgramReadsItsOwnNames(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A reader of records knows no group, and so cannot tell a chosen name from an address.
+func TestRecordKeepsItsNames(t *testing.T) {
+	name := "https://a.test/v3/" + key
+	var decoded inspect.Incident
+	must(0, json.Unmarshal(must(json.Marshal(inspect.Incident{Culprit: inspect.Culprit{Endpoint: name}})), &decoded))
+	if decoded.Culprit.Endpoint != name {
+		t.Errorf("the culprit has become %q", decoded.Culprit.Endpoint)
+	}
 }
 
 func TestNoSecretIsInAnErrorAboutAMistake(t *testing.T) {
