@@ -157,12 +157,21 @@ func ExampleResolverFunc() {
 
 func ExampleActivePassive() {
 	db, _ := failover.New("orders-db", failover.Config{
-		Endpoints:     []failover.Endpoint{{Name: "primary"}, {Name: "standby"}},
-		ActivePassive: &failover.ActivePassive{Grace: 50 * time.Millisecond},
+		Endpoints: []failover.Endpoint{{Name: "primary"}, {Name: "standby"}},
+		ActivePassive: &failover.ActivePassive{
+			// A real check asks the server, and returns failover.ErrStandby until it has been promoted.
+			HealthCheck: func(_ context.Context, e failover.Endpoint) error {
+				if e.Name == "primary" {
+					return errors.New("connection refused")
+				}
+				return nil
+			},
+			CheckInterval: 50 * time.Millisecond,
+		},
 	})
 	defer db.Close()
 
-	// The primary is down. The call waits until the group has switched to the standby.
+	// The primary is down. The call waits until the group has chosen the standby.
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	name, err := failover.Value(ctx, db, func(_ context.Context, e failover.Endpoint) (string, error) {

@@ -192,7 +192,7 @@ func TestReconfigureRefuses(t *testing.T) {
 		"Shadow is true":               func(c *failover.Config) { c.Shadow = true },
 		"Subset is 3":                  func(c *failover.Config) { c.Subset = 3 },
 		"Cluster differs":              func(c *failover.Config) { c.Cluster = clustertest.Of(upstream.NewService("svc")) },
-		"ActivePassive differs":        func(c *failover.Config) { c.ActivePassive = &failover.ActivePassive{} },
+		"ActivePassive differs":        func(c *failover.Config) { c.ActivePassive = &failover.ActivePassive{TwoWay: true} },
 		"Retry.Retryable differs":      func(c *failover.Config) { c.Retry.Retryable = nil },
 		"Retry.Budget differs":         func(c *failover.Config) { c.Retry.Budget = retry.NewBudget(retry.BudgetConfig{}) },
 		"Hooks.Made differs":           func(c *failover.Config) { c.Hooks.Made = func(*failover.Group) {} },
@@ -216,7 +216,7 @@ func TestReconfigureRefuses(t *testing.T) {
 	}
 
 	c := grouptest.Quick("a", "b")
-	c.Retry.Budget, c.ActivePassive = retry.NewBudget(retry.BudgetConfig{}), &failover.ActivePassive{}
+	c.Retry.Budget, c.ActivePassive = retry.NewBudget(retry.BudgetConfig{}), &failover.ActivePassive{TwoWay: true}
 	g := grouptest.New(t, c)
 	reconfigure(t, g, c)
 	c.Budget.Ratio, c.ActivePassive.Grace = 1, time.Hour

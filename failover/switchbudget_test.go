@@ -29,7 +29,7 @@ func TestWhichCallsFollowASwitchWithoutAToken(t *testing.T) {
 				config := grouptest.Quick("a", "b")
 				config.Budget = c.budget
 				config.DrainOver = 0
-				config.ActivePassive = &failover.ActivePassive{}
+				config.ActivePassive = &failover.ActivePassive{TwoWay: true}
 				g := grouptest.New(t, config)
 				defer g.Close()
 				err := g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {

@@ -2,12 +2,15 @@ package failover_test
 
 import (
 	"context"
+	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
@@ -37,9 +40,8 @@ func TestReturnToTheOldPrimaryMustBeAskedFor(t *testing.T) {
 		writesTo  string
 		explained string
 	}{
-		"the zero value":           {failover.ActivePassive{}, "", "one-way (the default)"},
 		"a health check":           {failover.ActivePassive{HealthCheck: passesCheck}, "", "one-way (the default)"},
-		"OneWay":                   {failover.ActivePassive{OneWay: true}, "", "one-way (OneWay)"},
+		"OneWay":                   {failover.ActivePassive{OneWay: true, HealthCheck: passesCheck}, "", "one-way (OneWay)"},
 		"OneWay and FailbackAfter": {failover.ActivePassive{OneWay: true, FailbackAfter: time.Second, HealthCheck: passesCheck}, "", "one-way (OneWay)"},
 		"TwoWay":                   {failover.ActivePassive{TwoWay: true}, "a", "two-way (TwoWay)"},
 		"FailbackAfter":            {failover.ActivePassive{FailbackAfter: time.Hour, HealthCheck: passesCheck}, "a", "two-way (FailbackAfter)"},
@@ -60,6 +62,55 @@ func TestReturnToTheOldPrimaryMustBeAskedFor(t *testing.T) {
 					t.Errorf("the explanation lacks %q:\n%v", c.explained, x)
 				}
 			})
+		})
+	}
+}
+
+func TestOneWayNeedsACheck(t *testing.T) {
+	check := failover.HealthCheck{Check: passesCheck}
+	for name, c := range map[string]failover.Config{
+		"the zero value":    {ActivePassive: &failover.ActivePassive{}},
+		"OneWay":            {ActivePassive: &failover.ActivePassive{OneWay: true}},
+		"checks turned off": {ActivePassive: &failover.ActivePassive{}, HealthCheck: failover.HealthCheck{Check: passesCheck, Interval: -1}},
+	} {
+		virtualtime.Test(t, func(t *testing.T) {
+			c.Endpoints = grouptest.Named("a", "b")
+			g := grouptest.New(t, failover.Config{Endpoints: c.Endpoints, ActivePassive: c.ActivePassive, HealthCheck: check})
+			defer g.Close()
+			_, byNew := failover.New("db", c)
+			for _, err := range []error{byNew, c.Validate(), g.Reconfigure(c), g.Route("reports").Reconfigure(c)} {
+				if text := fmt.Sprint(err); !strings.Contains(text, "ErrStandby") || !strings.Contains(text, "TwoWay") {
+					t.Errorf("%s: got %v, want both remedies", name, err)
+				}
+			}
+		})
+	}
+}
+
+// Nobody promotes the standby while the primary restarts.
+func TestRestartDoesNotDeposeThePrimary(t *testing.T) {
+	for name, check := range map[string]failover.HealthCheck{
+		"a check that cannot run": failoverhttp.HealthCheck("/leader"), // The group has no transport.
+		"a standby": {Check: func(_ context.Context, e failover.Endpoint) error {
+			if e.Name == "b" {
+				return failover.ErrStandby
+			}
+			return nil
+		}},
+	} {
+		virtualtime.Test(t, func(t *testing.T) {
+			g := grouptest.New(t, failover.Config{
+				Endpoints:   []failover.Endpoint{{Name: "a", URL: "http://a.test"}, {Name: "b", URL: "http://b.test"}},
+				HealthCheck: check, ActivePassive: &failover.ActivePassive{}, Logger: slog.New(slog.DiscardHandler),
+			})
+			defer g.Close()
+			writeWhileDown(t, g, "", 5*time.Second)
+			if got := writeWhileDown(t, g, "a", 3*time.Second); got != "" {
+				t.Errorf("%s: during the restart, writes go to %q", name, got)
+			}
+			if got := writeWhileDown(t, g, "", 3*time.Second); got != "a" {
+				t.Errorf("%s: after the restart, writes go to %q", name, got)
+			}
 		})
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -431,6 +432,9 @@ func newEvidenceWorld(t *testing.T, oneWay bool, row *evidenceRow) *evidenceWorl
 	}
 	if row.config != nil {
 		row.config(&c)
+	}
+	if oneWay && c.HealthCheck.Check == nil {
+		c.ActivePassive = calltest.OneWay()
 	}
 	w.group = grouptest.New(t, c)
 	if row.stalls {

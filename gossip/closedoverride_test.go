@@ -19,7 +19,7 @@ func TestOverridesExpireAfterClose(t *testing.T) {
 	for kind, endpoint := range map[inspect.OverrideKind]string{
 		Freeze: "eu", ForceClosed: "eu", Prefer: "eu", ForceOpen: "us", Drain: "us", RetriesOff: "", LocalRules: "",
 	} {
-		for mode, activePassive := range map[string]*failover.ActivePassive{"ordinary": nil, "active-passive": {}} {
+		for mode, activePassive := range map[string]*failover.ActivePassive{"ordinary": nil, "active-passive": {TwoWay: true}} {
 			t.Run(kind.String()+" "+mode, func(t *testing.T) {
 				nettest.InVirtualTime(t, func(t testing.TB) { overrideExpiresAfterClose(t, kind, endpoint, activePassive) })
 			})

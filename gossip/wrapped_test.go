@@ -44,7 +44,7 @@ func TestWrappedCluster(t *testing.T) {
 			c := joinShop(t)
 			wrapped := tc.wrap(c)
 			g, err := failover.New("db", failover.Config{
-				Cluster: wrapped, Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b", Priority: 1}}, ActivePassive: &failover.ActivePassive{},
+				Cluster: wrapped, Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b", Priority: 1}}, ActivePassive: &failover.ActivePassive{TwoWay: true},
 			})
 			if err != nil {
 				t.Fatal(err)

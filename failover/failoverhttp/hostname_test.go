@@ -38,7 +38,7 @@ func TestHostsThatATransportServes(t *testing.T) {
 	endpoints := []failover.Endpoint{{URL: "https://" + primary}, {URL: "192.0.2.1:8080", Host: "us.example", Priority: 1}}
 	for name, c := range map[string]failover.Config{
 		"failover":       {Endpoints: endpoints},
-		"active/passive": {Endpoints: endpoints, ActivePassive: &failover.ActivePassive{}},
+		"active/passive": {Endpoints: endpoints, ActivePassive: &failover.ActivePassive{TwoWay: true}},
 	} {
 		virtualtime.Test(t, func(t *testing.T) {
 			g := closedAtEnd(t, c)

@@ -208,7 +208,7 @@ func TestKeyedWriteDoesNotFollowASwitch(t *testing.T) {
 			}
 			return respond(200), nil
 		}}
-		rt := transportTo(t, log, failover.Config{ActivePassive: &failover.ActivePassive{}}, providerOne, providerOther)
+		rt := transportTo(t, log, failover.Config{ActivePassive: &failover.ActivePassive{TwoWay: true}}, providerOne, providerOther)
 		stop := readSteadily(t, rt)
 		defer stop()
 		time.Sleep(time.Second)

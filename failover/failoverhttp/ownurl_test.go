@@ -51,7 +51,7 @@ func TestStandbyGetsNothingOfThePrimarysURL(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
 				config := failover.Config{Endpoints: []failover.Endpoint{{Name: "a", URL: c.primary}, {Name: "b", URL: c.standby, Priority: 1}}}
 				if mode == "active/passive" {
-					config.ActivePassive = &failover.ActivePassive{}
+					config.ActivePassive = &failover.ActivePassive{TwoWay: true}
 				}
 				g, err := failover.New("api", config)
 				if err == nil && mode == "removed" {

@@ -279,7 +279,7 @@ func TestSettingsOfAPerHost(t *testing.T) {
 			return p.addsTo(&handoff{Context: ctx, call: &exchange{group: groupOf(t, "")}})
 		}
 		return []rule{
-			{"Default cannot name a service", list(byDefault(failover.Config{Endpoints: []failover.Endpoint{{URL: "http://a"}}}), byDefault(failover.Config{ActivePassive: new(failover.ActivePassive)})), list(false, false)},
+			{"Default cannot name a service", list(byDefault(failover.Config{Endpoints: []failover.Endpoint{{URL: "http://a"}}}), byDefault(failover.Config{ActivePassive: &failover.ActivePassive{TwoWay: true}})), list(false, false)},
 			{"nor have a health check", byDefault(failover.Config{HealthCheck: HealthCheck("/")}), false},
 			{"the idle timeout is at least a second", list(valid(PerHostConfig{IdleTimeout: sec}), valid(PerHostConfig{IdleTimeout: sec - 1})), list(true, false)},
 			{"a host needs a group", valid(PerHostConfig{Groups: map[string]*failover.Group{"a": nil}}), false},

@@ -2,6 +2,7 @@ package settings
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -140,4 +141,12 @@ func TestQuotesAroundVariablesAreRemoved(t *testing.T) {
 		_, err := fromEnv("P", []string{"P_ENDPOINTS=" + value})
 		wantError(t, err, want)
 	}
+}
+
+func TestReloadKeepsTheCheckOfAOneWayGroup(t *testing.T) {
+	c := withURL("postgres://a.test/db")
+	c.ActivePassive = &failover.ActivePassive{HealthCheck: func(context.Context, failover.Endpoint) error { return nil }}
+	g := newGroup(t, c)
+	s := Settings{HealthCheck: HealthCheck{Interval: -1}}
+	wantError(t, g.Reconfigure(s.Config(c)), "is missing or turned off")
 }

@@ -40,7 +40,7 @@ func TestClassify(t *testing.T) {
 		"pooler without a server": {&pgconn.PgError{Code: "08P01"}, repeatable, lost, true, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			g, err := failover.New("db", failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b"}}, ActivePassive: &failover.ActivePassive{}})
+			g, err := failover.New("db", failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b"}}, ActivePassive: &failover.ActivePassive{TwoWay: true}})
 			if err != nil {
 				t.Fatal(err)
 			}

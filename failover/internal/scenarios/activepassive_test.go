@@ -90,6 +90,9 @@ func inPairFleet(t *testing.T, n int, f *pairFleet, test func(*testing.T, *pairF
 // withChecks stands for the fleet's own health check in a configuration.
 func withChecks(context.Context, failover.Endpoint) error { return nil }
 
+// twoWay is the only mode that needs no health check.
+var twoWay = failover.ActivePassive{TwoWay: true}
+
 var pairPorts atomic.Int32
 
 func (f *pairFleet) start() *pairReplica {
@@ -345,7 +348,7 @@ func TestFlappingPrimaryIsLeftOnce(t *testing.T) {
 
 func TestSwitchesSlowDownWhileBothAreDown(t *testing.T) {
 	for _, check := range []func(context.Context, failover.Endpoint) error{nil, withChecks} {
-		inPairFleet(t, 3, &pairFleet{rate: 10, config: failover.ActivePassive{HealthCheck: check}}, func(t *testing.T, f *pairFleet) {
+		inPairFleet(t, 3, &pairFleet{rate: 10, config: failover.ActivePassive{HealthCheck: check, TwoWay: check == nil}}, func(t *testing.T, f *pairFleet) {
 			f.fail("standby", refusesConnections)
 			time.Sleep(2 * time.Second)
 			f.fail("primary", refusesConnections)
@@ -368,7 +371,7 @@ func TestSwitchesSlowDownWhileBothAreDown(t *testing.T) {
 }
 
 func TestBrokenPathCausesNoSwitch(t *testing.T) {
-	inPairFleet(t, 4, &pairFleet{rate: 5}, func(t *testing.T, f *pairFleet) {
+	inPairFleet(t, 4, &pairFleet{rate: 5, config: twoWay}, func(t *testing.T, f *pairFleet) {
 		odd := f.replicas[2]
 		odd.cutOff.Store(true)
 		time.Sleep(8 * time.Second)
@@ -394,7 +397,7 @@ func TestBrokenPathCausesNoSwitch(t *testing.T) {
 }
 
 func TestChoiceSurvivesARollingRestart(t *testing.T) {
-	inPairFleet(t, 3, &pairFleet{rate: 10}, func(t *testing.T, f *pairFleet) {
+	inPairFleet(t, 3, &pairFleet{rate: 10, config: twoWay}, func(t *testing.T, f *pairFleet) {
 		f.fail("primary", refusesConnections)
 		time.Sleep(4 * time.Second)
 		f.fail("primary", nil)
@@ -424,7 +427,7 @@ func TestChoiceSurvivesARollingRestart(t *testing.T) {
 func TestPartition(t *testing.T) {
 	testenv.ThoroughOnly(t)
 	for _, fleetSize := range []int{0, 7} {
-		inPairFleet(t, 7, &pairFleet{rate: 10, config: failover.ActivePassive{FleetSize: fleetSize}}, func(t *testing.T, f *pairFleet) {
+		inPairFleet(t, 7, &pairFleet{rate: 10, config: failover.ActivePassive{FleetSize: fleetSize, HealthCheck: withChecks}}, func(t *testing.T, f *pairFleet) {
 			minority := f.replicas[4:]
 			f.split(minority...)
 			for _, r := range minority {
@@ -474,14 +477,14 @@ func TestOperatorsSwitchAndPin(t *testing.T) {
 }
 
 func TestReplacedGroupKeepsTheChoice(t *testing.T) {
-	inPairFleet(t, 1, &pairFleet{rate: 10}, func(t *testing.T, f *pairFleet) {
+	inPairFleet(t, 1, &pairFleet{rate: 10, config: twoWay}, func(t *testing.T, f *pairFleet) {
 		f.fail("primary", refusesConnections)
 		time.Sleep(3 * time.Second)
 		g := grouptest.New(t, failover.Config{Endpoints: grouptest.Named("primary", "standby")})
 		if _, ok := g.Active(); ok {
 			t.Error("a group in the default mode has an active endpoint")
 		}
-		next, err := failover.New("db", failover.Config{Endpoints: grouptest.Named("primary", "standby"), Cluster: f.replicas[0].member, ActivePassive: &failover.ActivePassive{}})
+		next, err := failover.New("db", failover.Config{Endpoints: grouptest.Named("primary", "standby"), Cluster: f.replicas[0].member, ActivePassive: &failover.ActivePassive{TwoWay: true}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -493,7 +496,7 @@ func TestReplacedGroupKeepsTheChoice(t *testing.T) {
 }
 
 func TestRoutesAndUpdatesFollowTheChoice(t *testing.T) {
-	inPairFleet(t, 1, &pairFleet{rate: 10, alone: true}, func(t *testing.T, f *pairFleet) {
+	inPairFleet(t, 1, &pairFleet{rate: 10, alone: true, config: twoWay}, func(t *testing.T, f *pairFleet) {
 		g := f.replicas[0].group
 		reports := g.Route("reports")
 		callsAt := func(want string) {
@@ -585,7 +588,7 @@ func TestEntriesMayBeDNSNames(t *testing.T) {
 }
 
 func TestAttemptsWithoutATimeoutFollowAFailover(t *testing.T) {
-	inPairFleet(t, 3, &pairFleet{rate: 10, untimed: true}, func(t *testing.T, f *pairFleet) {
+	inPairFleet(t, 3, &pairFleet{rate: 10, untimed: true, config: twoWay}, func(t *testing.T, f *pairFleet) {
 		f.fail("primary", serverFaults["hang"])
 		time.Sleep(30 * time.Second)
 		f.wants("standby", 1)
@@ -594,7 +597,7 @@ func TestAttemptsWithoutATimeoutFollowAFailover(t *testing.T) {
 }
 
 func TestForceOpenMovesTheFleet(t *testing.T) {
-	inPairFleet(t, 3, &pairFleet{rate: 10}, func(t *testing.T, f *pairFleet) {
+	inPairFleet(t, 3, &pairFleet{rate: 10, config: twoWay}, func(t *testing.T, f *pairFleet) {
 		f.order(gossip.ForceOpen, "primary", time.Minute)
 		time.Sleep(time.Second)
 		f.wants("standby", 1)
@@ -613,7 +616,7 @@ func TestOppositeRankingsDoNotFlap(t *testing.T) {
 }
 
 func TestReplicaWithAnotherNameLeavesThePrimaryToo(t *testing.T) {
-	inPairFleet(t, 2, &pairFleet{rate: 10}, func(t *testing.T, f *pairFleet) {
+	inPairFleet(t, 2, &pairFleet{rate: 10, config: twoWay}, func(t *testing.T, f *pairFleet) {
 		f.endpoints = []string{"primary", "replica"}
 		f.order(gossip.Prefer, "standby", time.Minute)
 		time.Sleep(time.Second)
@@ -634,7 +637,7 @@ func TestCheckThatMissesTheOutageDelaysTheFailback(t *testing.T) {
 func TestSwitchAddsNoAttempt(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		g := grouptest.New(t, failover.Config{
-			Endpoints: grouptest.Named("primary", "standby"), ActivePassive: &failover.ActivePassive{}, Retry: retry.Policy{MaxAttempts: 2, AttemptTimeout: time.Minute},
+			Endpoints: grouptest.Named("primary", "standby"), ActivePassive: &failover.ActivePassive{TwoWay: true}, Retry: retry.Policy{MaxAttempts: 2, AttemptTimeout: time.Minute},
 		})
 		defer g.Close()
 		runs := 0

@@ -247,7 +247,7 @@ func TestEveryPatternOfCallsRecoversInACluster(t *testing.T) {
 			continue
 		}
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			inPairFleet(t, 3, &pairFleet{rate: 0.01}, func(t *testing.T, f *pairFleet) {
+			inPairFleet(t, 3, &pairFleet{rate: 0.01, config: twoWay}, func(t *testing.T, f *pairFleet) {
 				var all sync.WaitGroup
 				for _, r := range f.replicas {
 					own := h

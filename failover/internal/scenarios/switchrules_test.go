@@ -22,7 +22,7 @@ import (
 
 // Calls wait for a new primary that restarts, although the old one would accept them.
 func TestFleetOutwaitsARestartOfTheNewPrimary(t *testing.T) {
-	inPairFleet(t, 3, &pairFleet{rate: 5}, func(_ *testing.T, f *pairFleet) {
+	inPairFleet(t, 3, &pairFleet{rate: 5, config: failover.ActivePassive{HealthCheck: withChecks}}, func(_ *testing.T, f *pairFleet) {
 		f.fail("primary", refusesConnections)
 		time.Sleep(5 * time.Second)
 		f.fail("primary", nil)
@@ -69,7 +69,7 @@ func TestOneWayReturnsOnlyAfterASignal(t *testing.T) {
 }
 
 func TestCallsWaitForTheChoice(t *testing.T) {
-	inPairFleet(t, 1, &pairFleet{rate: -1, config: failover.ActivePassive{FleetSize: 3}}, func(t *testing.T, f *pairFleet) {
+	inPairFleet(t, 1, &pairFleet{rate: -1, config: failover.ActivePassive{FleetSize: 3, HealthCheck: withChecks}}, func(t *testing.T, f *pairFleet) {
 		g := f.replicas[0].group
 		succeed := func(context.Context, failover.Endpoint) error { return nil }
 		if err := doWithin(t.Context(), g.Route("r"), time.Second, succeed); !retry.NotSent(err) || !errors.Is(err, context.DeadlineExceeded) {

@@ -495,7 +495,7 @@ func TestCheckWarnsOfOtherPorts(t *testing.T) {
 	live.InFleet(t, 1, gossip.Config{Cluster: "shop", Program: "shop"}, func(t testing.TB, members []*gossip.Cluster) {
 		c := gossip.Config{Cluster: "shop", Program: "billing", Bind: "127.0.0.1:0", Seeds: []string{members[0].Addr()}, Logger: slog.New(slog.DiscardHandler)}
 		for i, member := range append(members, live.Join(t, 1, c)...) {
-			g, err := failover.New("cache", failover.Config{Cluster: member, ActivePassive: &failover.ActivePassive{}, Endpoints: []failover.Endpoint{
+			g, err := failover.New("cache", failover.Config{Cluster: member, ActivePassive: &failover.ActivePassive{TwoWay: true}, Endpoints: []failover.Endpoint{
 				{Name: "a", URL: fmt.Sprint("redis://a.test:", 6379+i)}, {Name: "b", URL: fmt.Sprint("redis://b.test:", 6379+i)},
 			}})
 			if err != nil {

@@ -3,6 +3,7 @@ package calltest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -39,6 +40,17 @@ func NewGroup(t testing.TB, c failover.Config) *failover.Group {
 	}
 	t.Cleanup(func() { _ = g.Close() })
 	return g
+}
+
+// OneWay returns a one-way mode whose check passes at the standby b, and says nothing about the
+// primary. Only the outcomes of calls can then cause a switch.
+func OneWay() *failover.ActivePassive {
+	return &failover.ActivePassive{CheckStandbysOnly: true, HealthCheck: func(_ context.Context, e failover.Endpoint) error {
+		if e.Name != "b" {
+			return errors.New("the server replicates no other")
+		}
+		return nil
+	}}
 }
 
 // WantActive checks the active endpoint of an active/passive group.

@@ -119,6 +119,9 @@ func drawBackground(seed uint64) world {
 	w.retryAfter = oneOf(r("pause"), 0, time.Second)
 	w.settings = oneOf(r("settings"), defaults, defaults, defaults, oneAttempt, threeAttempts, usualSettings[3], usualSettings[4])
 	w.check = oneOf(r("check"), noCheck, shallowCheck)
+	if w.topology == activePassive {
+		w.check = shallowCheck // A one-way group needs a check.
+	}
 	if w.check != noCheck && (w.topology == pods || w.topology == standby) {
 		w.check = wrongCheck
 		w.badChecks = oneOf(r("excluded"), 1, len(w.hosts())-1)

@@ -16,6 +16,7 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -30,7 +31,7 @@ func main() {
 		Operators: []ed25519.PublicKey{must(hex.DecodeString(args[2]))}, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 	}))
 	group := must(failover.New("orders", failover.Config{
-		Cluster: cluster, ActivePassive: &failover.ActivePassive{OneWay: true},
+		Cluster: cluster, ActivePassive: &failover.ActivePassive{OneWay: true, CheckStandbysOnly: true, HealthCheck: check},
 		Endpoints: []failover.Endpoint{{Name: args[3], URL: args[4]}, {Name: args[5], URL: args[6]}},
 	}))
 	fmt.Println(cluster.Addr())
@@ -38,9 +39,20 @@ func main() {
 		if signed, ok := strings.CutPrefix(in.Text(), "override "); ok {
 			fmt.Println(must(cluster.PlaceOverride(must(hex.DecodeString(signed)))).ID)
 		} else {
+			stopped.Store(in.Text())
 			fmt.Println(write(group, in.Text()))
 		}
 	}
+}
+
+// stopped holds the name of the database that is down.
+var stopped atomic.Value
+
+func check(_ context.Context, e failover.Endpoint) error {
+	if stopped.Load() == database(e.Name) {
+		return syscall.ECONNREFUSED
+	}
+	return nil
 }
 
 // write returns the database that has taken a write, and the deposed ones.

@@ -136,6 +136,9 @@ func drawFeatures(d dice) features {
 		f.source = listed
 		f.checks = false
 	}
+	if f.source == oneWay {
+		f.checks = true // New rejects a one-way group without a check.
+	}
 	return f
 }
 

@@ -71,6 +71,9 @@ func TestASignerCausesASwitchOnlyIfThatHelps(t *testing.T) {
 					var switches atomic.Int32
 					w := world{a: healthy, b: healthy, write: true, sign: c.sign, around: withCustomer}
 					w.config.ActivePassive = &failover.ActivePassive{TwoWay: !c.oneWay}
+					if c.oneWay {
+						w.config.HealthCheck.Check = func(context.Context, failover.Endpoint) error { return nil }
+					}
 					w.config.Retry.AttemptTimeout = sec
 					w.config.Hooks.Switched = func(failover.Active) { switches.Add(1) }
 					w.run(t, protocol, []*gossip.Cluster{nil}, 300, 100*ms)

@@ -31,7 +31,7 @@ func (d cutAfter) Read([]byte) (int, error) {
 }
 
 func TestWhichCutsMoveCalls(t *testing.T) {
-	oneWay := &failover.ActivePassive{OneWay: true}
+	oneWay := calltest.OneWay()
 	for name, c := range map[string]struct {
 		method string
 		after  time.Duration
@@ -94,7 +94,7 @@ func TestSuccessfulProbeOutweighsEarlierReports(t *testing.T) {
 
 func TestCallersThatGiveUpEarlyNeedLongerToSwitch(t *testing.T) {
 	calltest.InVirtualTime(t, "one-way", func(t *testing.T) {
-		g := calltest.NewGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{OneWay: true}})
+		g := calltest.NewGroup(t, failover.Config{ActivePassive: calltest.OneWay()})
 		taking := func(d time.Duration) func(context.Context) error {
 			return func(ctx context.Context) error {
 				return g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error { return calltest.Sleep(ctx, d) })
@@ -109,11 +109,12 @@ func TestCallersThatGiveUpEarlyNeedLongerToSwitch(t *testing.T) {
 }
 
 func TestTimeoutsInAWrapper(t *testing.T) {
+	twoWay := &failover.ActivePassive{TwoWay: true}
 	for name, c := range map[string]struct {
-		oneWay bool
-		hang   time.Duration
-		want   string
-	}{"a slow token": {false, 3 * time.Second, "a"}, "a hang": {false, time.Minute, "b"}, "one-way": {true, time.Minute, "a"}} {
+		mode *failover.ActivePassive
+		hang time.Duration
+		want string
+	}{"a slow token": {twoWay, 3 * time.Second, "a"}, "a hang": {twoWay, time.Minute, "b"}, "one-way": {calltest.OneWay(), time.Minute, "a"}} {
 		calltest.InVirtualTime(t, name, func(t *testing.T) {
 			listener, server := bufconn.Listen(1<<16), &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}
 			go server.Serve(listener)
@@ -128,7 +129,7 @@ func TestTimeoutsInAWrapper(t *testing.T) {
 					return next.RoundTrip(r)
 				})
 			})
-			g := calltest.NewGroup(t, failover.Config{ActivePassive: &failover.ActivePassive{TwoWay: !c.oneWay}, Retry: retry.Policy{AttemptTimeout: time.Second}})
+			g := calltest.NewGroup(t, failover.Config{ActivePassive: c.mode, Retry: retry.Policy{AttemptTimeout: time.Second}})
 			calltest.Failures(100, 200*ms, 5*time.Second, calltest.Request(failoverhttp.NewTransport(g, signer), "GET"))
 			calltest.WantActive(t, g, c.want)
 		})
