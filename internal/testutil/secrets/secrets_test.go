@@ -125,9 +125,9 @@ func outage(t testing.TB, list []failover.Endpoint, mode string) {
 	ctx := retry.WithFailFast(t.Context())
 	for i := range 200 {
 		for _, g := range groups {
-			o.add("errors", g.Do(ctx, send), g.Route("reports").Do(ctx, send))
+			o.addValues("errors", g.Do(ctx, send), g.Route("reports").Do(ctx, send))
 		}
-		o.add("errors", plain.Do(ctx, func(ctx context.Context) error { return send(ctx, list[0]) }))
+		o.addValues("errors", plain.Do(ctx, func(ctx context.Context) error { return send(ctx, list[0]) }))
 		if i%40 == 0 {
 			o.readViews()
 		}
@@ -148,6 +148,7 @@ func outage(t testing.TB, list []failover.Endpoint, mode string) {
 	}
 	o.readViews()
 	o.addValues("values", plain.Status(), inspect.Culprit{Endpoint: list[0].URL}, inspect.Decision{Endpoint: list[0].URL}, &failover.LookupError{Source: list[0].URL})
+	o.addValues("values", retry.Attempt{Endpoint: list[0].URL}, &failovergrpc.TargetError{Endpoint: list[0].URL, Target: list[0].URL})
 	o.log.Info("configured", "endpoint", list[0], "text", fmt.Sprint(list))
 	o.search("values", "errors", "log", "Explain", "metrics", "spans", "console", "incidents")
 }
