@@ -22,14 +22,6 @@ const (
 	maxSendsWithFailover   = 3  // lower, because another endpoint can take the request
 )
 
-// maxDoubtfulRefusals ends the call of a request that must not run twice. A refusal is doubtful if
-// the connection is neither full nor shutting down. HAProxy 2.6 sends one after a handler has run
-// and panicked. The limit is what net/http sends within 10 s. A single-use connection is never
-// full, and net/http does not reveal whether it is shutting down, so all its refusals are doubtful.
-//
-// Other refusals have no limit for the call, because a burst or a restart can cause many of them.
-const maxDoubtfulRefusals = 5
-
 // These constants time the sends that follow doubtful refusals.
 const (
 	quickDoubtfulSends    = 3               // are as close together as after other refusals
@@ -37,7 +29,12 @@ const (
 	lateSendJitterDivisor = 4               // up to a quarter is deducted, to break up a burst
 )
 
-// doubtfulRefusals are those of one call. Such a call has no hedge, so they need no lock.
+// doubtfulRefusals are those of one call that must not run twice, which attempts.MaxDoubtfulRefusals
+// limits. Such a call has no hedge, so they need no lock.
+//
+// A refusal is doubtful if the connection is neither full nor shutting down. A single-use connection
+// is never full, and net/http does not reveal whether it is shutting down, so all its refusals are
+// doubtful. Other refusals have no limit for the call, because a burst or a restart can cause many.
 type doubtfulRefusals struct {
 	count     int
 	conn      net.Conn // of the last one
@@ -95,7 +92,7 @@ func (a *attempt) noteRefusal() (exhausted bool) {
 	if !slices.Contains(r.endpoints, a.endpoint) {
 		r.endpoints = append(r.endpoints, a.endpoint)
 	}
-	return r.count >= maxDoubtfulRefusals
+	return r.count >= attempts.MaxDoubtfulRefusals
 }
 
 // resendDelay returns the wait after the nth send of an attempt, and whether the attempt then sends
@@ -125,7 +122,7 @@ func (x *exchange) lateSendDelay() time.Duration {
 	delay := maxLateSendDelay
 	if deadline, ok := attempts.Deadline(x.ctx); ok {
 		// Each send gets a share of the time, and so does the response to the last one.
-		shares := maxDoubtfulRefusals - x.refusals.total() + 1
+		shares := attempts.MaxDoubtfulRefusals - x.refusals.total() + 1
 		delay = min(delay, time.Until(deadline)/time.Duration(shares))
 	}
 	maxJitter := delay / lateSendJitterDivisor
