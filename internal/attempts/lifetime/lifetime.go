@@ -25,11 +25,9 @@ type Life struct {
 // Begin begins the life of an attempt. loop is the retry loop's context for the attempt,
 // which is derived from the caller's.
 func Begin(caller, loop context.Context) Life {
-	if c, ok := loop.(*attempts.Context); ok && c.Context.Done() == caller.Done() {
-		if left, without, ok := c.Bounded(); ok {
-			ctx, cancel := context.WithCancel(without)
-			return Life{ctx: ctx, cancel: cancel, alarm: time.AfterFunc(left, cancel)}
-		}
+	if left, without, ok := onlyTimeout(caller, loop); ok {
+		ctx, cancel := context.WithCancel(without)
+		return Life{ctx: ctx, cancel: cancel, alarm: time.AfterFunc(left, cancel)}
 	}
 	if loop.Done() == caller.Done() {
 		return Life{ctx: loop}
@@ -41,6 +39,15 @@ func Begin(caller, loop context.Context) Life {
 		}
 	})
 	return Life{ctx: ctx, cancel: cancel, stop: stop}
+}
+
+// onlyTimeout is like attempts.Context.Bounded for loop. It returns false unless that timeout is all
+// that ends loop before the caller's context.
+func onlyTimeout(caller, loop context.Context) (left time.Duration, without context.Context, ok bool) {
+	if c, ok := loop.(*attempts.Context); ok && c.Context.Done() == caller.Done() {
+		return c.Bounded()
+	}
+	return 0, nil, false
 }
 
 // BeginCancellable is like Begin, for an attempt that can also be ended through CancelFunc.
