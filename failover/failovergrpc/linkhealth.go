@@ -84,7 +84,7 @@ func (l *link) recordResult(a *attempt, err error) {
 		}
 		return
 	}
-	if !l.mayExplainTimeout(a) {
+	if a.Err() == nil || !l.mayExplainTimeout(a) {
 		return
 	}
 	dead := false
@@ -95,15 +95,20 @@ func (l *link) recordResult(a *attempt, err error) {
 		dead = l.recordCallerTimeout(a.began, clock.Now())
 	}
 	if dead {
-		l.unresponsive.Store(true)
-		l.renewTentatively()
+		l.markUnresponsive()
 	}
+}
+
+// markUnresponsive replaces a link that seems dead.
+func (l *link) markUnresponsive() {
+	l.unresponsive.Store(true)
+	l.renewTentatively()
 }
 
 // mayExplainTimeout reports whether a dead connection may be why an attempt has got no response.
 func (l *link) mayExplainTimeout(a *attempt) bool {
-	if !a.saw(seenOpened|seenSent) || a.Err() == nil {
-		return false // The attempt has not ended while it waited for a response.
+	if !a.saw(seenOpened | seenSent) {
+		return false // The attempt has not waited for a response.
 	}
 	last := l.lastResponded.Load()
 	if last > 0 {

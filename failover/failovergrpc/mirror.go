@@ -59,8 +59,10 @@ func (mirrorResolver) ResolveNow(resolver.ResolveNowOptions) {}
 func (mirrorResolver) Close()                                {}
 
 func (r mirrorResolver) Build(target resolver.Target, cc resolver.ClientConn, opts resolver.BuildOptions) (resolver.Resolver, error) {
-	r.conn.adopt(identityBehind(cc)) // the TLS handshake may need the authority
-	if opts.DisableServiceConfig {   // the client may have its own load balancer, which needs addresses
+	if r.conn.target.admits(target.String()) {
+		r.conn.adopt(identityBehind(cc)) // the TLS handshake may need the authority
+	}
+	if opts.DisableServiceConfig { // the client may have its own load balancer, which needs addresses
 		return resolver.Get(r.scheme).Build(target, cc, opts)
 	}
 	// An error would only ask for another lookup.

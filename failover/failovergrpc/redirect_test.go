@@ -125,3 +125,23 @@ func TestRedirectedCallsKeepTheirIdentity(t *testing.T) {
 		})
 	}
 }
+
+func TestConnServesOneTarget(t *testing.T) {
+	for kind, desc := range callKinds {
+		inShop(t, kind, throughConn, func(t *testing.T, s *shop) {
+			s.serve(desc, failsOnce(nil))
+			opts := append(s.connect().(*failovergrpc.Conn).DialOptions(), plaintext)
+			call := func(target string) error {
+				cc, err := grpc.NewClient(target, opts...)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer cc.Close()
+				return order(bounded(t), cc, desc)
+			}
+			s.wantRuns(call("eu:443"), codes.OK, 1)
+			s.wantRuns(call("us:443"), codes.FailedPrecondition, 1)
+			s.wantRuns(call("dns:///eu:443"), codes.OK, 2)
+		})
+	}
+}

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
@@ -90,31 +89,6 @@ func (a *attempt) mayRepeat() bool {
 		return false
 	}
 	return a.saw(seenWithResend) || a.call.MayRepeat()
-}
-
-// mayResendAfter reports whether the program allows another attempt after this one, which may have
-// been executed, has ended with code.
-func (a *attempt) mayResendAfter(code codes.Code) bool {
-	return a.mayRepeat() || a.policyCodes()[code]
-}
-
-// policyCodes returns the codes after which gRPC itself would retry the attempt, by the retryPolicy
-// of the service config, if its retries were not disabled.
-func (a *attempt) policyCodes() map[codes.Code]bool {
-	switch {
-	case a.mustNotRepeat():
-		return nil
-	case a.conn == nil, !a.saw(seenHandler): // With only an interceptor, gRPC's retries may be on.
-		return nil
-	case a.call.owner != nil && a.call.owner.ignoresRetryPolicy:
-		return nil
-	case a.saw(seenHeaders): // gRPC does not retry once the response has begun.
-		return nil
-	}
-	if policy := a.conn.GetMethodConfig(a.call.method).RetryPolicy; policy != nil {
-		return policy.RetryableStatusCodes
-	}
-	return nil
 }
 
 // levels caches which methods have an idempotency_level. It reads that from the descriptors that
