@@ -2,6 +2,7 @@ package retry
 
 import (
 	"context"
+	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 )
@@ -53,3 +54,17 @@ func Discourage(ctx context.Context) { attempts.Of(ctx).Request().Forbid() }
 // As a result, the hop next to the failure makes the retries. The price is that the budgets of its
 // callers stay unused when more calls fail than that hop can retry.
 func Discouraged(ctx context.Context) bool { return attempts.Of(ctx).Request().Discouraged() }
+
+// Deadline is like ctx.Deadline, but includes the timeout of the client whose request retryhttp is
+// serving. That timeout is lifted when the response begins, so no context reports it as a deadline.
+// Once it is lifted, and for work that is detached from the request, Deadline equals ctx.Deadline.
+//
+// The calls of this library pass the timeout on by themselves. Use Deadline to give it to another
+// client, for a call that must end before the response begins:
+//
+//	if deadline, ok := retry.Deadline(ctx); ok {
+//		var cancel context.CancelFunc
+//		ctx, cancel = context.WithDeadline(ctx, deadline)
+//		defer cancel()
+//	}
+func Deadline(ctx context.Context) (deadline time.Time, ok bool) { return attempts.Deadline(ctx) }

@@ -119,7 +119,9 @@ func TestStreamInACallOutlastsTheClientTimeout(t *testing.T) {
 	for name, run := range runners {
 		within(t, 0, func(w http.ResponseWriter, ctx context.Context) {
 			run(t, ctx, func(ctx context.Context) {
-				ctx.Deadline()
+				if until, ok := ctx.Deadline(); ok && time.Until(until) <= clientTimeout {
+					t.Errorf("%s: the context reports a deadline that it does not keep", name) // gRPC would send it.
+				}
 				w.WriteHeader(http.StatusOK)
 				if got := lifetime(ctx); got != time.Hour {
 					t.Errorf("%s: the context ends after %v", name, got)
@@ -147,7 +149,7 @@ func TestCallsSeeTheEarliestDeadline(t *testing.T) {
 				defer cancel()
 				var got time.Duration
 				run(t, ctx, func(ctx context.Context) {
-					until, _ := ctx.Deadline()
+					until, _ := retry.Deadline(ctx)
 					got = time.Until(until)
 				})
 				if got != tc.want {
