@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/status"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
@@ -56,4 +59,49 @@ func servedContext(t *testing.T, client, server time.Duration) context.Context {
 		t.Fatal(err)
 	}
 	return <-served
+}
+
+// abandon returns without an error when its context ends, as if the client had gone.
+func abandon(ctx context.Context) error {
+	<-ctx.Done()
+	return nil
+}
+
+func TestLateSuccessBecomesDeadlineExceeded(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		client := newTier(t, false, abandon).client(t, true)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := check(ctx, client); status.Code(err) != codes.DeadlineExceeded || ctx.Err() != nil {
+			t.Errorf("the call ends with %v, and its context with %v", err, ctx.Err())
+		}
+
+		ctx, cancel = context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		stream, err := client.Watch(ctx, &grpc_health_v1.HealthCheckRequest{})
+		for err == nil {
+			_, err = stream.Recv()
+		}
+		if status.Code(err) != codes.DeadlineExceeded || ctx.Err() != nil {
+			t.Errorf("the stream ends with %v, and its context with %v", err, ctx.Err())
+		}
+	})
+}
+
+// A handler may rightly succeed at the server's own deadline, for example in a long poll.
+func TestOwnDeadlineIsLeftAlone(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		limit := func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+			ctx, end := context.WithTimeout(ctx, time.Second)
+			defer end()
+			return next(ctx, req)
+		}
+		client := newTier(t, false, abandon, limit).client(t, true)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		began := time.Now()
+		if err := check(ctx, client); err != nil || time.Since(began) != time.Second {
+			t.Errorf("the call ends with %v after %v", err, time.Since(began))
+		}
+	})
 }

@@ -2,8 +2,11 @@ package retryhttp_test
 
 import (
 	"context"
+	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,4 +42,69 @@ func TestHandlerWithoutResponse(t *testing.T) {
 			})
 		})
 	}
+}
+
+// serveLate returns the response of a handler that calls respond when its client's timeout of 950 ms
+// has just expired.
+func serveLate(t *testing.T, contentType string, respond func(http.ResponseWriter)) *httptest.ResponseRecorder {
+	rec := httptest.NewRecorder()
+	virtualtime.Test(t, func(t *testing.T) {
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", nil)
+		r.Header.Set(retryhttp.Timeout, "950")
+		r.Header.Set("Content-Type", contentType)
+		rec.Header().Set("Access-Control-Allow-Origin", "*")
+		retryhttp.Handler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			time.Sleep(950 * time.Millisecond) // The context may or may not have ended yet.
+			respond(w)
+		})).ServeHTTP(hijacks{bare{rec}}, r)
+	})
+	return rec
+}
+
+func TestLateSuccessBecomesATimeout(t *testing.T) {
+	for name, respond := range map[string]func(http.ResponseWriter){
+		"a status":   func(w http.ResponseWriter) { w.WriteHeader(http.StatusCreated) },
+		"a redirect": func(w http.ResponseWriter) { w.WriteHeader(http.StatusSeeOther) },
+		"an upgrade": func(w http.ResponseWriter) { w.WriteHeader(http.StatusSwitchingProtocols) },
+		"bytes":      func(w http.ResponseWriter) { _, _ = w.Write([]byte("[]")) },
+		"a string":   func(w http.ResponseWriter) { _, _ = io.WriteString(w, "[]") },
+		"a file":     func(w http.ResponseWriter) { _, _ = w.(io.ReaderFrom).ReadFrom(strings.NewReader("[]")) },
+		"a flush":    func(w http.ResponseWriter) { _ = http.NewResponseController(w).Flush() },
+		"a hijack":   func(w http.ResponseWriter) { _, _, _ = w.(http.Hijacker).Hijack() },
+		"nothing":    func(http.ResponseWriter) {},
+	} {
+		rec := serveLate(t, "text/plain", func(w http.ResponseWriter) {
+			w.Header().Set("Content-Length", "2")
+			w.Header().Set("Cache-Control", "max-age=60")
+			respond(w)
+		})
+		if rec.Code != http.StatusGatewayTimeout || rec.Body.Len() > 0 {
+			t.Errorf("%s: status %d with the body %q", name, rec.Code, rec.Body)
+		}
+		if h := rec.Result().Header; len(h) != 1 || h.Get("Access-Control-Allow-Origin") == "" {
+			t.Errorf("%s: the headers are %v, want only that of the outer middleware", name, h)
+		}
+	}
+}
+
+// gRPC has its result in a trailer, which the handler sets after it has written its response.
+func TestLateGRPCSuccessBecomesDeadlineExceeded(t *testing.T) {
+	resp := serveLate(t, "application/grpc+proto", func(w http.ResponseWriter) {
+		h := w.Header()
+		_, _ = w.Write(make([]byte, 5))
+		h.Set(http.TrailerPrefix+"Grpc-Status", "0")
+	}).Result()
+	if resp.StatusCode != http.StatusOK || resp.Header.Get("Grpc-Status") != "4" || len(resp.Trailer) > 0 {
+		t.Errorf("status %d with the headers %v and the trailers %v", resp.StatusCode, resp.Header, resp.Trailer)
+	}
+}
+
+func TestEarlyHintsDoNotExcuseALateSuccess(t *testing.T) {
+	within(t, 0, func(w http.ResponseWriter, ctx context.Context) {
+		w.WriteHeader(http.StatusEarlyHints)
+		<-ctx.Done()
+		if _, err := io.WriteString(w, "[]"); !errors.Is(err, http.ErrHandlerTimeout) {
+			t.Errorf("the write returns %v", err)
+		}
+	}, "950")
 }

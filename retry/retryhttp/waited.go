@@ -10,11 +10,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
 )
 
-// setWaited sets the header Waited, if the client has sent a timeout and the response has not begun.
-func setWaited(ctx context.Context, deadline *attempts.ClientDeadline, h http.Header) {
-	if !deadline.Applies() {
-		return
-	}
+// setWaited sets the header Waited.
+func setWaited(ctx context.Context, h http.Header) {
 	if d := attempts.Of(ctx).Request().WaitedFor(); d > 0 {
 		h.Set(Waited, strconv.FormatInt(d.Milliseconds(), 10))
 	}
