@@ -25,11 +25,12 @@ func TestWhoseDeadline(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
-				ctx := servedContext(t, tc.client, tc.server)
-				deadline, limited := attempts.Deadline(ctx)
-				if got := attempts.Of(ctx).IsClientDeadline(deadline); !limited || got != tc.fromClient {
-					t.Errorf("has a deadline: %v; IsClientDeadline = %v, want %v", limited, got, tc.fromClient)
-				}
+				serveWithTimeouts(t, tc.client, tc.server, func(ctx context.Context) {
+					deadline, limited := attempts.Deadline(ctx)
+					if got := attempts.Of(ctx).IsClientDeadline(deadline); !limited || got != tc.fromClient {
+						t.Errorf("has a deadline: %v; IsClientDeadline = %v, want %v", limited, got, tc.fromClient)
+					}
+				})
 			})
 		})
 	}
@@ -42,16 +43,14 @@ func optionalTimeout(ctx context.Context, d time.Duration) (context.Context, con
 	return context.WithTimeout(ctx, d)
 }
 
-// servedContext returns a handler's context. The server applies its timeout before our middleware.
-func servedContext(t *testing.T, client, server time.Duration) context.Context {
-	served := make(chan context.Context, 1)
+// serveWithTimeouts calls fn in a handler. The server applies its timeout before our middleware.
+func serveWithTimeouts(t *testing.T, client, server time.Duration, fn func(context.Context)) {
 	ctx, cancel := optionalTimeout(t.Context(), client)
 	defer cancel()
 	outer, end := optionalTimeout(t.Context(), server)
 	defer end()
 	req := httptest.NewRequestWithContext(outer, http.MethodGet, "/", nil)
 	retryhttp.Set(ctx, req.Header)
-	handler := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { served <- r.Context() })
+	handler := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { fn(r.Context()) })
 	retryhttp.Handler(handler).ServeHTTP(httptest.NewRecorder(), req)
-	return <-served
 }
