@@ -59,7 +59,7 @@ func attemptWithHedge[T any](ctx context.Context, terms *attempts.Terms, g *Grou
 		} else if g.hasQuotas() { // The first attempt must not keep its slot while the hedge streams.
 			ticket = acquire.TicketOf(ctx)
 		}
-		v = attempt(ctx, terms, t, c, &attemptOptions{timeout: config.Retry.AttemptTimeout}, fn, result)
+		v = attempt(ctx, terms, t, c, &attemptOptions{timeout: config.calls.Timeout}, fn, result)
 		settleTicket(ticket, &result.Result)
 		return v, result.Result
 	})

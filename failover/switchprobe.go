@@ -71,7 +71,7 @@ func (s *switcher) reachesOnlyOthers(ctx context.Context, active string) bool {
 			s.group.logForTransport(slog.LevelError, "failover: a wrapper has panicked in a probe of the credentials", fmt.Errorf("panic of type %T", v))
 		}
 	}()
-	timeout := cmp.Or(s.group.current().Retry.AttemptTimeout, conclusiveWait)
+	timeout := cmp.Or(s.group.current().calls.Timeout, conclusiveWait)
 	probe := HealthCheck{Check: sendProbe, Timeout: max(timeout, minCredentialProbeTimeout)}
 	reaches := func(entry string) bool {
 		return ctx.Err() == nil && s.checkEntry(ctx, probe, entry) == nil

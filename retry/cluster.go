@@ -26,7 +26,7 @@ func (b *Budget) recordAttempt(ctx context.Context, c *call.Count, r *attempts.R
 	if r.Err == nil {
 		b.latency.Add(took)
 	}
-	b.report(ctx, r, coord.Attempt{Number: c.Try(), Took: took, Timeout: timeout})
+	b.report(ctx, r, coord.Attempt{Number: c.Try(), Took: took, Timeout: attempts.EffectiveTimeout(timeout)})
 }
 
 // report sends the result of an attempt of Do or Value to the cluster. ctx is the caller's context.
