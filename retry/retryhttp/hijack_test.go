@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
@@ -15,7 +16,7 @@ func TestHijackBehindAMiddleware(t *testing.T) {
 	r.Header.Set(retryhttp.Timeout, "950")
 	retryhttp.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _, _ = http.NewResponseController(w).Hijack()
-		if _, limited := r.Context().Deadline(); limited {
+		if _, limited := retry.Deadline(r.Context()); limited {
 			t.Error("the connection will be cut off")
 		}
 	})).ServeHTTP(hiding{bare{hijacks{bare{httptest.NewRecorder()}}}}, r)

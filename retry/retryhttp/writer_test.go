@@ -130,7 +130,7 @@ func TestFlushBehindAMiddleware(t *testing.T) {
 	r.Header.Set(retryhttp.Timeout, "950")
 	retryhttp.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		err := http.NewResponseController(w).Flush()
-		if _, limited := r.Context().Deadline(); err != nil || limited || !rec.Flushed {
+		if _, limited := retry.Deadline(r.Context()); err != nil || limited || !rec.Flushed {
 			t.Errorf("%v, flushed: %v; the stream will be cut off: %v", err, rec.Flushed, limited)
 		}
 	})).ServeHTTP(hiding{bare{rec}}, r)
