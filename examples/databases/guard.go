@@ -28,6 +28,8 @@ func newGuard(cluster failover.Cluster, service string) (*guard, error) {
 
 // do calls f until it succeeds or returns a permanent error. If recent attempts got no response, do
 // first closes the open connections, because they may lead to a server that has been replaced.
+//
+// A write may have been committed in spite of an error, so mark its errors with retry.Permanent.
 func (g *guard) do(ctx context.Context, f func(context.Context) error) error {
 	return g.group.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error {
 		if breaker.Renew(ctx) {

@@ -38,6 +38,9 @@ var (
 
 // find asks a database for the name of something.
 func find(ctx context.Context, id int) (string, error) { return "", ctx.Err() }
+
+// insert adds something to a database.
+func insert(ctx context.Context, item string) error { return ctx.Err() }
 `
 
 // importable are the packages that a block may use without importing them, by their names.
