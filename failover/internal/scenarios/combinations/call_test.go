@@ -43,6 +43,7 @@ type call struct {
 
 	arrivals   atomic.Int64           // all its requests that have reached a server
 	runs       atomic.Int64           // those that were not redirected
+	finished   atomic.Bool            // a server has done all of its work
 	serverName atomic.Pointer[string] // where it has run first
 }
 

@@ -32,9 +32,12 @@ func (r *replica) call(ctx context.Context, x *call) error {
 	defer stop()
 
 	var err error
-	if c := r.clientOf(x.service); c.usesCacheFor(x) {
+	switch c := r.clientOf(x.service); {
+	case c.usesCacheFor(x):
 		err = c.readCache(ctx, d.Uint64N(cacheKeys))
-	} else {
+	case c.usesSDKFor(x):
+		err = c.sendWithSDK(ctx, x, d.Uint64())
+	default:
 		err = c.send(ctx, x, d)
 	}
 	if err != nil {
@@ -124,8 +127,30 @@ func (c *client) readCache(ctx context.Context, key uint64) error {
 	return nil
 }
 
-// send makes a call through the client's entry point, and checks its error.
+func (c *client) usesSDKFor(x *call) bool {
+	return c.sdkRetries && x.kind == keyedWrite && !x.mustSucceed
+}
+
+// sendWithSDK sends the same request up to three times, each with its own timeout. The library
+// takes each try for a new call.
+func (c *client) sendWithSDK(ctx context.Context, x *call, seed uint64) error {
+	const tries, pause = 3, 20 * ms
+	for try := 1; ; try++ {
+		tryCtx, cancel := context.WithTimeout(ctx, c.deadline/tries)
+		err := c.send(tryCtx, x, newDice(seed, 0))
+		cancel()
+		if err == nil || try == tries {
+			return err
+		}
+		if !sleep(ctx, pause) {
+			return err
+		}
+	}
+}
+
+// send makes a call through the client's entry point, and checks its result.
 func (c *client) send(ctx context.Context, x *call, d dice) error {
+	earlierArrivals := x.arrivals.Load()
 	var err error
 	switch {
 	case c.usesHTTP():
@@ -135,11 +160,14 @@ func (c *client) send(ctx context.Context, x *call, d dice) error {
 	default:
 		err = c.sendFunc(ctx, x, d)
 	}
+	if err == nil && !x.finished.Load() {
+		c.w.violate("unfinished", "%v has succeeded, but its work is not done", x)
+	}
 	x.checkPrivacy(err)
 	if c.usesHTTP() && x.arrivals.Load() > x.runs.Load() {
 		return err // After a redirect, the error describes only the second request.
 	}
-	if retry.NotSent(err) && x.arrivals.Load() > 0 {
+	if retry.NotSent(err) && x.arrivals.Load() > earlierArrivals {
 		c.w.violate("notsent", "%v has reached a server, but its error denies that: %v", x, err)
 	}
 	return err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
@@ -61,7 +62,7 @@ func (w *world) startPartition(wg *sync.WaitGroup) {
 func (r *replica) change(d dice) {
 	s := pick(d, r.w.services...)
 	c := r.clientOf(s)
-	endpoint := pick(d, s.servers...).addr
+	endpoint := pick(d, s.servers...).endpointName()
 
 	possible := []func(){func() { r.replaceClient(s, d) }}
 	if g := c.group; g != nil {
@@ -73,7 +74,7 @@ func (r *replica) change(d dice) {
 		)
 	}
 	if r.cluster != nil {
-		override := func() { r.placeOverride(d, s, endpoint) }
+		override := func() { r.placeOverride(d, s, publicname.Of(s.name, endpoint)) }
 		possible = append(possible, override, override,
 			func() { r.suspend(d.instant(2 * time.Second)) },
 			func() { r.cluster.SetKeys([][]byte{secondKey, firstKey}) },

@@ -24,8 +24,9 @@ var (
 )
 
 // sample has the seeds that run without -worlds. Together they have every entry point and load,
-// single processes and clusters. A change of the draws gives them other worlds, which -v describes.
-var sample = []uint64{11, 12, 28, 30, 38, 48, 59, 65, 66, 69, 82}
+// single processes and clusters, and the situations that the rules twice, names, unfinished and
+// secret need. A change of the draws gives them other worlds, which -v describes.
+var sample = []uint64{4, 11, 12, 26, 28, 30, 38, 48, 59, 65, 66, 69, 82, 118}
 
 func TestMain(m *testing.M) {
 	log.SetOutput(io.Discard) // Groups without a Logger write their warnings there.

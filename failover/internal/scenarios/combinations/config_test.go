@@ -90,7 +90,7 @@ func (s *service) healthCheck() failover.HealthCheck {
 	}
 	return failover.HealthCheck{Check: func(_ context.Context, e failover.Endpoint) error {
 		s.w.checkNotClosed("a health check")
-		if !s.w.servers[e.Name].healthy() {
+		if !s.w.serverOf(e).healthy() {
 			return errUnavailable
 		}
 		return nil
@@ -128,7 +128,7 @@ func (c *client) addHooks() {
 	w := c.w
 	onEvent := func(hook string, event any) {
 		w.checkNotClosed(hook)
-		w.checkJSON(event)
+		w.checkViews(event)
 		if g := c.groupForHooks.Load(); g != nil {
 			g.Explain()
 		}
@@ -150,17 +150,17 @@ func (c *client) addHooks() {
 			w.openAttempts.Add(-1)
 			w.checkText(err)
 		},
-		Queued:  func(_ context.Context, _ string, wait inspect.QueueWait) { w.checkText(wait) },
-		Decided: func(_ context.Context, decision retry.Decision) { w.checkText(decision) },
+		Queued:  func(_ context.Context, _ string, wait inspect.QueueWait) { w.checkViews(wait) },
+		Decided: func(_ context.Context, decision retry.Decision) { w.checkViews(decision) },
 	}
 	c.config.Hooks = failover.Hooks{
-		DivertedFor: func(_ context.Context, why *failover.DivertedError) { w.checkText(why) },
+		DivertedFor: func(_ context.Context, why *failover.DivertedError) { w.checkViews(why) },
 		Failed:      func(_ context.Context, _ string, err error) { w.checkText(err) },
 		Incident:    func(i failover.Incident) { onEvent("Hooks.Incident", i) },
 		Switched:    func(a failover.Active) { onEvent("Hooks.Switched", a) },
 	}
 	c.config.Breaker.Hooks = breaker.Hooks{
 		StateChange: func(_, _ string, _, to breaker.State) { onEvent("Hooks.StateChange", to) },
-		Refused:     func(_ context.Context, err *breaker.OpenError) { w.checkText(err) },
+		Refused:     func(_ context.Context, err *breaker.OpenError) { w.checkViews(err) },
 	}
 }

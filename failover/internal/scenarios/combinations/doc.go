@@ -9,8 +9,9 @@
 // Each subtest is named after its seed. A seed determines the draws but not the order of goroutines,
 // so a failure may need several runs to return. A failure begins with the rule that was broken:
 //
-//	twice        A call that must not be repeated has reached a server twice.
-//	names        A request with an Idempotency-Key has reached two server names.
+//	twice        A call that must not be repeated has reached a server twice, through any wrapper.
+//	names        An Idempotency-Key has reached two server names, in one call or in an SDK's retries.
+//	unfinished   A call has succeeded, but no handler has finished its work.
 //	notsent      An error denies that a request was sent, but a server has received it.
 //	foreign      The error of a call contains the text of another call.
 //	request      A server has received a wrong or incomplete body or message without an error.
@@ -26,6 +27,7 @@
 //	leak         A goroutine, timer, connection, request body or group is left after Close.
 //	hooks        A hook or a span has been started but not ended.
 //	output       An error, a log line, a status or the metrics are garbled or cannot be read.
+//	secret       An error, a log line, a view or the telemetry shows the secret in an endpoint's URL.
 //
 // A deadlock ends the whole run with a panic, which names the seed and shows all goroutines.
 //

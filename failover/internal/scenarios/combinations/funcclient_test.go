@@ -81,7 +81,7 @@ func (c *client) sendFunc(ctx context.Context, x *call, d dice) (err error) {
 
 func (c *client) doWithGroup(ctx context.Context, attempt attemptFunc) (uint64, error) {
 	return failover.Value(ctx, c.group.Route(routeOf(ctx)), func(ctx context.Context, e failover.Endpoint) (uint64, error) {
-		return attempt(ctx, c.w.servers[e.Name])
+		return attempt(ctx, c.w.serverOf(e))
 	})
 }
 

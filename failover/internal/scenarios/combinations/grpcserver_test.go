@@ -96,6 +96,9 @@ func (h healthServer) Check(context.Context, *healthpb.HealthCheckRequest) (*hea
 
 func (s *server) serveUnary(ctx context.Context, request any) (any, error) {
 	a, err := s.serveFirstMessage(ctx, request.(*wrapperspb.BytesValue).Value)
+	if s.stopsSilently(ctx) {
+		return wrapperspb.Bytes(a.response()), nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -103,6 +106,14 @@ func (s *server) serveUnary(ctx context.Context, request any) (any, error) {
 }
 
 func (s *server) serveStream(_ any, stream grpc.ServerStream) error {
+	err := s.serveMessages(stream)
+	if s.stopsSilently(stream.Context()) {
+		return nil
+	}
+	return err
+}
+
+func (s *server) serveMessages(stream grpc.ServerStream) error {
 	var a arrival
 	for n := 0; ; n++ {
 		var message wrapperspb.BytesValue

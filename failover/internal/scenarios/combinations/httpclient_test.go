@@ -16,6 +16,7 @@ import (
 const (
 	callHeader = "Call" // the id of the call, in requests and responses
 	sizeHeader = "Size" // the length of the response's whole body
+	pageHeader = "Page" // marks an error page, unlike the 504 by which the middleware replaces a success
 )
 
 var errLeft = errors.New("the caller has stopped reading")
@@ -32,11 +33,15 @@ func (c *client) sendHTTP(ctx context.Context, x *call, d dice) error {
 	if resp.StatusCode == http.StatusTemporaryRedirect {
 		return errUnavailable // The client cannot follow it without a GetBody.
 	}
-	if resp.StatusCode == http.StatusGatewayTimeout && resp.Header.Get(sizeHeader) == "" {
+	if resp.StatusCode == http.StatusGatewayTimeout && resp.Header.Get(pageHeader) == "" {
 		return errUnavailable // The middleware has responded.
 	}
 	if got := resp.Header.Get(callHeader); got != fmt.Sprint(x.id) {
 		c.w.violate("response", "%v has received the response to call %q, with status %d", x, got, resp.StatusCode)
+	}
+
+	if resp.StatusCode == http.StatusOK && resp.Header.Get(sizeHeader) == "" {
+		return nil // The handler has stopped silently, which the caller cannot tell from a success.
 	}
 
 	size, _ := strconv.Atoi(resp.Header.Get(sizeHeader))

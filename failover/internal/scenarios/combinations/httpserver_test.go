@@ -7,6 +7,7 @@ import (
 	"log"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
@@ -38,8 +39,10 @@ func (s *server) listenHTTP(h http.Handler) (stop func()) {
 	return func() { srv.Close() }
 }
 
+func isHealthCheck(r *http.Request) bool { return strings.HasSuffix(r.URL.Path, healthPath) }
+
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.URL.Path == healthPath {
+	if isHealthCheck(r) {
 		if !s.healthy() {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
@@ -68,12 +71,14 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if redirects {
-		http.Redirect(w, r, "http://"+r.Host+r.URL.Path+"?"+redirectedQuery, http.StatusTemporaryRedirect)
+		http.Redirect(w, r, "http://"+r.Host+"/x?"+redirectedQuery, http.StatusTemporaryRedirect)
 		return
 	}
 
 	code := s.handle(r.Context(), w.Header(), a)
 	switch {
+	case s.stopsSilently(r.Context()):
+		w.WriteHeader(http.StatusOK) // A framework does this when its handler has written nothing.
 	case x.kind == duplex:
 		respondWithTrailer(r.Context(), w, a, code)
 	case code == http.StatusOK:
@@ -152,6 +157,7 @@ func respondWithErrorPage(ctx context.Context, w http.ResponseWriter, a arrival,
 		size = pick(a.dice, 5000, 5000, 64<<10, 64<<10+1, 300<<10)
 	}
 	w.Header().Set(sizeHeader, strconv.Itoa(size))
+	w.Header().Set(pageHeader, "error")
 	writeResponse(ctx, w, a, code, a.errorPage(size))
 }
 

@@ -3,6 +3,7 @@ package combinations
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"sync"
@@ -41,10 +42,8 @@ func (r *replica) inspect(d dice) {
 
 func (c *client) inspect() {
 	for _, g := range c.groups() {
-		explanation := g.Explain()
-		c.w.checkText(explanation.String(), explanation.LogValue())
-		c.w.checkJSON(g.Status())
-		g.Active()
+		active, _ := g.Active()
+		c.w.checkViews(g.Explain(), g.Status(), active)
 	}
 	for _, q := range c.quotas {
 		c.w.checkText(q.Explain())
@@ -54,12 +53,12 @@ func (c *client) inspect() {
 // inspectCluster also works with a nil cluster.
 func (r *replica) inspectCluster(d dice) {
 	c := r.cluster
-	r.w.checkJSON(diagnostics.Of(c).Health(), c.Members(), c.Services(), diagnostics.Of(c).Endpoints(), diagnostics.Of(c).Budgets(), diagnostics.Of(c).Queues(), diagnostics.Of(c).Active())
-	r.w.checkJSON(diagnostics.Of(c).Verdicts(), diagnostics.Of(c).Decisions(20), c.Incidents(), diagnostics.Of(c).OngoingIncidents(), c.Overrides())
+	r.w.checkViews(diagnostics.Of(c).Health(), c.Members(), c.Services(), diagnostics.Of(c).Endpoints(), diagnostics.Of(c).Budgets(), diagnostics.Of(c).Queues(), diagnostics.Of(c).Active())
+	r.w.checkViews(diagnostics.Of(c).Verdicts(), diagnostics.Of(c).Decisions(20), c.Incidents(), diagnostics.Of(c).OngoingIncidents(), c.Overrides())
 	if d.chance(.2) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		r.w.checkJSON(diagnostics.Of(c).Probe(ctx))
+		r.w.checkViews(diagnostics.Of(c).Probe(ctx))
 	}
 }
 
@@ -73,13 +72,16 @@ func (r *replica) inspectConsole(d dice) {
 	if out.Code != http.StatusOK || !json.Valid(out.Body.Bytes()) {
 		r.w.violate("output", "the console's %s has status %d: %.200s", path, out.Code, out.Body)
 	}
+	r.w.checkNoSecret(out.Body.String())
 }
 
 func (r *replica) inspectMetrics() {
 	if r.metrics == nil {
 		return
 	}
-	if err := r.metrics.Collect(context.Background(), new(metricdata.ResourceMetrics)); err != nil {
+	var metrics metricdata.ResourceMetrics
+	if err := r.metrics.Collect(context.Background(), &metrics); err != nil {
 		r.w.violate("output", "the metrics cannot be collected: %v", err)
 	}
+	r.w.checkNoSecret(fmt.Sprint(metrics.ScopeMetrics))
 }

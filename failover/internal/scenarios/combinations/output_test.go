@@ -4,15 +4,26 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"strings"
 )
 
 // garbled has what packages fmt and slog print for a wrong verb, an invalid number or a panic.
 var garbled = []string{"%!", "NaN", "Inf ", "PANIC", "!ERROR", "!BADKEY"}
 
+// secret is the API key in the URLs of some endpoints.
+const secret = "Hn4wQ7rKd2Xy9mB"
+
+func (r *results) checkNoSecret(text string) {
+	if i := strings.Index(text, secret); i >= 0 {
+		r.violate("secret", "%.400s", text[max(i-200, 0):])
+	}
+}
+
 // checkText formats values as a program would.
 func (r *results) checkText(values ...any) {
 	text := fmt.Sprint(values...)
+	r.checkNoSecret(text)
 	for _, word := range garbled {
 		if i := strings.Index(text, word); i >= 0 {
 			r.violate("output", "%.400s", text[max(i-200, 0):])
@@ -20,9 +31,10 @@ func (r *results) checkText(values ...any) {
 	}
 }
 
-// checkJSON encodes values as a program would.
-func (r *results) checkJSON(values ...any) {
+// checkViews prints, logs and encodes values as a program would.
+func (r *results) checkViews(values ...any) {
 	for _, v := range values {
+		r.checkText(fmt.Sprintf("%+v", v), slog.AnyValue(v).Resolve())
 		encoded, err := json.Marshal(v)
 		if err != nil {
 			r.violate("output", "%T: %v", v, err)

@@ -36,9 +36,9 @@ func (c *client) addQuotas(d dice) {
 			if c.quota == primarySlots && srv.index == 0 {
 				limit.Per = 0
 			}
-			byEndpoint[srv.addr] = c.openQuota(d, srv.addr, limit)
+			byEndpoint[srv.url()] = c.openQuota(d, srv.addr, limit)
 		}
-		c.config.QuotasOf = func(e failover.Endpoint) []*quota.Limiter { return byEndpoint[e.Name] }
+		c.config.QuotasOf = func(e failover.Endpoint) []*quota.Limiter { return byEndpoint[e.URL] }
 	}
 }
 

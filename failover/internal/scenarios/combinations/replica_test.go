@@ -75,17 +75,21 @@ func (w *world) clients(yield func(*client) bool) {
 func (r *replica) startTelemetry() {
 	r.metrics = sdkmetric.NewManualReader()
 	meters := sdkmetric.NewMeterProvider(sdkmetric.WithReader(r.metrics))
-	tracers := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spanCounter{&r.w.openSpans}))
+	tracers := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spanChecker{r.w.results}))
 	r.telemetry = must(otel.New(otel.WithPods(), otel.WithMeterProvider(meters), otel.WithTracerProvider(tracers)))
 }
 
-// spanCounter counts the spans that have not ended.
-type spanCounter struct{ open *atomic.Int64 }
+// spanChecker counts the spans that have not ended, and reads those that have.
+type spanChecker struct{ *results }
 
-func (c spanCounter) OnStart(context.Context, sdktrace.ReadWriteSpan) { c.open.Add(1) }
-func (c spanCounter) OnEnd(sdktrace.ReadOnlySpan)                     { c.open.Add(-1) }
-func (spanCounter) Shutdown(context.Context) error                    { return nil }
-func (spanCounter) ForceFlush(context.Context) error                  { return nil }
+func (c spanChecker) OnStart(context.Context, sdktrace.ReadWriteSpan) { c.openSpans.Add(1) }
+func (spanChecker) Shutdown(context.Context) error                    { return nil }
+func (spanChecker) ForceFlush(context.Context) error                  { return nil }
+
+func (c spanChecker) OnEnd(s sdktrace.ReadOnlySpan) {
+	c.openSpans.Add(-1)
+	c.checkNoSecret(fmt.Sprint(s.Name(), s.Status(), s.Attributes(), s.Events()))
+}
 
 func (r *replica) join(index int, d dice) {
 	w := r.w
@@ -115,9 +119,9 @@ func (r *replica) gossipHooks() gossip.Hooks {
 	var joined atomic.Pointer[gossip.Cluster]
 	return gossip.Hooks{
 		Joined:         joined.Store,
-		ModeChange:     func(_, _ gossip.Mode, _ string) { r.w.checkJSON(diagnostics.Of(joined.Load()).Health()) },
+		ModeChange:     func(_, _ gossip.Mode, _ string) { r.w.checkViews(diagnostics.Of(joined.Load()).Health()) },
 		MembersChanged: func(int) { joined.Load().Members() },
-		Incident:       func(i gossip.Incident) { r.w.checkJSON(i, joined.Load().Services()) },
+		Incident:       func(i gossip.Incident) { r.w.checkViews(i, joined.Load().Services()) },
 	}
 }
 

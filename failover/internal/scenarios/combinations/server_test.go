@@ -69,6 +69,18 @@ func (s *server) work(ctx context.Context, a arrival) error {
 	if !sleep(ctx, a.latency) {
 		return ctx.Err()
 	}
+	if err := s.callNext(ctx, a); err != nil {
+		return err
+	}
+	a.finished.Store(true)
+	return nil
+}
+
+// stopsSilently reports whether the handler returns as after a success, because it takes the end of
+// its context to mean that the client has gone.
+func (s *server) stopsSilently(ctx context.Context) bool { return s.silent && ctx.Err() != nil }
+
+func (s *server) callNext(ctx context.Context, a arrival) error {
 	if s.next == nil {
 		return nil
 	}

@@ -1,7 +1,9 @@
 package combinations
 
 import (
+	"cmp"
 	"fmt"
+	"net/url"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
@@ -62,6 +64,8 @@ type features struct {
 	proxied    bool // an HTTP proxy is in front of each gRPC server
 	maxStreams int
 	latency    time.Duration
+	silent     bool // a handler whose context has ended returns without an error
+	secretURLs bool // the endpoints have no Name, and a secret in their URL
 
 	// The calls.
 	deadline                     time.Duration
@@ -78,6 +82,7 @@ type features struct {
 	base             baseKind
 	maxConns         int
 	resume, peeks    bool // peeks means that RetryResponse reads from error pages
+	sdkRetries       bool // an SDK above the transport repeats keyed writes
 	stall, drainTime time.Duration
 	drainBytes       int64
 }
@@ -119,7 +124,7 @@ func drawFeatures(d dice) features {
 		quota:      maybe(d, .35, rateQuota, concurrencyQuota, concurrencyQuota, learnedQuota, endpointRates, primarySlots),
 		tuned:      pick(d, 0, 0, .1, .3),
 
-		base:       maybe(d, .6, wrappedBase, signingBase, opaqueBase, tracedBase, stackedBase),
+		base:       maybe(d, .6, wrappedBase, signingBase, opaqueBase, tracedBase, stackedBase, followingBase),
 		maxConns:   maybe(d, .1, 2, 8),
 		resume:     d.chance(.5),
 		peeks:      d.chance(.3),
@@ -155,6 +160,7 @@ func (w *world) drawService(position int) *service {
 	case quiet:
 		s.deadline = 10 * time.Second
 	}
+	s.drawHabits(newDice(w.seed+5, uint64(position)))
 
 	common := maybe(d, .5, s.drawPhases(d))
 	for i := range s.pods {
@@ -167,6 +173,19 @@ func (w *world) drawService(position int) *service {
 		w.servers[addr] = srv
 	}
 	return s
+}
+
+// drawHabits draws the features that depend on the entry point and the middleware.
+func (s *service) drawHabits(d dice) {
+	if s.middleware != noMiddleware { // Without it, gRPC's own deadline races with the client's.
+		s.silent = d.chance(.6)
+	}
+	if s.usesHTTP() {
+		s.sdkRetries = d.chance(.6)
+	}
+	if !s.usesGRPC() { // A gRPC target has no place for a secret.
+		s.secretURLs = d.chance(.4)
+	}
 }
 
 // drawEndpoints returns each endpoint with the probability p, and at least one.
@@ -182,9 +201,9 @@ func (s *service) drawEndpoints(d dice, p float64) []failover.Endpoint {
 }
 
 func (s *server) endpoint() failover.Endpoint {
-	e := failover.Endpoint{Name: s.addr, URL: "http://" + s.addr, Internal: s.internal}
-	if s.usesGRPC() {
-		e.URL = "passthrough:///" + s.addr
+	e := failover.Endpoint{URL: s.url(), Internal: s.internal}
+	if !s.secretURLs {
+		e.Name = s.addr
 	}
 	if s.names > 0 {
 		e.Host = fmt.Sprintf("%s.provider%d.test", s.name, s.index%s.names)
@@ -199,6 +218,21 @@ func (s *server) endpoint() failover.Endpoint {
 	}
 	return e
 }
+
+func (s *server) url() string {
+	if s.usesGRPC() {
+		return "passthrough:///" + s.addr
+	}
+	if s.secretURLs {
+		return "http://" + s.addr + "/v3/" + secret
+	}
+	return "http://" + s.addr
+}
+
+// endpointName returns the name by which the program knows the server.
+func (s *server) endpointName() string { return cmp.Or(s.endpoint().Name, s.url()) }
+
+func (w *world) serverOf(e failover.Endpoint) *server { return w.servers[must(url.Parse(e.URL)).Host] }
 
 func zoneOf(index int) string { return fmt.Sprint("z", index%2) }
 

@@ -22,6 +22,8 @@ const (
 	opaqueBase  baseKind = "opaque"  // a function, so that the library cannot see the transport
 	tracedBase  baseKind = "traced"  // the wrapper of package otel, if the world has telemetry
 	stackedBase baseKind = "stacked" // a second transport of the library
+
+	followingBase baseKind = "following" // a wrapper that makes a further request after a failure
 )
 
 type roundTripper func(*http.Request) (*http.Response, error)
@@ -92,6 +94,8 @@ func (c *client) newBase() http.RoundTripper {
 		return failoverhttp.Wrap(t, w.annotateErrors)
 	case signingBase:
 		return failoverhttp.Wrap(t, w.readBodies)
+	case followingBase:
+		return failoverhttp.Wrap(t, followFailures)
 	case opaqueBase:
 		return roundTripper(t.RoundTrip)
 	case tracedBase:
@@ -107,10 +111,23 @@ func (c *client) newBase() http.RoundTripper {
 func (w *world) annotateErrors(next http.RoundTripper) http.RoundTripper {
 	return roundTripper(func(r *http.Request) (*http.Response, error) {
 		resp, err := next.RoundTrip(r)
-		if err != nil && r.URL.Path != healthPath {
+		if err != nil && !isHealthCheck(r) {
 			err = w.findCall(r.Header.Get(callHeader)).fail(err)
 		}
 		return resp, err
+	})
+}
+
+// followFailures looks up each server error at a host that refuses connections. It thus returns the
+// error of a request that was never sent, for one that may have run.
+func followFailures(next http.RoundTripper) http.RoundTripper {
+	return roundTripper(func(r *http.Request) (*http.Response, error) {
+		resp, err := next.RoundTrip(r)
+		if err != nil || resp.StatusCode < http.StatusInternalServerError {
+			return resp, err
+		}
+		resp.Body.Close()
+		return next.RoundTrip(must(http.NewRequestWithContext(r.Context(), http.MethodGet, "http://"+refusingAddr, nil)))
 	})
 }
 

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
@@ -167,9 +169,15 @@ func (w *world) calm() bool { return w.elapsed() >= w.length }
 // They are the last ones.
 func (w *world) servingReplicas() int { return (len(w.replicas) + 1) / 2 }
 
+// refusingAddr belongs to no service, and always refuses connections.
+const refusingAddr = "127.2.0.1:80"
+
 // dial is the only way in which the clients of a world connect.
 func (w *world) dial(ctx context.Context, addr string) (net.Conn, error) {
 	w.checkNotClosed("a dial")
+	if addr == refusingAddr {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
+	}
 	srv, ok := w.servers[addr]
 	if !ok {
 		return nil, &net.DNSError{Err: "no such host", Name: addr, IsNotFound: true}
