@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/status"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/attempts/lifetime"
@@ -16,7 +17,7 @@ import (
 // A client with a grpc.ClientConn of its own may take a DEADLINE_EXCEEDED before its caller's deadline
 // for the end of its own attempt, and send the call again, as etcd's does. So the AttemptTimeout of a
 // write of such a client holds only until the request is sent. After that it would allow the group no
-// retry anyway. A call without a deadline keeps the timeout, because nothing else would end it.
+// retry anyway. The call then waits as long as its caller allows, as it does with a plain client.
 
 // isClientWrite reports whether the call is not repeatable, and comes from such a client.
 func (u *unaryCall) isClientWrite() bool { return u.client != nil && !u.MayRepeat() }
@@ -26,9 +27,6 @@ func (u *unaryCall) isClientWrite() bool { return u.client != nil && !u.MayRepea
 func (u *unaryCall) liftTimeout(loop context.Context) (_ context.Context, cancel context.CancelCauseFunc) {
 	if timeout, _ := attempts.Of(loop).EnclosingAttempt(); timeout == 0 && u.clock == nil {
 		return loop, nil // This check spares most calls the others.
-	}
-	if _, limited := attempts.Deadline(u.ctx); !limited && u.pending == nil { // A pending config may set a deadline.
-		return loop, nil
 	}
 	if !u.isClientWrite() {
 		return loop, nil
@@ -68,9 +66,6 @@ func (a *attempt) Deadline() (time.Time, bool) {
 
 // outlastsTimeout reports whether an attempt in flight goes on after its timeout.
 func (a *attempt) outlastsTimeout() bool {
-	if _, limited := attempts.Deadline(a.call.ctx); !limited {
-		return false
-	}
 	return a.saw(seenOpened|seenAuthorized) && !a.retriesTimeout()
 }
 
@@ -126,18 +121,20 @@ func (a *attempt) reportTimeout() {
 	a.group.Report(a.endpoint, attempts.Mark{Resumable: true}.On(e))
 }
 
-// withholdTimeout waits for the deadline of a write whose last attempt was sent and yet was ended by
-// its timeout. That happens if the request leaves at that very moment, or unnoticed by outlastsTimeout.
-func (u *unaryCall) withholdTimeout(a *attempt, err error) {
+// withholdTimeout keeps DEADLINE_EXCEEDED from a client whose write was sent and yet was ended by its
+// timeout. That happens if the request leaves at that very moment, or unnoticed by outlastsTimeout. It
+// waits for the call's deadline. A call without one would never end, so its code becomes UNKNOWN.
+func (u *unaryCall) withholdTimeout(a *attempt, err error) error {
 	if a == nil || !errors.Is(err, attempts.ErrTimeout) {
-		return
+		return err
 	}
 	if !u.isClientWrite() || a.unsent() || a.retriesTimeout() {
-		return
+		return err
 	}
 	deadline, limited := attempts.Deadline(u.ctx)
 	if !limited {
-		return
+		unknown := status.New(codes.Unknown, "failovergrpc: the attempt has timed out, and the call may have run")
+		return &StatusError{Method: u.method, Endpoint: a.endpoint, status: unknown, err: statusTextError{unknown, err}}
 	}
 	select {
 	case <-u.ctx.Done():
@@ -145,4 +142,5 @@ func (u *unaryCall) withholdTimeout(a *attempt, err error) {
 	case <-time.After(time.Until(deadline)):
 		hasEnded(u.ctx) // The client must find its context ended too.
 	}
+	return err
 }

@@ -74,12 +74,13 @@ func TestSentWriteOutlastsTheAttemptTimeout(t *testing.T) {
 		s.wantRuns(orderLikeEtcd(retry.WithAttemptTimeout(bounded(t), 2*time.Second), s.connect()), codes.OK, 1)
 	})
 	inClientShops(t, "the deadline of a service config", func(t *testing.T, s *shop) {
-		if s.entrance == throughInterceptors {
-			return // Without a stats handler, the first call learns the config only when it ends.
-		}
 		s.serve(nil, slowOnce(3*time.Second, nil))
 		conn := s.connect(grpc.WithDefaultServiceConfig(`{"methodConfig": [{"name": [{}], "timeout": "10s"}]}`))
 		s.wantRuns(orderLikeEtcd(t.Context(), conn), codes.OK, 1)
+	})
+	inClientShops(t, "without a deadline", func(t *testing.T, s *shop) {
+		s.serve(nil, slowOnce(time.Hour, nil))
+		s.wantRuns(orderLikeEtcd(context.WithoutCancel(t.Context()), s.connect()), codes.OK, 1)
 	})
 	inClientShops(t, "a cancellation", func(t *testing.T, s *shop) {
 		s.serve(nil, slowOnce(time.Hour, nil))
@@ -87,15 +88,19 @@ func TestSentWriteOutlastsTheAttemptTimeout(t *testing.T) {
 		time.AfterFunc(3*time.Second, cancel)
 		s.wantRuns(orderLikeEtcd(ctx, s.connect()), codes.Canceled, 1)
 	})
+	late := grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, args, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+		<-ctx.Done()
+		sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		time.AfterFunc(time.Millisecond, cancel)
+		return next(sending, method, args, reply, cc, opts...)
+	})
 	inClientShops(t, "sent at the timeout", func(t *testing.T, s *shop) {
 		s.serve(nil, slowOnce(time.Hour, nil))
-		late := grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, args, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-			<-ctx.Done()
-			sending, cancel := context.WithCancel(context.WithoutCancel(ctx))
-			time.AfterFunc(time.Millisecond, cancel)
-			return next(sending, method, args, reply, cc, opts...)
-		})
 		s.wantRuns(orderLikeEtcd(bounded(t), s.connect(late)), codes.DeadlineExceeded, 1)
+	})
+	inClientShops(t, "sent at the timeout, without a deadline", func(t *testing.T, s *shop) {
+		s.serve(nil, slowOnce(time.Hour, nil))
+		s.wantRuns(orderLikeEtcd(t.Context(), s.connect(late)), codes.Unknown, 1)
 	})
 }
 
@@ -111,10 +116,6 @@ func TestAttemptTimeoutStillHolds(t *testing.T) {
 			return ctx
 		})...)
 		s.wantRuns(order(bounded(t), conn, nil), codes.OK, 1)
-	})
-	inClientShops(t, "without a deadline", func(t *testing.T, s *shop) {
-		s.serve(nil, slowOnce(time.Hour, nil))
-		s.wantRuns(order(t.Context(), s.connect(), nil), codes.DeadlineExceeded, 1)
 	})
 	inClientShops(t, "for a marked call", func(t *testing.T, s *shop) {
 		s.serve(nil, slowOnce(time.Hour, nil))
