@@ -12,7 +12,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
-var credentialHeaders = []string{"Authorization", "Cookie", "X-Api-Key", "Api-Key", "X-Goog-Api-Key", "x-auth-token", "Ocp-Apim-Subscription-Key"}
+var credentialHeaders = []string{
+	"Authorization", "Cookie", "X-Api-Key", "Api-Key", "X-Goog-Api-Key", "x-auth-token", "Ocp-Apim-Subscription-Key",
+	"X-Auth", "X-Token", "X-Vault-Token", "X-Postmark-Server-Token", "X-Functions-Key", "AccessKey",
+}
 
 func requestWithCredentials(t *testing.T, host string) *http.Request {
 	req := request(t, http.MethodGet, "https://"+host+"/models?access_token=secret&page_token=2", "")
@@ -32,6 +35,9 @@ func TestCredentialsStayInTheirDomain(t *testing.T) {
 		{"API.one.com.", "api.one.com", "api.other.com", false},
 		{"one.co.uk", "one.co.uk:8443", "other.co.uk", false},
 		{"one.herokuapp.com", "one.herokuapp.com", "other.herokuapp.com", false},
+		{"s3.amazonaws.com", "s3.amazonaws.com", "api.other.com", false},
+		{"api.one.com", "api.one.com", "s3.amazonaws.com", false},
+		{"api.one.com", "api.one.com", "search", true},
 		{"eu.one.co.uk", "eu.one.co.uk", "us.one.co.uk", true},
 		{"svc", "api.one.com", "api.other.com", true},
 		{"placeholder.example", "api.one.com", "api.other.com", true},
@@ -77,6 +83,46 @@ func TestCredentialsStayInTheirDomain(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestOtherDomainGetsWhatTheRequestNeeds(t *testing.T) {
+	const needed = "key=color&page_token=2&from_token=eur&sort_key=name"
+	neededHeaders := []string{"Idempotency-Key", "X-Page-Token", "X-Amzn-Client-Token", "X-Partition-Key", "Lock-Token", "Proxy-Authorization"}
+	virtualtime.Test(t, func(t *testing.T) {
+		var got *http.Request
+		rt := transportTo(t, stub(func(r *http.Request) (*http.Response, error) {
+			if r.URL.Host == "one.example" {
+				return nil, grouptest.ErrClosedPort
+			}
+			got = r
+			return respond(200), nil
+		}), failover.Config{Logger: slog.New(slog.DiscardHandler)}, providerOne, providerOther)
+		req := request(t, http.MethodGet, "http://one.example/?key=AIzaSecret&token=secret&sig=secret&accessToken=secret&"+needed, "")
+		for _, name := range neededHeaders {
+			req.Header.Set(name, "1")
+		}
+		read2(rt.RoundTrip(req))(t)
+		if got.URL.RawQuery != needed {
+			t.Errorf("the standby has got the query %q, want %q", got.URL.RawQuery, needed)
+		}
+		for _, name := range neededHeaders {
+			if got.Header.Get(name) == "" {
+				t.Errorf("the standby has not got %s", name)
+			}
+		}
+	})
+}
+
+func TestWithheldLoginIsReported(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		var logged strings.Builder
+		healthy := stub(func(*http.Request) (*http.Response, error) { return respond(200), nil })
+		rt := transportTo(t, healthy, failover.Config{Logger: slog.New(slog.NewTextHandler(&logged, nil))}, providerOne, providerOther)
+		read2(rt.RoundTrip(request(t, http.MethodGet, "http://user:secret@one.example/", "")))(t)
+		if !strings.Contains(logged.String(), "use the name of the service") {
+			t.Errorf("want a warning with the remedy, got %s", &logged)
+		}
+	})
 }
 
 func TestCredentialsOfAFormerEndpointStayInItsDomain(t *testing.T) {
