@@ -2,6 +2,7 @@ package failoverhttp_test
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
@@ -123,5 +125,45 @@ func TestRefusalOfAWrappersRequestRepeatsNoWrite(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+// The server runs a POST, and the wrapper's own request is then rejected by a breaker.
+func TestRejectionOfAWrappersRequestRepeatsNoWrite(t *testing.T) {
+	for name, key := range map[string][]string{"unmarked": nil, "keyed": {"order-1"}} {
+		t.Run(name, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
+				var atPrimary, atStandby atomic.Int32
+				base := pipeServer(t, func(_ int, _ http.ResponseWriter, r *http.Request) {
+					_, _ = io.Copy(io.Discard, r.Body)
+					if r.Host == "one.example" {
+						atPrimary.Add(1)
+					} else {
+						atStandby.Add(1)
+					}
+				})
+				rt := transportTo(t, failoverhttp.Wrap(base, func(next http.RoundTripper) http.RoundTripper {
+					return stub(func(r *http.Request) (*http.Response, error) {
+						if resp, err := next.RoundTrip(r); err == nil {
+							_ = resp.Body.Close()
+						}
+						return nil, fmt.Errorf("no receipt: %w", &breaker.OpenError{Service: "receipts"})
+					})
+				}), failover.Config{}, providerOne, providerOther)
+				defer rt.CloseIdleConnections()
+				req := request(t, http.MethodPost, "http://svc/", "amount=5")
+				req.Header["Idempotency-Key"] = key
+				resp, err := rt.RoundTrip(req)
+				if err == nil {
+					_ = resp.Body.Close()
+				}
+				if err == nil || retry.NotSent(err) {
+					t.Errorf("got %v, want the error of a request that was sent", err)
+				}
+				if atStandby.Load() > 0 || key == nil && atPrimary.Load() != 1 {
+					t.Errorf("the write has run %d times at the primary, and %d at the standby", atPrimary.Load(), atStandby.Load())
+				}
+			})
+		})
 	}
 }
