@@ -51,6 +51,12 @@ func (c *Count) Earns() bool {
 // Succeeded records a successful attempt, which may earn tokens. b may be nil.
 func (c *Count) Succeeded(b *budget.Budget) {
 	c.Sent++
+	c.Responded(b)
+}
+
+// Responded credits a proper response, such as "not found", like a success. Otherwise a service with
+// mostly such responses could not pay for its retries. b may be nil.
+func (c *Count) Responded(b *budget.Budget) {
 	if b != nil {
 		b.Success(c.afterTimeout && !c.afterStall)
 	}
