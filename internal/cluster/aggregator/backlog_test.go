@@ -130,8 +130,12 @@ func TestRetriesAreBannedOnlyAtAStrainedEndpoint(t *testing.T) {
 	for latency, want := range map[time.Duration]inspect.RetryMode{healthy: inspect.RetryAll, 3 * healthy: inspect.RetryNone} {
 		b := newBench(t, 4)
 		b.ticks(40, well)
-		for i := range 40 {
-			b.tick(load{ok: 50, fast: 30 + 40*(i%2), latency: latency})
+		for range 40 {
+			rejected := 70
+			if b.d.Mode == inspect.RetryNone {
+				rejected = 30
+			}
+			b.tick(load{ok: 50, fast: rejected, latency: latency})
 		}
 		if b.d.Mode != want {
 			t.Errorf("at a latency of %v the retry mode is %v, want %v", latency, b.d.Mode, want)

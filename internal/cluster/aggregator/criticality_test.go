@@ -85,8 +85,11 @@ func TestLoadSheddingBansRetries(t *testing.T) {
 			b := newBench(t, 4)
 			b.ticks(40, well)
 			for range 40 {
-				b.tick(c.some)
-				b.tick(c.more)
+				if b.d.Mode == inspect.RetryNone {
+					b.tick(c.some)
+				} else {
+					b.tick(c.more)
+				}
 			}
 			if b.d.Mode != c.want || b.d.Phi != model.AdmitAll {
 				t.Errorf("%v: retries %v, phi %v; want %v", b.d.State, b.d.Mode, b.d.Phi, c.want)

@@ -31,8 +31,8 @@
 // # Load shedding at the endpoint
 //
 // An endpoint with a short queue rejects excess calls instead of slowing down, so its successes do
-// not rise with the attempts (shedding.go). If its latency rises too, retries are turned
-// off, and stay off for longer each time they bring the rejections back. If calls have
+// not rise with the attempts (shedding.go). If its latency rises too, retries are turned off, and stay
+// off if that lowers the share of rejections (retrytest.go). They return every 30 s as a trial. If calls have
 // criticality classes, members shed the least critical ones, which the endpoint could not serve
 // anyway, so that it rejects none of the others.
 //

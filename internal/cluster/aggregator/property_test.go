@@ -276,8 +276,9 @@ func TestReportOrderIsIrrelevant(t *testing.T) {
 func state(s *tested) string {
 	controller := s.controller
 	controller.shedding.fit = nil // The addresses would differ.
+	controller.shedding.retries = nil
 	controller.slowdown = nil
-	text := fmt.Sprint(controller, s.controller.shedding.fit, s.controller.slowdown, s.demand, s.baseline, s.timeout, s.pushbackUntil)
+	text := fmt.Sprint(controller, s.controller.shedding.fit, s.controller.shedding.retries, s.controller.slowdown, s.demand, s.baseline, s.timeout, s.pushbackUntil)
 	for _, r := range s.reporters.All() {
 		plain := *r // without the addresses
 		plain.distress.Set(distress{})
