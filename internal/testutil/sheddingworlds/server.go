@@ -1,6 +1,7 @@
 package sheddingworlds
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"math/rand/v2"
@@ -49,9 +50,10 @@ func (s *Server) RoundTrip(r *http.Request) (*http.Response, error) {
 func (s *Server) enqueue() (served bool, latency time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	capacity := 4 * s.rate
+	capacity, median := s.rate/cmp.Or(s.Utilization, 0.25), float64(s.latency)
 	if inFault(time.Since(s.start)) {
 		s.requests++
+		median *= cmp.Or(s.Slowdown, 1)
 		if !s.Random {
 			capacity = s.served * s.rate
 		} else if s.rand.Float64() > s.served {
@@ -65,5 +67,5 @@ func (s *Server) enqueue() (served bool, latency time.Duration) {
 		return false, rejectionTime
 	}
 	s.idleAt = time.Now().Add(wait + work)
-	return true, wait + time.Duration(math.Exp(s.Spread*s.rand.NormFloat64())*float64(s.latency))
+	return true, wait + time.Duration(math.Exp(s.Spread*s.rand.NormFloat64())*median)
 }

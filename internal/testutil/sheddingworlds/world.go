@@ -7,12 +7,12 @@
 package sheddingworlds
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -26,6 +26,9 @@ const (
 	end   = onset + 30*time.Second
 )
 
+// settling is how long a fleet may take to adapt to the fault, and to its end.
+const settling = 10 * time.Second
+
 // These spreads give latencies whose 95th percentile is 1.4 and 3.7 times their median.
 const (
 	UsualSpread = 0.2
@@ -38,12 +41,23 @@ type Fault struct {
 	RejectionCost float64 // the work for a rejection, as a share of that for a request
 	Spread        float64 // the standard deviation of the logarithm of the latency
 	FailFast      bool    // calls use retry.WithFailFast
+
+	// These replace the usual values unless they are zero.
+	Served      float64       // the share of the calls that the server can serve; otherwise drawn
+	Deadline    time.Duration // of a call; otherwise drawn; negative means none
+	Slowdown    float64       // the multiple of the latency during the fault; otherwise 1
+	Utilization float64       // the share of the capacity that the calls use without the fault; otherwise 0.25
 }
 
-// A Result describes the calls that begin during the fault.
+// A Result describes the calls of a world. Its shares are in percent.
 type Result struct {
-	Failed float64 // in percent
-	Load   float64 // requests that arrive during the fault, for each of those calls
+	Failed  float64 // of the calls that begin during the fault
+	Load    float64 // requests that arrive during the fault, for each of those calls
+	Settled float64 // Failed without the first ten seconds
+
+	// SlowBefore and SlowAfter are the calls that fail, or take 250 ms longer than twice the median latency.
+	// They are those of the ten seconds before the fault, and of the ten that begin ten seconds after it.
+	SlowBefore, SlowAfter float64
 }
 
 // A Sample is a range of worlds with the same fault.
@@ -68,6 +82,9 @@ func (s Sample) Mean(t testing.TB, fleet Fleet) (mean Result) {
 	for _, r := range results {
 		mean.Failed += r.Failed / float64(len(results))
 		mean.Load += r.Load / float64(len(results))
+		mean.Settled += r.Settled / float64(len(results))
+		mean.SlowBefore += r.SlowBefore / float64(len(results))
+		mean.SlowAfter += r.SlowAfter / float64(len(results))
 	}
 	return mean
 }
@@ -84,33 +101,61 @@ type world struct {
 func draw(seed uint64, f Fault) world {
 	r := rand.New(rand.NewPCG(seed, 0))
 	between := func(low, high float64) float64 { return low * math.Pow(high/low, r.Float64()) }
-	return world{
+	w := world{
 		Fault: f, seed: seed, rate: between(20, 150), served: between(0.5, 0.8),
 		latency:  time.Duration(between(20, 150) * float64(time.Millisecond)),
 		deadline: time.Duration(between(1, 10) * float64(time.Second)),
 	}
+	w.served = cmp.Or(f.Served, w.served)
+	w.deadline = cmp.Or(f.Deadline, w.deadline)
+	return w
 }
 
 func inFault(at time.Duration) bool { return onset <= at && at < end }
 
 // drive spreads the calls of the server's world over the replicas.
 func (s *Server) drive(ctx context.Context, replicas []Client) Result {
-	times := testbed.Arrivals(s.seed, 0, s.rate, end+s.deadline)
-	var failed atomic.Int32
+	last := end + s.deadline
+	if s.Utilization > 0 { // Only a nearly full server takes long to work off a backlog.
+		last = end + 2*settling
+	}
+	times := testbed.Arrivals(s.seed, 0, s.rate, last)
+	failed, slow := make([]bool, len(times)), make([]bool, len(times))
 	testbed.Drive(ctx, s.start, times, func(i int) {
-		ctx, cancel := context.WithTimeout(ctx, s.deadline)
-		defer cancel()
-		if s.FailFast {
-			ctx = retry.WithFailFast(ctx)
-		}
-		call := replicas[int(times[i]%time.Duration(len(replicas)))] // The arrival time is random.
-		err := call(ctx)
-		if err != nil && inFault(times[i]) {
-			failed.Add(1)
-		}
+		began := time.Now()
+		failed[i] = s.call(ctx, replicas[int(times[i]%time.Duration(len(replicas)))]) != nil // The arrival time is random.
+		slow[i] = failed[i] || time.Since(began) > 2*s.latency+250*time.Millisecond
 	})
-	calls := float64(testbed.Count(times, onset, end))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return Result{Failed: 100 * float64(failed.Load()) / calls, Load: float64(s.requests) / calls}
+	return Result{
+		Failed:     percent(failed, times, onset, end),
+		Load:       float64(s.requests) / float64(testbed.Count(times, onset, end)),
+		Settled:    percent(failed, times, onset+settling, end),
+		SlowBefore: percent(slow, times, onset-settling, onset),
+		SlowAfter:  percent(slow, times, end+settling, end+2*settling),
+	}
+}
+
+func (s *Server) call(ctx context.Context, replica Client) error {
+	if s.deadline > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, s.deadline)
+		defer cancel()
+	}
+	if s.FailFast {
+		ctx = retry.WithFailFast(ctx)
+	}
+	return replica(ctx)
+}
+
+// percent returns the share of the marked calls among those that begin in a period, or 0 if none does.
+func percent(marked []bool, times []time.Duration, from, until time.Duration) float64 {
+	count := 0
+	for i, at := range times {
+		if marked[i] && from <= at && at < until {
+			count++
+		}
+	}
+	return 100 * float64(count) / float64(max(testbed.Count(times, from, until), 1))
 }

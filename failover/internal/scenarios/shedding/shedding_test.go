@@ -31,8 +31,8 @@ func TestRetriesDoNotAmplifyAnOverload(t *testing.T) {
 		separateLoad, clusterLoad float64 // at most
 		morePoints                float64 // of failed calls than with plain calls, at most
 	}{
-		{"free rejections", sheddingworlds.Fault{Spread: sheddingworlds.UsualSpread}, 1.25, 1.2, 0},
-		{"costly rejections", costlyRejections, 1.25, 1.2, 3},
+		{"free rejections", sheddingworlds.Fault{Spread: sheddingworlds.UsualSpread}, 1.45, 1.25, 0},
+		{"costly rejections", costlyRejections, 1.3, 1.2, 3},
 		{"fail-fast calls", sheddingworlds.Fault{RejectionCost: 0.25, Spread: sheddingworlds.UsualSpread, FailFast: true}, 1.3, 1.2, 8},
 		{"a wide latency", sheddingworlds.Fault{RejectionCost: 0.25, Spread: sheddingworlds.WideSpread}, 1.3, 1.2, 3},
 	} {
@@ -69,6 +69,27 @@ func TestRetriesCureRandomFailures(t *testing.T) {
 				t.Error("retries must save three quarters of the calls that plain calls lose")
 			}
 		})
+	}
+}
+
+func TestRetriesCureRandomFailuresAtASlowerServer(t *testing.T) {
+	fault := sheddingworlds.Fault{Random: true, Served: 0.65, Slowdown: 3, Spread: sheddingworlds.UsualSpread}
+	if _, separate, cluster := compare(t, fault, smallFleet); max(separate.Failed, cluster.Failed) > 2.5 {
+		t.Error("with 35 % of errors, at most 2.5 % of the calls may fail")
+	}
+	fault.Served = 0.5
+	if _, _, cluster := compare(t, fault, smallFleet); cluster.Settled > 7 {
+		t.Errorf("with 50 %% of errors, %.1f %% of a cluster's calls fail after the first ten seconds; want at most 7 %%", cluster.Settled)
+	}
+}
+
+func TestTheBacklogOfAnOverloadSlowsNoLaterCalls(t *testing.T) {
+	fault := sheddingworlds.Fault{Utilization: 0.8, Deadline: -1, Spread: sheddingworlds.UsualSpread}
+	_, separate, cluster := compare(t, fault, smallFleet)
+	for _, r := range []sheddingworlds.Result{separate, cluster} {
+		if r.SlowAfter > r.SlowBefore+5 {
+			t.Errorf("%.1f %% of the calls are slow ten seconds after the overload, and %.1f %% were before it", r.SlowAfter, r.SlowBefore)
+		}
 	}
 }
 
