@@ -35,18 +35,23 @@ func (j job) world() world { return suites[j.Suite].draw(j.Seed) }
 // A loss is the result of a job.
 type loss struct {
 	Failed    float64 // the share of the calls
+	Slow      float64 // the share of the calls; see world.slowAfter
 	Misjudged float64 // 1 if result.misjudged, and otherwise 0
+}
+
+func (r result) loss() loss {
+	l := loss{Failed: r.failedShare(), Slow: float64(r.slow) / float64(max(r.calls, 1))}
+	if r.misjudged {
+		l.Misjudged = 1
+	}
+	return l
 }
 
 // runJobs runs jobs with the library of this binary. Each run draws new jitter.
 func runJobs(t *testing.T, jobs []job) []loss {
 	losses := make([]loss, len(jobs))
 	for i, j := range jobs {
-		r := suites[j.Suite].run(t, j.world())
-		losses[i].Failed = r.failedShare()
-		if r.misjudged {
-			losses[i].Misjudged = 1
-		}
+		losses[i] = suites[j.Suite].run(t, j.world()).loss()
 	}
 	return losses
 }

@@ -1,5 +1,6 @@
 // Package comparison tests that the library loses no more calls than its last release and than a simple
-// client, and that a cluster loses fewer than separate replicas, in randomly drawn worlds and in virtual time.
+// client, that it rarely does worse than plain calls or a retry loop in mixed incidents, and that a cluster
+// loses fewer calls than separate replicas, in randomly drawn worlds and in virtual time.
 // README.md describes the method.
 package comparison
 

@@ -15,7 +15,7 @@ import (
 
 var (
 	fleets  = flag.Uint64("fleets", testenv.Size[uint64](2, 7), "the number of worlds in TestFleets")
-	details = flag.Bool("details", false, "make TestFleets print every world, and a table for each kind of world")
+	details = flag.Bool("details", false, "make TestFleets and TestRegret print every world, and TestFleets a table for each kind of world")
 
 	withAttemptTimeout = flag.Bool("attempt-timeout", false, "make TestFleets set an AttemptTimeout of 1 s, instead of using the defaults")
 	withPlainCalls     = flag.Bool("plain", false, "make TestFleets also run plain calls, on which no check depends")

@@ -44,6 +44,42 @@ func TestServerModel(t *testing.T) {
 	}
 }
 
+// TestIncidentModel checks the symptoms of TestRegret with the two clients that do not use the library.
+func TestIncidentModel(t *testing.T) {
+	nettest.SkipUnderRace(t)
+	outage := func(f fault) symptoms {
+		return symptoms{outage: f, outageAt: time.Second, outageLasts: 5 * time.Second}
+	}
+	for name, tc := range map[string]struct {
+		symptoms     symptoms
+		rival        rival
+		failed, slow float64 // shares of the calls
+	}{
+		"errors":               {symptoms{errors: 0.4}, plainCalls, 0.4, 0},
+		"late errors":          {symptoms{errors: 0.4, lateErrors: true}, plainCalls, 0.4, 0},
+		"errors with a ramp":   {symptoms{errors: 0.4, ramp: 10 * time.Second}, plainCalls, 0.2, 0},
+		"hangs":                {symptoms{hangs: 0.3}, plainCalls, 0.3, 0},
+		"latency":              {symptoms{slowdown: 30}, plainCalls, 0, 1},
+		"more work":            {symptoms{extraWork: 3}, plainCalls, 0.4, 0},
+		"more work and calls":  {symptoms{extraWork: 3, surge: 1}, plainCalls, 0.7, 0},
+		"refused connections":  {outage(refused), plainCalls, 0.5, 0},
+		"503 and the loop":     {symptoms{errors: 0.3}, retryLoop, 0, 0},
+		"429 pauses the loop":  {symptoms{errors: 0.3, throttles: true}, retryLoop, 0, 0.3},
+		"a hang ends the loop": {outage(hang), retryLoop, 0.5, 0},
+	} {
+		w := world{
+			topology: single, entry: viaDo, replicas: 1, check: noCheck, traffic: steady, rate: 50, deadline: 5 * time.Second,
+			median: 50 * time.Millisecond, handlers: 6, discipline: sheds, retryAfter: time.Second, slowAfter: time.Second,
+			fault: incident, symptoms: tc.symptoms, before: time.Second, lasts: 10 * time.Second,
+		}
+		w.symptoms.endpoints = 1
+		got := runRival(t, w, tc.rival).loss()
+		if math.Abs(got.Failed-tc.failed) > 0.1 || math.Abs(got.Slow-tc.slow) > 0.1 {
+			t.Errorf("%s: %.2f of the calls fail and %.2f are slow, want about %v and %v", name, got.Failed, got.Slow, tc.failed, tc.slow)
+		}
+	}
+}
+
 // TestPastModel checks with a client that never retries that a past reaches the endpoints it names,
 // and leaves nothing behind at the servers.
 func TestPastModel(t *testing.T) {

@@ -62,7 +62,8 @@ func received(isCheck bool, flowValues []string) (op operation) {
 // A client makes a call, with all its attempts.
 type client func(context.Context, operation) error
 
-// A sender makes one attempt. Its error matches errRefused if nothing was sent.
+// A sender makes one attempt. Its error matches errRefused if nothing was sent, and errThrottled for
+// a 429. With HTTP and gRPC, a 404 is a proper response, and no error.
 type sender func(ctx context.Context, host string, op operation) error
 
 // A protocol connects both kinds of client to the servers.
@@ -188,7 +189,11 @@ func (httpProtocol) send(ctx context.Context, transport http.RoundTripper, url s
 		return err
 	}
 	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
+	switch response.StatusCode {
+	case http.StatusOK, http.StatusNotFound:
+	case http.StatusTooManyRequests:
+		return errThrottled
+	default:
 		return errors.New(response.Status)
 	}
 	if op.action == checkHealth {
@@ -285,8 +290,19 @@ func (p grpcProtocol) plain(t *testing.T, all servers) sender {
 		if status.Convert(err).Message() == errCut.Error() {
 			return errCut
 		}
-		return err
+		return p.outcome(err)
 	}
+}
+
+// outcome converts the error of a unary call to that of a sender.
+func (grpcProtocol) outcome(err error) error {
+	switch status.Code(err) {
+	case codes.NotFound:
+		return nil
+	case codes.ResourceExhausted:
+		return fmt.Errorf("%w: %w", errThrottled, err)
+	}
+	return err
 }
 
 func (p grpcProtocol) guarded(t *testing.T, all servers, group *failover.Group) client {
@@ -303,7 +319,7 @@ func (p grpcProtocol) guarded(t *testing.T, all servers, group *failover.Group) 
 		if op.action == write {
 			mark = failovergrpc.WithoutResend
 		}
-		return conn.Invoke(mark(p.withFlow(ctx, op)), grpcMethod, &emptypb.Empty{}, &emptypb.Empty{})
+		return p.outcome(conn.Invoke(mark(p.withFlow(ctx, op)), grpcMethod, &emptypb.Empty{}, &emptypb.Empty{}))
 	}
 }
 

@@ -27,6 +27,7 @@ var suites = []struct {
 	{"signals", signals, drawSignals, runOurs},
 	{"mixes", mixes, drawMixed, runOurs},
 	{"backgrounds", backgrounds, drawBackground, runAudited},
+	{"incidents", incidents, drawIncident, runIncident},
 }
 
 // An exemption leaves worlds out of the comparison, because they lose calls on purpose. The safety rules still apply.
@@ -77,7 +78,7 @@ func TestRelease(t *testing.T) {
 		t.Errorf("broad regression in %q: %+.2f points in %d worlds, p = %.5f", h.name, 100*meanOf(h.excess), len(h.excess), h.p)
 	}
 	for _, h := range all {
-		fmt.Printf("%-32s %5d worlds %+6.2f points, p = %.4f\n", h.name, len(h.excess), 100*meanOf(h.excess), h.p)
+		fmt.Printf("%-52s %5d worlds %+6.2f points, p = %.4f\n", h.name, len(h.excess), 100*meanOf(h.excess), h.p)
 	}
 	retestWorst(t, baseline, pairs)
 }
@@ -100,15 +101,33 @@ type pair struct {
 	checkout, release loss
 }
 
-func (p pair) excess() float64 { return p.checkout.Failed - p.release.Failed }
+func (p pair) excess(m metric) float64 { return m.of(p.checkout) - m.of(p.release) }
+
+// worstMetric returns the metric by which the checkout is furthest behind. If no call is slow,
+// that is failedCalls.
+func (p pair) worstMetric() metric {
+	return slices.MaxFunc(lossMetrics, func(a, b metric) int { return cmp.Compare(p.excess(a), p.excess(b)) })
+}
+
+func (p pair) worstExcess() float64 { return p.excess(p.worstMetric()) }
 
 // hypotheses groups the differences: all worlds, and those of each suite, fault and topology.
+// Incidents have their own groups, because they vary enough to hide a loss in the other worlds.
 func hypotheses(pairs []pair) (all []hypothesis) {
 	groups := map[string][]float64{}
 	for _, p := range pairs {
 		w := p.world()
+		if w.fault == incident {
+			for _, m := range lossMetrics {
+				for _, kind := range []string{"all", w.layout.String(), string(w.topology)} {
+					name := fmt.Sprintf("incidents, %s: %s", m.name, kind)
+					groups[name] = append(groups[name], p.excess(m))
+				}
+			}
+			continue
+		}
 		for _, name := range []string{allWorlds, "suite: " + suites[p.Suite].countFlag, "fault: " + string(w.fault), "topology: " + string(w.topology)} {
-			groups[name] = append(groups[name], p.excess())
+			groups[name] = append(groups[name], p.excess(failedCalls))
 		}
 		groups["misjudged worlds"] = append(groups["misjudged worlds"], p.checkout.Misjudged-p.release.Misjudged)
 	}
@@ -120,8 +139,8 @@ func hypotheses(pairs []pair) (all []hypothesis) {
 
 // retestWorst looks for a regression that affects too few worlds to show in a mean.
 func retestWorst(t *testing.T, baseline string, pairs []pair) {
-	worst := slices.DeleteFunc(slices.Clone(pairs), func(p pair) bool { return p.excess() <= minNarrowExcess })
-	slices.SortStableFunc(worst, func(a, b pair) int { return cmp.Compare(b.excess(), a.excess()) })
+	worst := slices.DeleteFunc(slices.Clone(pairs), func(p pair) bool { return p.worstExcess() <= minNarrowExcess })
+	slices.SortStableFunc(worst, func(a, b pair) int { return cmp.Compare(b.worstExcess(), a.worstExcess()) })
 	worst = worst[:min(len(worst), retestedWorlds)]
 	var jobs []job
 	for _, p := range worst {
@@ -129,9 +148,10 @@ func retestWorst(t *testing.T, baseline string, pairs []pair) {
 	}
 	checkout, release := runBoth(t, baseline, "retests", jobs)
 	for i, p := range worst {
-		ours, theirs := failedShares(checkout[i*retests:][:retests]), failedShares(release[i*retests:][:retests])
-		text := fmt.Sprintf("-%s 1 -seed %d%s: %.1f to %.1f %% of the calls fail, against %.1f to %.1f %%\n\t%v", suites[p.Suite].countFlag, p.Seed, pastFlags(),
-			100*slices.Min(ours), 100*slices.Max(ours), 100*slices.Min(theirs), 100*slices.Max(theirs), p.world())
+		m := p.worstMetric()
+		ours, theirs := m.shares(checkout[i*retests:][:retests]), m.shares(release[i*retests:][:retests])
+		text := fmt.Sprintf("-%s 1 -seed %d%s: %.1f to %.1f %% %s calls, against %.1f to %.1f %%\n\t%v", suites[p.Suite].countFlag, p.Seed, pastFlags(),
+			100*slices.Min(ours), 100*slices.Max(ours), m.name, 100*slices.Min(theirs), 100*slices.Max(theirs), p.world())
 		if isNarrowRegression(ours, theirs) {
 			t.Errorf("narrow regression in %s", text)
 		} else {
@@ -140,9 +160,9 @@ func retestWorst(t *testing.T, baseline string, pairs []pair) {
 	}
 }
 
-func failedShares(losses []loss) (shares []float64) {
+func (m metric) shares(losses []loss) (shares []float64) {
 	for _, l := range losses {
-		shares = append(shares, l.Failed)
+		shares = append(shares, m.of(l))
 	}
 	return shares
 }

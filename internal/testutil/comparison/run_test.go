@@ -22,6 +22,8 @@ type result struct {
 	took          time.Duration // by all calls together
 	lastError     error
 	failedAt      map[int]int // failed calls by the second in which they began; the fault begins at 0
+	slow          int         // successful calls that took longer than world.slowAfter
+	slowAt        map[int]int // like failedAt
 	misjudged     bool        // the library has avoided an endpoint without a cause, or switched without a fault
 }
 
@@ -32,12 +34,19 @@ func (r *result) record(w world, began, ended time.Duration, err error) {
 	if began < 0 {
 		r.early++
 	}
+	second := int(math.Floor(began.Seconds()))
 	if err != nil {
 		r.failed++
-		r.failedAt[int(math.Floor(began.Seconds()))]++
+		r.failedAt[second]++
 		r.lastError = err
-	} else if w.inFault(ended) {
+		return
+	}
+	if w.inFault(ended) {
 		r.servedInFault++
+	}
+	if w.slowAfter > 0 && ended-began > w.slowAfter {
+		r.slow++
+		r.slowAt[second]++
 	}
 }
 
@@ -50,12 +59,26 @@ func (r result) losesMoreThan(other result) bool {
 
 // addSinceFault adds the counts of those calls of another result that began with the fault or later.
 func (r *result) addSinceFault(other result) {
-	r.calls += other.calls - other.early
-	for second, failed := range other.failedAt {
-		if second >= 0 {
-			r.failed += failed
+	other = other.sinceFault()
+	r.calls += other.calls
+	r.failed += other.failed
+}
+
+// sinceFault returns the result with the counts of the calls that began with the fault or later.
+func (r result) sinceFault() result {
+	count := func(bySecond map[int]int) (sum int) {
+		for second, n := range bySecond {
+			if second >= 0 {
+				sum += n
+			}
 		}
+		return sum
 	}
+	r.calls -= r.early
+	r.early = 0
+	r.failed = count(r.failedAt)
+	r.slow = count(r.slowAt)
+	return r
 }
 
 func (r result) meanLatency() time.Duration {
@@ -102,7 +125,7 @@ func drive(w world, clients []client) result {
 		mu    sync.Mutex
 		flows sync.WaitGroup
 	)
-	r := result{failedAt: map[int]int{}}
+	r := result{failedAt: map[int]int{}, slowAt: map[int]int{}}
 	for n := range len(w.beside) + 1 {
 		record := func(began, ended time.Duration, err error) {
 			if w.flowFault(n) != none {
