@@ -77,6 +77,7 @@ func drawFleet(seed uint64) world {
 	switch w.fault {
 	case stall, refused:
 		w.lasts = seconds(oneOf(r("outage"), 3.0, 5, 8))
+		w.sometimesProlongOutage(r("long outage"))
 	case unavailable, hang:
 		spare := planned * oneOf(r("spare"), 0.4, 0.7, 1.2)
 		w.topology = otherZone
@@ -85,6 +86,20 @@ func drawFleet(seed uint64) world {
 		w.outsiders = oneOf(r("outsiders"), false, false, true)
 	}
 	return w
+}
+
+// sometimesProlongOutage makes a third of the outages outlast the defaultOutageWait. In over half
+// of those, the deadline outlasts the outage, so that a client could save every call.
+func (w *world) sometimesProlongOutage(r *rand.Rand) {
+	if w.rate > 100 {
+		return // Busy worlds stay short, because each call costs CPU time.
+	}
+	if r.IntN(3) > 0 {
+		return
+	}
+	w.lasts = seconds(math.Round(logUniform(r, 12, 60)))
+	w.after = 30 * time.Second // A long outage leaves a long backlog.
+	w.deadline = oneOf(r, w.deadline, 30*time.Second, w.lasts+5*time.Second, w.lasts+15*time.Second)
 }
 
 // standbyCallers returns the world as seen by the callers in the standby's zone.
@@ -106,6 +121,9 @@ func (w world) fleetKinds() []string {
 		"server: " + string(w.discipline),
 		"event: " + string(w.event),
 		"entry: " + string(w.entry),
+	}
+	if w.fault == stall || w.fault == refused {
+		kinds = append(kinds, fmt.Sprint("long outage: ", w.lasts > defaultOutageWait))
 	}
 	if w.hasStandby() {
 		kinds = append(kinds, fmt.Sprint("Capacity: ", w.setsCapacity))
