@@ -120,7 +120,7 @@ func (w *world) drawSymptoms(r func(dimension string) *rand.Rand) {
 	s.outageLasts = seconds(sometimes("outage", 0.45, 2, min(w.lasts.Seconds(), 60))).Round(time.Second)
 	if s.outageLasts > 0 {
 		s.outage = oneOf(r("outage kind"), refused, hang, rejections)
-		s.outageAt = (w.lasts - s.outageLasts) * oneOf[time.Duration](r("outage start"), 0, 1, 2) / 2
+		s.outageAt = seconds((w.lasts - s.outageLasts).Seconds() * oneOf(r("outage start"), 0, 0.5, 1))
 	}
 	w.symptoms = s
 }

@@ -40,13 +40,13 @@ type metric struct {
 var (
 	failedCalls = metric{
 		name: "failed", of: func(l loss) float64 { return l.Failed },
-		maxMeanRegret: 5, maxOverSmall: 20, maxOverLarge: 8,
+		maxMeanRegret: 5, maxOverSmall: 15, maxOverLarge: 4,
 	}
 	// Slow calls count together with failed ones, so that a late success is no worse than a failure,
 	// and a client cannot improve its latency by giving up.
 	failedOrSlowCalls = metric{
 		name: "failed or slow", of: func(l loss) float64 { return l.Failed + l.Slow },
-		maxMeanRegret: 15, maxOverSmall: 40, maxOverLarge: 20,
+		maxMeanRegret: 10, maxOverSmall: 20, maxOverLarge: 6,
 	}
 	lossMetrics = []metric{failedCalls, failedOrSlowCalls}
 )
