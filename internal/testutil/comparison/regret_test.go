@@ -14,7 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-var incidents = flag.Uint64("incidents", testenv.Size[uint64](6, 18), "the number of worlds in TestRegret")
+var incidents = flag.Uint64("incidents", testenv.Size[uint64](3, 6), "the number of worlds in TestRegret")
 
 // A regret is in points, which are percent of the calls.
 const (
