@@ -20,7 +20,8 @@
 //     traffic doubles, and so on until it is fully restored. A bad result takes it back to the start.
 //  3. The siblings get no more than their spare capacity. If their capacity is unknown, they first
 //     get a third more than their own traffic, or half more if one of three endpoints fails and the
-//     others are healthy. That grows for as long as their latency stays normal.
+//     others are healthy. That grows for as long as their latency stays normal. If they begin to
+//     queue or to fail, an ejected endpoint that still serves a part of its calls gets them back.
 //  4. No further endpoint is ejected while the siblings are overloaded, or if about half of the
 //     traffic is already redirected. That case is left to admission control; see package
 //     aggregator. So are timeouts at an endpoint that responds slowly, if the latency of all
@@ -86,6 +87,10 @@ type Detector struct {
 	// headroom is the redirected traffic that the others may get, as a share of their own. It is
 	// reset whenever no endpoint is ejected.
 	headroom float64
+
+	// draining is for how many more seconds the siblings may be working off redirected calls. It
+	// counts down from drainPeriod once no calls are redirected.
+	draining float64
 }
 
 // sibling is the detector's state for one endpoint. It is dropped at the first tick that does not
@@ -102,6 +107,8 @@ type sibling struct {
 	// ejection it is cleared at each step of the recovery instead.
 	recent outcomes
 	last   [2]outcomes // the last two ticks
+
+	load load // shows whether it has room for the calls of an ejected sibling
 
 	// failureStreak counts the failures since the last tick with a success. Without calls it stays,
 	// which can only hasten the ejection of an endpoint whose next attempts fail too.
@@ -128,6 +135,7 @@ type sibling struct {
 	since      time.Duration // when admitted last changed
 	fault      inspect.Fault // each ejection sets it anew
 	persistent bool          // the fault is more than a brief pause; each ejection resets it
+	working    bool          // its last probes show that it can relieve its siblings; each ejection resets it
 	redirected model.Ratio   // share of its first attempts that goes to the siblings
 }
 
@@ -211,6 +219,7 @@ func (d *Detector) record(endpoints []Endpoint, dt float64) {
 		d.siblings.Get(e.Name).record(e, d.rate, dt)
 	}
 	d.updateShares(endpoints, dt, ejected)
+	d.learnUsualLoad(endpoints, dt)
 }
 
 // add adds an endpoint, with the average share of the first attempts.
@@ -247,6 +256,7 @@ func (s *sibling) record(e *Endpoint, rate, dt float64) {
 		s.recent.ok *= keep
 		s.recent.failed *= keep
 		s.recent.slowOK *= keep
+		s.load.recent.add(e, dt, keep)
 		s.usualInFlight += (e.InFlight - s.usualInFlight) * (1 - math.Exp(-dt/inFlightPeriod.Seconds()))
 	}
 	s.last[0], s.last[1] = s.last[1], outcomes{e.OK, e.SlowOK, e.Failed, e.Failed - e.SlowFailed}

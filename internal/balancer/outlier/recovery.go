@@ -35,6 +35,7 @@ func (d *Detector) evaluateProbes(s *sibling, base *baseline) {
 	failing := s.recent.ok == 0 || s.recent.failureRatio() > failureThreshold(base.failureRatio, failureMargin, n)
 	slow := s.recent.slowRatio() > failureThreshold(base.slowRatio, failureMargin, s.recent.ok)
 	pilingUp := s.inFlight > 3+2*base.inFlight
+	s.working = s.recent.failureRatio() < maxWorkingFailureRatio && !slow && !pilingUp
 	if failing || slow || pilingUp {
 		s.persistent = true
 		if least := min(d.probeShare(s), .5); s.admitted > probeHysteresis*least || probeHysteresis*s.admitted < least {
