@@ -16,6 +16,8 @@
 //     then only to endpoints that it has not tried.
 //  3. A retry goes to the nearest endpoint that accepts retries. If it can, it skips endpoints that
 //     have requested a pause or are ejected, and among the rest those that the call has tried.
+//     An endpoint that keeps over a quarter of its calls despite an ejection is not skipped, because
+//     its siblings may have no room for more.
 //     Once the call has failed twice at one endpoint, it also tries each ejected one, since that may
 //     have recovered.
 //  4. A call that has failed or was throttled at a preferred endpoint may be diverted once: it
@@ -240,7 +242,7 @@ func (t *Table) retry(v View, tried uint64, tryEjected bool) (endpoint int, ok b
 				left &^= 1 << i
 				if v.Retries(i) != inspect.RetryNone {
 					avoidEjected := pass.tried || !tryEjected
-					impaired := v.RetriesPaused(i) || avoidEjected && v.EjectedShare(i) > 0
+					impaired := v.RetriesPaused(i) || avoidEjected && v.EjectedShare(i) >= probeEjectedShare
 					if impaired == pass.impaired {
 						return i, true
 					}

@@ -130,6 +130,8 @@ func TestRetry(t *testing.T) {
 		{"not one that is to be let alone", known{alone: 1<<1 | 1<<2}, 1 << 0, 3, true},
 		{"rather one that was tried than one that is to be let alone", known{alone: all &^ (1 << 0)}, 1 << 0, 0, true},
 		{"one that is to be let alone, before none", known{alone: all}, 1 << 0, 1, true},
+		{"rather one that was tried than an ejected one", known{off: all &^ home, avoid: map[int]model.Ratio{2: model.AdmitAll}}, 1<<0 | 1<<1, 0, true},
+		{"one that keeps half of its calls, before one that was tried", known{avoid: map[int]model.Ratio{2: model.AdmitAll / 2}}, 1<<0 | 1<<1, 2, true},
 		{"if all refuse, the nearest says why", known{off: all}, 1 << 0, 1, false},
 	} {
 		table := NewTable("", tier(3, 2))
