@@ -180,8 +180,18 @@ func TestManyNestedCallsRecover(t *testing.T) {
 	}
 }
 
-// A server whose latency varies is still idle, so it must keep the slots for inner calls.
+// Inner calls need their slots whatever the latency of the server is.
 func TestNestedCallsRecoverIfTheLatencyVaries(t *testing.T) {
+	t.Run("hang", func(t *testing.T) {
+		h := recoveryHistory{
+			Client: "group", Fault: "hang", Outage: 24 * time.Second,
+			Workers: 100, Period: 2 * time.Second, Overlap: true, Nesting: "own context",
+		}
+		h.latency = func() time.Duration { // It is exponential, with a mean of 100 ms, and two fit into an attempt.
+			return min(time.Duration(-math.Log(1-random.Float64())*float64(100*time.Millisecond)), 400*time.Millisecond)
+		}
+		virtualtime.Test(t, h.run)
+	})
 	for _, fault := range []string{"error", "503"} {
 		h := recoveryHistory{
 			Client: "group", Fault: fault, Outage: 24 * time.Second, NoTimeout: true,
@@ -194,7 +204,7 @@ func TestNestedCallsRecoverIfTheLatencyVaries(t *testing.T) {
 	}
 }
 
-// The slots for inner calls are exempt from the concurrency limit, so an overloaded server must get few of them.
+// The slots for inner calls are exempt from the concurrency limit, so they must be in proportion to it.
 func TestNestedCallsKeepTheLimitInAnOverload(t *testing.T) {
 	const (
 		interval = time.Second / 80 // between calls
