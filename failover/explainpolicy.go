@@ -7,6 +7,7 @@ import (
 	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/call"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // explainPolicy returns Explanation.Policy.
@@ -25,6 +26,9 @@ func (c *snapshot) explainPolicy() string {
 	waiting := "off (a negative Queue.MaxWait or Await, or Shadow without a Cluster)"
 	if l.Queue {
 		waiting = fmt.Sprintf("through %s of an outage, and %s in all", inspect.FormatDuration(l.MaxOutage), inspect.FormatDuration(l.Wait))
+	}
+	if l.MaxSharedOutage > 0 && upstream.Present(c.Cluster) {
+		waiting += "; with a deadline, through " + inspect.FormatDuration(l.MaxSharedOutage) + " of an outage that the cluster shares"
 	}
 	if l.Await > 0 {
 		waiting += "; for an unreachable server: " + inspect.FormatDuration(l.Await) + " (Await)"

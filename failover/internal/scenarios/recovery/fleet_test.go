@@ -58,6 +58,7 @@ type result struct {
 	evicted float64 // calls that wait until the server is back, and fail with over a tenth of their time left
 	delayed float64 // calls after the fault that take over a quarter of their deadline
 	lateRPS float64 // requests per second in the second half of the fault
+	peak    float64 // the most requests that the server has had at once, of those that came after the fault
 }
 
 // inCluster runs the outages as services of one cluster, because forming one takes longer than they do.
@@ -103,7 +104,8 @@ func (o outage) run(t testing.TB, service string, members []*gossip.Cluster) res
 	standby := &testbed.Queue{Capacity: o.standby, StateAt: func(time.Duration) testbed.State { return testbed.State{Share: 1} }}
 	primary.Begin(start)
 	standby.Begin(start)
-	network := o.listen(t, map[string]testbed.Handler{"primary:80": o.slowed(primary), "standby:80": standby.Handle})
+	var peak concurrency
+	network := o.listen(t, map[string]testbed.Handler{"primary:80": peak.watch(start.Add(onset+o.length), o.slowed(primary)), "standby:80": standby.Handle})
 	var clients []func(context.Context) error
 	for _, member := range members {
 		clients = append(clients, o.newClient(t, service, member, network))
@@ -136,7 +138,38 @@ func (o outage) run(t testing.TB, service string, members []*gossip.Cluster) res
 		evicted: percent * float64(evicted.Load()),
 		delayed: percent * float64(delayed.Load()),
 		lateRPS: float64(testbed.Count(primary.Arrived(), back-o.length/2, back)) / (o.length / 2).Seconds(),
+		peak:    peak.highest(),
 	}
+}
+
+// concurrency counts the requests that a handler has at once.
+type concurrency struct {
+	mu        sync.Mutex
+	now, most float64
+}
+
+// watch returns a handler that counts the requests which arrive after a time.
+func (c *concurrency) watch(from time.Time, handle testbed.Handler) testbed.Handler {
+	return func(ctx context.Context, path string) error {
+		if time.Now().After(from) {
+			c.add(1)
+			defer c.add(-1)
+		}
+		return handle(ctx, path)
+	}
+}
+
+func (c *concurrency) add(n float64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.now += n
+	c.most = max(c.most, c.now)
+}
+
+func (c *concurrency) highest() float64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.most
 }
 
 func (o outage) during(at time.Duration) bool { return at >= onset && at < onset+o.length }

@@ -68,6 +68,27 @@ func TestGrid(t *testing.T) {
 	}
 }
 
+// The backlog has the calls of 25 s. The guarantee allows a server with one worker three requests, and three
+// from each replica.
+func TestALongOutageIsWaitedOut(t *testing.T) {
+	const size, guaranteed = 16, 3 + 3*16
+	outages := []outage{
+		{name: "a half busy server returns 503", fault: sends503, capacity: 60},
+		{name: "a nearly full server returns 503", fault: sends503, capacity: 36, grpc: true},
+		{name: "a roomy server drops requests", fault: drops, capacity: 1000, retry: retry.Policy{AttemptTimeout: sec}},
+	}
+	for i := range outages {
+		o := &outages[i]
+		o.length, o.rate, o.deadline = 25*sec, 30, 40*sec
+	}
+	for i, r := range inCluster(t, size, outages) {
+		o := outages[i]
+		atMost(t, o, "the peak of requests at the server", r.peak, guaranteed)
+		atMost(t, o, "the request rate late in the fault", r.lateRPS, 5)
+		atMost(t, o, "the percentage of failed calls", r.failed, 10)
+	}
+}
+
 // A small standby turns an outage into an overload, which ends when the primary is back.
 func TestThePrimaryEndsAnOverloadOfTheStandby(t *testing.T) {
 	o := outage{name: "small standby", fault: sends503, capacity: 133, standby: 40, length: 12 * sec, rate: 100, deadline: 6 * sec}

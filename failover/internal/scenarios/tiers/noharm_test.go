@@ -64,6 +64,15 @@ func TestNoHarm(t *testing.T) {
 	}
 }
 
+// Payments is down for 20 s. Both tiers above it then release a backlog, which must cost no later call.
+func TestAChainWaitsOutALongOutage(t *testing.T) {
+	nettest.SkipUnderRace(t)
+	during, after := meanSuccessRates(t, scenario{rate: 30, down: true, deadline: customerTimeout}, clustered, 1)
+	if during < 0.25 || after < 0.99 {
+		t.Errorf("%.2f of the calls succeed during the fault, and %.2f after it; want 0.25 and 0.99", during, after)
+	}
+}
+
 // meanSuccessRates returns the success rates during and after the fault. All clients get the same
 // calls.
 func meanSuccessRates(t *testing.T, sc scenario, c client, runs uint64) (during, after float64) {

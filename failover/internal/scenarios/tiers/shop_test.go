@@ -39,9 +39,11 @@ const (
 type scenario struct {
 	rate           float64       // the customers' calls a second
 	attemptTimeout time.Duration // in all tiers; 0 for none
+	deadline       time.Duration // of each call in all tiers; 0 for none
 
 	// One of these faults is set.
 	slowQuery time.Duration // the duration of a payment's query that arrives during the fault
+	down      bool          // payments returns 503
 	stall     bool          // the shop also has an inventory, and the database that it shares stalls
 }
 
@@ -227,6 +229,9 @@ func (p *pod) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		next = "inventory"
 	case p.service == "orders":
 		next = "payments"
+	case p.service == "payments" && p.down && p.inFault():
+		w.WriteHeader(http.StatusServiceUnavailable)
+		return
 	default:
 		p.query()
 		return
@@ -234,7 +239,13 @@ func (p *pod) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if p.clients[next] == nil {
 		return // In a shop without an inventory, the service orders knows the stock.
 	}
-	switch status := get(r.Context(), p.clients[next], next, route); {
+	ctx := r.Context()
+	if p.deadline > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, p.deadline)
+		defer cancel()
+	}
+	switch status := get(ctx, p.clients[next], next, route); {
 	case status == 0:
 		w.WriteHeader(http.StatusServiceUnavailable)
 	case status >= http.StatusInternalServerError:
