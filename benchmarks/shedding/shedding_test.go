@@ -27,6 +27,7 @@ var faults = []struct {
 	{"a full server", sheddingworlds.Fault{Spread: sheddingworlds.UsualSpread}},
 	{"costly rejections", sheddingworlds.Fault{Spread: sheddingworlds.UsualSpread, RejectionCost: 0.25}},
 	{"random failures", sheddingworlds.Fault{Spread: sheddingworlds.UsualSpread, Random: true}},
+	{"slower, with random failures", sheddingworlds.Fault{Spread: sheddingworlds.UsualSpread, Random: true, Served: 0.7, Slowdown: 1.5}},
 }
 
 func TestMain(m *testing.M) { testenv.RunCPUBound(m) }
@@ -34,8 +35,8 @@ func TestMain(m *testing.M) { testenv.RunCPUBound(m) }
 // TestShedding prints a Markdown table. It fails only if a client has not really run.
 func TestShedding(t *testing.T) {
 	var table strings.Builder
-	fmt.Fprintln(&table, "| failed calls; requests for each call | replicas | plain calls | failsafe-go | with its throttler | grpc-go | separate replicas | cluster |")
-	fmt.Fprintln(&table, "|---|--:|--:|--:|--:|--:|--:|--:|")
+	fmt.Fprintln(&table, "| failed calls; requests for each call | replicas | plain calls | failsafe-go | with its throttler | grpc-go | separate replicas | cluster | limit |")
+	fmt.Fprintln(&table, "|---|--:|--:|--:|--:|--:|--:|--:|--:|")
 	for _, f := range faults {
 		for field := range strings.SplitSeq(*fleetSizes, ",") {
 			size, err := strconv.Atoi(field)
@@ -43,13 +44,14 @@ func TestShedding(t *testing.T) {
 				t.Fatalf("-replicas has %q, which is no positive number", field)
 			}
 			fmt.Fprintf(&table, "| %s | %d |", f.name, size)
-			for column, r := range measure(t, sheddingworlds.Sample{Fault: f.fault, FirstSeed: *firstSeed, Worlds: *worldCount}, size) {
+			sample := sheddingworlds.Sample{Fault: f.fault, FirstSeed: *firstSeed, Worlds: *worldCount}
+			for column, r := range measure(t, sample, size) {
 				if r.Load == 0 || r.Failed == 100 {
 					t.Errorf("%s, client %d: no call has succeeded", f.name, column)
 				}
 				fmt.Fprintf(&table, " %.0f %%; %.2f |", r.Failed, r.Load)
 			}
-			fmt.Fprintln(&table)
+			fmt.Fprintf(&table, " %.0f %% |\n", sample.Limit())
 		}
 	}
 	fmt.Print(table.String())

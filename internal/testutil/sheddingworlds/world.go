@@ -89,6 +89,20 @@ func (s Sample) Mean(t testing.TB, fleet Fleet) (mean Result) {
 	return mean
 }
 
+// Limit returns the percentage of the calls that even a client which knows the future must lose. Such a
+// client uses the fault's whole capacity for the calls whose deadlines come before its end.
+func (s Sample) Limit() (mean float64) {
+	if s.Random || s.Deadline < 0 {
+		return 0
+	}
+	for i := range s.Worlds {
+		w := draw(s.FirstSeed+uint64(i), s.Fault)
+		canWait := w.deadline.Seconds() / (end - onset).Seconds()
+		mean += 100 * max(1-canWait-w.served, 0) / float64(s.Worlds)
+	}
+	return mean
+}
+
 // A world is one service with its traffic.
 type world struct {
 	Fault
