@@ -59,6 +59,13 @@ func BeginCancellable(caller, loop context.Context) Life {
 	return l
 }
 
+// Adopt makes a child of Context end with the life. cancel ends that child, and may be nil.
+func (l *Life) Adopt(cancel context.CancelFunc) {
+	if l.cancel == nil { // Otherwise the child ends with its parent.
+		l.cancel = cancel
+	}
+}
+
 // CancelFunc returns the function that ends the attempt, or nil if only the loop can end it.
 func (l *Life) CancelFunc() context.CancelFunc { return l.cancel }
 

@@ -36,6 +36,8 @@ type History struct {
 	// Writes have a record of their own, because the reads that a read-only standby serves would hide
 	// that it serves no write.
 	Calls, Writes evidence.Usefulness
+
+	moves moves
 }
 
 // AnyOther reports whether f holds for an endpoint in use, apart from the one with the history h.
