@@ -16,19 +16,30 @@ const (
 
 	// These are the successes in a row that each pace needs. Released calls may have caused a rejection.
 	excessStreak, oldExcessStreak = 3, 8
+
+	// successesPerExcess is after how many successes one such call is released whatever their latency. A
+	// server that stays slower and flaky shows no idle time, although it may have plenty.
+	successesPerExcess = 10
 )
 
+// shed reports whether a full server has rejected the call's last attempt.
+func (c *Call) shed() bool { return c.shedSince != 0 }
+
 // isExcess reports whether the call must wait until the server has idle time.
-func (c *Call) isExcess(now time.Duration) bool { return c.shed && now-c.since >= excessAge }
+func (c *Call) isExcess(now time.Duration) bool { return c.shed() && now-c.shedSince >= excessAge }
 
 // releaseExcess releases such calls after a success with the given latency.
 func (q *Core) releaseExcess(now time.Duration, l *lane, latency time.Duration) {
+	least := 0
+	if q.successes%successesPerExcess == 0 {
+		least = 1
+	}
 	for released := 0; l.free() > 0; released++ {
 		c := q.next(now, l)
 		if c == nil || !c.isExcess(now) {
 			return
 		}
-		if released >= q.excessPerSuccess(now-c.since, latency-latencyNoise) {
+		if released >= max(q.excessPerSuccess(now-c.shedSince, latency-latencyNoise), least) {
 			return
 		}
 		l.lastRelease = now
