@@ -56,12 +56,22 @@ type retryTest struct {
 }
 
 // tally has the decaying sums of a period's ticks.
-type tally struct{ calls, ok, fast float64 }
+type tally struct {
+	calls, ok, fast float64
+	latency         float64 // seconds that the successes have taken
+}
 
 func (t *tally) add(obs *observation) {
 	t.calls = tallyDecay*t.calls + obs.demand*Tick.Seconds()
 	t.ok = tallyDecay*t.ok + obs.ok
 	t.fast = tallyDecay*t.fast + obs.fast
+	t.latency = tallyDecay*t.latency + obs.latency*obs.ok
+}
+
+// mayQueue reports whether the mean latency could include the wait in a short queue. Retries also raise the
+// share of failures that a broken path or member causes, so the test is valid only with such a queue.
+func (t *tally) mayQueue(baseline float64) bool {
+	return t.latency > suspectLatencyFactor*baseline*t.ok
 }
 
 func (t *tally) responses() float64 { return t.ok + t.fast }
@@ -115,7 +125,7 @@ func (r *retryTest) record(obs *observation, share float64) {
 }
 
 func (r *retryTest) endsBan(obs *observation) bool {
-	if r.streak >= recoveredStreak && !mayQueue(obs) {
+	if r.streak >= recoveredStreak && obs.latency <= suspectLatencyFactor*obs.baseline {
 		return true // The overload is over, and each tick of delay lets waiting calls expire.
 	}
 	if r.calm >= calmTicks || r.age >= resultTicks {
@@ -137,7 +147,7 @@ func (r *retryTest) beginsBan(obs *observation) bool {
 	if obs.ok == 0 || !hasQuorum(obs.rejected) {
 		return false
 	}
-	if !mayQueue(obs) {
+	if !r.with.mayQueue(obs.baseline) {
 		return false
 	}
 	if r.with.responses() < minTestResponses {
@@ -151,9 +161,6 @@ func (r *retryTest) beginsBan(obs *observation) bool {
 	}
 	return r.rise() > banDeviations
 }
-
-// mayQueue reports whether the latency could include the wait in a short queue.
-func mayQueue(obs *observation) bool { return obs.latency > suspectLatencyFactor*obs.baseline }
 
 // rise returns by how many standard deviations retries have raised the share of fast failures.
 func (r *retryTest) rise() float64 {

@@ -58,6 +58,7 @@ func TestRetriesAreOffOnlyAtAFullServer(t *testing.T) {
 		{"random failures that retries cure", flaky(0.5), 1.94, 3, 0, 0},
 		{"few random failures of calls that get no retry", flaky(0.3), 1, 3, 0, 0},
 		{"many of them", flaky(0.5), 1.4, 3, 0.01, 0.06},
+		{"a path that always fails", fullAt(0.8), 1.8, 1.1, 0, 0},
 		{"an outage", flaky(1), 1.5, 2, 0, 0},
 	} {
 		if got := new(retryLoop).run(2*time.Minute, tc.server, tc.load, tc.latency); got < tc.least || got > tc.most {
