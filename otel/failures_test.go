@@ -92,12 +92,12 @@ func TestLongHang(t *testing.T) {
 		}
 		load(30 * time.Second)
 		broken.Store(true)
-		// Waiting ends 15 s after the first attempts have timed out, which takes a second.
-		if load(15 * time.Second); r.group.Status().Waiting == 0 {
-			t.Error("no call waits after 15 s")
+		// Waiting ends 30 s after the first attempts have timed out, which takes a second.
+		if load(30 * time.Second); r.group.Status().Waiting == 0 {
+			t.Error("no call waits after 30 s")
 		}
-		if load(2 * time.Second); r.group.Status().Waiting > 0 {
-			t.Error("calls still wait after 17 s")
+		if load(3 * time.Second); r.group.Status().Waiting > 0 {
+			t.Error("calls still wait after 33 s")
 		}
 		load(10 * time.Second)
 
