@@ -93,7 +93,11 @@ func TestFleetRecordsIncident(t *testing.T) {
 				r.Evidence.Aggregator == "" || r.Evidence.Failures == 0 || r.LowestAdmitRatio > .5 || r.Retries != inspect.RetryNone || r.Recovery == 0 || len(r.Course) == 0 {
 				t.Errorf("member %d: %+v", i, r)
 			}
-			if lasted := r.Ended.Sub(r.Began); r.RootCause.Service != "payments" || (lasted-20*time.Second).Abs() > 2*time.Second || r.Recovered.Before(r.Ended) {
+			// Late in a stall the fleet sends about one probe a second, at random, so its last evidence can
+			// precede the end by several seconds.
+			lasted := r.Ended.Sub(r.Began)
+			plausible := 13*time.Second <= lasted && lasted <= 22*time.Second
+			if r.RootCause.Service != "payments" || !plausible || r.Recovered.Before(r.Ended) {
 				t.Errorf("member %d: the incident has lasted %v, and has the root cause %+v", i, lasted, r.RootCause)
 			}
 			var want inspect.IncidentCalls
