@@ -95,7 +95,7 @@ func (s *Service) logFailures(w *Watcher) {
 		if u.quota != "" {
 			text += model.QuotaClause(u.quota)
 		}
-		w.log(level, text, s.callAttrs(&u.CallCounts)...)
+		w.log(level, text, s.callAttrs(&u.CallCounts, s.lastErrorAttrs(w.at.Sub(u.since))...)...)
 	}
 	s.unlogged = unloggedCalls{lastLine: w.at}
 }
@@ -122,6 +122,19 @@ func (s *Service) readCalls(now time.Duration) inspect.CallCounts {
 	d := s.logged.Since(was)
 	d.Waited += s.TakeQuotaDelays()
 	return d
+}
+
+// lastErrorAttrs returns a field with the kind of the service's last error, if that is at most maxAge old.
+func (s *Service) lastErrorAttrs(maxAge time.Duration) []slog.Attr {
+	var attrs []slog.Attr
+	now := clock.Now()
+	for _, e := range s.Endpoints() {
+		if kind, age := e.LastFailure(now); age <= maxAge {
+			attrs = []slog.Attr{slog.String("last_error", kind)}
+			maxAge = age
+		}
+	}
+	return attrs
 }
 
 // callAttrs returns the fields of a line that counts calls.

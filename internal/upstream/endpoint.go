@@ -1,9 +1,11 @@
 package upstream
 
 import (
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/murmuration-go/murmuration/internal/limiter"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -60,6 +62,24 @@ func (e *Endpoint) GivenName() string {
 		}
 	}
 	return e.name
+}
+
+// LastFailure returns the kind of the newest failure that the endpoint's breakers have recorded, and its
+// age. The kind is empty if there is none; see attempts.Result.FailureKind.
+func (e *Endpoint) LastFailure(now time.Duration) (kind string, age time.Duration) {
+	age = math.MaxInt64
+	for _, u := range e.joined() {
+		b, ok := u.own.(interface {
+			LastFailure(now time.Duration) (string, time.Duration)
+		})
+		if !ok {
+			continue
+		}
+		if k, a := b.LastFailure(now); k != "" && a < age {
+			kind, age = k, a
+		}
+	}
+	return kind, age
 }
 
 // Name returns the endpoint's public name.
