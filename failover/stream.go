@@ -52,7 +52,9 @@ func streamAttempt[T any](ctx, attemptCtx context.Context, t *target, at *health
 	*r = success
 	if err != nil {
 		t.reportBrokenStream(ctx, err)
-		r.Later = retry.Permanent(&retry.Error{Attempts: sent.count.Number(), Err: err, Endpoint: t.Name})
+		broken := &retry.Error{Attempts: sent.count.Number(), Err: err, Endpoint: t.Name}
+		call.SetEnding(broken, call.Ending{Service: t.group.service, Reason: call.ErrResponseBegun})
+		r.Later = retry.Permanent(broken)
 	}
 	return v
 }

@@ -28,7 +28,8 @@ var ErrRetriesOff = call.ErrRetriesOff
 var ErrSuperseded = call.ErrSuperseded
 
 // Error is what Do returns if it has made at least one attempt and none succeeded.
-// errors.Is and errors.As look into Err, Stop and Earlier, in this order.
+// errors.Is and errors.As look into Err, Stop and Earlier, in this order. errors.As also finds the
+// CallInfo of the call.
 type Error struct {
 	// Attempts is how many attempts were made.
 	Attempts int
@@ -48,6 +49,8 @@ type Error struct {
 	// a nested call. It is the error of the latest attempt that failed for another reason, or nil
 	// if there was none.
 	Earlier error
+
+	ending call.Ending
 }
 
 // Because returns the cause chain that the last attempt's response reported: the failed service
@@ -181,12 +184,13 @@ type ConfigError struct {
 
 func (e *ConfigError) Error() string { return "retry: " + e.Field + " " + e.Problem }
 
-// errorOf returns the error of a call that has failed.
-func errorOf(l *call.Loop) error {
+// errorOf returns the error of a call that has failed after the given time.
+func errorOf(l *call.Loop, took time.Duration) error {
 	if l.Sent == 0 {
 		return l.Unsent(l.Rejection.Err)
 	}
 	e := &Error{Attempts: int(l.Sent), Err: l.Last.Err}
 	e.Stop, e.Earlier = l.Causes()
+	e.ending = l.Ending(took)
 	return e
 }

@@ -2,6 +2,7 @@ package retry
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/murmuration-go/murmuration/inspect"
@@ -87,18 +88,20 @@ func attemptOf(c *call.Count, service, endpoint string) Attempt {
 	return Attempt{Service: service, Endpoint: endpoint, Number: c.Number(), HedgedAfter: c.HedgedAfter, Token: TokenSource(c.Token.Source())}
 }
 
-// CallInfo describes how a call ended.
-type CallInfo struct {
-	Service  string
-	Attempts int // how many were sent
-	Err      error
-	Took     time.Duration
-	Waited   inspect.QueueWait // the part of Took that the call spent in a wait queue
-}
-
 // end calls the CallEnd hook. ctx and start are what call.StartHook returned.
 func (h *Hooks) end(ctx context.Context, start time.Duration, service string, attempts int, err error) {
 	if h.CallEnd != nil {
-		h.CallEnd(ctx, CallInfo{Service: service, Attempts: attempts, Err: err, Took: clock.Now() - start})
+		h.CallEnd(ctx, CallInfo{Service: service, Attempts: attempts, Err: err, Took: clock.Now() - start, Stop: stopOf(attempts, err)})
 	}
+}
+
+// stopOf returns CallInfo.Stop for a call of Do that has returned err.
+func stopOf(attempts int, err error) error {
+	if attempts == 0 {
+		return err
+	}
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e.info().Stop
+	}
+	return err
 }

@@ -45,7 +45,7 @@ func TestErrorsOfTheBase(t *testing.T) {
 				return nil, c.base
 			}), "http://a")
 			s.transport.RetryErrors = c.typed
-			req := request(t, c.method, "http://svc/", "")
+			req := request(t, c.method, "http://a/", "")
 			if c.ctx != nil {
 				req = req.WithContext(c.ctx)
 			}
@@ -77,7 +77,7 @@ func TestCallersCancellationCause(t *testing.T) {
 				cancelled, cancel := context.WithCancelCause(t.Context())
 				time.AfterFunc(2*time.Second, func() { cancel(mine) })
 				for _, ctx := range []context.Context{late, cancelled} {
-					if _, err := s.transport.RoundTrip(request(t, method, "http://svc/", "").WithContext(ctx)); err != mine {
+					if _, err := s.transport.RoundTrip(request(t, method, "http://a/", "").WithContext(ctx)); err != mine {
 						t.Errorf("%s with AttemptTimeout %v: got a %T: %v", method, limit, err, err)
 					}
 				}

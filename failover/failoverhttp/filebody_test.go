@@ -57,7 +57,7 @@ func fileIsSentAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	resp, err := s.transport.RoundTrip(req)
-	if err == nil && resp.Request != req {
+	if err == nil && resp.Request.Body != req.Body {
 		t.Error("the response is not that of the caller's request")
 	}
 	if code, _ := read(t, resp, err); code != http.StatusOK {

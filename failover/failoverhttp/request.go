@@ -13,6 +13,8 @@ type request struct {
 	url     url.URL
 	body    responseBody
 	handoff handoff
+
+	response *http.Response // nil unless the attempt has returned one
 }
 
 func (x *exchange) newRequest() *request {

@@ -169,7 +169,7 @@ func TestTouchedBodyIsNotResent(t *testing.T) {
 		return nil, errDial
 	}), "http://a")
 	body := &trackedBody{Reader: strings.NewReader("payload")}
-	req := request(t, "PUT", "http://svc/", "payload")
+	req := request(t, "PUT", "http://a/", "payload")
 	req = req.WithContext(failoverhttp.WithResend(req.Context()))
 	req.Body, req.GetBody = body, nil
 	if _, err := s.client.Do(req); !errors.Is(err, errDial) || errors.As(err, new(*retry.Error)) {

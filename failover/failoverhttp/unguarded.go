@@ -41,6 +41,9 @@ func (t *Transport) passOn(h *handoff, r *http.Request) (*http.Response, error) 
 	if h.from.choosesResponses() {
 		return resp, nil
 	}
+	if resp.Request == nil { // RetryResponse may need it.
+		resp.Request = r
+	}
 	closeOnPanic(resp.Body, func() {
 		if t.wantsRetry(resp) {
 			h.retryWanted.Store(true)

@@ -10,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/quota/client"
+	"github.com/murmuration-go/murmuration/retry"
 )
 
 var (
@@ -70,6 +71,15 @@ func (e *Error) Error() string {
 
 // Unwrap returns Err.
 func (e *Error) Unwrap() error { return e.Err }
+
+// As lets errors.As find the retry.CallInfo of the call.
+func (e *Error) As(target any) bool {
+	info, ok := target.(*retry.CallInfo)
+	if ok {
+		*info = retry.CallInfo{Err: e, Stop: e}
+	}
+	return ok
+}
 
 // NotSent returns true, because the call never reached the provider.
 func (e *Error) NotSent() bool { return true }
