@@ -78,11 +78,38 @@ func order(ctx context.Context, item string) error {
 	})
 }
 
-func migratedClient(payments *failover.Group) *http.Client {
-	transport := failoverhttp.NewTransport(payments, nil).Only("payments")
-	transport.Resend = func(r *http.Request) bool { return r.Method == http.MethodPut || r.Method == http.MethodDelete }
-	transport.RetryStatus = func(code int) bool { return code == 429 || code >= 500 && code != 501 }
-	return &http.Client{Transport: transport}
+// From docs/migration.md.
+
+func newTransport(base http.RoundTripper, retryMax int, waitMin, waitMax time.Duration) (*failoverhttp.PerHost, error) {
+	return failoverhttp.NewPerHost(failoverhttp.PerHostConfig{Base: base, Default: failover.Config{
+		Retry:  retry.Policy{MaxAttempts: retryMax + 1, MinDelay: min(waitMin, waitMax), MaxDelay: waitMax, MaxRetryAfter: time.Hour},
+		Queue:  failover.QueueConfig{MaxWait: 30 * time.Second},
+		Budget: retry.BudgetConfig{Burst: 1000},
+	}, Configure: func(_ string, t *failoverhttp.Transport) {
+		t.RetryStatus = func(code int) bool { return code == 429 || code >= 500 && code != 501 }
+		t.Resend = func(r *http.Request) bool { return r.Method == http.MethodPut || r.Method == http.MethodDelete }
+	}})
+}
+
+func withBackoff[T any](ctx context.Context, operation func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Minute) // WithMaxElapsedTime
+	defer cancel()
+	return retry.Value(ctx, retry.Policy{
+		KeepTrying:    true,                   // otherwise three attempts
+		MinDelay:      250 * time.Millisecond, // half of InitialInterval
+		MaxDelay:      time.Minute,            // MaxInterval
+		MaxRetryAfter: 15 * time.Minute,
+	}, operation)
+}
+
+func newFailsafeTransport(base http.RoundTripper) (*failoverhttp.PerHost, error) {
+	return failoverhttp.NewPerHost(failoverhttp.PerHostConfig{Base: base, Default: failover.Config{
+		Retry:  retry.Policy{MaxRetryAfter: time.Hour},
+		Queue:  failover.QueueConfig{MaxWait: 30 * time.Second},
+		Budget: retry.BudgetConfig{Burst: 1000},
+	}, Configure: func(_ string, t *failoverhttp.Transport) {
+		t.RetryStatus = func(code int) bool { return code == 429 || code >= 500 && code != 501 }
+	}})
 }
 
 // From docs/http.md.

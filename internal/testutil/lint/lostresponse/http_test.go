@@ -1,6 +1,8 @@
 package lostresponse
 
 import (
+	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -8,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
@@ -106,14 +109,43 @@ func TestOwnFunctionWithOneAttempt(t *testing.T) {
 	})
 }
 
-func TestMigratedClient(t *testing.T) {
-	for method, runs := range map[string]int{http.MethodPost: 1, http.MethodPatch: 1, http.MethodPut: 2, http.MethodDelete: 2} {
+func TestMigratedFromRetryableHTTP(t *testing.T) {
+	runs := map[string]int{http.MethodPost: 1, http.MethodPatch: 1, http.MethodPut: 2, http.MethodDelete: 2}
+	writeThroughLosses(t, runs, func() (*failoverhttp.PerHost, error) { return newTransport(nil, 4, time.Second, 30*time.Second) })
+}
+
+func TestMigratedFromFailsafe(t *testing.T) {
+	runs := map[string]int{http.MethodPost: 1, http.MethodPatch: 1, http.MethodPut: 1, http.MethodDelete: 1}
+	writeThroughLosses(t, runs, func() (*failoverhttp.PerHost, error) { return newFailsafeTransport(nil) })
+}
+
+// writeThroughLosses checks how often a request of each method runs.
+func writeThroughLosses(t *testing.T, runs map[string]int, create func() (*failoverhttp.PerHost, error)) {
+	for method, want := range runs {
 		t.Run(method, func(t *testing.T) {
-			throughLosses(t, runs, func(t *testing.T, g *failover.Group) bool {
-				return succeeded(migratedClient(g).Do(newWrite(t, method, "payments")))
+			throughLosses(t, want, func(t *testing.T, _ *failover.Group) bool {
+				transport, err := create()
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer transport.Close()
+				return succeeded(transport.RoundTrip(newWrite(t, method, "payments.example")))
 			})
 		})
 	}
+}
+
+// Like the library that it replaces, this block repeats whatever its operation does.
+func TestMigratedFromBackoff(t *testing.T) {
+	throughLosses(t, 2, func(t *testing.T, _ *failover.Group) bool {
+		_, err := withBackoff(t.Context(), func(ctx context.Context) (struct{}, error) {
+			if !succeeded(http.DefaultClient.Do(newWrite(t, http.MethodPut, "payments.example").WithContext(ctx))) {
+				return struct{}{}, errors.New("the write has failed")
+			}
+			return struct{}{}, nil
+		})
+		return err == nil
+	})
 }
 
 func TestResendStatus(t *testing.T) {
