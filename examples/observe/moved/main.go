@@ -54,10 +54,13 @@ func main() {
 		Endpoints: []failover.Endpoint{{URL: *url}},
 		Cluster:   cluster,
 		Retry: retry.Policy{
-			MaxAttempts:    3,           // RetryMax 2
-			AttemptTimeout: time.Second, // HTTPClient.Timeout, which go-retryablehttp applies to each attempt
+			MaxAttempts:    3,                     // RetryMax 2
+			MinDelay:       10 * time.Millisecond, // RetryWaitMin
+			MaxDelay:       5 * time.Second,       // RetryWaitMax
+			MaxRetryAfter:  time.Hour,             // go-retryablehttp obeys any Retry-After
+			AttemptTimeout: time.Second,           // HTTPClient.Timeout, which go-retryablehttp applies to each attempt
 		},
-		Queue: failover.QueueConfig{MaxWait: 10 * time.Second}, // waits out a restart, as RetryWaitMin and RetryWaitMax did
+		Queue: failover.QueueConfig{MaxWait: 10 * time.Second}, // above the sum of the old delays; waits out a restart
 		// Breaker.OpenTimeout is gobreaker's Timeout. A service with a single endpoint recovers
 		// sooner if it is not set.
 	}
