@@ -23,27 +23,6 @@ func WithAttemptTimeout(ctx context.Context, d time.Duration) context.Context {
 	return attempts.With(ctx, func(t *attempts.Terms) { t.Timeout = d })
 }
 
-// WithStream returns a context for a call whose function reads a streamed response, and a function
-// with which it reports that the response has begun. It works with Do, breaker.Breaker.Do and
-// failover.Group.Do, also if they are nested. The HTTP and gRPC transports do not need it.
-//
-// Call responded with the context of the attempt before you pass any data on. If it returns an error,
-// the attempt has timed out or has lost against its hedge, so return that error. Otherwise:
-//
-//   - The AttemptTimeout ends, and only the caller's context limits the rest of the response.
-//   - The attempt counts as a success with its latency so far, and a rival hedge is cancelled.
-//   - A later error ends the call without a retry, and counts as a failure of the endpoint. It is
-//     marked by Permanent, so that a retry loop around the call does not repeat the response either.
-//   - Further calls of responded return nil, so it can be called for each part of the response.
-//
-// The Deadline of an attempt's context does not include the AttemptTimeout, because a server that
-// was told that deadline would cut the stream. That also holds for other calls that the function makes
-// with that context, although their timeouts still end their contexts.
-func WithStream(ctx context.Context) (_ context.Context, responded func(attempt context.Context) error) {
-	s := attempts.NewStream(ctx)
-	return attempts.With(ctx, func(t *attempts.Terms) { t.Stream = s }), s.Responded
-}
-
 // Detach returns a context for work that outlives its caller or serves several, such as a background
 // job or a call behind singleflight. Like context.WithoutCancel, it keeps the values of ctx, including
 // its trace, and has no deadline. It drops the options of this package, the priority, the affinity key,

@@ -223,7 +223,7 @@ func (d *download) send(req *http.Request, unguarded bool) (*http.Response, erro
 		return d.via.RoundTrip(req)
 	}
 	ctx, cancel := context.WithCancelCause(req.Context()) // Otherwise it ends with the download.
-	timer := time.AfterFunc(d.t.StallTimeout, func() { cancel(errStalled) })
+	timer := time.AfterFunc(d.t.StallTimeout, func() { cancel(attempts.ErrStalled) })
 	defer timer.Stop()
 	resp, err := d.via.RoundTrip(req.WithContext(ctx))
 	if err != nil && ctx.Err() != nil {

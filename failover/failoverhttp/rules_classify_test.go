@@ -452,7 +452,7 @@ func TestStallBeforeTheCallerHasTheResponse(t *testing.T) {
 			{"nor is a spent body", marksOf(attemptOf(t, spentBody).stallError()), "Stalled final"},
 			{"a body is guarded", guards(sec, 200, new(source)), true},
 			{"not without a timeout, a body or HTTP", list(guards(0, 200, new(source)), guards(sec, 200, http.NoBody), guards(sec, 101, new(source))), list(false, false, false)},
-			{"a read that is cut has stalled", read(hanging, func() { hanging.Close() }), list(errStalled, true)},
+			{"a read that is cut has stalled", read(hanging, func() { hanging.Close() }), list(retry.ErrStalled, true)},
 			{"an early error stays", read(&source{err: errBroken}, func() {}), list(errBroken, false)},
 			{"so does a late end", read(&source{delay: 2 * sec}, func() {}), list(io.EOF, false)},
 		}

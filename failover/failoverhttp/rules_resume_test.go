@@ -262,7 +262,7 @@ func TestWhichEndpointContinuesADownload(t *testing.T) {
 		among := func(a, b turns) *fetch { return (&fetch{servers: map[string]turns{"a": a, "b": b}}).run(t) }
 		cuts := func(f *fetch) (n int) {
 			for _, err := range f.log.errors() {
-				if errors.Is(err, errBroken) || errors.Is(err, errStalled) {
+				if errors.Is(err, errBroken) || errors.Is(err, retry.ErrStalled) {
 					n++
 				}
 			}
@@ -353,7 +353,7 @@ func TestDownloadAfterARedirect(t *testing.T) {
 			{"it follows Retry-After", of(cut, responding(503), responding(503, "Retry-After", "3"), whole).took, 3 * sec},
 			{"a call that fails fast does not wait", with(mirrored(turns{link}, cut, unreachable), failFast).run(t).took, "0s"},
 			{"a stall at the mirror is a break", of(filePart{breaksAt: kib, stalls: true}, whole).took, 30 * sec},
-			{"a hang there is a stall", of(cut, sender(hanging)).reason(), errStalled},
+			{"a hang there is a stall", of(cut, sender(hanging)).reason(), retry.ErrStalled},
 			{"a continuation may be redirected", fetchFrom(t, cut, redirectTo("/new"), whole).outcome(), list("aaa", nil)},
 			{"not in a loop", fetchFrom(t, cut, redirectTo("/new")).outcome(), list(strings.Repeat("a", 12), "it is redirected too often")},
 			{"nor to a first mirror", mirrored(turns{cut, link}, whole).run(t).outcome(), list("aa", "HTTP status 302 Found, which is not followed; see Transport.ResumeRedirect")},

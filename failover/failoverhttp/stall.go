@@ -2,7 +2,6 @@ package failoverhttp
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"net/http"
 	"sync/atomic"
@@ -11,8 +10,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/retry"
 )
-
-var errStalled = fmt.Errorf("failoverhttp: the response body stalled: no data within Transport.StallTimeout: %w", context.DeadlineExceeded)
 
 // stallGuard is a response body that is cut off if one Read gets no data for too long.
 type stallGuard struct {
@@ -38,7 +35,7 @@ func (s *stallGuard) hasStalled() bool { return s != nil && s.stalled.Load() }
 func (a *attempt) stallError() error {
 	a.missedResponse.Store(true)
 	a.errorKind.Store(errorRewritten)
-	err := attempts.Mark{Stalled: true, SameServer: a.byKey}.On(errStalled)
+	err := attempts.Mark{Stalled: true, SameServer: a.byKey}.On(retry.ErrStalled)
 	if !a.idempotent || !a.rewindable(true) {
 		return retry.Permanent(err)
 	}
@@ -46,13 +43,11 @@ func (a *attempt) stallError() error {
 	return err
 }
 
-func (s *stallGuard) Read(p []byte) (int, error) {
-	timer := time.AfterFunc(s.within, s.cut)
-	n, err := s.ReadCloser.Read(p)
-	stalled := !timer.Stop()
+func (s *stallGuard) Read(p []byte) (n int, err error) {
+	stalled := attempts.CutIfStalled(s.within, s.cut, func() { n, err = s.ReadCloser.Read(p) })
 	if stalled && err != nil && err != io.EOF {
 		s.stalled.Store(true)
-		err = errStalled
+		err = retry.ErrStalled
 	}
 	return n, err
 }

@@ -1,6 +1,7 @@
 package lifetime
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,10 +12,13 @@ import (
 // RunStream runs the function of an attempt that reads its own response, and reports to s when that
 // begins. The function's context has a Life, like that of a transport's request. record is called
 // when the response begins, possibly on another goroutine, but not after RunStream has returned.
+// If the response stalls, the error is attempts.ErrStalled.
 func RunStream(caller, loop context.Context, s *attempts.Stream, record func(), fn func(context.Context) error) (begun bool, err error) {
 	life := Begin(caller, loop)
 	defer life.End()
-	ctx := life.Context()
+	guarded, cut := context.WithCancelCause(life.Context())
+	defer cut(nil)
+	ctx := guarded
 	if life.CancelFunc() != nil {
 		ctx = ExposeTimeout(ctx, loop)
 	}
@@ -25,9 +29,14 @@ func RunStream(caller, loop context.Context, s *attempts.Stream, record func(), 
 		}
 		return nil
 	}, record)
+	l.Cut = func() { cut(attempts.ErrStalled) }
 	defer l.End() // also if fn panics
 	err = fn(l)
 	begun = l.End()
+	if caller.Err() == nil && errors.Is(context.Cause(guarded), attempts.ErrStalled) {
+		// Some clients take the cut for the end of the stream, and return no error.
+		return begun, CutOff(attempts.ErrStalled, cmp.Or(err, context.Canceled))
+	}
 	if begun || err == nil {
 		return begun, err
 	}
