@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"net/http"
 	"time"
 
 	"github.com/anthropics/anthropic-sdk-go/v2"
@@ -15,8 +16,11 @@ import (
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
-// firstTokenTimeout is how long a provider may take to begin an answer. A real model needs longer.
-const firstTokenTimeout = time.Second
+// A real model needs longer timeouts, above all if it thinks without sending events.
+const (
+	firstTokenTimeout = time.Second     // how long a provider may take to begin an answer
+	stallTimeout      = 5 * time.Second // how long it may take for each later event
+)
 
 // replica has the clients of one process.
 type replica struct {
@@ -27,11 +31,12 @@ type replica struct {
 }
 
 // newReplica returns a replica that prefers OpenAI. It learns both token limits from response headers.
-func newReplica(cluster *gossip.Cluster, openaiURL, anthropicURL string) (*replica, error) {
+func newReplica(cluster *gossip.Cluster, client *http.Client, openaiURL, anthropicURL string) (*replica, error) {
 	r := &replica{
-		tokens:    map[string]*quota.Limiter{},
-		openai:    openai.NewClient(openaioption.WithBaseURL(openaiURL), openaioption.WithAPIKey("key-1")),
-		anthropic: anthropic.NewClient(anthropicoption.WithoutEnvironmentDefaults(), anthropicoption.WithBaseURL(anthropicURL), anthropicoption.WithAPIKey("key-2")),
+		tokens: map[string]*quota.Limiter{},
+		openai: openai.NewClient(openaioption.WithHTTPClient(client), openaioption.WithBaseURL(openaiURL), openaioption.WithAPIKey("key-1")),
+		anthropic: anthropic.NewClient(anthropicoption.WithoutEnvironmentDefaults(), anthropicoption.WithHTTPClient(client),
+			anthropicoption.WithBaseURL(anthropicURL), anthropicoption.WithAPIKey("key-2")),
 	}
 	var errs [3]error
 	r.tokens["openai"], errs[0] = quota.New("openai/tokens", quota.Config{Cluster: cluster, Unit: "tokens"})

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -20,9 +21,9 @@ const (
 type protocol struct {
 	name, path, model, key string
 
-	limitHeaders func(h http.Header, limit, left int, reset time.Duration)
-	first, last  string // events
-	text         string // the format of an event with text
+	limitHeaders         func(h http.Header, limit, left int, reset time.Duration)
+	first, last, failure string // events
+	text                 string // the format of an event with text
 }
 
 var openaiProtocol = protocol{
@@ -32,9 +33,10 @@ var openaiProtocol = protocol{
 		h.Set("X-RateLimit-Remaining-Tokens", fmt.Sprint(left))
 		h.Set("X-RateLimit-Reset-Tokens", reset.String())
 	},
-	first: `data: {"choices":[{"delta":{"role":"assistant"}}]}`,
-	text:  `data: {"choices":[{"delta":{"content":"%c"}}]}`,
-	last:  fmt.Sprintf(`data: {"choices":[],"usage":{"total_tokens":%d}}`+"\n\ndata: [DONE]", tokensPerAnswer),
+	first:   `data: {"choices":[{"delta":{"role":"assistant","content":"","refusal":null}}]}`,
+	failure: `data: {"error":{"type":"server_error","message":"overloaded"}}`,
+	text:    `data: {"choices":[{"delta":{"content":"%c"}}]}`,
+	last:    fmt.Sprintf(`data: {"choices":[],"usage":{"total_tokens":%d}}`+"\n\ndata: [DONE]", tokensPerAnswer),
 }
 
 var anthropicProtocol = protocol{
@@ -44,24 +46,44 @@ var anthropicProtocol = protocol{
 		h.Set("Anthropic-RateLimit-Tokens-Remaining", fmt.Sprint(left))
 		h.Set("Anthropic-RateLimit-Tokens-Reset", time.Now().Add(reset).Format(time.RFC3339))
 	},
-	first: "event: message_start\n" + `data: {"type":"message_start","message":{}}`,
-	text:  "event: content_block_delta\n" + `data: {"type":"content_block_delta","delta":{"type":"text_delta","text":"%c"}}`,
-	last:  "event: message_delta\n" + fmt.Sprintf(`data: {"type":"message_delta","usage":{"output_tokens":%d}}`, tokensPerAnswer),
+	first: "event: message_start\n" + `data: {"type":"message_start","message":{}}` + "\n\n" +
+		"event: content_block_start\n" + `data: {"type":"content_block_start","content_block":{"type":"text","text":""}}`,
+	failure: "event: error\n" + `data: {"type":"error","error":{"type":"overloaded_error","message":"overloaded"}}`,
+	text:    "event: content_block_delta\n" + `data: {"type":"content_block_delta","delta":{"type":"text_delta","text":"%c"}}`,
+	last:    "event: message_delta\n" + fmt.Sprintf(`data: {"type":"message_delta","usage":{"output_tokens":%d}}`, tokensPerAnswer),
+}
+
+// ending says how an answer ends.
+type ending int
+
+const (
+	complete ending = iota
+	hang
+	errorEvent
+)
+
+// behaviour says how a stand-in responds. The zero value is a healthy one that sends text.
+type behaviour struct {
+	status  int    // if it is not 0, requests get it
+	spared  int64  // how many requests in a row are spared that status
+	content string // the format of an event with content; the default is text
+	ending  ending
+	after   int // how many events with content precede an ending other than complete
 }
 
 // standIn is a provider that answers with its name, and limits the tokens per minute.
 type standIn struct {
 	protocol
-	status int  // if it is not 0, all requests get it
-	hangs  bool // no answer gets past its first event
+	behaviour
+	requests atomic.Int64
 
 	mu       sync.Mutex // A rate.Limiter exceeds its limit if timestamps reach it out of order.
 	account  *rate.Limiter
 	rejected atomic.Int64 // requests over the limit
 }
 
-func newStandIn(p protocol, tokensPerMinute int) *standIn {
-	return &standIn{protocol: p, account: rate.NewLimiter(rate.Limit(tokensPerMinute)/60, tokensPerMinute)}
+func newStandIn(p protocol, tokensPerMinute int, b behaviour) *standIn {
+	return &standIn{protocol: p, behaviour: b, account: rate.NewLimiter(rate.Limit(tokensPerMinute)/60, tokensPerMinute)}
 }
 
 func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -79,19 +101,27 @@ func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.(http.Flusher).Flush()
 	}
 	send(s.first)
-	if s.hangs {
-		<-r.Context().Done()
-		return
+	letters := s.name
+	if s.ending != complete {
+		letters = letters[:s.after]
 	}
-	for _, letter := range s.name {
-		send(fmt.Sprintf(s.text, letter))
+	for _, letter := range letters {
+		send(fmt.Sprintf(cmp.Or(s.content, s.text), letter))
 		time.Sleep(answerTime / time.Duration(len(s.name)))
 	}
-	send(s.last)
+	switch s.ending {
+	case complete:
+		send(s.last)
+	case hang:
+		<-r.Context().Done()
+	case errorEvent:
+		send(s.failure)
+	}
 }
 
 // check returns the status for a request, apart from the token limit.
 func (s *standIn) check(r *http.Request) int {
+	number := s.requests.Add(1)
 	var body struct{ Model string }
 	switch err := json.NewDecoder(r.Body).Decode(&body); {
 	case err != nil:
@@ -100,7 +130,7 @@ func (s *standIn) check(r *http.Request) int {
 		return http.StatusNotFound
 	case r.Header.Get("Authorization") != "Bearer "+s.key:
 		return http.StatusUnauthorized
-	case s.status != 0:
+	case s.status != 0 && number%(s.spared+1) == 0:
 		return s.status
 	}
 	return http.StatusOK
