@@ -79,7 +79,7 @@ func TestIncidentsFromEverywhere(t *testing.T) {
 		}
 	}
 	status, out, errs = ctl(t, "report", "-html", page, plain, packed)
-	for _, want := range []string{"There was 1 incident of 1 service, recorded by 2 replicas", "rejected 120 of these 200 calls", "cannot be read: 1; the first is " + plain} {
+	for _, want := range []string{"There was 1 incident of 1 service, recorded by 2 replicas", "rejected 120 of these 200 first attempts", "cannot be read: 1; the first is " + plain} {
 		if !strings.Contains(strings.Join(strings.Fields(out), " "), want) {
 			t.Errorf("the report lacks %q: %d, %s%s", want, status, out, errs)
 		}

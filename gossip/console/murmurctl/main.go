@@ -42,8 +42,8 @@
 //
 // Both commands merge the records that several members have of one incident, and skip duplicates.
 // Records of several services are one incident if they have the same root cause and overlap in
-// time. A report shows what callers experienced, how the cluster restricted calls (or would have,
-// for members in shadow mode), and what other strategies would have achieved.
+// time. A report shows what callers experienced, and how the cluster restricted calls. For members
+// in shadow mode, it counts the calls that the cluster would have rejected, and how many of those failed.
 //
 // Murmurctl signs overrides itself, with a private key that no member has, so an attacker who
 // compromises a member cannot place overrides. Add the public key, which the commands keygen and

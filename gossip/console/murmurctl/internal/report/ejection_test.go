@@ -29,7 +29,7 @@ func TestEjectedPod(t *testing.T) {
 		want   string
 	}{
 		{r, "payments was unresponsive on 1 pod for 60 s: look at 10.0.0.7:80. The cluster detected it from the reports of 4 replicas: 2 of 2 attempts failed. " +
-			"Outlier detection ejected it for 59 s. The replica directed 9 calls to the affected endpoints."},
+			"Outlier detection ejected it for 59 s. The replica directed 9 first attempts to the affected endpoints."},
 		{alone, "payments was failing on 1 pod for 60 s: look at 10.0.0.7:80. A replica detected it by itself. " +
 			"Outlier detection ejected it for 59 s. The cluster did not confirm that. Also check shop-1 and its network path."},
 		{replaced, "1 replica stopped calling the endpoint before it was over."},

@@ -116,12 +116,11 @@ func TestStory(t *testing.T) {
 		"Incidents from 9 to 18 December 2026 (times in CET)",
 		"There were 4 incidents of 3 services, recorded by 12 replicas.",
 		"The last incident began on 18 December at 14:02:11: mail was failing at smtp for 11 s; no downstream cause is known.",
-		"The cluster would have rejected 15,257 of these 23,560 calls during incidents. 15,200 of those failed anyway. 57 (0.4 %) succeeded. Rejecting those would have been wrong, except under overload, where it frees capacity for other calls. The endpoints would have been spared 19,266 of 28,120 attempts.",
+		"The cluster would have rejected 15,257 of these 23,560 first attempts during incidents. 15,200 of those failed anyway. 57 (0.4 %) succeeded. Rejecting those would have been wrong, except under overload, where it frees capacity for other calls.",
 		"Tuesday, 15 December 14:02:09 payments was failing at eu for 66 s; no downstream cause is known. The cluster detected it from the reports of 12 replicas: 41 of 60 attempts failed within 2 s, successes take 1.2 s, usually 40 ms.",
 		"At worst 5 % of the calls were admitted. The restriction lasted 62 s; in the last 20 s of that traffic was restored gradually.",
-		"The 4 replicas that followed the cluster directed 4,960 calls to the affected endpoints. 168 of 1,748 attempts failed. 3,212 first attempts were rejected by the cluster. 1,200 calls went on to another endpoint. No retries were sent; 48 were not, because retries were off.",
+		"The 4 replicas that followed the cluster directed 4,960 first attempts to the affected endpoints. 168 of 1,748 attempts failed. 3,212 first attempts were rejected by the cluster. 1,200 calls went on to another endpoint. No retries were sent; 48 were not, because retries were off.",
 		"The cluster would have rejected 6,424 calls. 6,400 of these failed anyway, and 24 (0.4 %) succeeded: rejecting those would have been wrong, unless it had freed capacity for others.",
-		"(counted, without 2,400 calls that went on to another endpoint)",
 		"1,920 retries were sent; the cluster would have allowed 232 of them, and of the others 8 succeeded.",
 		"Only local breakers stopped calls; the cluster did not. When the first one opened, 10 of 10 attempts failed. Also check shop-7 and its network path.",
 		"Local breakers rejected another 20.",
@@ -158,43 +157,6 @@ func TestCalendar(t *testing.T) {
 	}
 	if got, want := fmt.Sprint(days), "[18 15 10 9]"; got != want {
 		t.Errorf("the calendar has the days %s, want %s", got, want)
-	}
-}
-
-// TestStrategies checks the estimates for other strategies, and that an unknown outcome gets no
-// number.
-func TestStrategies(t *testing.T) {
-	follow, watch := record(0, stall, "payments", "eu", false), record(1, stall, "payments", "eu", true)
-	free := follow // its calls failed fast, and the cluster admitted them all
-	free.Calls = inspect.IncidentCalls{Wanted: 1094, Attempts: 1094, Failed: 910}
-	for _, tt := range []struct {
-		name    string
-		records []gossip.Incident
-		want    []string // attempts and successes: as recorded, all enforcing, each standalone, and without retries
-	}{
-		{"all follow", []gossip.Incident{follow}, []string{"437, 395", "437, 395", "not known, not known", "437, 395"}},
-		{"all follow, and none is rejected", []gossip.Incident{free}, []string{"1,094, 184", "1,094, 184", "up to 1,094, up to 184", "1,094, 184"}},
-		{"all watch", []gossip.Incident{watch}, []string{"1,480, 470", "466, 466", "1,480, 470", "1,240, 230 to 469"}},
-		{"some watch", []gossip.Incident{follow, watch}, []string{"1,917, 865", "903, 861", "up to 2,732, about 868", "1,677, 625 to 864"}},
-	} {
-		var got []string
-		for _, w := range New(now, now, tt.records, nil).Strategies() {
-			got = append(got, w.Attempts+", "+w.Succeeded)
-		}
-		if !slices.Equal(got, tt.want) {
-			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
-		}
-	}
-}
-
-// TestShadowSampleTooSmall checks that the report does not ask for a replica in shadow mode if
-// there is one.
-func TestShadowSampleTooSmall(t *testing.T) {
-	follow, watch := record(0, stall, "payments", "eu", false), record(1, stall, "payments", "eu", true)
-	watch.Would.Refuse = inspect.Spared{Failed: minShadowSample - 1}
-	text, _ := write(t, New(now, now, []gossip.Incident{follow, watch}, nil))
-	if !strings.Contains(text, "their outcome is unknown. The replicas in shadow mode made too few such calls for an estimate") {
-		t.Error(text)
 	}
 }
 
@@ -298,16 +260,15 @@ func TestStandaloneStory(t *testing.T) {
 	}
 }
 
-// TestMissed has a replica in shadow mode divert calls by itself. The report counts the calls that
-// enforcing the cluster's decisions would have lost.
+// TestMissed has a replica in shadow mode divert calls by itself. The report says what the cluster
+// would have done with them.
 func TestMissed(t *testing.T) {
 	watch := record(1, stall, "payments", "eu", true)
 	watch.Calls = inspect.IncidentCalls{Wanted: 900, Attempts: 100, Failed: 80, Refused: 800, ByBreaker: 800}
 	watch.Would = inspect.ShadowCalls{Refuse: inspect.Spared{OK: 6, Failed: 30}, Divert: 32, Miss: inspect.Missed{Sent: 50, Lost: 10}}
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{watch}, nil))
-	want := "They sent 60 calls to another endpoint by themselves, of which the cluster would have sent 50 to the unhealthy one and rejected the others. " +
-		"So outside shadow mode, up to 54 calls would have failed that succeeded."
-	if !strings.Contains(text, want) { // 4 of the 6, 10, and 80 % of 50
+	want := "They sent 60 calls to another endpoint by themselves, of which the cluster would have sent 50 to the unhealthy one and rejected the others."
+	if !strings.Contains(text, want) {
 		t.Errorf("the text lacks %q:\n%s", want, text)
 	}
 }
@@ -344,7 +305,7 @@ func TestShadowReplicasReject(t *testing.T) {
 		"in shadow mode, in which a replica records the cluster's decisions but follows its own.",
 		"A replica detected it by itself: 41 of 60 attempts failed within 2 s",
 		"20 first attempts were rejected by a local breaker. 100 calls were rejected by a replica that had throttled the endpoint by itself. The cluster would have rejected none of them.",
-		"the replicas in shadow mode rejected 120 calls, which the cluster would have admitted as soon as the endpoint had recovered",
+		"120 further calls were rejected by the replicas themselves.",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the text lacks %q:\n%s", want, text)
@@ -360,7 +321,7 @@ func TestSwitchedOff(t *testing.T) {
 	const both = "1 replica did both, one after the other, for example during a local-rules override."
 	for _, want := range []string{
 		"There was 1 incident of 1 service, recorded by 1 replica.", "The restriction lasted 2 min",
-		"The replica that followed the cluster directed 1,240 calls to the affected endpoints.", "The replica that ran in shadow mode directed 1,240 calls to the affected endpoints.",
+		"The replica that followed the cluster directed 1,240 first attempts to the affected endpoints.", "The replica that ran in shadow mode directed 1,240 first attempts to the affected endpoints.",
 		"successes take 1.2 s, usually under 1 ms",
 	} {
 		if !strings.Contains(text, want) {
@@ -384,7 +345,6 @@ func TestOverrideRejections(t *testing.T) {
 	for _, want := range []string{
 		"the cluster or an override rejected 1,606 of 2,480 first attempts, 803 of them in incidents with an override",
 		"803 first attempts were rejected by the cluster or an override.", "803 first attempts were rejected by the cluster.",
-		"Each replica decides by itself: not known (the cluster or an override rejected 1,606 calls",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the text lacks %q:\n%s", want, text)

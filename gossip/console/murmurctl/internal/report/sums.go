@@ -2,9 +2,7 @@ package report
 
 import (
 	"maps"
-	"math"
 	"strings"
-	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/inspect"
@@ -21,9 +19,8 @@ type Sums struct {
 	// Callers counts calls by their final outcome, as far as the records have that.
 	Callers inspect.CallCounts
 
-	rejecters       rejecters
-	clustered       bool   // at least one member was in a cluster
-	wouldHaveFailed uint64 // how many of Would.Miss.Sent would have failed, at the endpoint's failure rate
+	rejecters rejecters
+	clustered bool // at least one member was in a cluster
 }
 
 // Who names the authority that restricts endpoints, apart from local breakers.
@@ -93,8 +90,7 @@ func (s *Sums) Refuser() string {
 // GroupSums has the call totals of the members in one mode: enforcing or shadow.
 type GroupSums struct {
 	inspect.IncidentCalls
-	RejectedWhileDown uint64 // rejected calls that would have failed, since no attempt succeeded at the time
-	members           map[string]bool
+	members map[string]bool
 }
 
 // Members returns the number of members in the group.
@@ -115,52 +111,23 @@ func (s *Sums) record(r *gossip.Incident) {
 		side = &s.Shadow
 	}
 	side.add(&r.Calls, map[string]bool{r.Member: true})
-	side.RejectedWhileDown += rejectedWhileDown(r)
 	s.clustered = s.clustered || !r.Alone
 	if r.Override != "" && !r.Shadow { // a replica in shadow mode ignores overrides
 		s.Overridden += clampedSub(r.Calls.Refused, r.Calls.ByBreaker)
 	}
 	s.rejecters |= rejectersOf(r)
 	incident.AddWould(&s.Would, &r.Would)
-	if r.Calls.Attempts > 0 {
-		s.wouldHaveFailed += uint64(math.Round(float64(r.Would.Miss.Sent) * min(float64(r.Calls.Failed)/float64(r.Calls.Attempts), 1)))
-	} else {
-		s.wouldHaveFailed += r.Would.Miss.Sent
-	}
 }
 
 // add adds other sums.
 func (s *Sums) add(o *Sums) {
 	s.Enforcing.add(&o.Enforcing.IncidentCalls, o.Enforcing.members)
 	s.Shadow.add(&o.Shadow.IncidentCalls, o.Shadow.members)
-	s.Enforcing.RejectedWhileDown += o.Enforcing.RejectedWhileDown
-	s.Shadow.RejectedWhileDown += o.Shadow.RejectedWhileDown
 	incident.AddWould(&s.Would, &o.Would)
 	s.Overridden += o.Overridden
 	s.Callers.Add(o.Callers)
 	s.rejecters |= o.rejecters
-	s.wouldHaveFailed += o.wouldHaveFailed
 	s.clustered = s.clustered || o.clustered
-}
-
-// rejectedWhileDown returns the number of calls that a member rejected while all its attempts
-// failed. It returns 0 for a record without a time series.
-func rejectedWhileDown(r *gossip.Incident) uint64 {
-	var (
-		n    float64
-		down bool
-		from time.Duration
-	)
-	for _, p := range r.Course {
-		if p.Attempts > 0 {
-			down = p.Failed >= p.Attempts
-		}
-		if down {
-			n += p.Refused * (p.At - from).Seconds()
-		}
-		from = p.At
-	}
-	return min(uint64(n), r.Calls.Refused)
 }
 
 // Members returns how many members have recorded anything.
@@ -173,7 +140,7 @@ func (s *Sums) Members() int {
 	return len(all)
 }
 
-// Wanted returns how many calls there were.
+// Wanted returns the number of first attempts. A call has one at each endpoint that it tries.
 func (s *Sums) Wanted() uint64 { return s.Enforcing.Wanted + s.Shadow.Wanted }
 
 // Retries returns how many retries were sent.
@@ -189,17 +156,6 @@ func (s *Sums) NotSent() uint64 { return s.Enforcing.Refused + s.Shadow.Refused 
 // NotMade returns the number of calls that were rejected or would have been, excluding rejections
 // by local breakers.
 func (s *Sums) NotMade() uint64 { return s.Refused() + all(s.Would.Refuse) }
-
-// Lost returns the number of successful calls that might have failed if the members in shadow mode
-// had enforced the cluster's decisions. The cluster would have rejected these calls, or sent them
-// to a failing endpoint.
-func (s *Sums) Lost() uint64 {
-	w := &s.Would
-	return clampedSub(w.Refuse.OK, clampedSub(w.Divert, w.Refuse.Failed)) + w.Miss.Lost + s.wouldHaveFailed
-}
-
-func (s *Sums) attempts() uint64 { return s.Enforcing.Attempts + s.Shadow.Attempts }
-func (s *Sums) ok() uint64       { return clampedSub(s.attempts(), s.Enforcing.Failed+s.Shadow.Failed) }
 
 func all(s inspect.Spared) uint64 { return s.OK + s.Failed }
 
