@@ -5,9 +5,10 @@
 //
 //	cluster := gossiptest.For(t)
 //	payments, err := failover.New("payments", failover.Config{Cluster: cluster, Endpoints: ...})
-//	cluster.Dim("payments", "primary", 0.25) // three of four calls are refused
+//	cluster.Dim("payments", "primary", 0) // an outage
 //
-// The cluster starts no goroutines and never waits, so it also works with testing/synctest.
+// A group's calls wait through an outage, as they do in production. Make the cluster and the group
+// inside synctest.Test, where that takes no real time. The cluster starts no goroutines.
 package gossiptest
 
 import (
@@ -68,19 +69,21 @@ func (c *Cluster) service(name string) *upstream.Service {
 func (c *Cluster) Well(service, endpoint string) { c.set(service, endpoint, healthy()) }
 
 // Dim throttles an endpoint as if it were overloaded. through is the admit ratio: the share of
-// first attempts that are admitted, from 0 to 1. With 0 the endpoint is down. Retries are off.
+// first attempts that are admitted, from 0 to 1. Retries are off. Calls that are not admitted go to
+// another healthy endpoint, or end with a *breaker.OpenError.
 //
-// Calls that are not admitted go to another healthy endpoint, or end with a *breaker.OpenError.
-// They do not wait in a group's queue, so the test immediately sees what callers get when waiting
-// has not helped.
+// With 0 the endpoint is down, and a group's calls wait for it as in a real outage: they succeed if
+// Well comes in time, and fail at once only with retry.WithFailFast. Use that to test a fallback.
+// With a higher ratio they do not wait, or nearly all of them would be admitted in the end.
 //
 // If calls have criticality classes (see package retry/priority), those above critical are all
 // admitted and those below it are all refused, unless through is 0 or 1.
 func (c *Cluster) Dim(service, endpoint string, through float64) {
 	a := restricted()
 	a.AdmitRatio = model.RatioOf(min(max(through, 0), 1))
-	if a.AdmitRatio == 0 { // an outage, so siblings take the calls
+	if a.AdmitRatio == 0 { // an outage, so calls go to siblings or wait
 		a.Evidence.Failures = a.Evidence.Outcomes
+		a.Scripted = false
 	}
 	// The other classes are negligible, so the admit ratio applies to critical calls.
 	a.Mix = model.Mix{Plus: 1, SheddablePlus: 1, Sheddable: 1}

@@ -82,8 +82,45 @@ func TestCluster(t *testing.T) {
 	})
 }
 
+// TestCallsWaitThroughAnOutage checks that only a call with WithFailFast fails at once.
+func TestCallsWaitThroughAnOutage(t *testing.T) {
+	for name, tt := range map[string]struct {
+		failFast    bool
+		outage      time.Duration
+		want        error
+		least, most time.Duration
+	}{
+		"a short outage": {outage: 3 * time.Second, least: 3 * time.Second, most: 4 * time.Second},
+		"a long one":     {outage: time.Hour, want: breaker.ErrOpen, least: 10 * time.Second, most: 11 * time.Second},
+		"WithFailFast":   {failFast: true, outage: time.Hour, want: breaker.ErrOpen},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
+				cluster := gossiptest.For(t)
+				g, err := failover.New("payments", failover.Config{Cluster: cluster, Endpoints: []failover.Endpoint{{Name: "eu"}}})
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer g.Close()
+				cluster.Dim("payments", "eu", 0)
+				defer time.AfterFunc(tt.outage, func() { cluster.Well("payments", "eu") }).Stop()
+				ctx, began := t.Context(), time.Now()
+				if tt.failFast {
+					ctx = retry.WithFailFast(ctx)
+				}
+				err = g.Do(ctx, func(context.Context, failover.Endpoint) error { return nil })
+				if took := time.Since(began); !errors.Is(err, tt.want) || took < tt.least || took > tt.most {
+					t.Errorf("the call ends with %v after %v, want %v after %v to %v", err, took, tt.want, tt.least, tt.most)
+				}
+			})
+		})
+	}
+}
+
 // TestAllEndpoints takes down a service whose endpoints have no names, like discovered ones.
-func TestAllEndpoints(t *testing.T) {
+func TestAllEndpoints(t *testing.T) { virtualtime.Test(t, testAllEndpoints) }
+
+func testAllEndpoints(t *testing.T) {
 	cluster := gossiptest.New()
 	group := func(urls ...string) *failover.Group {
 		var config failover.Config

@@ -11,6 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip/gossiptest"
+	"github.com/murmuration-go/murmuration/retry"
 )
 
 // A page omits its suggestions while their service is throttled, and still shows everything else.
@@ -24,7 +25,8 @@ func Example() {
 	}
 	page := func() string {
 		list := "you may also like: tea"
-		err := suggestions.Do(context.Background(), func(context.Context, failover.Endpoint) error { return nil })
+		ctx := retry.WithFailFast(context.Background()) // or the page waits for the service
+		err := suggestions.Do(ctx, func(context.Context, failover.Endpoint) error { return nil })
 		if err != nil {
 			list = "" // the page is fine without them
 		}
@@ -50,8 +52,13 @@ func ExampleCluster_Dim() {
 		panic(err)
 	}
 	client := &http.Client{Transport: failoverhttp.NewTransport(payments, nil).Only("payments")}
-	checkout := func(w http.ResponseWriter, _ *http.Request) {
-		resp, err := client.Post("http://payments/charge", "application/json", nil)
+	checkout := func(w http.ResponseWriter, r *http.Request) {
+		ctx := retry.WithFailFast(r.Context()) // or the checkout waits for payments
+		charge, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://payments/charge", nil)
+		if err != nil {
+			panic(err)
+		}
+		resp, err := client.Do(charge)
 		switch {
 		case errors.Is(err, breaker.ErrOpen):
 			w.WriteHeader(http.StatusAccepted) // to be charged later
