@@ -50,7 +50,7 @@ var importable = func() map[string]string {
 		"sdkmetric": "go.opentelemetry.io/otel/sdk/metric",
 	}
 	for _, p := range strings.Fields(`
-		cmp context crypto/ed25519 database/sql encoding/json errors fmt io log log/slog net net/http net/url os slices strconv strings testing time
+		cmp context crypto/ed25519 database/sql encoding/json errors fmt io log log/slog net net/http net/http/httptest net/url os slices strconv strings testing testing/synctest time
 		golang.org/x/time/rate google.golang.org/grpc google.golang.org/grpc/credentials
 		github.com/prometheus/client_golang/prometheus/promhttp github.com/prometheus/otlptranslator go.opentelemetry.io/otel/exporters/prometheus`) {
 		all[path.Base(p)] = p
