@@ -126,7 +126,7 @@ func TestLastPodIsNotEjected(t *testing.T) {
 			_, _ = call(t, g, "a")
 			time.Sleep(10 * time.Millisecond)
 		}
-		if a := ejectionOf(g, "a"); a.Share == 0 || a.Fault != breaker.FaultFails {
+		if a := ejectionOf(g, "a"); a.Share == 0 || a.Fault != inspect.FaultFails {
 			t.Fatalf("while it fails: %v", a)
 		}
 		if err := g.Update(c.Endpoints[:1]); err != nil {

@@ -120,7 +120,7 @@ func TestRoutesAreBounded(t *testing.T) {
 	for i := range 1000 {
 		seen[g.Route(fmt.Sprint("user-", i)).Service()] = true
 	}
-	if len(seen) != failover.MaxRoutes+1 || !seen["svc/other"] {
+	if len(seen) != 16+1 || !seen["svc/other"] {
 		t.Errorf("%d routes for 1000 names: %v", len(seen), seen)
 	}
 	for name, want := range map[string]string{

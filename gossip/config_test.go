@@ -108,7 +108,7 @@ func TestConfigIsCopied(t *testing.T) {
 	if p.Seeds[0] != "a:1" || p.Keys[0][0] != 'k' || len(p.Keys[0]) != 16 {
 		t.Error("the member shares its config with the caller")
 	}
-	if p.Bind != DefaultBind || p.RejoinInterval != DefaultRejoinInterval || p.JoinTimeout <= 0 || p.Logger == nil || p.Program != "gossip.test" {
+	if p.Bind != DefaultBind || p.RejoinInterval != defaultRejoinInterval || p.JoinTimeout <= 0 || p.Logger == nil || p.Program != "gossip.test" {
 		t.Errorf("defaults %+v", p)
 	}
 }

@@ -21,7 +21,7 @@ import (
 func TestDatagramsFit(t *testing.T) {
 	testenv.ThoroughOnly(t)
 	testenv.ParallelCPUBound(t)
-	for _, name := range []string{"shop", strings.Repeat("x", MaxClusterName)} {
+	for _, name := range []string{"shop", strings.Repeat("x", maxClusterName)} {
 		virtualtime.Test(t, func(t *testing.T) {
 			net := nettest.NewVirtual(4)
 			var eps []*upstream.Endpoint

@@ -145,7 +145,7 @@ func TestLargestBroadcastFits(t *testing.T) {
 		L0: wire.MaxSpan, SlowFrom: wire.MaxSpan, Latency: wire.MaxSpan, Window: wire.MaxSpan,
 		Demand: wire.MaxCount, Reporters: wire.MaxCount, Failures: wire.MaxCount, Outcomes: wire.MaxCount,
 	})
-	c, _, err := start(t.Context(), Config{Cluster: name(MaxClusterName), Bind: "127.0.0.1:0"}.withDefaults())
+	c, _, err := start(t.Context(), Config{Cluster: name(maxClusterName), Bind: "127.0.0.1:0"}.withDefaults())
 	if err != nil {
 		t.Fatal(err)
 	}

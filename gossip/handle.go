@@ -130,6 +130,9 @@ func (c *Cluster) Incidents() []Incident { return diagnostics.Of(c).Incidents() 
 // The member stays in the cluster in shadow mode: it sends reports and receives verdicts as before,
 // and its Incidents show what the cluster would have done. Overrides have no effect on it. An
 // operator can put all members into this state with a LocalRules override.
+//
+// A member starts suspended if the environment variable MURMURATION_SUSPEND is set to anything but
+// "", 0, false, no or off.
 func (c *Cluster) Suspend() {
 	if c.self() != nil {
 		c.member.Suspend()

@@ -158,7 +158,7 @@ func TestProbeCompares(t *testing.T) {
 // TestProbeFillsDatagrams checks that Probe notices a path that takes one byte less than the largest
 // datagram of gossip, and no fault if it takes just that. The members must not log an error about it.
 func TestProbeFillsDatagrams(t *testing.T) {
-	for _, name := range []string{"shop", strings.Repeat("x", MaxClusterName)} {
+	for _, name := range []string{"shop", strings.Repeat("x", maxClusterName)} {
 		virtualtime.Test(t, func(t *testing.T) {
 			paths, log := nettest.NewVirtual(1), &lines{}
 			var all []*opened

@@ -32,5 +32,5 @@ func programOf(path string) string {
 		}
 		return '-'
 	}, name)
-	return strings.ToValidUTF8(name[:min(len(name), MaxProgram)], "") // truncation may split a rune
+	return strings.ToValidUTF8(name[:min(len(name), roster.MaxProgram)], "") // truncation may split a rune
 }

@@ -7,9 +7,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// SuspendVariable is the environment variable that makes a member start suspended, as after
-// Suspend. The values "", 0, false, no and off count as unset. Resume ends the suspension.
-const SuspendVariable = "MURMURATION_SUSPEND"
+// suspendVariable is the environment variable that makes a member start suspended; see Suspend.
+const suspendVariable = "MURMURATION_SUSPEND"
 
 func (c *cluster) Suspend() {
 	if c.suspend(true) {
@@ -37,10 +36,10 @@ func (c *cluster) suspend(on bool) (changed bool) {
 	}
 }
 
-// suspendedByEnvironment reports whether SuspendVariable is set. Unknown values count as set,
+// suspendedByEnvironment reports whether suspendVariable is set. Unknown values count as set,
 // because an emergency switch should not fail on a typo.
 func suspendedByEnvironment() bool {
-	switch strings.ToLower(getenv(SuspendVariable)) {
+	switch strings.ToLower(getenv(suspendVariable)) {
 	case "", "0", "false", "no", "off":
 		return false
 	}
@@ -66,7 +65,7 @@ func (c *cluster) applyShadowOverrides() {
 func (c *cluster) shadowReason() string {
 	switch o := model.LocalRulesFor(c.overrides.active(), model.AllServices); {
 	case c.suspended.Load():
-		return "this process follows local rules only, because the coordination was suspended by Suspend or " + SuspendVariable + "; to end that, call Resume, or restart without the variable"
+		return "this process follows local rules only, because the coordination was suspended by Suspend or " + suspendVariable + "; to end that, call Resume, or restart without the variable"
 	case c.cfg.Shadow:
 		return "this process follows local rules only, because of Config.Shadow"
 	case o != nil:

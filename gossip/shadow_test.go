@@ -135,14 +135,14 @@ func testLocalRulesByOverride(t testing.TB) {
 
 func TestSuspendedByEnvironment(t *testing.T) {
 	for value, want := range map[string]bool{"": false, "0": false, " False ": false, `"0"`: false, "1": true, "true": true, "please": true} {
-		t.Setenv(SuspendVariable, value)
+		t.Setenv(suspendVariable, value)
 		if got := suspendedByEnvironment(); got != want {
 			t.Errorf("%q: %v", value, got)
 		}
 	}
-	t.Setenv(SuspendVariable, "on")
+	t.Setenv(suspendVariable, "on")
 	m := join(t, Config{})
-	if h := diagnostics.Of(m).Health(); !strings.Contains(h.Shadow, SuspendVariable) || m.log.count("suspended by the environment") != 1 {
+	if h := diagnostics.Of(m).Health(); !strings.Contains(h.Shadow, suspendVariable) || m.log.count("suspended by the environment") != 1 {
 		t.Errorf("health: %q", h.Shadow)
 	}
 	if m.Resume(); m.Health().Shadow != "" {

@@ -49,6 +49,3 @@ type Endpoint struct {
 	Override *Override `json:"override,omitempty"`
 	Routing  *Override `json:"routing,omitempty"`
 }
-
-// Restricted reports whether any first attempts or retries are rejected.
-func (e Endpoint) Restricted() bool { return e.State != Closed || e.Retries != RetryAll }

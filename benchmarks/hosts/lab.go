@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/benchmarks/internal/network"
-	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 )
 
@@ -168,7 +167,7 @@ func (l *lab) start(s setup) *replica {
 		cmd.Args = append(cmd.Args, "-timeout", "1s")
 	}
 	if s.shadow {
-		cmd.Env = append(os.Environ(), gossip.SuspendVariable+"=1")
+		cmd.Env = append(os.Environ(), "MURMURATION_SUSPEND=1")
 	}
 	r := &replica{name: s.name, host: s.host}
 	l.must(r.launch(cmd, l.logFile(s.name)))

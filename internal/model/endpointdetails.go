@@ -35,6 +35,11 @@ func SetRestriction(e *inspect.Endpoint, r Restriction) {
 	}
 }
 
+// IsRestricted reports whether any first attempts or retries at e are rejected.
+func IsRestricted(e *inspect.Endpoint) bool {
+	return e.State != inspect.Closed || e.Retries != inspect.RetryAll
+}
+
 // StateNamed is the inverse of inspect.State.String.
 func StateNamed(name string) inspect.State {
 	switch name {

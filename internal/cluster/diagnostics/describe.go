@@ -56,7 +56,7 @@ func reason(s *inspect.Endpoint, a *model.Advice) string {
 		return "fails its health check"
 	case s.Cause == inspect.CauseThrottling:
 		return "refused for load"
-	case !s.Restricted() || s.Cause == "":
+	case !model.IsRestricted(s) || s.Cause == "":
 		return "well"
 	case s.Cause == inspect.CauseFailing:
 		return "all attempts fail"

@@ -61,7 +61,7 @@ var options = []struct {
 	{"gossip.Config", map[string][]string{
 		"Bind":           {"gossip DefaultBind"},
 		"JoinTimeout":    {"gossip defaultJoinTimeout"},
-		"RejoinInterval": {"gossip DefaultRejoinInterval"},
+		"RejoinInterval": {"gossip defaultRejoinInterval"},
 	}},
 	{"quota.Config", nil},
 	{"lastgood.Config", map[string][]string{"MaxWait": {"retry/lastgood defaultMaxWait"}}},

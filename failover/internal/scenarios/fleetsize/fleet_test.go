@@ -84,7 +84,8 @@ func seedsAmong(replicas []*replica) (seeds []string) {
 		seeds = append(seeds, r.addr)
 	}
 	random.Shuffle(len(seeds), func(a, b int) { seeds[a], seeds[b] = seeds[b], seeds[a] })
-	return slices.Clone(seeds[:min(len(seeds), gossip.MaxSeeds)])
+	const maxSeeds = 64 // of a gossip.Config
+	return slices.Clone(seeds[:min(len(seeds), maxSeeds)])
 }
 
 // join starts the member and its group. The member's goroutines inherit its address as a profile
