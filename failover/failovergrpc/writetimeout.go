@@ -125,10 +125,10 @@ func (a *attempt) reportTimeout() {
 // timeout. That happens if the request leaves at that very moment, or unnoticed by outlastsTimeout. It
 // waits for the call's deadline. A call without one would never end, so its code becomes UNKNOWN.
 func (u *unaryCall) withholdTimeout(a *attempt, err error) error {
-	if a == nil || !errors.Is(err, attempts.ErrTimeout) {
+	if a == nil || !u.isClientWrite() {
 		return err
 	}
-	if !u.isClientWrite() || a.unsent() || a.retriesTimeout() {
+	if !errors.Is(err, attempts.ErrTimeout) || a.unsent() || a.retriesTimeout() {
 		return err
 	}
 	deadline, limited := attempts.Deadline(u.ctx)

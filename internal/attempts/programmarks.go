@@ -45,7 +45,16 @@ func RefusesRetries(err error) bool {
 }
 
 // Neutral implements breaker.Neutral.
-func Neutral(err error) error { return &neutralError{err} }
+func Neutral(err error) error { return &neutralError{err: err} }
+
+// PlainNeutral is Neutral for an error in which Classify could find nothing, and spares it the search.
+// The error must wrap no mark, and be neither a timeout, a cancellation nor an error of the network.
+func PlainNeutral(err error) error { return &neutralError{err: err, plain: true} }
+
+func isPlainNeutral(err error) bool {
+	m, marked := FindError[*neutralError](err)
+	return marked && m.plain
+}
 
 // IsNeutral reports whether err is marked by Neutral, or is a rejection.
 func IsNeutral(err error) bool {
@@ -53,7 +62,10 @@ func IsNeutral(err error) bool {
 	return marked || Rejected(err)
 }
 
-type neutralError struct{ err error }
+type neutralError struct {
+	err   error
+	plain bool // see PlainNeutral
+}
 
 func (e *neutralError) Error() string { return e.err.Error() }
 func (e *neutralError) Unwrap() error { return e.err }

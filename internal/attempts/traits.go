@@ -41,6 +41,9 @@ func traitsOf(err error) (t traits) {
 			err = e.error
 		case *neutralError:
 			t |= hasNeutral
+			if e.plain {
+				return t
+			}
 			err = e.err
 		case interface{ As(any) bool }, interface{ Unwrap() []error }:
 			return allTraits
