@@ -41,6 +41,9 @@ func checkURL(s string) error {
 
 // checkWithoutScheme checks an address that does not contain "://".
 func checkWithoutScheme(s string) error {
+	if !strings.ContainsAny(s, ":/") {
+		return nil // It has neither a scheme nor a port.
+	}
 	for _, separator := range []string{":/", `:\`, "//"} {
 		if scheme, _, ok := strings.Cut(strings.ToLower(s), separator); ok && (isHTTP(scheme) || isMistypedHTTP(scheme)) {
 			return errors.New("must begin with http:// or https://, with a colon and two slashes")

@@ -156,9 +156,12 @@ func (p *PerHost) add(c *PerHostConfig, field, host string, group func(origin) (
 	return nil
 }
 
+// hostEndpoints is shared by all hosts, since a group does not change its list.
+var hostEndpoints = []failover.Endpoint{{Name: hostEndpoint}}
+
 func withHostEndpoint(c failover.Config) failover.Config {
 	if len(c.Endpoints) == 0 && c.Discover == nil {
-		c.Endpoints = []failover.Endpoint{{Name: hostEndpoint}}
+		c.Endpoints = hostEndpoints
 	}
 	return c
 }
@@ -166,9 +169,10 @@ func withHostEndpoint(c failover.Config) failover.Config {
 // transportFor returns a Transport with the Default settings. Unless named is set, the host does
 // not appear in the cluster, the log or the labels of metrics.
 func (c *PerHostConfig) transportFor(o origin, named bool) (*Transport, error) {
-	settings, service := withHostEndpoint(c.Default), serviceName(o, c.Default.Routes)
-	if !named {
-		service = otherHosts
+	settings, service := withHostEndpoint(c.Default), otherHosts
+	if named {
+		service = serviceName(o, c.Default.Routes)
+	} else {
 		// Shadow without a Cluster means watch-only, so removing the Cluster alone would end all protection.
 		settings.Shadow = settings.Shadow && settings.Cluster == nil
 		settings.Cluster, settings.Logger = nil, nil

@@ -56,13 +56,19 @@ func NewService(name string) *Service { return newService(name, new(Policy)) }
 func NewStandalone(name string) *Service {
 	s := newService(name, nil)
 	s.clusterSize.BeginStandalone()
-	s.BeginWith(func(*Endpoint) model.Advice { return Standalone })
+	s.initial.Store(&beginStandalone)
 	return s
 }
 
+// All services share these initial values.
+var (
+	beginStandalone = func(*Endpoint) model.Advice { return Standalone }
+	noEndpoints     = []*Endpoint{}
+)
+
 func newService(name string, p *Policy) *Service {
 	s := &Service{name: name, policy: p, inUse: NewInUse[*Endpoint](model.MaxEndpoints)}
-	s.endpoints.Store(&[]*Endpoint{})
+	s.endpoints.Store(&noEndpoints)
 	return s
 }
 

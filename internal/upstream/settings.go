@@ -73,7 +73,7 @@ func (s *Service) derive() {
 func (s *Service) Abandoned() bool { return s.abandoned.Load() }
 
 // deriveBudget is the part of derive for the retry budget. It returns the hash of the rules, or 0
-// if the budget has no owner.
+// if the budget has no owner, or there are no peers to compare with.
 //
 // An owner that sets no rules or no hooks inherits those in force when its turn comes, so that a
 // replacement cannot lift a limit by omission. They are its own from then on.
@@ -90,6 +90,9 @@ func (s *Service) deriveBudget() uint64 {
 	// Reconfigure cannot change hooks, so only age counts for them.
 	if oldest, _ := s.owners.Oldest(sharesBudget); oldest.hooks != nil {
 		b.SetHooks(oldest.hooks)
+	}
+	if s.policy == nil {
+		return 0
 	}
 	return deciding.rules.Values(coord.ValuesOf("budget")).Hash()
 }

@@ -24,7 +24,7 @@ func (t *Timing) setConfigured(timeouts []time.Duration) {
 		t.configured.Store(nil)
 		return
 	}
-	t.configured.Store(&timeouts)
+	t.configured.Store(new(timeouts)) // With &timeouts, the case above would allocate too.
 }
 
 func (t *Timing) isConfigured(timeout time.Duration) bool {

@@ -108,8 +108,7 @@ func (e *Endpoint) remove(u *User) {
 	case len(all) == 1:
 		e.unused = true
 	default:
-		all = slices.DeleteFunc(slices.Clone(all), func(other *User) bool { return other == u })
-		e.users.Store(&all)
+		e.users.Store(new(slices.DeleteFunc(slices.Clone(all), func(other *User) bool { return other == u })))
 	}
 }
 

@@ -78,6 +78,8 @@ func cut(s string) (rest string, srv, ok bool) {
 
 var defaultPorts = map[string]uint16{"http": 80, "https": 443, "": 443} // without a scheme it is a gRPC target
 
+var errNoName = errors.New("does not begin with dns+ or dnssrv+")
+
 // Parse parses the URL of a Name:
 //
 //	dns+http://name:port/path   A and AAAA records; also https, or any other scheme
@@ -90,7 +92,7 @@ var defaultPorts = map[string]uint16{"http": 80, "https": 443, "": 443} // witho
 func Parse(s string) (*Name, error) {
 	rest, srv, ok := cut(s)
 	if !ok {
-		return nil, errors.New("does not begin with dns+ or dnssrv+")
+		return nil, errNoName
 	}
 	n := &Name{srv: srv}
 	host, port := rest, ""

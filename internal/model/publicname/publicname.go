@@ -131,6 +131,9 @@ func DeclareName[T any](owner *T, service, name string) {
 }
 
 func exceptionsOf(service string, list []Endpoint) map[key]names {
+	if !slices.ContainsFunc(list, func(e Endpoint) bool { return strings.ContainsAny(e.Name, address.Delimiters) }) {
+		return nil // lookUp consults no exceptions for such names.
+	}
 	all := map[string]names{}
 	for _, e := range list {
 		if e.namedByAddress() {

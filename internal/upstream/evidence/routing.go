@@ -36,6 +36,9 @@ func (r *Record) ForgetOldFailures(began, now, preferredServed time.Duration) {
 
 // SetCarriesMost records whether the endpoint passes a health check that most others fail.
 func (r *Record) SetCarriesMost(now time.Duration, carries bool) {
+	if !carries && r.trouble.Load() == nil {
+		return // There is nothing to withdraw.
+	}
 	t := r.lockTrouble()
 	defer r.unlockTrouble(t, now)
 	if t.strain.carriesMost != carries {
