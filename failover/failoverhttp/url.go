@@ -27,6 +27,7 @@ type baseURL struct {
 	query           endpointQuery
 	addr            string      // host and port, as net/http reports them to httptrace
 	direct          atomic.Bool // a response has come from addr directly, and not through a proxy
+	domain          string      // see domainOf
 	problem         string      // why the URL is unusable, if it is
 
 	secure *baseURL // the https variant, if the endpoint's URL has no scheme
@@ -57,24 +58,36 @@ func putBounded[V any](all map[string]V, key string, v V) {
 // parsed returns the parsed URL of an endpoint from a cache. Endpoints with the same URL can differ
 // only by Host, which is rare.
 func (t *Transport) parsed(e *failover.Endpoint) *baseURL {
+	if e.URL == "" && e.Host == "" { // Each host of a PerHost has such an endpoint, and needs no map for it.
+		if t.withoutURL.Load() == nil {
+			t.withoutURL.CompareAndSwap(nil, newBaseURL(e))
+		}
+		return t.withoutURL.Load()
+	}
 	same := t.urls.All()[e.URL]
 	for _, b := range same {
 		if b.endpointHost == e.Host {
 			return b
 		}
 	}
-	b := parseBase(e.URL)
-	for b := b; b != nil; b = b.secure {
-		if e.Host != "" {
-			b.setHost(e.Host)
-		}
-		b.health.reset(clock.Now())
-	}
+	b := newBaseURL(e)
 	if len(same) == failover.MaxEndpoints {
 		same = nil
 	}
 	// A concurrent addition may be lost, and is then parsed again.
 	t.urls.Update(func(all map[string][]*baseURL) { putBounded(all, e.URL, append(slices.Clip(same), b)) })
+	return b
+}
+
+func newBaseURL(e *failover.Endpoint) *baseURL {
+	b := parseBase(e.URL)
+	for b := b; b != nil; b = b.secure {
+		if e.Host != "" {
+			b.setHost(e.Host)
+		}
+		b.domain = domainOf(b.hostname())
+		b.health.reset(clock.Now())
+	}
 	return b
 }
 
@@ -89,11 +102,11 @@ func parseBase(raw string) *baseURL {
 		b.secure = secure
 		return b
 	}
-	u, err := url.Parse(raw)
-	scheme, _, _ := strings.Cut(strings.ToLower(raw), ":")
-	switch {
-	case scheme != "http" && scheme != "https": // also where the rest cannot be parsed
+	if scheme, _, _ := strings.Cut(strings.ToLower(raw), ":"); scheme != "http" && scheme != "https" {
 		return &baseURL{problem: "does not begin with http:// or https://"}
+	}
+	u, err := url.Parse(raw)
+	switch {
 	case err != nil:
 		return &baseURL{problem: "cannot be parsed"}
 	case u.Hostname() == "":
