@@ -1,6 +1,7 @@
 package benchmarks
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
@@ -30,6 +31,8 @@ func TestAllocations(t *testing.T) {
 		{"retried call", retried, "murmuration", "", 2},
 		{"HTTP over a stub", stubbed(), "murmuration", "base", 2},
 		{"gRPC over a stub", unstarted(), "murmuration", "base", 4},
+		{"gRPC NOT_FOUND", sidesOf("gRPC NOT_FOUND"), "ours", "base", 7},
+		{"first request to a host", sidesOf("HTTP PerHost with a new host"), "ours", "", 96},
 		{"healthy call with a class", healthy, "murmuration-class", "", 0},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -43,6 +46,13 @@ func TestAllocations(t *testing.T) {
 			}
 		})
 	}
+}
+
+// sidesOf returns the subjects "ours" and "base" of a path.
+func sidesOf(name string) []subject {
+	all := paths()
+	p := all[slices.IndexFunc(all, func(p path) bool { return p.name == name })]
+	return []subject{{"ours", p.ours}, {"base", p.base}}
 }
 
 // allocations returns the allocations per call, rounded down. The count covers the whole process,
