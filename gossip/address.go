@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/transport"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
 )
 
 // addressCheckInterval is how often a member checks that its host still has the advertised address.
@@ -246,7 +247,7 @@ func firstOf(own []netip.Addr, bind bindAddr) (netip.Addr, error) {
 		return own[i], nil
 	}
 	if slices.ContainsFunc(own, bindAddr{}.reachableAt) {
-		return netip.Addr{}, &ConfigError{"Bind", fmt.Sprintf("is %v, which listens on IPv4 only, but other members can reach this host only by IPv6; leave out the host, as in %q", bind.addr, DefaultBind)}
+		return netip.Addr{}, &ConfigError{"Bind", fmt.Sprintf("is %v, which listens on IPv4 only, but other members can reach this host only by IPv6; leave out the host, as in %q", bind.addr, network.DefaultBind)}
 	}
 	return netip.Addr{}, errNoAddress
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
 )
 
 func TestConfigValidate(t *testing.T) {
@@ -108,7 +110,7 @@ func TestConfigIsCopied(t *testing.T) {
 	if p.Seeds[0] != "a:1" || p.Keys[0][0] != 'k' || len(p.Keys[0]) != 16 {
 		t.Error("the member shares its config with the caller")
 	}
-	if p.Bind != DefaultBind || p.RejoinInterval != defaultRejoinInterval || p.JoinTimeout <= 0 || p.Logger == nil || p.Program != "gossip.test" {
+	if p.Bind != network.DefaultBind || p.RejoinInterval != defaultRejoinInterval || p.JoinTimeout <= 0 || p.Logger == nil || p.Program != "gossip.test" {
 		t.Errorf("defaults %+v", p)
 	}
 }

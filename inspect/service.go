@@ -32,14 +32,6 @@ func (c CallCounts) Since(was CallCounts) CallCounts {
 	return CallCounts{c.Succeeded - was.Succeeded, c.Failed - was.Failed, c.Rejected - was.Rejected, c.Waited - was.Waited}
 }
 
-// SuccessRate returns the share of the completed calls that have succeeded, or 1 if there are none.
-func (c CallCounts) SuccessRate() float64 {
-	if c.Failed == 0 {
-		return 1
-	}
-	return float64(c.Succeeded) / float64(c.Succeeded+c.Failed)
-}
-
 // Service describes what the callers of a service experience in one process, and why. The log, incident
 // records, metrics and the console are made from the same value.
 //

@@ -88,7 +88,7 @@ func (s *Service) logFailures(w *Watcher) {
 		s.logProblem(w)
 	case !s.Overcounts():
 		level := slog.LevelInfo
-		if u.SuccessRate() < warnBelowSuccess {
+		if float64(u.Succeeded)/float64(u.Succeeded+u.Failed) < warnBelowSuccess {
 			level = slog.LevelWarn
 		}
 		text := s.Name() + ": since " + u.since.Format(timeOfDay) + ", " + lostCalls(&u.CallCounts) + s.whereCallsFailed(w)

@@ -15,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
 )
 
 // errUnhealthy is returned after the problems have been printed.
@@ -28,7 +29,7 @@ func check(ctx context.Context, args []string, out, errs io.Writer) error {
 	seeds := f.setting("seeds", "GOSSIP_SEEDS", "gossip.Config.Seeds, separated by commas")
 	f.required = []string{"cluster", "seeds"}
 	keys := f.setting("keys", keyFileVariable, "files with gossip.Config.Keys, separated by commas; each has a key as it is, or as hex or base64")
-	bind := f.String("bind", gossip.DefaultBind, "gossip.Config.Bind; another port is used if a replica listens there, and a loopback address if all seeds have one")
+	bind := f.String("bind", network.DefaultBind, "gossip.Config.Bind; another port is used if a replica listens there, and a loopback address if all seeds have one")
 	advertise := f.String("advertise", "", "gossip.Config.Advertise")
 	wait := f.duration("for", 5*time.Second, "`duration` to wait for other members")
 	asJSON := f.Bool("json", false, "print a JSON object")
@@ -163,7 +164,7 @@ func inspectCluster(ctx context.Context, c gossip.Config, wait time.Duration) (*
 // loopbackBind returns a loopback address for gossip.Config.Bind if all seeds are loopback
 // addresses and the user has set no address. Otherwise it returns "".
 func loopbackBind(c *gossip.Config) string {
-	if c.Bind != gossip.DefaultBind || c.Advertise != "" {
+	if c.Bind != network.DefaultBind || c.Advertise != "" {
 		return "" // The user has set an address.
 	}
 	if len(c.Seeds) == 0 || slices.ContainsFunc(c.Seeds, func(s string) bool { return !isLoopback(s) }) {
@@ -173,7 +174,7 @@ func loopbackBind(c *gossip.Config) string {
 	if host == "localhost" {
 		host = "127.0.0.1"
 	}
-	return net.JoinHostPort(host, strings.TrimPrefix(gossip.DefaultBind, ":"))
+	return net.JoinHostPort(host, strings.TrimPrefix(network.DefaultBind, ":"))
 }
 
 // isLoopback reports whether a host:port is a loopback address.

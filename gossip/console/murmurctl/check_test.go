@@ -23,6 +23,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
@@ -221,12 +222,12 @@ func TestLoopbackBind(t *testing.T) {
 
 func testLoopbackBind(t testing.TB) {
 	for _, tt := range []struct{ bind, advertise, seeds, want string }{
-		{gossip.DefaultBind, "", "127.0.0.1:7960,localhost:7961", "127.0.0.1:7960"},
-		{gossip.DefaultBind, "", "dns+localhost:7960", "127.0.0.1:7960"},
-		{gossip.DefaultBind, "", "[::1]:7960", "[::1]:7960"},
-		{gossip.DefaultBind, "", "127.0.0.1:7960,10.0.0.1:7960", ""},
-		{gossip.DefaultBind, "", "dnssrv+shop", ""},
-		{gossip.DefaultBind, "10.0.0.1", "127.0.0.1:7960", ""},
+		{network.DefaultBind, "", "127.0.0.1:7960,localhost:7961", "127.0.0.1:7960"},
+		{network.DefaultBind, "", "dns+localhost:7960", "127.0.0.1:7960"},
+		{network.DefaultBind, "", "[::1]:7960", "[::1]:7960"},
+		{network.DefaultBind, "", "127.0.0.1:7960,10.0.0.1:7960", ""},
+		{network.DefaultBind, "", "dnssrv+shop", ""},
+		{network.DefaultBind, "10.0.0.1", "127.0.0.1:7960", ""},
 		{"0.0.0.0:7962", "", "127.0.0.1:7960", ""},
 	} {
 		if got := loopbackBind(&gossip.Config{Bind: tt.bind, Advertise: tt.advertise, Seeds: strings.Split(tt.seeds, ",")}); got != tt.want {

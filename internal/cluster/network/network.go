@@ -12,6 +12,10 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
+// DefaultBind is where a member listens if gossip.Config.Bind is empty: port 7960, TCP and UDP, on all
+// interfaces. Since that is beyond loopback, it requires Keys or AllowPlaintext.
+const DefaultBind = ":7960"
+
 // Opener opens a transport that listens on host and port, TCP and UDP. It also returns the port.
 // An empty host means all interfaces, and port 0 means any free port.
 type Opener func(host string, port int, logger *log.Logger) (memberlist.Transport, int, error)

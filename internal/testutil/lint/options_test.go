@@ -59,7 +59,7 @@ var options = []struct {
 	}},
 	{"failovergrpc.Conn", nil},
 	{"gossip.Config", map[string][]string{
-		"Bind":           {"gossip DefaultBind"},
+		"Bind":           {"internal/cluster/network DefaultBind"},
 		"JoinTimeout":    {"gossip defaultJoinTimeout"},
 		"RejoinInterval": {"gossip defaultRejoinInterval"},
 	}},
