@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
@@ -24,7 +25,7 @@ type CallInfo struct { //nolint:errname // It is an error only so that errors.As
 	Service  string
 	Attempts int // how many were sent
 	Err      error
-	Took     time.Duration     // all attempts, backoffs and waits; 0 if it is unknown
+	Took     time.Duration     // all attempts, backoffs and waits; 0 if it is unknown, as after a quota's rejection
 	Waited   inspect.QueueWait // the part of Took that the call spent in a wait queue
 
 	// Endpoint is the name of the endpoint of the last attempt, or else of the one that has rejected
@@ -66,7 +67,7 @@ func (c CallInfo) outcome() string {
 	at := " at "
 	switch c.Attempts {
 	case 0:
-		text += " without an attempt"
+		return c.outcomeWithoutAttempts()
 	case 1:
 		text += " after 1 attempt"
 	default:
@@ -80,6 +81,18 @@ func (c CallInfo) outcome() string {
 		text += at + c.Endpoint
 	}
 	return text
+}
+
+func (c CallInfo) outcomeWithoutAttempts() string {
+	switch {
+	case c.Err == nil:
+		return "no summary"
+	case c.Stop == nil: // Only the error is known.
+		return "failed"
+	case c.Took > 0:
+		return "failed after " + inspect.FormatDuration(c.Took) + " without an attempt"
+	}
+	return "failed without an attempt"
 }
 
 // attemptErrors returns the error of the last attempt and Error.Earlier, without the text that an Error
@@ -150,4 +163,10 @@ func (e *Error) info() CallInfo {
 
 func init() {
 	call.SetEnding = func(e error, ending call.Ending) { e.(*Error).ending = ending }
+	attempts.SetOutcome = func(target any, err error) {
+		if info, ok := target.(*CallInfo); ok {
+			info.Err = err
+			info.Stop = err
+		}
+	}
 }

@@ -1,6 +1,8 @@
 package failovergrpc
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"sync/atomic"
 	"time"
@@ -16,12 +18,19 @@ import (
 
 // CallInfo returns a call option that stores the summary of a call in info, whether the call succeeds or
 // fails. For a stream, info is set once opening it has failed, or RecvMsg has returned an error, io.EOF
-// or the only response. The error of a call has the summary too; see retry.CallInfo.
+// or the only response. If the group has failed or rejected the call, errors.As also finds the summary in
+// its error, and info.Err is the group's error, which the call's status wraps.
 func CallInfo(info *retry.CallInfo) grpc.CallOption { return callInfoOption{info: info} }
 
 type callInfoOption struct {
 	grpc.EmptyCallOption
 	info *retry.CallInfo
+}
+
+// isInherited reports whether the option belongs to an enclosing call, whose attempt passes through another group.
+func (o callInfoOption) isInherited(ctx context.Context) bool {
+	outer, ok := ctx.Value(attemptKey{}).(*attempt)
+	return ok && outer.call.summary.into == o.info
 }
 
 // summary collects what the option CallInfo reports. A call with WaitForReady may pass through its group
@@ -34,9 +43,9 @@ type summary struct {
 }
 
 // start prepares the summary if the options ask for one.
-func (s *summary) start(opts []grpc.CallOption) {
+func (s *summary) start(ctx context.Context, opts []grpc.CallOption) {
 	for _, o := range opts {
-		if o, ok := o.(callInfoOption); ok {
+		if o, ok := o.(callInfoOption); ok && !o.isInherited(ctx) {
 			s.into = o.info
 			s.began = clock.Now()
 		}
@@ -68,7 +77,10 @@ func (c *call) summarize(a *attempt, err error) {
 		info.Endpoint = publicname.Of(info.Service, a.endpoint)
 	}
 	switch {
-	case err == nil, fromGroup:
+	case err == nil:
+	case c.connectErr != nil: // It has waited for a connection after it had left the group.
+		info.Stop = cmp.Or(c.ctx.Err(), errClosed)
+	case fromGroup:
 	case a == nil:
 		info.Stop = err
 	default:

@@ -112,7 +112,8 @@ func (i *interceptor) checkEndpoints() {
 
 func (i *interceptor) unary(ctx context.Context, method string, args, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	i.checkEndpoints()
-	u := unaryCall{call: i.options.newCall(ctx, i.group, method, opts), args: args, reply: reply, client: cc, tracked: i.hasStats}
+	u := unaryCall{call: i.options.newCall(ctx, i.group, method, opts), args: args, reply: reply, client: cc}
+	u.tracked = i.hasStats
 	u.invoker = func(a *attempt, _ failover.Endpoint, method string, args, reply any, opts []grpc.CallOption) error {
 		a.use(cc)
 		return next(a, method, args, reply, cc, opts...)

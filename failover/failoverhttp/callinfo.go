@@ -2,29 +2,39 @@ package failoverhttp
 
 import (
 	"context"
+	"errors"
 	"net/http"
 
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// CallInfo returns the summary of the call that has got resp from a Transport. After redirects, that is
-// the call of the last request. If the call has returned an error instead, use errors.As; see retry.CallInfo.
+// CallInfo returns the summary of a call from the results of an http.Client with a Transport. After
+// redirects, that is the call of the last request. With stacked transports, it is that of the guard.
 //
 // A healthy call records nothing, so that it costs nothing. If the first attempt has got a status below
 // 400, or 404, without a wait, the summary therefore lacks the service, the endpoint and the duration.
-// retry.Hooks.CallEnd has them for all calls. The summary of a nil response is zero.
-func CallInfo(resp *http.Response) retry.CallInfo {
-	if resp == nil {
-		return retry.CallInfo{}
+// retry.Hooks.CallEnd has them for all calls.
+//
+// The summary has only Err if the error is not the Transport's own. That is so after the Timeout of an
+// http.Client, and after a single attempt at the URL's own host unless Transport.RetryErrors is set.
+func CallInfo(resp *http.Response, err error) retry.CallInfo {
+	if err != nil {
+		info := retry.CallInfo{Err: err}
+		errors.As(err, &info)
+		return info
 	}
 	if s := summaryOf(resp.Request); s != nil {
 		return s.info
 	}
-	if resp.StatusCode < http.StatusBadRequest {
-		return retry.CallInfo{Attempts: 1}
+	info := retry.CallInfo{Attempts: 1}
+	if resp.StatusCode >= http.StatusBadRequest {
+		info.Err = &StatusError{StatusCode: resp.StatusCode}
 	}
-	return retry.CallInfo{Attempts: 1, Err: &StatusError{StatusCode: resp.StatusCode}, Stop: call.ErrNotRetryable}
+	if resp.StatusCode == http.StatusNotFound { // Any other error has not passed through a group.
+		info.Stop = call.ErrNotRetryable
+	}
+	return info
 }
 
 // summary carries a CallInfo in Response.Request. It is the context of a copy of the caller's request.

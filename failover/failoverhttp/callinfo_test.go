@@ -26,13 +26,8 @@ func summaryOf(t *testing.T, via http.RoundTripper, req *http.Request) retry.Cal
 	resp, err := (&http.Client{Transport: via}).Do(req)
 	if err == nil {
 		defer resp.Body.Close()
-		return failoverhttp.CallInfo(resp)
 	}
-	info, ok := errors.AsType[retry.CallInfo](err)
-	if !ok {
-		t.Fatalf("the error has no summary: %v", err)
-	}
-	return info
+	return failoverhttp.CallInfo(resp, err)
 }
 
 func TestCallInfoExplainsACall(t *testing.T) {
@@ -70,7 +65,7 @@ func TestCallInfoExplainsACall(t *testing.T) {
 		"write":         {"POST", 0, always(503), []string{"failed after 1 attempt at eu", "may have run"}},
 		"broken write":  {"POST", 0, breaks, []string{"failed after 1 attempt at eu: unexpected EOF", "may have run"}},
 		"invalid write": {"POST", 0, always(400), []string{"at eu: HTTP status 400", "not retryable"}},
-		"hang":          {"GET", 0, hangs, []string{"failed after 1 attempt in 20 s at eu", "deadline has passed"}},
+		"hang":          {"GET", 0, hangs, []string{"failed after 1 attempt in 20 s at eu", "reached its caller's deadline"}},
 	} {
 		calltest.InVirtualTime(t, name, func(t *testing.T) {
 			began := time.Now()
@@ -134,6 +129,9 @@ func TestAnErrorAtTheHostOfTheURLStaysTheBases(t *testing.T) {
 	if _, err := s.transport.RoundTrip(request(t, "POST", "http://eu.test/", "x")); err != io.ErrUnexpectedEOF { //nolint:bodyclose // There is no response.
 		t.Errorf("got %v", err)
 	}
+	if got := summaryOf(t, s.transport, request(t, "POST", "http://eu.test/", "x")).Error(); got != `failed: Post "http://eu.test/": unexpected EOF` {
+		t.Errorf("the summary is %q", got)
+	}
 }
 
 func TestRetryResponseGetsTheRequest(t *testing.T) {
@@ -176,4 +174,18 @@ type lineChannel chan string
 func (c lineChannel) Write(p []byte) (int, error) {
 	c <- string(p)
 	return len(p), nil
+}
+
+func TestCallInfoOfACallThatIsCancelledBeforeAnAttempt(t *testing.T) {
+	calltest.InVirtualTime(t, "", func(t *testing.T) {
+		g := calltest.NewGroup(t, failover.Config{Endpoints: []failover.Endpoint{{URL: "http://eu.test"}}})
+		transport := failoverhttp.NewTransport(g, calltest.Respond(func(*http.Request) int { return 503 })).AllHosts()
+		calltest.Failures(100, 10*time.Millisecond, time.Second, calltest.Request(transport, "GET"))
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(time.Microsecond, cancel)
+		info := summaryOf(t, transport, request(t, "GET", "http://payments/", "").WithContext(ctx))
+		if !errors.Is(info.Stop, context.Canceled) {
+			t.Error(info)
+		}
+	})
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/murmuration-go/murmuration/inspect"
@@ -29,10 +28,22 @@ func (l *Loop) Ending(took time.Duration) Ending {
 func (e *Ending) Stop(stop error) error {
 	stop = cmp.Or(stop, e.Reason)
 	if e.Pause > 0 && errors.Is(stop, ErrNoTime) {
-		return fmt.Errorf("the server has asked for a pause of %s; %w", inspect.FormatDuration(e.Pause), stop)
+		return longPauseError{e.Pause, stop}
 	}
 	return stop
 }
+
+// longPauseError is an ErrNoTime that a Retry-After has caused.
+type longPauseError struct {
+	pause time.Duration
+	cause error
+}
+
+func (e longPauseError) Error() string {
+	return "the server has asked for a pause of " + inspect.FormatDuration(e.pause) + ", which leaves no time for a retry before the deadline"
+}
+
+func (e longPauseError) Unwrap() error { return e.cause }
 
 // SetEnding adds an Ending to a *retry.Error, whose type this package cannot import. Package retry sets it.
 var SetEnding func(retryError error, e Ending)
@@ -43,9 +54,9 @@ var (
 	ErrResponseBegun = errors.New("the response had begun, so the call cannot be repeated")
 
 	errCancelled     = errors.New("the caller has cancelled the call")
-	errDeadline      = errors.New("the caller's deadline has passed")
+	errDeadline      = errors.New("the call has reached its caller's deadline")
 	errServerRefuses = errors.New("the server has asked for no retry")
-	errMayHaveRun    = errors.New("the request may have run, and is not marked as safe to repeat")
+	errMayHaveRun    = errors.New("the request may have run, and is not marked as safe to repeat or has a body that cannot be sent again")
 	errHopeless      = errors.New("waiting cannot cure this error")
 	errWaitOver      = errors.New("the call has waited as long as it may")
 	errLongOutage    = errors.New("the outage has lasted too long for calls to wait")
@@ -56,10 +67,10 @@ var (
 func (l *Loop) stopReason() error {
 	last := l.Latest()
 	switch {
-	case errors.Is(l.View.Ended, context.DeadlineExceeded), l.Last.TooSlow:
-		return errDeadline
-	case l.View.Ended != nil:
+	case l.View.Ended != nil && !errors.Is(l.View.Ended, context.DeadlineExceeded):
 		return errCancelled
+	case l.View.Ended != nil, l.Last.TooSlow:
+		return errDeadline
 	case !last.Repeat:
 		return l.whyFinal(last)
 	case l.usedAllSends(&l.Limits):
