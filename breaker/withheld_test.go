@@ -20,9 +20,10 @@ func TestWithheldCallsGetTheirReason(t *testing.T) {
 		b.record.Evidence.AddForRouting(now, now, model.Failure, probing.Failure{})
 	}
 	for reason, err := range map[string]error{
-		"the endpoint keeps failing (10 of 10 attempts failed)": m.BypassError(now, evidence.BySchedule, false),
-		"3 attempts are overdue, with no response for 2 s":      m.StallError(now, 3, 2*time.Second),
-		"calls that have waited longer are sent first":          m.BacklogError(now),
+		"the endpoint keeps failing (10 of 10 attempts failed)":                 m.BypassError(now, evidence.BySchedule, false),
+		"3 attempts are overdue, with no response for 2 s":                      m.StallError(now, 3, 2*time.Second),
+		"the wait queue holds new calls, because 3 have failed in the last 2 s": m.OutageError(now, 3, 2*time.Second),
+		"calls that have waited longer are sent first":                          m.BacklogError(now),
 	} {
 		if want := "breaker: call to pay refused: " + reason; err.Error() != want {
 			t.Errorf("got %q, want %q", err, want)

@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -193,4 +196,39 @@ func TestShadowWithoutClusterOnlyWatches(t *testing.T) {
 			t.Errorf("want no rejection, and most hanging calls counted as spared: %+v", r)
 		}
 	})
+}
+
+func TestIncidentHookNeedsNoLogger(t *testing.T) {
+	for _, names := range [][]string{{"a"}, {"a", "b", "c", "d", "e"}} {
+		t.Run(fmt.Sprint(len(names), " endpoints"), func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
+				var w witness
+				c := failover.Config{Endpoints: grouptest.Named(names...)}
+				c.Hooks.Incident = func(r failover.Incident) {
+					w.mu.Lock()
+					defer w.mu.Unlock()
+					w.records = append(w.records, r)
+				}
+				g := grouptest.New(t, c)
+				var calls sync.WaitGroup
+				for start := time.Now(); time.Since(start) < 2*time.Minute; time.Sleep(100 * time.Millisecond) {
+					calls.Go(func() {
+						ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+						defer cancel()
+						_ = g.Do(ctx, func(context.Context, failover.Endpoint) error {
+							time.Sleep(5 * time.Millisecond)
+							if at := time.Since(start); at > 30*time.Second && at < 50*time.Second {
+								return &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+							}
+							return nil
+						})
+					})
+				}
+				calls.Wait()
+				if _, records := w.told(); len(records) != 1 || records[0].RootCause.Kind == "" {
+					t.Errorf("the records are %+v, want one with a root cause", records)
+				}
+			})
+		})
+	}
 }
