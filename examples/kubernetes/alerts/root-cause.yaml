@@ -33,6 +33,21 @@ tests:
           - exp_labels: {severity: page, murmuration_service: orders}
             exp_annotations:
               summary: 'orders is throttled at a, because bank is throttling requests: look at bank. Some calls to it are delayed or rejected'
+  - interval: 5s # a program names itself
+    input_series:
+      - series: 'murmuration_client_call_duration_seconds_count{instance="10.0.0.1:6060",murmuration_service="orders"}'
+        values: '0+100x30'
+      - series: 'murmuration_client_call_failure_total{instance="10.0.0.1:6060",murmuration_service="orders",error_type="503"}'
+        values: '0+50x30'
+      - series: 'murmuration_root_cause{instance="10.0.0.1:6060",murmuration_service="orders",murmuration_culprit="orders",murmuration_culprit_kind="service",murmuration_culprit_service="orders",murmuration_cause="short_of_cpu"}'
+        values: '1x30'
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: MurmurationCallsFail
+        exp_alerts:
+          - exp_labels: {severity: page, murmuration_service: orders}
+            exp_annotations:
+              summary: 'orders fails, because orders is short of CPU: look at orders. 50 % of the calls to it failed, after all retries'
   - interval: 5s # only its sender knows of a flood
     input_series:
       - series: 'murmuration_client_call_duration_seconds_count{instance="10.0.0.1:6060",murmuration_service="orders"}'

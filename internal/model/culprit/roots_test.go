@@ -29,6 +29,7 @@ func harmless(r *Report)  { r.Affected = false }
 func tolerated(r *Report) { r.Tolerated = true }
 func admitted(r *Report)  { r.Admitted = true }
 func later(r *Report)     { r.Since = noon.Add(2 * time.Second) }
+func strained(r *Report)  { r.Cause = inspect.CauseOverloaded }
 func throttled(r *Report) { r.Cause = inspect.CauseThrottling }
 
 func TestRoots(t *testing.T) {
@@ -51,6 +52,16 @@ func TestRoots(t *testing.T) {
 			"the name of a program continues a chain",
 			[]Report{from("web-1", "orders", itself), from("orders-1", "bank", itself, throttled)},
 			[]string{"bank has been throttling requests" + since + "; that affects orders and web, through orders; 2 members say so, but only one from its own calls: look at bank"},
+		},
+		{
+			"a program that names itself",
+			[]Report{from("web-1", "orders", itself), from("web-2", "orders", itself), from("orders-1", "orders", itself, strained, admitted)},
+			[]string{"orders has been short of CPU" + since + "; that affects orders and web; 3 members say so: look at orders"},
+		},
+		{
+			"a service that only its callers find overloaded",
+			[]Report{from("web-1", "orders", itself, strained, admitted)},
+			[]string{"orders has been overloaded" + since + "; that affects web; only one member says so: look at orders"},
 		},
 		{
 			"no member calls the culprit",
