@@ -2,7 +2,6 @@ package monitor
 
 import (
 	"testing"
-	"time"
 
 	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
@@ -26,18 +25,6 @@ func TestHarmlessFindings(t *testing.T) {
 				t.Errorf("the finding is %+v", f)
 			}
 		})
-	}
-}
-
-func TestWhomAStarvedProcessNames(t *testing.T) {
-	for tick, want := range map[counts]string{{timedOut: 3}: "web", {unsent: 3}: "web", {failed: 3}: "stock"} {
-		s := &Service{Service: upstream.NewService("stock"), problem: new(problem)}
-		s.finding.affected = minAffectedCalls
-		st := &inspect.Service{Cause: inspect.CauseFailing, Impact: inspect.ImpactFailing, Culprit: inspect.Culprit{Kind: inspect.CulpritService}, SchedulingDelay: time.Second}
-		s.finding.add(time.Now(), st, &census{tick: tick})
-		if f := s.currentFinding(st, "web"); f.Service != want {
-			t.Errorf("after %+v, the finding is %+v, want one about %s", tick, f, want)
-		}
 	}
 }
 

@@ -27,6 +27,7 @@ type Service struct {
 	timing      Timing
 	log         Log
 	calls       callCounter
+	slowest     slowest
 
 	implicit atomic.Pointer[implicitEndpoint] // nil unless ReportAttempts was called
 

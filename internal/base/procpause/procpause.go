@@ -50,7 +50,7 @@ func RecordCall(now time.Duration) {
 
 // RecordExcess records by how much an attempt has exceeded its usual latency.
 func RecordExcess(now, excess time.Duration) {
-	if now >= clock.MinRealTime && excess >= minRunQueueDelay {
+	if now >= clock.MinRealTime && excess >= MinRunQueueDelay {
 		process.alertUntil.Store(int64(now + alertPeriod))
 	}
 }

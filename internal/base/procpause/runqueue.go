@@ -17,18 +17,22 @@ const (
 	// runQueueSamples is the number of checks whose median counts, so that a single pause does not.
 	runQueueSamples = 5
 
-	// minRunQueueDelay is the delay from which the process is short of CPU. The scheduler lets one
+	// MinRunQueueDelay is the delay from which the process is short of CPU. The scheduler lets one
 	// goroutine run for up to 20 ms.
-	minRunQueueDelay = 25 * time.Millisecond
+	MinRunQueueDelay = 25 * time.Millisecond
 
 	// handoffs is how often a request waits in the run queue: for the goroutines that write it, poll the
 	// network, read the response, and have made the call.
 	handoffs = 4
+
+	// largePartDivisor gives the part of a call's time from which the run queue explains its timeout. It is
+	// less than half, because the wait varies, and the process's own work on a request takes longer too.
+	largePartDivisor = 3
 )
 
 // runQueue estimates how long a goroutine that is ready waits for a processor.
 type runQueue struct {
-	delay atomic.Int64 // 0 if it is below minRunQueueDelay
+	delay atomic.Int64 // 0 if it is below MinRunQueueDelay
 
 	mu      sync.Mutex
 	samples [runQueueSamples]time.Duration // newest first
@@ -42,7 +46,7 @@ func (q *runQueue) measure(due time.Duration) {
 }
 
 func (q *runQueue) add(delay time.Duration) {
-	if delay < minRunQueueDelay {
+	if delay < MinRunQueueDelay {
 		delay = 0
 	}
 	q.mu.Lock()
@@ -73,4 +77,15 @@ func RunQueueDelay(now time.Duration) time.Duration {
 }
 
 // OwnLatency returns how much of a request's latency the run queue of this process explains.
-func OwnLatency(now time.Duration) time.Duration { return handoffs * RunQueueDelay(now) }
+func OwnLatency(now time.Duration) time.Duration { return LatencyOf(RunQueueDelay(now)) }
+
+// LatencyOf returns what the given delay in the run queue adds to the latency of a request.
+func LatencyOf(delay time.Duration) time.Duration { return handoffs * delay }
+
+// Explains reports whether the given delay in the run queue takes a large part of the time that a call had.
+func Explains(delay, had time.Duration) bool {
+	return delay > 0 && IsLargePart(LatencyOf(delay), had)
+}
+
+// IsLargePart reports whether a latency is a large part of the time that a call had.
+func IsLargePart(latency, had time.Duration) bool { return latency >= had/largePartDivisor }
