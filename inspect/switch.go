@@ -20,7 +20,7 @@ var switchReasons = [...]struct{ name, sentence string }{
 	{"initial", "it is the first choice"},
 	{"failure", "the previous endpoint was down"},
 	{"failback", "it ranks higher and its health checks pass"},
-	{"override", "an override requires it"},
+	{"override", "an override moved the calls there"},
 	{"unknown_endpoint", "the endpoint that was chosen before is not in this process's configuration"},
 	{"undone", "it works again and no call has succeeded at the previous endpoint"},
 }
