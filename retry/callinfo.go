@@ -163,6 +163,13 @@ func (e *Error) info() CallInfo {
 
 func init() {
 	call.SetEnding = func(e error, ending call.Ending) { e.(*Error).ending = ending }
+	call.SummarizeRejection = func(target any, rejection error, service, endpoint string, waited inspect.QueueWait) bool {
+		info, ok := target.(*CallInfo)
+		if ok {
+			*info = CallInfo{Service: service, Err: rejection, Took: waited.Duration, Waited: waited, Endpoint: publicname.Of(service, endpoint), Stop: rejection}
+		}
+		return ok
+	}
 	attempts.SetOutcome = func(target any, err error) {
 		if info, ok := target.(*CallInfo); ok {
 			info.Err = err

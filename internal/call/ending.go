@@ -48,6 +48,10 @@ func (e longPauseError) Unwrap() error { return e.cause }
 // SetEnding adds an Ending to a *retry.Error, whose type this package cannot import. Package retry sets it.
 var SetEnding func(retryError error, e Ending)
 
+// SummarizeRejection reports whether target is a *retry.CallInfo, and if so stores the summary of a rejected
+// call in it. Package retry sets it, so that package breaker need not import that.
+var SummarizeRejection func(target any, rejection error, service, endpoint string, waited inspect.QueueWait) bool
+
 // The ordinary reasons why a call makes no further attempt. Only its summary has them.
 var (
 	ErrNotRetryable  = errors.New("this error is not retryable")
