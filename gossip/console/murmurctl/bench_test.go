@@ -19,7 +19,7 @@ import (
 func BenchmarkReport(b *testing.B) {
 	for _, shape := range []struct {
 		name    string
-		spacing time.Duration // between the starts of records; above 6 s, each is its own incident
+		spacing time.Duration // between the starts of records; above 1 s, each is its own incident
 		write   func(log *bytes.Buffer, record []byte)
 		end     string
 		cause   inspect.RootCause
@@ -42,7 +42,7 @@ func BenchmarkReport(b *testing.B) {
 				for i := range n {
 					began := now.Add(-time.Minute - time.Duration(i)*shape.spacing)
 					record, err := json.Marshal(gossip.Incident{
-						Version: 1, ID: fmt.Sprint(i), Member: fmt.Sprint("shop-", i), Service: "payments", Endpoint: fmt.Sprint("pod-", i),
+						Version: 1, ID: fmt.Sprint(i), Member: fmt.Sprint("shop-", i), Service: "payments", Endpoint: "eu",
 						Began: began, Ended: began.Add(time.Second), Calls: inspect.IncidentCalls{Wanted: 10, Attempts: 10, Failed: 5}, RootCause: shape.cause,
 					})
 					if err != nil {

@@ -9,6 +9,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/override"
 )
 
+// formatTime returns a time in the local zone, with the name of that zone.
+func formatTime(t time.Time) string { return t.Local().Format(time.DateTime + " MST") }
+
 // clockOffset returns how far a server's clock is ahead of now, according to its Date header. It
 // returns 0 if the header is missing, or if its one-second resolution and the network delay could
 // explain the difference.

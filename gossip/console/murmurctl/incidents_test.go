@@ -49,7 +49,7 @@ func TestIncidentsFromEverywhere(t *testing.T) {
 	a, b := recorded()
 	pages := consoleOf(t, a) + "," + consoleOf(t, a, b)
 	status, out, errs := ctl(t, "incidents", "-console", pages)
-	if status != 0 || errs != "" || strings.Count(out, "\n") != 2 || !strings.Contains(out, "  200    0         120              2         payments was failing at eu\uFFFD[2J for 60 s; no downstream cause is known\n") || strings.Contains(out, "\x1b") {
+	if status != 0 || errs != "" || strings.Count(out, "\n") != 2 || !strings.Contains(out, "  200    0         120              2         payments was failing at eu\uFFFD[2J for 58 s; no downstream cause is known\n") || strings.Contains(out, "\x1b") {
 		t.Errorf("%d, %s%s", status, out, errs)
 	}
 	if _, out, _ := ctl(t, "incidents", "-console", pages, "-service", "search"); !strings.Contains(out, "no record") || !strings.Contains(out, "not over yet") {
@@ -130,5 +130,22 @@ func TestNoRecords(t *testing.T) {
 	log := write(t, []byte("level=WARN msg=\"gossip: the cluster lets only part of the calls to an endpoint through\" service=payments\n"))
 	if status, out, errs := ctl(t, "incidents", log); status != 0 || !strings.Contains(errs, "lines that report problems with endpoints: 1, but no record") {
 		t.Errorf("%d, %s%s", status, out, errs)
+	}
+}
+
+// TestIncidentsAtBystander checks that a member whose calls were not affected prints no counts.
+func TestIncidentsAtBystander(t *testing.T) {
+	a, _ := recorded()
+	r := gossip.Incident{
+		Version: 1, ID: "batch-1/1", Member: "batch-1", Service: "bank", Began: a.Began, Ended: a.Began.Add(148 * time.Second), LowerBound: true,
+		RootCause: inspect.RootCause{Kind: inspect.CulpritService, Service: "bank", LookAt: "bank", Affected: []string{"orders"}},
+	}
+	_, out, errs := ctl(t, "incidents", "-console", consoleOf(t, r))
+	text := strings.Join(strings.Fields(out+errs), " ")
+	zone, _ := a.Began.Local().Zone()
+	for _, want := range []string{zone + " - - - - bank was failing", "(at least 2 min 28 s)", "only the calls of batch-1", "for the calls of orders"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("the output lacks %q:\n%s%s", want, out, errs)
+		}
 	}
 }

@@ -40,9 +40,9 @@
 // zip. Consoles also supply ongoing incidents. In CSV, times need their zone, and numbers a decimal point. If log rotation
 // has split a line between two files, concatenate them in order.
 //
-// Both commands merge the records that several members have of one incident, and skip duplicates.
-// Records of several services are one incident if they have the same root cause and overlap in
-// time. A report shows what callers experienced, and how the cluster restricted calls. For members
+// Both commands show the console's incidents, and skip duplicates. They merge records of different
+// members that have the same culprit and overlap in time. Each member counts only its own calls.
+// A report shows what callers experienced, and how the cluster restricted calls. For members
 // in shadow mode, it counts the calls that the cluster would have rejected, and how many of those failed.
 //
 // Murmurctl signs overrides itself, with a private key that no member has, so an attacker who

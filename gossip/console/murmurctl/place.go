@@ -100,7 +100,7 @@ func place(ctx context.Context, args []string, out, errs io.Writer) error {
 		if o, err = r.signAndPlace(ctx, errs, key, *cluster, one); err != nil {
 			return err
 		}
-		fmt.Fprintf(terminal{out}, "in force: %s of %s until %s, ID %s\n", o.Kind, model.Scope(&o), o.Expires.Local().Format(time.DateTime), o.ID)
+		fmt.Fprintf(terminal{out}, "in force: %s of %s until %s, ID %s\n", o.Kind, model.Scope(&o), formatTime(o.Expires), o.ID)
 	}
 	if o.Author == sharedUser {
 		fmt.Fprintf(errs, "note: the author is %s; give your name with -author, so that other operators know whom to contact and must confirm before they overrule you\n", sharedUser)

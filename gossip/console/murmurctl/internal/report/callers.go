@@ -50,9 +50,18 @@ func (x *Incident) countCallers() {
 	}
 }
 
-// Ongoing reports whether the incident is not over at some member.
-func (x *Incident) Ongoing() bool {
-	return slices.ContainsFunc(x.Records, func(r gossip.Incident) bool { return r.Ongoing })
+// callersOf adds up the calls during all incidents. It counts a call once, even if several incidents overlap.
+func callersOf(groups []*Group) (total inspect.CallCounts) {
+	var records []gossip.Incident
+	for _, g := range groups {
+		for _, x := range g.Parts {
+			records = append(records, x.Records...)
+		}
+	}
+	for _, x := range byService(records) {
+		total.Add(x.Callers)
+	}
+	return total
 }
 
 // summary returns the sentence that the console and the log have for the incident, such as "eu is
@@ -109,7 +118,9 @@ func outcomes(c inspect.CallCounts) string {
 // with what its callers experienced.
 func (r *Report) lead() (paragraphs []string) {
 	describe := func(label string, x *Group) string {
-		return strings.TrimSpace(fmt.Sprintf("%s %s: %s. %s", label, x.Began.Format("2 January at 15:04:05"), x.Headline(), outcomes(x.Callers)))
+		head := fmt.Sprintf("%s %s: %s.", label, x.Began.Format("2 January at "+clockLayout), x.Headline())
+		sentences := []string{head, outcomes(x.Callers), x.Coverage()}
+		return strings.Join(slices.DeleteFunc(sentences, func(s string) bool { return s == "" }), " ")
 	}
 	ongoing := 0
 	for _, x := range slices.Backward(r.Groups) {
@@ -134,7 +145,7 @@ func (r *Report) lead() (paragraphs []string) {
 func (r *Report) impacts() string {
 	n := map[inspect.Impact]int{}
 	for _, x := range r.Groups {
-		n[x.impact()]++
+		n[x.Impact()]++
 	}
 	if len(r.Groups) == 1 || n[inspect.ImpactIdle] == len(r.Groups) {
 		return ""

@@ -24,13 +24,13 @@ func unresponsive(member int, endpoint string, callers inspect.IncidentCallers) 
 func head(t *testing.T, records ...gossip.Incident) string {
 	t.Helper()
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, records, nil))
-	_, text, _ = strings.Cut(text, "(times in CET) ")
+	_, text, _ = strings.Cut(text, "December 2026 ")
 	return text
 }
 
 func TestReportLeadsWithWorkingFailover(t *testing.T) {
 	callers := inspect.IncidentCallers{Succeeded: 1240, ServedBy: []string{"us"}}
-	const want = "The last incident began on 15 December at 14:02:09: payments: eu is unresponsive; calls go to us and succeed (63 s). 2,480 of 2,480 calls succeeded."
+	const want = "The last incident began on 15 December at 14:02:09 CET: payments: eu is unresponsive; calls go to us and succeed (62 s). 2,480 of 2,480 calls succeeded."
 	if text := head(t, unresponsive(0, "eu", callers), unresponsive(1, "eu", callers)); !strings.HasPrefix(text, want) {
 		t.Errorf("the report does not begin with %q:\n%s", want, text)
 	}
@@ -41,7 +41,7 @@ func TestReportLeadsWithOngoingIncident(t *testing.T) {
 	ongoing.Ongoing = true
 	later := record(0, stall.Add(time.Second), "search", "a", false)
 	text := head(t, ongoing, later)
-	const want = "Ongoing since 15 December at 14:02:09: payments: eu is unresponsive; calls fail (ongoing, 62 s so far). 10 of 100 calls succeeded and 90 failed; 80 had to wait in the queue."
+	const want = "Ongoing since 15 December at 14:02:09 CET: payments: eu is unresponsive; calls fail (ongoing, 62 s so far). 10 of 100 calls succeeded and 90 failed; 80 had to wait in the queue."
 	if !strings.HasPrefix(text, want) || !strings.Contains(text, "Calls failed in 1, were not counted in 1.") {
 		t.Errorf("the report does not begin with %q:\n%s", want, text)
 	}
@@ -52,9 +52,9 @@ func TestCallsAreCountedOnce(t *testing.T) {
 	callers := inspect.IncidentCallers{Failed: 100}
 	a, b, again := unresponsive(0, "a", callers), unresponsive(0, "b", callers), unresponsive(0, "a", callers)
 	again.Began, again.Ended = a.Ended, a.Ended.Add(time.Second)
-	x := Merge([]gossip.Incident{a, b, again, unresponsive(1, "a", callers)})[0]
-	if x.Callers.Failed != 300 || !strings.HasPrefix(x.Headline(), "payments is unresponsive; calls fail") {
-		t.Errorf("%+v: %s", x.Callers, x.Headline())
+	x := New(now.AddDate(0, 0, -14), now, []gossip.Incident{a, b, again, unresponsive(1, "a", callers)}, nil)
+	if x.Callers.Failed != 300 || len(x.Groups) != 3 {
+		t.Errorf("%+v in %d incidents", x.Callers, len(x.Groups))
 	}
 }
 

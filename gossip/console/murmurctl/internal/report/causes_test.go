@@ -17,7 +17,7 @@ func TestCauseChains(t *testing.T) {
 	b.Because = []inspect.Blame{{Services: []string{"payments", "ledger"}, Responses: 50}, {Services: []string{"\x1b[2J"}, Responses: 1}}
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{a, b}, nil))
 	for _, want := range []string{
-		"orders was failing for 63 s, because its calls to payments fail, and those of payments to ledger fail: look at ledger. Affected endpoints: eu.", "41 of 60 attempts timed out",
+		"orders was failing for 62 s, because its calls to payments fail, and those of payments to ledger fail: look at ledger. Affected endpoints: eu.", "41 of 60 attempts timed out",
 		"Of 254 failed responses that say whose call failed, 250 said that its call to payments failed, and that of payments to ledger failed, and 3 said that none of its own calls failed, and 1 said that",
 	} {
 		if !strings.Contains(text, want) {

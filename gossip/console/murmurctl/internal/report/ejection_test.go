@@ -32,6 +32,7 @@ func TestEjectedPod(t *testing.T) {
 			"Outlier detection ejected it for 59 s. The replica directed 9 first attempts to the affected endpoints."},
 		{alone, "payments was failing on 1 pod for 60 s: look at 10.0.0.7:80. A replica detected it by itself. " +
 			"Outlier detection ejected it for 59 s. The cluster did not confirm that. Also check shop-1 and its network path."},
+		{replaced, "on 1 pod for at least 60 s"},
 		{replaced, "1 replica stopped calling the endpoint before it was over."},
 		{watched, "payments was degraded on 1 pod for 60 s: look at 10.0.0.7:80. The cluster detected it from the reports of 4 replicas: 2 of 2 attempts failed. " +
 			"Outlier detection ejected it, or would have without shadow mode, for 59 s."},
@@ -42,20 +43,21 @@ func TestEjectedPod(t *testing.T) {
 	}
 }
 
-// TestOneServiceOneIncident checks that the report has one incident of a service, however many pods it has, and names the fault that
-// most calls suffered from.
-func TestOneServiceOneIncident(t *testing.T) {
+// TestManyPods checks that an incident has one part for a service, however many pods are affected.
+func TestManyPods(t *testing.T) {
 	var all []gossip.Incident
 	for pod := range 12 {
-		r := record(pod%2, stall.Add(time.Duration(pod)*time.Second), "payments", fmt.Sprintf("10.0.0.%d:80", 10+pod), false)
+		r := record(0, stall.Add(time.Duration(pod)*time.Second), "payments", fmt.Sprintf("10.0.0.%d:80", 10+pod), false)
 		r.Evidence.TimedOut = r.Evidence.Failures
 		all = append(all, r)
 	}
 	slow := record(0, stall.Add(-time.Minute), "payments", "10.0.0.9:80", false)
 	slow.Evidence, slow.Throttled, slow.Ejected, slow.Fault, slow.Calls = inspect.Evidence{}, 0, 50*time.Second, inspect.FaultSlow, inspect.IncidentCalls{Wanted: 9, Attempts: 9}
-	text, _ := write(t, New(now.AddDate(0, 0, -14), now, append(all, slow), nil))
+	r := causedBy("payments", "shop", all[0])
+	r.Details = append(all[1:], slow)
+	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r}, nil))
 	for _, want := range []string{
-		"There was 1 incident of 1 service", "payments was unresponsive on 12 pods for 2 min; no downstream cause is known. Affected endpoints: 10.0.0.10:80, 10.0.0.11:80,", "10.0.0.19:80, 3 others.",
+		"There was 1 incident of 1 service", "Affected endpoints: 10.0.0.10:80, 10.0.0.11:80,", "10.0.0.19:80, 3 others.",
 		"Outlier detection ejected 10.0.0.9:80 for 50 s", "The restriction lasted 62 s",
 	} {
 		if !strings.Contains(text, want) {

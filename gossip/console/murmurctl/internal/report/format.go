@@ -8,6 +8,9 @@ import (
 	"github.com/murmuration-go/murmuration/inspect"
 )
 
+// clockLayout is the layout of a time of day. Each time has its zone, which can change within a report.
+const clockLayout = "15:04:05 MST"
+
 // number writes a number with commas, as in 12,000.
 func number(n uint64) string {
 	s := strconv.FormatUint(n, 10)

@@ -53,6 +53,8 @@ func TestGroups(t *testing.T) {
 	left.Ended, left.Recovered, left.Cut = stall.Add(5*time.Second), time.Time{}, true
 	ongoing := direct
 	ongoing.Recovered, ongoing.Ongoing = time.Time{}, true
+	avoided := direct
+	avoided.LowerBound = true
 	detailed := direct
 	detailed.Details = []gossip.Incident{blaming("o", "stock", behind("bank"))}
 	for _, tt := range []struct {
@@ -65,7 +67,8 @@ func TestGroups(t *testing.T) {
 		{"only a bystander", []gossip.Incident{bystander}, 0, []string{bank}},
 		{"details count", []gossip.Incident{detailed}, 20, []string{bank}},
 		{"a member has left meanwhile", []gossip.Incident{left, bystander}, 10, []string{bank}},
-		{"all members have left", []gossip.Incident{left}, 10, []string{"bank was unresponsive; that affected orders: look at bank (5 s or longer)"}},
+		{"all members have left", []gossip.Incident{left}, 10, []string{"bank was unresponsive; that affected orders: look at bank (at least 5 s)"}},
+		{"nobody saw the end", []gossip.Incident{avoided}, 10, []string{"bank was unresponsive; that affected orders: look at bank (at least 30 s)"}},
 		{"it is not over", []gossip.Incident{ongoing}, 10, []string{"bank was unresponsive; that affected orders: look at bank (ongoing, 30 s so far)"}},
 		{
 			"several tiers", []gossip.Incident{direct, causedBy("bank", "web", blaming("w", "orders", behind("bank")))}, 20,
@@ -80,7 +83,7 @@ func TestGroups(t *testing.T) {
 			[]string{bank, strings.ReplaceAll(bank, "bank", "mail")},
 		},
 		{
-			"records without a root cause are grouped by service",
+			"records without a root cause are merged by endpoint",
 			[]gossip.Incident{released("w", "orders", "bank"), later(time.Second, blaming("o", "bank", itself)), later(time.Second, released("p", "bank"))}, 30,
 			[]string{"orders is unresponsive; calls fail, because its calls to bank fail: look at bank (30 s)", "bank is unresponsive; calls fail (30 s)"},
 		},
@@ -108,7 +111,7 @@ func TestReportBeginsWithTheCulprit(t *testing.T) {
 	text, page := write(t, New(now.AddDate(0, 0, -14), now, records, nil))
 	for _, output := range []string{text, page} {
 		rest := strings.Join(strings.Fields(output), " ")
-		for _, want := range []string{"14:02:11: bank was unresponsive", "There was 1 incident of 2 services", "bank is unresponsive; calls fail:", " is unresponsive; calls fail:"} {
+		for _, want := range []string{"14:02:11 CET: bank was unresponsive", "There was 1 incident of 2 services", "bank is unresponsive; calls fail:", " is unresponsive; calls fail:"} {
 			var found bool
 			if _, rest, found = strings.Cut(rest, want); !found {
 				t.Fatalf("%q is missing or out of order:\n%s", want, output)

@@ -1,5 +1,5 @@
-// Package report groups the members' incident records by their root cause, merges the records of their
-// endpoints by service, and renders the result as a text or HTML report.
+// Package report merges the members' records of each incident, and renders the incidents as a text or HTML
+// report.
 package report
 
 import (
@@ -10,7 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 )
 
-// Incident is the merged records of all members about one incident of a service.
+// Incident is the part of a Group that describes the calls to one service.
 type Incident struct {
 	Service      string
 	Began, Ended time.Time // by the clocks of the members that saw it first and last
@@ -18,21 +18,15 @@ type Incident struct {
 	Sums
 }
 
-// mergeGap is the largest gap between records of the same incident. Members detect an incident
-// within a second or two of each other, and their clocks may differ by a few seconds. The gap is
-// less than the ten seconds that always separate two incidents of one endpoint at one member.
-const mergeGap = 5 * time.Second
-
-// Merge groups records into incidents. Records belong together if they have the same service and
-// overlap in time, regardless of their endpoint. The incidents are sorted by their start.
-func Merge(records []gossip.Incident) (all []*Incident) {
+// byService divides the records of endpoints by their service. The parts are sorted by their start.
+func byService(records []gossip.Incident) (all []*Incident) {
 	records = slices.Clone(records)
 	slices.SortStableFunc(records, func(a, b gossip.Incident) int {
 		return cmp.Or(cmp.Compare(a.Service, b.Service), a.Began.Compare(b.Began))
 	})
 	var x *Incident
 	for _, r := range records {
-		if x == nil || r.Service != x.Service || r.Began.Sub(x.Ended) > mergeGap {
+		if x == nil || r.Service != x.Service {
 			x = &Incident{Service: r.Service, Began: r.Began, Ended: r.Ended}
 			all = append(all, x)
 		}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
@@ -23,7 +22,8 @@ const maxExpanded = 10
 const maxPlotted = 200
 
 var page = template.Must(template.New("page").Funcs(template.FuncMap{
-	"number": number, "count": count, "span": inspect.FormatDuration, "share": share, "plain": textutil.Printable, "all": all,
+	"number": number, "count": count, "share": share, "plain": textutil.Printable, "all": all,
+	"clock": func(t time.Time) string { return t.Format(clockLayout) },
 }).Parse(source))
 
 // Page writes the report as a self-contained HTML page.
@@ -64,40 +64,3 @@ func (r *Report) index() map[*Group]shown {
 
 // Shown says how an incident appears.
 func (v view) Shown(x *Group) shown { return v.shown[x] }
-
-// Bar is the part of an incident that lies within one day, as percentages of the day.
-type Bar struct {
-	*Group
-	Left, Width float64
-}
-
-// Calendar has a row for each day that has incidents, the last one first.
-func (v view) Calendar() (rows []struct {
-	Date time.Time
-	Bars []Bar
-}) {
-	to := v.To
-	for day := midnight(to); !day.Before(midnight(v.From)); day = day.AddDate(0, 0, -1) {
-		next := day.AddDate(0, 0, 1)
-		row := struct {
-			Date time.Time
-			Bars []Bar
-		}{Date: day}
-		for _, x := range v.Groups {
-			if x.Ended.Before(day) || !x.Began.Before(next) {
-				continue
-			}
-			of := func(t time.Time) float64 { return 100 * min(max(float64(t.Sub(day))/float64(next.Sub(day)), 0), 1) }
-			row.Bars = append(row.Bars, Bar{x, of(x.Began), of(x.Ended) - of(x.Began)})
-		}
-		if len(row.Bars) > 0 {
-			rows = append(rows, row)
-		}
-	}
-	return rows
-}
-
-func midnight(t time.Time) time.Time {
-	y, m, d := t.Date()
-	return time.Date(y, m, d, 0, 0, 0, 0, t.Location())
-}

@@ -15,9 +15,10 @@ const (
 // Plot is the time series of an incident, summed over all members, as SVG shapes.
 type Plot struct {
 	Lines     []Line
-	Throttled string // polygon of the throttled share, which is 1 minus the admit ratio
-	MaxRate   string // attempts per second at the top of the axis
-	Members   int    // members with a time series; records relayed by other members have none
+	Throttled string    // polygon of the throttled share, which is 1 minus the admit ratio; "" if that is always 0
+	Rates     []string  // labels of the vertical axis in attempts per second, from the top down
+	Middle    time.Time // of the horizontal axis
+	Members   int       // members with a time series; records relayed by other members have none
 }
 
 // Line is a quantity over time.
@@ -59,7 +60,9 @@ func (x *Incident) Plot() *Plot {
 			most = max(most, rate)
 		}
 	}
-	p := &Plot{MaxRate: number(uint64(most + .5)), Members: members}
+	step := roundStep(most / 2)
+	most = float64(2 * step)
+	p := &Plot{Rates: []string{number(2 * step), number(step), "0"}, Middle: x.Began.Add(lasted / 2), Members: members}
 	for q, line := range [...]Line{
 		{Class: "attempts", Name: "attempts"}, {Class: "failed", Name: "failed"},
 		{Class: "refused", Name: "rejected"}, {Class: "spared", Name: "attempts that would have been rejected"},
@@ -69,17 +72,27 @@ func (x *Incident) Plot() *Plot {
 			p.Lines = append(p.Lines, line)
 		}
 	}
-	var area strings.Builder
-	for i := range admitRatio {
+	var throttled [plotBuckets]float64
+	for i := range throttled {
 		if weight[i] > 0 {
-			admitRatio[i] /= weight[i]
-		} else {
-			admitRatio[i] = 1
+			throttled[i] = 1 - admitRatio[i]/weight[i]
 		}
-		fmt.Fprintf(&area, "%d,%.1f %d,%.1f ", i*plotWidth/plotBuckets, (1-admitRatio[i])*plotHeight, (i+1)*plotWidth/plotBuckets, (1-admitRatio[i])*plotHeight)
 	}
-	p.Throttled = fmt.Sprintf("0,0 %s%d,0", area.String(), plotWidth)
+	if outline := points(throttled[:], 1); outline != "" {
+		p.Throttled = fmt.Sprintf("0,%d %s %d,%d", plotHeight, outline, plotWidth, plotHeight)
+	}
 	return p
+}
+
+// roundStep returns the smallest round number that is at least the given one.
+func roundStep(least float64) uint64 {
+	for power := uint64(1); ; power *= 10 {
+		for _, digit := range []uint64{1, 2, 3, 5} {
+			if float64(digit*power) >= least {
+				return digit * power
+			}
+		}
+	}
 }
 
 // forEachBucket calls f for each bucket that overlaps the interval, with the fraction of the bucket

@@ -97,12 +97,12 @@ func write(t *testing.T, r *Report) (text, page string) {
 // TestMerge checks that the records of several members form one incident although their clocks
 // differ, and that unrelated records stay separate.
 func TestMerge(t *testing.T) {
-	all := Merge(story())
+	all := Groups(story())
 	var got []string
 	for _, x := range all {
-		got = append(got, fmt.Sprintf("%s %s, %d records, %v", x.Began.Format("2 15:04:05"), x.Service, len(x.Records), x.Ended.Sub(x.Began)))
+		got = append(got, fmt.Sprintf("%s %s, %d records, %v", x.Began.Format("2 15:04:05"), x.Parts[0].Service, len(x.Parts[0].Records), x.Ended.Sub(x.Began)))
 	}
-	want := []string{"9 23:59:28 search, 3 records, 1m4s", "15 14:02:09 payments, 12 records, 1m6s", "15 14:05:09 payments, 12 records, 1m6s", "18 14:02:11 mail, 1 records, 11s"}
+	want := []string{"9 23:59:29 search, 3 records, 1m2s", "15 14:02:10 payments, 12 records, 1m2s", "15 14:05:10 payments, 12 records, 1m2s", "18 14:02:11 mail, 1 records, 11s"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
@@ -113,11 +113,11 @@ func TestMerge(t *testing.T) {
 func TestStory(t *testing.T) {
 	text, page := write(t, New(now.AddDate(0, 0, -14), now, story(), []string{"of " + evil + "\x1b[2J"}))
 	for _, want := range []string{
-		"Incidents from 9 to 18 December 2026 (times in CET)",
+		"Incidents from 9 to 18 December 2026",
 		"There were 4 incidents of 3 services, recorded by 12 replicas.",
-		"The last incident began on 18 December at 14:02:11: mail was failing at smtp for 11 s; no downstream cause is known.",
+		"The last incident began on 18 December at 14:02:11 CET: mail was failing at smtp for 11 s; no downstream cause is known.",
 		"The cluster would have rejected 15,257 of these 23,560 first attempts during incidents. 15,200 of those failed anyway. 57 (0.4 %) succeeded. Rejecting those would have been wrong, except under overload, where it frees capacity for other calls.",
-		"Tuesday, 15 December 14:02:09 payments was failing at eu for 66 s; no downstream cause is known. The cluster detected it from the reports of 12 replicas: 41 of 60 attempts failed within 2 s, successes take 1.2 s, usually 40 ms.",
+		"Tuesday, 15 December 14:02:10 CET payments was failing at eu for 62 s; no downstream cause is known. The cluster detected it from the reports of 12 replicas: 41 of 60 attempts failed within 2 s, successes take 1.2 s, usually 40 ms.",
 		"At worst 5 % of the calls were admitted. The restriction lasted 62 s; in the last 20 s of that traffic was restored gradually.",
 		"The 4 replicas that followed the cluster directed 4,960 first attempts to the affected endpoints. 168 of 1,748 attempts failed. 3,212 first attempts were rejected by the cluster. 1,200 calls went on to another endpoint. No retries were sent; 48 were not, because retries were off.",
 		"The cluster would have rejected 6,424 calls. 6,400 of these failed anyway, and 24 (0.4 %) succeeded: rejecting those would have been wrong, unless it had freed capacity for others.",
@@ -152,7 +152,7 @@ func TestStory(t *testing.T) {
 // TestCalendar checks that only days with an incident have a row. One incident spans midnight.
 func TestCalendar(t *testing.T) {
 	var days []int
-	for _, row := range (view{Report: New(now.AddDate(0, 0, -14), now, story(), nil)}).Calendar() {
+	for _, row := range New(now.AddDate(0, 0, -14), now, story(), nil).Calendar().Rows {
 		days = append(days, row.Date.Day())
 	}
 	if got, want := fmt.Sprint(days), "[18 15 10 9]"; got != want {
@@ -313,11 +313,12 @@ func TestShadowReplicasReject(t *testing.T) {
 	}
 }
 
-// TestSwitchedOff has an operator switch the cluster off in the middle of an incident. A replica then has a record of each part.
+// TestSwitchedOff has an operator switch the cluster off in the middle of an incident. A replica's record then has a detail for each part.
 func TestSwitchedOff(t *testing.T) {
 	before, after := record(1, stall, "payments", "eu", false), record(1, stall.Add(62*time.Second), "payments", "eu", true)
 	before.Evidence.Baseline = 600 * time.Microsecond
-	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{before, after}, nil))
+	before.Details = []gossip.Incident{after}
+	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{causedBy("payments", "shop", before)}, nil))
 	const both = "1 replica did both, one after the other, for example during a local-rules override."
 	for _, want := range []string{
 		"There was 1 incident of 1 service, recorded by 1 replica.", "The restriction lasted 2 min",
