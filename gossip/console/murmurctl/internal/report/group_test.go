@@ -135,3 +135,11 @@ func TestThrottling(t *testing.T) {
 		}
 	}
 }
+
+// TestOneConsoleIsNoSuspect checks that a member is not suspected merely because only its records were read.
+func TestOneConsoleIsNoSuspect(t *testing.T) {
+	r := causedBy("bank", "orders", blaming("o", "bank", itself))
+	if text := head(t, r); strings.Contains(text, "Also check") {
+		t.Error(text)
+	}
+}

@@ -16,6 +16,8 @@ type Incident struct {
 	Began, Ended time.Time // by the clocks of the members that saw it first and last
 	Records      []gossip.Incident
 	Sums
+
+	explained bool // the group has a root cause
 }
 
 // byService divides the records of endpoints by their service. The parts are sorted by their start.
