@@ -55,8 +55,8 @@ func (r *Report) Calendar() (c Calendar) {
 	for i := range c.Rows {
 		c.Rows[i].arrange(start, calendarSteps*step)
 	}
-	for i := range time.Duration(calendarSteps + 1) {
-		c.Ticks = append(c.Ticks, clockLabel(start+i*step))
+	for i := range calendarSteps + 1 {
+		c.Ticks = append(c.Ticks, clockLabel(start+time.Duration(i)*step))
 	}
 	return c
 }
@@ -100,8 +100,8 @@ func (r *Row) arrange(start, span time.Duration) {
 
 // timeAxis returns the shortest axis with round steps that covers two times of day.
 func timeAxis(first, last time.Duration) (start, step time.Duration) {
-	for _, minutes := range []time.Duration{1, 2, 5, 10, 15, 30, 60, 120, 180} {
-		step = minutes * time.Minute
+	for _, minutes := range []int{1, 2, 5, 10, 15, 30, 60, 120, 180} {
+		step = time.Duration(minutes) * time.Minute
 		start = min(first.Truncate(step), wholeDay-calendarSteps*step)
 		if start+calendarSteps*step >= last {
 			return start, step

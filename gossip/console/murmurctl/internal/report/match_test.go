@@ -12,9 +12,9 @@ import (
 )
 
 // during is a member's record of a fault of bank between two seconds.
-func during(member string, from, to time.Duration) gossip.Incident {
+func during(member string, from, to int) gossip.Incident {
 	r := blaming(member, "bank", itself)
-	r.Began, r.Ended = stall.Add(from*time.Second), stall.Add(to*time.Second)
+	r.Began, r.Ended = stall.Add(time.Duration(from)*time.Second), stall.Add(time.Duration(to)*time.Second)
 	return causedBy("bank", "orders", r)
 }
 
@@ -56,10 +56,10 @@ func TestMatching(t *testing.T) {
 // TestOneForOne has a console with 27 incidents that follow each other closely, with and without a root cause.
 func TestOneForOne(t *testing.T) {
 	var records []gossip.Incident
-	for i := range time.Duration(27) {
+	for i := range 27 {
 		r := during("a", 30*i, 30*i+2+i)
 		if i%9 > 5 {
-			r.RootCause, r.Recovered, r.Endpoint = inspect.RootCause{}, time.Time{}, fmt.Sprint("pod-", int(i%2))
+			r.RootCause, r.Recovered, r.Endpoint = inspect.RootCause{}, time.Time{}, fmt.Sprint("pod-", i%2)
 		}
 		records = append(records, r)
 	}
