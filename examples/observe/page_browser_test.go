@@ -19,6 +19,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
 	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 )
 
 // scripted is a console whose snapshots and incidents a test sets.
@@ -86,6 +87,10 @@ func (s *scripted) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			_ = json.NewEncoder(w).Encode(s.snapshot)
 			_, _ = io.WriteString(w, "\n")
 		}
+	case r.URL.Path == "/api/v1/snapshot" && s.snapshot == nil:
+		_, _ = io.WriteString(w, "{") // An error status would be logged in the browser's console.
+	case r.URL.Path == "/api/v1/snapshot":
+		_ = json.NewEncoder(w).Encode(s.snapshot)
 	case id != "":
 		_ = json.NewEncoder(w).Encode(s.matching(func(r gossip.Incident) bool { return r.ID == id }))
 	case r.URL.Path == "/api/v1/incidents":
@@ -221,4 +226,44 @@ func TestStaleTitleInABrowser(t *testing.T) {
 	s.snapshot = nil
 	s.mu.Unlock()
 	page.until("the title", `document.title === "Stale data – no cluster – Murmuration"`)
+}
+
+// TestHiddenTabInABrowser checks that the title of a hidden tab shows a new root cause, and that it
+// calls the data stale only if the process does not respond.
+func TestHiddenTabInABrowser(t *testing.T) {
+	s, page := openScripted(t)
+	eval[bool](page, `{
+		window.titles = []
+		new MutationObserver(() => titles.push(document.title)).observe(document.querySelector("title"), { childList: true })
+		Object.defineProperty(document, "hidden", { value: true })
+		document.dispatchEvent(new Event("visibilitychange"))
+	}`)
+	page.until("the polling", says("#stream", "polling"))
+
+	// A browser may delay the timers of a hidden tab for a minute.
+	eval[bool](page, `{
+		const now = performance.now.bind(performance)
+		const realSetTimeout = setTimeout
+		let delay = 0
+		performance.now = () => now() + delay
+		window.setTimeout = (...args) => {
+			delay += 60000
+			window.delayed = true
+			return realSetTimeout(...args)
+		}
+		true
+	}`)
+	page.until("a delayed timer", "window.delayed === true")
+	s.set("health", diagnostics.Health{
+		RootCauses: []inspect.RootCause{{Kind: inspect.CulpritService, Service: "cart", LookAt: "cart", Since: memberTime}},
+	})
+	page.until("the root cause", `document.title.startsWith("cart is failing")`)
+	if stale := eval[[]string](page, `titles.filter((title) => /Stale|Last known/.test(title))`); len(stale) > 0 {
+		t.Errorf("the process is healthy, but the titles were %q", stale)
+	}
+
+	s.mu.Lock()
+	s.snapshot = nil
+	s.mu.Unlock()
+	page.until("stale data", `document.title.startsWith("Last known: cart is failing")`)
 }
