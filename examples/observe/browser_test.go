@@ -261,6 +261,7 @@ func TestConsoleInABrowser(t *testing.T) {
 	page.shoot("question")
 	page.do("confirm", chromedp.Click("#order-told button"))
 	page.until("who is overruled", says("#overrides", "force-open, overruled by "))
+	set("reason", "settled")
 	for _, o := range []string{"force-closed", eves.Kind.String()} {
 		eval[bool](page, `[...document.querySelectorAll("#overrides tr")].find((tr) => tr.textContent.includes("`+o+`")).querySelector("button").click(), true`)
 		page.until("the end of "+o, `!`+says("#overrides", o))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
@@ -211,6 +212,11 @@ func TestDoubleClickInABrowser(t *testing.T) {
 		t.Errorf("two key presses before the response sent %d requests", n)
 	}
 	page.until("the response", says("#order-told", "in force"))
+	page.do("a second Enter", chromedp.SendKeys("#order [name=reason]", kb.Enter))
+	if n := eval[int](page, "sent"); n != 1 {
+		t.Errorf("after an Enter that follows the response, %d requests were sent", n)
+	}
+	page.do("the next reason", chromedp.SendKeys("#order [name=reason]", "again"))
 	if n := eval[int](page, "sent = 0, click(2), sent"); n != 0 {
 		t.Errorf("the second click of a double click sent %d requests", n)
 	}
