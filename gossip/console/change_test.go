@@ -115,6 +115,26 @@ func TestPlaceAndRevoke(t *testing.T) {
 	}
 }
 
+// TestRevokeWithoutReason checks that the error is about revoking, and that the override stays in force.
+func TestRevokeWithoutReason(t *testing.T) {
+	key, pub := operatorKey(1)
+	options := quiet
+	options.Authorize = console.Bearer(map[string]string{"ada": "s3cret"})
+	options.Signer = key
+	c, s := one(t, options, pub)
+	if status, answer := post(t, s.URL, wish(), bearer, letMeIn); status != http.StatusCreated {
+		t.Fatalf("%d: %v", status, answer)
+	}
+	status, answer := post(t, s.URL, asked{"revoke": c.Overrides()[0].ID}, bearer, letMeIn)
+	text, _ := answer["error"].(string)
+	if status != http.StatusBadRequest || !strings.Contains(text, "who revoked this override") || strings.Contains(text, "place") {
+		t.Errorf("%d: %v", status, answer)
+	}
+	if n := len(c.Overrides()); n != 1 {
+		t.Errorf("%d overrides are in force", n)
+	}
+}
+
 // TestOverridesRefused checks that a refused request changes nothing and gets the right status.
 func TestOverridesRefused(t *testing.T) {
 	key, pub := operatorKey(1)

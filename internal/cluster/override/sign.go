@@ -75,10 +75,14 @@ func check(o *inspect.Override, known bool) error {
 	case model.NeedsEndpoint(o.Kind):
 		fault("Endpoint is empty; an override of kind %s must name one", o.Kind)
 	}
+	action := "placed"
+	if o.Revoked {
+		action = "revoked"
+	}
 	text := func(what, s string, limit int) {
 		switch {
 		case strings.TrimSpace(s) == "":
-			fault("%s is empty; others must be able to see who placed this override and why", what)
+			fault("%s is empty; others must be able to see who %s this override and why", what, action)
 		case len(s) > limit:
 			fault("%s is %d bytes long; the limit is %d", what, len(s), limit)
 		case !utf8.ValidString(s) || strings.ContainsFunc(s, unicode.IsControl):
