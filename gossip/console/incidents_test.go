@@ -53,6 +53,9 @@ func testIncidents(t testing.TB) {
 	if len(all) != 2 || all[0].Service == all[1].Service || !all[0].Cut || all[0].Calls.Failed == 0 {
 		t.Fatalf("incidents %+v", all)
 	}
+	if all[0].Service != "search" || !all[0].Began.After(all[1].Began) {
+		t.Errorf("the incident that began at %v precedes the one that began at %v", all[0].Began, all[1].Began)
+	}
 	if all[0].Course != nil || all[1].Course != nil {
 		t.Error("the list has courses")
 	}
@@ -69,6 +72,6 @@ func testIncidents(t testing.TB) {
 	}
 	clustertest.Poll(t, "the incidents in a snapshot", func() bool { // which may be a second old
 		s := read[snapshot](t, at+"snapshot")
-		return s.Incidents == 2 && s.LastIncident == all[0].ID
+		return s.Incidents == 2 && s.LastIncident == m.Incidents()[0].ID
 	})
 }
