@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -144,8 +145,17 @@ func TestSplitHeals(t *testing.T) {
 				t.Errorf("in two halves: split suspected %v, %d missing", h.SplitSuspected, h.Missing)
 			}
 		}
+		named := diagnostics.Of(f.members[0]).Health().MissingMembers
+		if len(named) != min(len(away), 16) {
+			t.Errorf("%d members are missing, and these are named: %v", len(away), named)
+		}
+		for _, m := range named {
+			if m.Name == "" || !slices.Contains(away, m.Addr) {
+				t.Errorf("%+v is named as missing", m)
+			}
+		}
 		time.Sleep(5 * time.Minute)
-		if h := diagnostics.Of(f.members[0]).Health(); h.SplitSuspected || h.Missing != 0 {
+		if h := diagnostics.Of(f.members[0]).Health(); h.SplitSuspected || h.Missing != 0 || len(h.MissingMembers) > 0 {
 			t.Errorf("after five minutes: split suspected %v, %d missing", h.SplitSuspected, h.Missing)
 		}
 		f.net.Split()

@@ -333,3 +333,17 @@ func TestSharedBreakerInWords(t *testing.T) {
 		t.Errorf("the page says %q, want %q", got, want)
 	}
 }
+
+// TestMissingMembersInWords checks that the page names the missing members, and counts those that
+// the snapshot does not list.
+func TestMissingMembersInWords(t *testing.T) {
+	t.Parallel()
+	named := []diagnostics.Member{{Name: "web-0123456789abcdef", Addr: "10.0.0.1:7960"}, {Name: "cart-1", Addr: "10.0.0.2:7960"}}
+	got := inWords(t, `Object.fromEntries(Object.entries(input).map(([k, h]) => [k, say.missing(h)]))`, map[string]diagnostics.Health{
+		"few": {Missing: 2, MissingMembers: named}, "many": {Missing: 20, MissingMembers: named},
+	})
+	const both = "web-0123… (10.0.0.1:7960), cart-1 (10.0.0.2:7960)"
+	if want := map[string]string{"few": both, "many": both + " and 18 more"}; !maps.Equal(got, want) {
+		t.Errorf("the page says %q, want %q", got, want)
+	}
+}

@@ -11,7 +11,7 @@ type death struct {
 	at         time.Duration
 }
 
-// deaths is a set of dead members, with at most one for each name and each address. No operation
+// deaths is a set of dead members, with at most one for each name and each address. No change
 // visits the others, because a whole zone may die and return. The zero value is empty.
 type deaths struct {
 	order  list.List // of death, oldest first
@@ -56,4 +56,14 @@ func (s *deaths) oldest() (d death, ok bool) {
 		return death{}, false
 	}
 	return s.order.Front().Value.(death), true
+}
+
+// visitLatest calls visit for at most limit deaths, the latest first.
+func (s *deaths) visitLatest(limit int, visit func(name, addr string)) {
+	e := s.order.Back()
+	for range min(limit, s.len()) {
+		d := e.Value.(death)
+		visit(d.name, d.addr)
+		e = e.Prev()
+	}
 }

@@ -83,6 +83,9 @@ type Health struct {
 	Missing        int  `json:"missing"`
 	SplitSuspected bool `json:"split_suspected"`
 
+	// MissingMembers has the names and addresses of at most 16 of them, the latest to vanish first.
+	MissingMembers []Member `json:"missing_members,omitempty"`
+
 	// Unreachable lists the paths between this member and others that do not work, at most 64.
 	// Reason says which port to open.
 	Unreachable []Unreachable `json:"unreachable,omitempty"`
