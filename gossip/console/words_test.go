@@ -347,3 +347,39 @@ func TestMissingMembersInWords(t *testing.T) {
 		t.Errorf("the page says %q, want %q", got, want)
 	}
 }
+
+// TestEndedOverrideInWords checks that the page does not present an override that has ended as being in
+// force. An active/passive group stays where the override has moved it.
+func TestEndedOverrideInWords(t *testing.T) {
+	t.Parallel()
+	const describe = `Object.fromEntries(Object.entries(input.overrides).map(([name, overrides]) => {
+  const [v] = status.services({ services: [input.service], active: [input.active], overrides, endpoints: [], budgets: [], queues: [], health: {} })
+  const notice = status.notice(v, 0, 0).at(-1).replace(/ since .*, because/, ", because")
+  return [name, notice + " Decided by " + status.row(v)[status.columns.indexOf("Decided by")][0]]
+}))`
+	got := inWords(t, describe, map[string]any{
+		"service": inspect.Service{Service: "db", Impact: inspect.ImpactSucceeding, Summary: "db is healthy", Serving: []string{"b"}},
+		"active": model.Active{
+			Service: "db", Endpoint: "b", Previous: "a", Endpoints: []string{"a", "b"}, Epoch: 1, Reason: inspect.SwitchOverride, Source: inspect.SourceOperator,
+		},
+		"overrides": map[string][]inspect.Override{
+			"prefer":    {{Kind: inspect.Prefer, Service: "db", Endpoint: "b"}},
+			"drain":     {{Kind: inspect.Drain, Service: "db", Endpoint: "a"}},
+			"revoked":   {},
+			"unrelated": {{Kind: inspect.Drain, Service: "cart", Endpoint: "a"}, {Kind: inspect.RetriesOff, Service: "db"}},
+		},
+	})
+	const (
+		moved   = "All calls go to b, because an override moved them there (decided by an operator, epoch 1). "
+		inForce = moved + "Passive: a. Decided by an operator"
+		ended   = moved + "That override has ended, which does not move the calls back. Passive: a. Decided by –"
+	)
+	if want := map[string]string{"prefer": inForce, "drain": inForce, "revoked": ended, "unrelated": ended}; !maps.Equal(got, want) {
+		t.Errorf("the page says %q, want %q", got, want)
+	}
+
+	ramp := model.Decision{Override: &inspect.Override{Kind: inspect.ForceOpen, Author: "ada", Reason: "a bad deploy", Revoked: true}}
+	if got, want := inWords(t, `({text: say.reason(input)})`, ramp)["text"], "traffic is restored gradually after the end of force-open by ada"; got != want {
+		t.Errorf("the decision says %q, want %q", got, want)
+	}
+}

@@ -26,9 +26,17 @@ export function services(s) {
       budget: budgets.get(name), queue: queues.get(name), active: actives.get(name), trouble: troubles.get(name),
     }
     v.affected = v.endpoints.filter((e) => say.condition(e))
+    v.overrideEnded = v.active?.reason === "override" && !s.overrides.some((o) => holdsSwitch(o, v.active))
     v.tone = tone(v)
     return v
   }).sort((a, b) => tones.indexOf(a.tone) - tones.indexOf(b.tone))
+}
+
+// holdsSwitch reports whether an override keeps the calls of an active/passive group where they are.
+function holdsSwitch(o, active) {
+  if (o.service !== active.service) return false
+  if (o.kind === "prefer") return o.endpoint === active.endpoint
+  return ["drain", "force-open"].includes(o.kind) && o.endpoint === active.previous
 }
 
 const switched = (active) => Boolean(active) && active.endpoint !== active.endpoints[0]
@@ -114,7 +122,7 @@ export function notice(v, at, extra) {
     calls(v.status),
     ...explained,
     groups.size > maxGroups ? "More endpoints are listed in the details of the service." : "",
-    v.active?.blocked || switched(v.active) ? say.active(v.active) : "",
+    v.active?.blocked || switched(v.active) ? say.active(v.active, v.overrideEnded) : "",
     v.queue ? say.waiting(v.queue) : "",
   ].filter(Boolean)]
 }
@@ -158,12 +166,12 @@ function acrossEndpoints({ endpoints }, stateOf, describe, normal) {
   return [text.join(", "), true]
 }
 
-function deciders({ affected, active }) {
+function deciders({ affected, active, overrideEnded }) {
   const sources = affected.flatMap((e) => [
     ...(say.breakerState(e) !== "closed" || e.retries !== "all" || say.excluded(e) ? [e.decided_by] : []),
     ...(e.override ?? e.routing ? ["operator"] : []),
   ])
-  if (switched(active)) sources.push(active.source)
+  if (switched(active) && !overrideEnded) sources.push(active.source)
   return sources.length > 0 ? [[...new Set(sources.map(say.decider))].join(", "), true] : ["–"]
 }
 
