@@ -144,7 +144,7 @@ func TestOpenIncidentInABrowser(t *testing.T) {
 	page.do("open", chromedp.Click("#incidents button"))
 	page.until("the next incident", says("#incident-facts", "ongoing, 30 s so far"))
 	s.setIncidents(finished)
-	page.until("a record that is gone", says("#incident-facts", "30 s or longer"))
+	page.until("a record that is gone", says("#incident-facts", "at least 30 s"))
 }
 
 // TestFocusInABrowser checks that a row keeps the focus while it moves up and down.

@@ -75,7 +75,7 @@ func testRestrictionsAtFullAdmitRatio(t testing.TB) {
 		"well":    "; 100 %; allowed; none",
 		"off":     "overloaded, retries off; 100 %; off; none",
 		"limited": "retries limited; 100 %; limited; none",
-		"asked":   "retries paused; 100 %; allowed; retries wait 60 min",
+		"asked":   "retries paused; 100 %; allowed; retries wait 1 h",
 		"broken":  "failing, breaker open, retries off; 0 %; off; none",
 	}; !maps.Equal(got, want) {
 		t.Errorf("the page says %q, want %q", got, want)
@@ -161,16 +161,16 @@ func testEjection(t testing.TB) {
 func TestEjectionIncidentInWords(t *testing.T) {
 	t.Parallel()
 	r := gossip.Incident{
-		FoundBy: inspect.SourceCluster, Decided: time.Now(), Evidence: inspect.Evidence{Aggregator: "web-1", Failures: 2, Outcomes: 2, Reporters: 4},
+		Member: "web-2", FoundBy: inspect.SourceCluster, Decided: time.Now(), Evidence: inspect.Evidence{Aggregator: "web-1", Failures: 2, Outcomes: 2, Reporters: 4},
 		LowestAdmitRatio: 1, Retries: inspect.RetryRatio, Ejected: time.Minute, Fault: inspect.FaultFails, Calls: inspect.IncidentCalls{Wanted: 9, Attempts: 9, Failed: 8},
 	}
 	alone := r
 	alone.FoundBy, alone.Decided, alone.Evidence, alone.Fault = inspect.SourceLocal, time.Time{}, inspect.Evidence{State: "closed"}, inspect.FaultHangs
 	got := inWords(t, `Object.fromEntries(input.map((r) => [r.found_by, say.worst(r) + ", found by " + say.finder(r) + ": " + say.story(r)]))`, []gossip.Incident{r, alone})
-	const rest = " The endpoint was ejected for 60 s. 0 of 9 first attempts at this endpoint were rejected. It got 9 attempts, and 8 of them failed."
+	const rest = " The endpoint was ejected for 60 s. The endpoint got 9 attempts, and 8 of them failed."
 	if want := map[string]string{
-		"cluster": "ejected: failing, found by the cluster: The cluster's evidence: 2 of 2 attempts failed; seen by 4 members." + rest,
-		"local":   "ejected: unresponsive, found by the member: The member decided by itself." + rest,
+		"cluster": "ejected: failing, found by the cluster: Only the calls of web-2 are counted here. The cluster's evidence: 2 of 2 attempts failed; seen by 4 members." + rest,
+		"local":   "ejected: unresponsive, found by the member: Only the calls of web-2 are counted here. The member decided by itself." + rest,
 	}; !maps.Equal(got, want) {
 		t.Errorf("the page says %q, want %q", got, want)
 	}
@@ -281,7 +281,7 @@ func TestClocksInWords(t *testing.T) {
 	})
 	const so = " of most others, so it may reject overrides, or end them too early or too late"
 	if want := map[string]string{
-		"none": "", "fine": "", "slow": "the clock of this member's host is 3 min behind those" + so, "fast": "the clock of this member's host is 60 s ahead of those" + so,
+		"none": "", "fine": "", "slow": "the clock of this member's host is 2 min 30 s behind those" + so, "fast": "the clock of this member's host is 60 s ahead of those" + so,
 	}; !maps.Equal(got, want) {
 		t.Errorf("the page says %q, want %q", got, want)
 	}
@@ -381,5 +381,56 @@ func TestEndedOverrideInWords(t *testing.T) {
 	ramp := model.Decision{Override: &inspect.Override{Kind: inspect.ForceOpen, Author: "ada", Reason: "a bad deploy", Revoked: true}}
 	if got, want := inWords(t, `({text: say.reason(input)})`, ramp)["text"], "traffic is restored gradually after the end of force-open by ada"; got != want {
 		t.Errorf("the decision says %q, want %q", got, want)
+	}
+}
+
+// TestIncidentDurations checks that a duration has its seconds up to an hour, and is marked if it is a
+// lower bound.
+func TestIncidentDurations(t *testing.T) {
+	t.Parallel()
+	began := time.Date(2027, 1, 9, 12, 0, 0, 0, time.UTC)
+	after := began.Add
+	got := inWords(t, `Object.fromEntries(Object.entries(input).map(([want, r]) => [want, say.lasted(r)]))`, map[string]inspect.Incident{
+		"83 s":                       {Began: began, Ended: after(83 * time.Second)},
+		"2 min":                      {Began: began, Ended: after(119600 * time.Millisecond)},
+		"2 min 28 s":                 {Began: began, Ended: after(148 * time.Second)},
+		"59 min 59 s":                {Began: began, Ended: after(time.Hour - time.Second)},
+		"1 h":                        {Began: began, Ended: after(time.Hour - time.Millisecond)},
+		"2 h 29 min":                 {Began: began, Ended: after(149 * time.Minute)},
+		"at least 3.0 s":             {Began: began, Ended: after(3 * time.Second), LowerBound: true},
+		"at least 17 s":              {Began: began, Ended: after(17 * time.Second), Cut: true},
+		"ongoing, 2 min 28 s so far": {Began: began, Ended: after(148 * time.Second), LowerBound: true, Ongoing: true},
+	})
+	if len(got) != 9 {
+		t.Fatalf("the page says %q", got)
+	}
+	for want, text := range got {
+		if text != want {
+			t.Errorf("the page says %q, want %q", text, want)
+		}
+	}
+}
+
+// TestWhoseCallsAreCounted checks that an incident names the member whose calls it counts, and shows no
+// zeros for a fault that has affected only other members.
+func TestWhoseCallsAreCounted(t *testing.T) {
+	t.Parallel()
+	bystander := inspect.Incident{Member: "web-1", Service: "db", RootCause: inspect.RootCause{Kind: inspect.CulpritService, Says: "db was failing"}}
+	bystander.FoundBy = inspect.SourceCluster
+	spared := bystander
+	spared.Calls = inspect.IncidentCalls{Wanted: 12, Attempts: 12}
+	spared.Callers = inspect.IncidentCallers{Succeeded: 12}
+	affected := bystander
+	affected.Calls = inspect.IncidentCalls{Wanted: 540, Refused: 500, Attempts: 43, Failed: 43, Retries: 3}
+	affected.Callers = inspect.IncidentCallers{Failed: 540}
+	got := inWords(t, `Object.fromEntries(Object.entries(input).map(([k, r]) => [k, [say.story(r), ...say.counts(r)].join(" | ")]))`,
+		map[string]inspect.Incident{"bystander": bystander, "spared": spared, "affected": affected})
+	if want := map[string]string{
+		"bystander": "db was failing. The calls of web-1, which made this record, were not affected. Each member counts only its own calls.",
+		"spared":    "db was failing. Only the calls of web-1 are counted here. Its 12 calls to db succeeded.",
+		"affected": "db was failing. Only the calls of web-1 are counted here. 540 of its 540 calls to db failed. " +
+			"500 of 540 first attempts at this endpoint were rejected. The endpoint got 43 attempts, and 43 of them failed. | Retries,3 | Rejected here,500",
+	}; !maps.Equal(got, want) {
+		t.Errorf("the page says %q, want %q", got, want)
 	}
 }

@@ -103,7 +103,7 @@ function describe(r) {
   set($("incident-story"), say.story(r))
   pairs($("incident-facts"), [
     ["Lasted", say.lasted(r)],
-    ...(r.recovered ? [["Fault ended", say.moment(r.ended)], ["Calls back to normal", say.moment(r.recovered)]] : []),
+    ...(r.recovered ? [[r.lower_bound ? "Fault last seen" : "Fault ended", say.moment(r.ended)], ["Calls back to normal", say.moment(r.recovered)]] : []),
     ...(r.root_cause?.affected ? [["Affected programs", r.root_cause.affected.join(", ")]] : []),
     ...(say.hasOwnCalls(r) ? endpointFacts(r) : []),
     ...(r.details ?? []).map((d, i) => [`Further endpoint ${i + 1}`, `${d.service} / ${d.endpoint}: ${say.summary(d)}`]),
@@ -112,7 +112,6 @@ function describe(r) {
 
 // endpointFacts describes the endpoint at which the member was affected most.
 function endpointFacts(r) {
-  const c = r.calls
   return [
     ["Endpoint", `${r.service} / ${r.endpoint}`],
     ["Detected by", say.finder(r)],
@@ -120,12 +119,7 @@ function endpointFacts(r) {
     ["Throttled for", r.dimmed > 0 ? say.span(r.dimmed) : "–"],
     ["Recovery took", r.recovery > 0 ? say.span(r.recovery) : "–"],
     ["Local breaker open for", r.breaker_open > 0 ? say.span(r.breaker_open) : "–"],
-    ["Retries", c.retries.toLocaleString("en")],
-    ["Retries skipped: retries off", c.held.toLocaleString("en")],
-    ["Retries skipped: no budget", c.denied.toLocaleString("en")],
-    ["Rejected here", say.refused(r)],
-    ["Sent to another endpoint", c.diverted.toLocaleString("en")],
-    ...(r.borrowed > 0 ? [["Tokens borrowed", say.number(r.borrowed)]] : []),
+    ...say.counts(r),
   ]
 }
 
