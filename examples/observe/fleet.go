@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
@@ -84,13 +86,24 @@ func (f *fleet) logIncident(member int, r gossip.Incident) {
 	if member > len(f.consoles) {
 		return
 	}
-	lasted := r.Ended.Sub(r.Began).Round(100 * time.Millisecond)
-	if r.Shadow {
-		f.logf("member %d recorded an incident of %s in shadow mode for %v: %d of %d calls would have been rejected, and %d of those succeeded",
-			member, r.Endpoint, lasted, r.Would.Refuse.OK+r.Would.Refuse.Failed, r.Calls.Wanted, r.Would.Refuse.OK)
-		return
+	f.logf("member %d recorded %s", member, describeIncident(&r))
+}
+
+// describeIncident names the culprit of an incident, and counts the recording member's calls.
+func describeIncident(r *gossip.Incident) string {
+	lasted := r.Ended.Sub(r.Began).Round(100 * time.Millisecond).String()
+	if r.LowerBound || r.Cut {
+		lasted = "at least " + lasted
 	}
-	f.logf("member %d recorded an incident of %s for %v: %d of %d calls were rejected", member, r.Endpoint, lasted, r.Calls.Refused, r.Calls.Wanted)
+	what := fmt.Sprintf("an incident of %s for %s", cmp.Or(r.RootCause.LookAt, r.Endpoint), lasted)
+	switch {
+	case r.Calls == inspect.IncidentCalls{}:
+		return what + ", which did not affect its own calls"
+	case r.Shadow:
+		return fmt.Sprintf("%s in shadow mode: %d of its %d calls would have been rejected, and %d of those succeeded",
+			what, r.Would.Refuse.OK+r.Would.Refuse.Failed, r.Calls.Wanted, r.Would.Refuse.OK)
+	}
+	return fmt.Sprintf("%s: %d of its %d calls were rejected, and %d attempts failed", what, r.Calls.Refused, r.Calls.Wanted, r.Calls.Failed)
 }
 
 // logf writes a line to the log, with the time since the start.
