@@ -47,6 +47,11 @@ func TestRootCausesInWords(t *testing.T) {
 			"warn | Look at g | g is failing | 3 members, but only one from its own calls | web", "(((((web) a) 3 more services) e) f) g*",
 		},
 		{
+			"a program that names itself",
+			inspect.RootCause{Kind: inspect.CulpritService, Service: "cart", Cause: "short_of_cpu", LookAt: "cart", Members: 2, Affected: web, Paths: paths("web cart")},
+			"bad | Look at cart | cart is short of CPU | 2 members | web", "(web) cart*",
+		},
+		{
 			"an unnamed dependency",
 			inspect.RootCause{Kind: inspect.CulpritDependency, Service: "cart", LookAt: "cart", Members: 2, Affected: web, Paths: paths("web cart")},
 			"bad | Look at the log of cart | a dependency of cart is failing, and no member has named it | 2 members | web", "((web) cart) unnamed dependency*",
