@@ -28,13 +28,13 @@ type Blame struct {
 // ChainSeparator separates the services of a cause chain, each of which has called the next.
 const ChainSeparator = " > "
 
-// NoneOfItsCalls is printed in place of a cause chain if none of the endpoint's own calls failed.
+// noneOfItsCalls is printed in place of a cause chain if none of the endpoint's own calls failed.
 // Stored logs contain these words.
-const NoneOfItsCalls = "none of its calls"
+const noneOfItsCalls = "none of its calls"
 
 // String returns the cause chain and the number of responses. murmurctl parses this format in logs.
 func (b Blame) String() string {
-	name := NoneOfItsCalls
+	name := noneOfItsCalls
 	if len(b.Services) > 0 {
 		all := make([]string, len(b.Services))
 		for i, s := range b.Services {
@@ -50,7 +50,7 @@ func (b Blame) String() string {
 
 // isAmbiguous reports whether a parser of cause chains would misread the name of a service without quotes.
 func isAmbiguous(service string) bool {
-	if service == "" || service == NoneOfItsCalls {
+	if service == "" || service == noneOfItsCalls {
 		return true
 	}
 	return strings.ContainsAny(service, `>("`) || strings.TrimSpace(service) != service

@@ -32,7 +32,7 @@ func parseBlames(text string) (all []inspect.Blame, err error) {
 					return nil, errBlames
 				}
 				name, rest = rest[:end], rest[end:]
-				if name == inspect.NoneOfItsCalls {
+				if name == noneOfItsCalls {
 					break
 				}
 			}
@@ -50,3 +50,6 @@ func parseBlames(text string) (all []inspect.Blame, err error) {
 }
 
 var errBlames = errors.New("not a list such as [payments > ledger (41) none of its calls (3)]")
+
+// noneOfItsCalls is what logs of all releases have in place of an empty cause chain; see inspect.Blame.String.
+const noneOfItsCalls = "none of its calls"
