@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	blamesQuota = `calls to api have failed or waited since [\d:]+, because the quota llm/%s rejects or delays them\. `
+	blamesQuota = `calls to api have failed or waited since [\d:]+ \S+, because the quota llm/%s rejects or delays them\. `
 	blamesTime  = "too little time"
 )
 

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// FormatDuration formats a duration with one unit and little precision, such as "250 ms" or "3 min".
+// FormatDuration formats a duration with little precision, such as "250 ms" or "2 min 28 s". It shows seconds
+// up to an hour.
 func FormatDuration(d time.Duration) string {
 	switch {
 	case d > 0 && d < time.Millisecond:
@@ -17,6 +18,9 @@ func FormatDuration(d time.Duration) string {
 		return strings.TrimSuffix(fmt.Sprintf("%.1f", d.Seconds()), ".0") + " s"
 	case d < 2*time.Minute:
 		return fmt.Sprintf("%.0f s", d.Seconds())
+	case d < time.Hour:
+		seconds := int(d.Round(time.Second).Seconds())
+		return strings.TrimSuffix(fmt.Sprintf("%d min %d s", seconds/60, seconds%60), " 0 s")
 	case d < 2*time.Hour:
 		return fmt.Sprintf("%.0f min", d.Minutes())
 	}

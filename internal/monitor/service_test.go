@@ -92,7 +92,7 @@ func (v *caller) wants(lines ...string) {
 	v.log.Reset()
 }
 
-const at = `\d\d:\d\d:\d\d`
+const at = `\d\d:\d\d:\d\d \S+`
 
 // TestOutageIsLoggedOncePerService checks that a service with three pods gets one log line when it
 // becomes unresponsive, and one when it recovers.

@@ -51,7 +51,9 @@ type Watcher struct {
 	Log     Logger                  // nil disables logging
 	Record  func(*inspect.Incident) // receives the record of each finished incident; not nil
 	Cluster Cluster                 // nil for a standalone process
-	Level   slog.Level              // level at which records are logged
+	// Departed reports whether the process at an endpoint has lately announced its departure. It may be nil.
+	Departed func(service, endpoint string) bool
+	Level    slog.Level // level at which records are logged
 
 	// These rate-limit the log lines that begin a restriction, an ejection or a dependency failure.
 	// If such a line is dropped, so is the line that ends it. The limits are separate, so that
@@ -90,6 +92,10 @@ func (w *Watcher) Next() {
 	w.finishTick()
 	now := clock.Now()
 	w.logCPUShortage(now, procpause.RunQueueDelay(now), &cpuWarnedAt)
+}
+
+func (w *Watcher) hasDeparted(service, endpoint string) bool {
+	return w.Departed != nil && w.Departed(service, endpoint)
 }
 
 // Endpoint is an endpoint in use, together with a Watcher's state for it.

@@ -37,6 +37,7 @@ func TestFindingsWithoutACulpritComeBack(t *testing.T) {
 	want := []culprit.Finding{
 		{Service: "ledger", Culprit: inspect.Culprit{Kind: culprit.Reaches}, Since: noon, Reached: []string{"eu", "us"}},
 		{Service: "search", Culprit: inspect.Culprit{Kind: culprit.Ended}, Since: noon, Recovery: 3 * time.Second},
+		{Service: "stock", Culprit: inspect.Culprit{Kind: culprit.Ended, Endpoint: "eu"}, Since: noon, Unseen: true},
 	}
 	if got := DecodeFindings(EncodeFindings(want)); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v", got)

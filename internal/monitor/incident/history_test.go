@@ -71,6 +71,8 @@ func TestOneFaultIsOneIncident(t *testing.T) {
 		{"two faults on one path", []showing{{2, 30, db}, {2, 31, orders}}, []string{"db", "orders"}},
 		{"two unrelated faults", []showing{{2, 5, failing(0, "web", "mail")}, {5, 30, db}}, []string{"mail", "db"}},
 		{"a second bad pod", []showing{{2, 200, badPod(0, "db", "db-1")}, {100, 106, badPod(97, "db", "db-2")}}, []string{"db-2", "db-1"}},
+		{"one bad pod follows another", []showing{{2, 10, badPod(0, "db", "db-1")}, {10, 30, badPod(8, "db", "db-4")}}, []string{"db-1", "db-4"}},
+		{"a fault follows at a dependency", []showing{{3, 10, orders}, {10, 22, failing(8, "web", "orders", "db")}}, []string{"orders", "db"}},
 		{"an outage beside an old bad pod", []showing{{2, 100, badPod(0, "db", "db-1")}, {100, 105, failing(99, "orders", "db")}}, []string{"db-1", "db"}},
 	} {
 		var got []string
@@ -104,6 +106,51 @@ func TestIncidentHasTheTimesThatItsWitnessesReport(t *testing.T) {
 	}
 	if want := "db was failing; that affected orders and web, through orders: look at db"; r.Summary != want || r.Cut {
 		t.Errorf("the record is %+v, want the summary %q", r, want)
+	}
+}
+
+func TestUnseenEndIsALowerBound(t *testing.T) {
+	end := func(at int, unseen bool) culprit.Finding {
+		return culprit.Finding{Service: "db", Culprit: inspect.Culprit{Endpoint: "db-1"}, Since: second(at), Unseen: unseen}
+	}
+	for _, tt := range []struct {
+		name       string
+		ends       []culprit.Finding
+		ended      int
+		lowerBound bool
+	}{
+		{"successes follow the last failure", []culprit.Finding{end(9, false)}, 9, false},
+		{"no call follows it", []culprit.Finding{end(3, true)}, 3, true},
+		{"one of two witnesses sees the end", []culprit.Finding{end(3, true), end(9, false)}, 9, false},
+		{"the other has a later failure", []culprit.Finding{end(9, true), end(3, false)}, 9, true},
+		{"the witnesses leave", nil, 39, true},
+	} {
+		r := replay([]showing{{2, 40, badPod(0, "db", "db-1")}}, func(at int) []culprit.Finding {
+			if at < 40 || at > 44 {
+				return nil
+			}
+			return tt.ends
+		})[0]
+		if !r.Ended.Equal(second(tt.ended)) || r.LowerBound != tt.lowerBound {
+			t.Errorf("%s: the incident ends at %v, and LowerBound is %v", tt.name, r.Ended, r.LowerBound)
+		}
+	}
+}
+
+func TestCallersAreCountedDuringTheIncident(t *testing.T) {
+	var h incident.History
+	var log incident.CallLog
+	for at := range 1000 { // Calls fail from 900 to 920, and a restriction has been in force long before.
+		failed := uint64(min(max(at-900, 0), 20))
+		log.Add(second(at), inspect.CallCounts{Succeeded: uint64(at) - failed, Failed: failed})
+	}
+	h.Observe(second(902), []inspect.RootCause{failing(900, "web", "db")}, nil)
+	h.Observe(second(923), []inspect.RootCause{failing(900, "web", "db")}, nil)
+	h.Observe(second(924), nil, []culprit.Finding{{Service: "db", Since: second(919)}})
+	var r inspect.Incident
+	h.Open()[0].CountCallers(&r, &log)
+	if r.Callers.Failed != 20 || r.Callers.Succeeded != 0 {
+		t.Errorf("the counts are %+v, want 20 failed calls and no others", r.Callers)
 	}
 }
 
