@@ -94,6 +94,14 @@ func (p *pod) connect(to *service, telemetry *otel.Telemetry) {
 			return all, nil
 		})
 	}
+	if to.activePassive {
+		config.Discover = nil
+		config.Endpoints = nil
+		for _, server := range to.pods {
+			config.Endpoints = append(config.Endpoints, failover.Endpoint{Name: server.addr(), URL: scheme + server.addr(), Internal: true})
+		}
+		config.ActivePassive = &failover.ActivePassive{TwoWay: true}
+	}
 	if p.member != nil {
 		config.Cluster = p.member
 	} else {

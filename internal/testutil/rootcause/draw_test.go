@@ -37,7 +37,11 @@ func draw(k kind, seed uint64, clustered bool, most limits) *plan {
 	}
 	p.drawGraph(r, most)
 	p.drawLoad(r, most.rate)
-	p.drawFaults(r, severity)
+	if k == sequence {
+		p.drawSequence(r)
+	} else {
+		p.drawFaults(r, severity)
+	}
 	p.lag = pick(r, 0, 20*time.Millisecond)
 	p.renamed = r.IntN(3) == 0
 	return p
@@ -156,6 +160,9 @@ func (p *plan) drawFaults(r *rand.Rand, severity float64) {
 		f.symptom = hangs
 	case none:
 		p.faults = nil
+	}
+	for _, f := range p.faults {
+		f.ends = faultEnds
 	}
 	if f.onePod {
 		f.culprit.size = max(f.culprit.size, 2)

@@ -30,47 +30,47 @@ func checkGoals(t *testing.T, all scores) {
 	simple := all.of(simpleFaults...)
 	t.Run("views accuse nothing healthy", func(t *testing.T) {
 		for _, v := range views {
-			checkAccusing(t, simple, v, sampled(maxAccusing[v], simple))
+			checkAccusing(t, simple, v, sampled(maxAccusing[v], len(simple)))
 		}
 	})
 	t.Run("views name the culprit", func(t *testing.T) {
 		worlds := all.of(serviceFaults...)
 		for _, v := range []view{inLog, inStatus, inExplain} {
-			checkNaming(t, worlds, v, sampled(5, worlds))
+			checkNaming(t, worlds, v, sampled(5, len(worlds)))
 		}
-		checkNaming(t, worlds, inErrors, sampled(15, worlds))
+		checkNaming(t, worlds, inErrors, sampled(15, len(worlds)))
 	})
 	t.Run("the log names a bad pod", func(t *testing.T) {
 		worlds := all.of(badPod)
-		checkNaming(t, worlds, inLog, sampled(0, worlds))
+		checkNaming(t, worlds, inLog, sampled(0, len(worlds)))
 	})
 	t.Run("members know the root cause", func(t *testing.T) {
 		worlds := simple.clusters()
-		checkMembers(t, worlds, sampled(maxFailing, worlds))
+		checkMembers(t, worlds, sampled(maxFailing, len(worlds)))
 	})
 	t.Run("a replica that is cut off is the suspect", func(t *testing.T) {
 		worlds := all.of(cut).clusters()
-		checkMembers(t, worlds, sampled(maxFailingByKind, worlds))
+		checkMembers(t, worlds, sampled(maxFailingByKind, len(worlds)))
 		connected := filter(worlds, func(x *score) bool { return !x.isolated })
 		silent := connected.worlds(func(x *score) bool { return !x.confessed })
-		sampled(maxFailingByKind, connected).check(t, "worlds in which its own log does not say so", silent)
-		checkAccusing(t, connected, inAlerts, sampled(10, connected))
+		sampled(maxFailingByKind, len(connected)).check(t, "worlds in which its own log does not say so", silent)
+		checkAccusing(t, connected, inAlerts, sampled(10, len(connected)))
 	})
 	for _, k := range complexFaults {
 		t.Run("members know the root causes of the kind "+string(k), func(t *testing.T) {
 			worlds := all.of(k).clusters()
-			checkMembers(t, worlds, sampled(maxFailingByKind, worlds))
+			checkMembers(t, worlds, sampled(maxFailingByKind, len(worlds)))
 		})
 	}
 	t.Run("complex faults lead to few accusations", func(t *testing.T) {
 		worlds := all.of(complexFaults...)
 		for _, v := range []view{inLog, inStatus, inAlerts} {
-			checkAccusing(t, worlds, v, sampled(10, worlds))
+			checkAccusing(t, worlds, v, sampled(10, len(worlds)))
 		}
 	})
 	t.Run("a rolling restart names no service", func(t *testing.T) {
 		worlds := all.of(rolling).clusters()
-		checkMembers(t, worlds, sampled(maxFailing, worlds))
+		checkMembers(t, worlds, sampled(maxFailing, len(worlds)))
 	})
 	t.Run("bursts are no incident", func(t *testing.T) {
 		for _, v := range views {

@@ -44,7 +44,7 @@ func (w *world) checkIncidents(p *pod, passed map[check]bool) {
 			continue
 		}
 		lasted := p.incidents[i].Ended.Sub(p.incidents[i].Began)
-		passed[hasDuration] = passed[hasDuration] && (lasted-(faultEnds-f.begins)).Abs() <= maxDurationError
+		passed[hasDuration] = passed[hasDuration] && (lasted-(f.ends-f.begins)).Abs() <= maxDurationError
 	}
 	last, _ := p.answerAt(faultEnds + maxOutlasting)
 	passed[endsSoon] = len(last.causes) == 0
@@ -63,7 +63,7 @@ func (w *world) reportAgrees() (agrees, applies bool) {
 func (w *world) writeIncidents(to io.Writer, p *pod) {
 	origin := *w.origin.Load()
 	for _, r := range p.incidents {
-		fmt.Fprintf(to, "Incident at %v from %v to %v, normal at %v: %s [%s]\n",
-			p, r.Began.Sub(origin), r.Ended.Sub(origin), r.Recovered.Sub(origin), r.RootCause.Says, r.Summary)
+		fmt.Fprintf(to, "Incident at %v from %v to %v, normal at %v, lowerBound=%v: %s [%s] %+v\n",
+			p, r.Began.Sub(origin), r.Ended.Sub(origin), r.Recovered.Sub(origin), r.LowerBound, r.RootCause.Says, r.Summary, r.Callers)
 	}
 }

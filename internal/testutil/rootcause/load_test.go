@@ -16,7 +16,7 @@ func (w *world) isRecent() bool { return w.between(askAt-recentPeriod, askAt) }
 func (w *world) load(s *service) {
 	var requests sync.WaitGroup
 	r := rand.New(rand.NewPCG(w.seed, uint64(s.rate)))
-	for w.now() < worldEnds {
+	for w.now() < w.end() {
 		time.Sleep(time.Duration(r.ExpFloat64() / w.rateOf(s) * float64(time.Second)))
 		p := pick(r, filter(s.pods, func(p *pod) bool { return p.running.Load() })...)
 		requests.Go(p.request)

@@ -138,6 +138,9 @@ func (w *world) faultOf(c inspect.RootCause) *fault {
 
 func (w *world) describes(c inspect.RootCause, f *fault) bool {
 	first := f.culprit.pods[0]
+	if f.onePod {
+		first = f.culprit.pods[f.pod]
+	}
 	namesMember := c.Program == w.program(f.culprit) && c.Addr == first.ip+gossipPort
 	switch {
 	case f.symptom == flood:

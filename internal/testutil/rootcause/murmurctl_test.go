@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"testing"
 	"time"
 )
@@ -51,8 +52,30 @@ func (w *world) askMurmurctl(t *testing.T, path string) {
 	w.statements = append(w.statements, statements...)
 }
 
-// incidentLine matches the start, the duration, four counts, and a summary that begins with the service.
-var incidentLine = regexp.MustCompile(`(?m)^\d\S+ \S+(?:\s+\d+){4}\s+((\w+).*)$`)
+// reportListsHistory reports whether murmurctl, given the records of all members, lists the incidents that a
+// console shows.
+func (w *world) reportListsHistory(t *testing.T, path string) bool {
+	t.Helper()
+	w.askMurmurctl(t, path)
+	var listed, shown []string
+	for _, s := range filter(w.statements, func(s statement) bool { return s.view == inMurmurctl }) {
+		listed = append(listed, adviceText.FindString(s.text))
+	}
+	for _, r := range w.console().incidents {
+		shown = append(shown, adviceText.FindString(r.RootCause.Says))
+	}
+	slices.Sort(listed)
+	slices.Sort(shown)
+	if !slices.Equal(listed, shown) {
+		t.Logf("%s: the report has %q, and the console %q", w.name(), listed, shown)
+	}
+	return slices.Equal(listed, shown)
+}
+
+var adviceText = regexp.MustCompile(`look at (the log of )?\S+`)
+
+// incidentLine matches the start with its zone, four counts, and a summary that begins with the service.
+var incidentLine = regexp.MustCompile(`(?m)^\d\S+ \S+ \S+(?:\s+[\d-]+){4}\s+((\w+).*)$`)
 
 // parseIncidents returns a statement for each incident that "murmurctl incidents" has printed.
 func parseIncidents(output string) (all []statement) {

@@ -31,6 +31,9 @@ const (
 	rolling   kind = "rolling"  // the pods of a leaf restart one after the other
 	hangUp    kind = "hangup"   // a service hangs, and the users' clients cancel their requests instead of having a deadline
 	none      kind = "none"     // the traffic triples for two of every ten seconds, which all services can serve
+
+	sequence kind = "sequence" // two or three faults follow or overlap; see sequence_test.go
+	leaves   kind = "leaves"   // a pod of a leaf leaves the cluster, and then restarts
 )
 
 var kinds = []kind{down, hangs, slow, overloaded, failing, throttled, flood, badPod, cut, twoFaults, optional, decoy, join, cycle, crashLoop, rolling, hangUp, none}
@@ -73,10 +76,11 @@ type service struct {
 	tier int // services of tier 0 have no callers
 	size int
 
-	calls    []edge
-	parallel bool // it makes its calls at once, and cancels the others if one fails
-	external bool // it is not ours, so it has no middleware and speaks HTTP
-	optional bool // its callers ignore its failures
+	calls         []edge
+	parallel      bool // it makes its calls at once, and cancels the others if one fails
+	external      bool // it is not ours, so it has no middleware and speaks HTTP
+	optional      bool // its callers ignore its failures
+	activePassive bool // its callers use one pod at a time
 
 	latecomers int           // how many of its pods, the last ones, start at joinAt
 	rate       float64       // requests a second, without the fault
@@ -90,12 +94,13 @@ type edge struct {
 }
 
 type fault struct {
-	culprit  *service
-	symptom  kind
-	severity float64       // from 0 to 1
-	begins   time.Duration // it lasts until faultEnds
+	culprit      *service
+	symptom      kind
+	severity     float64 // from 0 to 1
+	begins, ends time.Duration
 
-	onePod     bool // only the first pod is at fault
+	onePod     bool // only one pod is at fault
+	pod        int  // its index
 	afterCalls bool // a handler shows the symptom after its own calls, and not before them
 	isolated   bool // the pod that is cut off loses its cluster too
 }
@@ -110,6 +115,21 @@ func (s *service) callsDirectly(other *service) bool {
 }
 
 func (p *plan) where(fits func(*service) bool) []*service { return filter(p.services, fits) }
+
+// end returns the time at which the requests stop.
+func (p *plan) end() time.Duration {
+	if p.kind != sequence {
+		return worldEnds
+	}
+	var end time.Duration
+	for _, f := range p.faults {
+		end = max(end, f.ends+afterFault)
+		if f.onePod && !p.repeatable {
+			end = max(end, f.ends+afterAvoidedPod)
+		}
+	}
+	return end
+}
 
 // program returns the Config.Program of a service.
 func (p *plan) program(s *service) string {
@@ -131,8 +151,8 @@ func (p *plan) String() string {
 	fmt.Fprintf(&b, "%s: grpc=%v balanced=%v repeatable=%v renamed=%v status=%d deadline=%v lag=%v",
 		p.name(), p.grpc, p.balanced, p.repeatable, p.renamed, p.status, p.deadline, p.lag)
 	for _, f := range p.faults {
-		fmt.Fprintf(&b, "\n  fault at %s: symptom=%s severity=%.1f begins=%v onePod=%v afterCalls=%v isolated=%v",
-			f.culprit.name, f.symptom, f.severity, f.begins, f.onePod, f.afterCalls, f.isolated)
+		fmt.Fprintf(&b, "\n  fault at %s: symptom=%s severity=%.1f begins=%v ends=%v onePod=%v pod=%d afterCalls=%v isolated=%v",
+			f.culprit.name, f.symptom, f.severity, f.begins, f.ends, f.onePod, f.pod, f.afterCalls, f.isolated)
 	}
 	for i, s := range p.services {
 		fmt.Fprintf(&b, "\n  %s (10.0.%d.x, %d pods, %.0f/s, parallel=%v) calls", s.name, i, s.size, s.rate, s.parallel)

@@ -22,10 +22,9 @@ type goal struct{ target, limit float64 }
 // exactly returns a goal that allows for no sampling error.
 func exactly(percent float64) goal { return goal{percent, percent} }
 
-// sampled returns a goal whose limit is that of a one-sided binomial test of the given worlds. It applies
+// sampled returns a goal whose limit is that of a one-sided binomial test of n worlds. It applies
 // to their members too, because the members of one world pass or fail together.
-func sampled(percent float64, all scores) goal {
-	n := len(all)
+func sampled(percent float64, n int) goal {
 	if n == 0 {
 		return exactly(percent)
 	}

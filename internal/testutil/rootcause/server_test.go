@@ -126,7 +126,7 @@ func (p *pod) misbehave(ctx context.Context) error {
 	w := p.w
 	switch {
 	case p.suffers(hangs):
-		w.sleepUntil(faultEnds)
+		w.sleepUntil(p.fault().ends)
 		return ctx.Err()
 	case p.suffers(slow):
 		return testbed.Sleep(ctx, time.Duration(w.chance()*(1.2+p.fault().severity)*float64(w.deadline)))

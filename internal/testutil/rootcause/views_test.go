@@ -92,14 +92,19 @@ func (p *pod) record(r failover.Incident) {
 // watch reads the status of all processes every second, and has their metrics scraped.
 func (w *world) watch() {
 	alerts := newPrometheus(w)
-	for at := decoyBegins - scrapeInterval; at <= worldEnds; at += time.Second {
+	for at := decoyBegins - scrapeInterval; at <= w.end(); at += time.Second {
 		w.sleepUntil(at + 10*time.Millisecond)
+		for _, p := range w.runningPods() {
+			if p.member != nil {
+				p.ask(at)
+			}
+		}
+		if w.kind == sequence {
+			continue // Only its history is checked.
+		}
 		for _, p := range w.runningPods() {
 			for _, g := range p.groups {
 				p.readGroup(g)
-			}
-			if p.member != nil {
-				p.ask(at)
 			}
 		}
 		if at%scrapeInterval == 0 {

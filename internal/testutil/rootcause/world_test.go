@@ -83,17 +83,18 @@ func (p *pod) addr() string { return p.ip + servicePort }
 
 func (p *pod) isLatecomer() bool { return slices.Index(p.pods, p) >= p.size-p.latecomers }
 
-// fault returns the fault of which p is the culprit, or nil.
-func (p *pod) fault() *fault {
+// fault returns the fault of which p is the culprit, or nil. Of several, it is the latest that has begun.
+func (p *pod) fault() (found *fault) {
 	for _, f := range p.w.faults {
-		if f.culprit != p.service {
-			continue
-		}
-		if !f.onePod || p == p.pods[0] {
-			return f
+		if f.strikes(p) && (found == nil || f.begins <= p.w.now()) {
+			found = f
 		}
 	}
-	return nil
+	return found
+}
+
+func (f *fault) strikes(p *pod) bool {
+	return f.culprit == p.service && (!f.onePod || p == p.pods[f.pod])
 }
 
 func (p *pod) guilty() bool { return p.fault() != nil }
@@ -104,7 +105,7 @@ func (p *pod) suffers(symptom kind) bool {
 	if f == nil {
 		return false
 	}
-	return f.symptom == symptom && p.w.between(f.begins, faultEnds)
+	return f.symptom == symptom && p.w.between(f.begins, f.ends)
 }
 
 // now returns the time since the fault began.
@@ -164,8 +165,10 @@ func (p *plan) run(t *testing.T) *world {
 		for _, s := range w.where(func(s *service) bool { return s.tier == 0 && s.rate > 0 }) {
 			running.Go(func() { w.load(s) })
 		}
-		for _, p := range filter(w.pods(), (*pod).guilty) {
-			running.Go(p.strike)
+		for _, f := range w.faults {
+			for _, p := range filter(w.pods(), f.strikes) {
+				running.Go(func() { p.strike(ctx, f) })
+			}
 		}
 		for _, p := range filter(w.pods(), (*pod).isLatecomer) {
 			running.Go(func() {
@@ -216,15 +219,19 @@ func (p *pod) startProcess(ctx context.Context) {
 			p.record(r)
 			measure(r)
 		}
-		p.member = must(gossip.Join(ctx, gossip.Config{
-			Cluster: "shop", Program: w.program(p.service), Bind: p.ip + gossipPort, Seeds: w.seeds(),
-			AllowPlaintext: true, Logger: slog.New(logSink{p}), Hooks: hooks,
-		}))
+		p.member = p.join(ctx, hooks)
 	}
 	for _, e := range p.calls {
 		p.connect(e.to, telemetry)
 	}
 	p.running.Store(true)
+}
+
+func (p *pod) join(ctx context.Context, hooks gossip.Hooks) *gossip.Cluster {
+	return must(gossip.Join(ctx, gossip.Config{
+		Cluster: "shop", Program: p.w.program(p.service), Bind: p.ip + gossipPort, Seeds: p.w.seeds(),
+		AllowPlaintext: true, Logger: slog.New(logSink{p}), Hooks: hooks,
+	}))
 }
 
 // seeds returns the gossip addresses of up to three running members.
@@ -266,8 +273,18 @@ func (p *pod) restart(down time.Duration) {
 }
 
 // strike causes and ends the symptoms that are not in a handler.
-func (p *pod) strike() {
-	w, f := p.w, p.fault()
+func (p *pod) strike(ctx context.Context, f *fault) {
+	w := p.w
+	if f.symptom == leaves {
+		member := p.join(ctx, gossip.Hooks{})
+		w.sleepUntil(f.begins)
+		if err := member.Leave(ctx); err != nil {
+			panic(err)
+		}
+		member.Close()
+		p.restart(f.ends - w.now())
+		return
+	}
 	w.sleepUntil(f.begins)
 	switch f.symptom {
 	case down:
@@ -276,7 +293,7 @@ func (p *pod) strike() {
 		if p.member != nil {
 			p.member.Close()
 		}
-		w.sleepUntil(faultEnds)
+		w.sleepUntil(f.ends)
 		p.listen()
 	case crashLoop:
 		for w.now() < faultEnds {
