@@ -93,10 +93,9 @@ func TestFleetRecordsIncident(t *testing.T) {
 				r.Evidence.Aggregator == "" || r.Evidence.Failures == 0 || r.LowestAdmitRatio > .5 || r.Retries != inspect.RetryNone || r.Recovery == 0 || len(r.Course) == 0 {
 				t.Errorf("member %d: %+v", i, r)
 			}
-			// Late in a stall the fleet sends about one probe a second, at random, so its last evidence can
-			// precede the end by several seconds.
+			// Late in a stall the fleet sends about one probe a second, at random, so it may not see the end.
 			lasted := r.Ended.Sub(r.Began)
-			plausible := 13*time.Second <= lasted && lasted <= 22*time.Second
+			plausible := lasted <= 21*time.Second && (lasted >= 15*time.Second || r.LowerBound)
 			if r.RootCause.Service != "payments" || !plausible || r.Recovered.Before(r.Ended) {
 				t.Errorf("member %d: the incident has lasted %v, and has the root cause %+v", i, lasted, r.RootCause)
 			}

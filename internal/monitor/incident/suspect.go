@@ -53,7 +53,9 @@ func newSuspect(now time.Time, c *inspect.RootCause) *suspect {
 // observe takes the root cause as the members report it now, and returns it as it is to be shown.
 func (s *suspect) observe(now time.Time, took time.Duration, reported *inspect.RootCause) inspect.RootCause {
 	c := *reported
-	if c.Since.Sub(s.latest.Since).Abs() <= maxStartCorrection {
+	// Only direct callers report a cause. The start that others give can be that of an earlier fault on the way.
+	replacesHearsay := s.latest.Cause == "" && c.Cause != ""
+	if !replacesHearsay && c.Since.Sub(s.latest.Since).Abs() <= maxStartCorrection {
 		c.Since = s.latest.Since
 	}
 	c.Cause = s.steadyCause(now, c.Cause)
