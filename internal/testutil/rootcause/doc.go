@@ -14,6 +14,11 @@
 //	go test ./internal/testutil/rootcause -v -timeout 0 -run Targets -worlds 6 -services 12 -pods 5 -rate 60
 //	go test ./internal/testutil/rootcause -v -run Targets -worlds 1 -seed 4 -kinds cycle -only cluster -transcripts
 //
+// TestSequences runs worlds with two or three faults that follow or overlap. Each must be one incident, and
+// murmurctl must list the same incidents as a member.
+//
+//	go test ./internal/testutil/rootcause -v -timeout 0 -run Sequences -worlds 40 -services 4 -pods 2
+//
 // A seed fixes a world, but not the order of goroutines, so the counts vary from run to run. The library
 // is near several of its targets, and most runs miss one. TestTargets logs each miss, and fails only if
 // that is too large for sampling error; see sampling_test.go. More worlds make the limits tighter.
