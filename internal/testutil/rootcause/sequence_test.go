@@ -47,7 +47,7 @@ func (p *plan) drawSequence(r *rand.Rand) {
 		for _, earlier := range p.faults {
 			f.begins = max(f.begins, p.earliestStart(f, earlier))
 		}
-		lasts := pick[time.Duration](r, 8, 12, 20, 20, 30, 45, 148) * time.Second
+		lasts := time.Duration(pick(r, 8, 12, 20, 20, 30, 45, 148)) * time.Second
 		f.ends = f.begins + lasts
 		p.faults = append(p.faults, f)
 		begins = f.begins + pick(r, lasts/2, lasts, lasts+5*time.Second, lasts+time.Minute)
