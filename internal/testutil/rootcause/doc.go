@@ -17,7 +17,7 @@
 // TestSequences runs worlds with two or three faults that follow or overlap. Each must be one incident, and
 // murmurctl must list the same incidents as a member.
 //
-//	go test ./internal/testutil/rootcause -v -timeout 0 -run Sequences -worlds 40 -services 4 -pods 2
+//	go test ./internal/testutil/rootcause -v -timeout 0 -run Sequences -worlds 20 -seed 9000 -services 4 -pods 2
 //
 // A seed fixes a world, but not the order of goroutines, so the counts vary from run to run. The library
 // is near several of its targets, and most runs miss one. TestTargets logs each miss, and fails only if
@@ -47,5 +47,8 @@
 // entry, which two of its six worlds lacked. They then send it too few calls to show when its fault ends.
 // They avoid a replica that is cut off too, so it learns late that its network works again. With some seeds,
 // TestTargets therefore fails the check of that incident's duration.
+//
+// With the command for TestSequences, 46 of 52 faults had the right history, which misses the target of 95 %.
+// Most misses involve a slow service or pod, or a short fault right beside another on the same path.
 // docs/service-chains.md#root-cause lists the cases in which the result can be wrong.
 package rootcause

@@ -293,7 +293,7 @@ func (p *pod) strike(ctx context.Context, f *fault) {
 		if p.member != nil {
 			p.member.Close()
 		}
-		w.sleepUntil(f.ends)
+		w.sleepUntil(f.ends - time.Millisecond) // The next fault may stop the pod again.
 		p.listen()
 	case crashLoop:
 		for w.now() < faultEnds {
