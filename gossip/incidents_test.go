@@ -95,7 +95,11 @@ func TestFleetRecordsIncident(t *testing.T) {
 			}
 			// Late in a stall the fleet sends about one probe a second, at random, so it may not see the end.
 			lasted := r.Ended.Sub(r.Began)
-			plausible := lasted <= 21*time.Second && (lasted >= 15*time.Second || r.LowerBound)
+			least := 15 * time.Second
+			if r.LowerBound {
+				least = 5 * time.Second
+			}
+			plausible := least <= lasted && lasted <= 21*time.Second
 			if r.RootCause.Service != "payments" || !plausible || r.Recovered.Before(r.Ended) {
 				t.Errorf("member %d: the incident has lasted %v, and has the root cause %+v", i, lasted, r.RootCause)
 			}

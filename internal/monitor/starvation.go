@@ -96,7 +96,7 @@ func (s *Service) followStarvation(w *Watcher, st *inspect.Service) {
 	pending := s.finding.faultAt.IsZero() && st.Cause != ""
 	switch {
 	case s.tick.failed > timeouts, st.Cause == inspect.CauseThrottling:
-		v.lead = min(v.lead, 0)
+		*v = starvation{lead: min(v.lead, 0)}
 	case timeouts == 0 && !cutShort && !pending:
 	case s.shortageExplains(w, st):
 		v.addExplained(w.before)
