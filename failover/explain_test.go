@@ -134,7 +134,7 @@ d: its breaker is open (decided by this process: 10 of 10 attempts failed within
 f: 50% of first attempts are admitted (by class: critical-plus 100%, critical 50%, sheddable-plus 0%, sheddable 0%) (decided by the cluster)
 g: all calls are admitted; 3 requests are in flight, with a concurrency limit of 12 (lowered because the endpoint did not respond)
 e: 0% of first attempts are admitted (decided by an operator: force-open by ann until 1970-01-01T00:00:00Z: "deploy")
-02:00:00.000 b: 40% of first attempts are admitted, and no retries (decided by this process: 41 of 60 attempts failed within 500 ms)`
+02:00:00.000 UTC b: 40% of first attempts are admitted, and no retries (decided by this process: 41 of 60 attempts failed within 500 ms)`
 	if got := x.String(); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

@@ -18,13 +18,12 @@ func FormatDuration(d time.Duration) string {
 		return strings.TrimSuffix(fmt.Sprintf("%.1f", d.Seconds()), ".0") + " s"
 	case d < 2*time.Minute:
 		return fmt.Sprintf("%.0f s", d.Seconds())
-	case d < time.Hour:
+	case d.Round(time.Second) < time.Hour:
 		seconds := int(d.Round(time.Second).Seconds())
 		return strings.TrimSuffix(fmt.Sprintf("%d min %d s", seconds/60, seconds%60), " 0 s")
-	case d < 2*time.Hour:
-		return fmt.Sprintf("%.0f min", d.Minutes())
 	}
-	return fmt.Sprintf("%.0f h", d.Hours())
+	minutes := int64(d.Round(time.Minute).Minutes())
+	return strings.TrimSuffix(fmt.Sprintf("%d h %d min", minutes/60, minutes%60), " 0 min")
 }
 
 // named returns the value from 0 to last that has the given name, or other if there is none.

@@ -14,8 +14,8 @@ func TestFormatDurationShowsSecondsUpToAnHour(t *testing.T) {
 		190 * time.Second:           "3 min 10 s",
 		179900 * time.Millisecond:   "3 min",
 		time.Hour - time.Second:     "59 min 59 s",
-		time.Hour + 10*time.Second:  "60 min",
-		3*time.Hour + 5*time.Minute: "3 h",
+		time.Hour + 10*time.Second:  "1 h",
+		3*time.Hour + 5*time.Minute: "3 h 5 min",
 	} {
 		if got := inspect.FormatDuration(d); got != want {
 			t.Errorf("%v is %q, want %q", d, got, want)

@@ -236,18 +236,6 @@ func inWords(t testing.TB, expression string, input any) map[string]string {
 	return said
 }
 
-// TestLogLineInWords checks that a quoted log line names the member's time zone.
-func TestLogLineInWords(t *testing.T) {
-	t.Parallel()
-	got := inWords(t, `Object.fromEntries(input.map((at) => [at, say.logged("since 12:00:00", at)]))`, []string{"2027-01-09T12:00:01Z", "2027-01-09T12:00:01.5-03:30"})
-	if want := map[string]string{
-		"2027-01-09T12:00:01Z":        "Log (times in UTC): since 12:00:00",
-		"2027-01-09T12:00:01.5-03:30": "Log (times in UTC-03:30): since 12:00:00",
-	}; !maps.Equal(got, want) {
-		t.Errorf("the page says %q, want %q", got, want)
-	}
-}
-
 // TestClassesInWords checks how the page says which classes of calls may go, and which were refused.
 func TestClassesInWords(t *testing.T) {
 	t.Parallel()

@@ -47,7 +47,7 @@ function updateService(el, v, s, extra) {
     if (i > 1) classify(cell, marked ? `marked ${tone === "good" ? "warn" : tone}` : "")
   })
   if (!el.open) return
-  const paragraphs = [`${v.status.summary}. ${status.calls(v.status)}`, v.queue && say.waiting(v.queue), v.active && say.active(v.active, v.overrideEnded), v.trouble && say.logged(v.trouble.says, s.at)]
+  const paragraphs = [`${v.status.summary}. ${status.calls(v.status)}`, v.queue && say.waiting(v.queue), v.active && say.active(v.active, v.overrideEnded), v.trouble && `Log: ${v.trouble.says}`]
   sync(about, paragraphs.filter(Boolean).map((text, i) => [i, text]), () => make("p"), (p, [, text]) => set(p, text))
   classify(cards, v.endpoints.length > maxCards ? "cards many" : "cards")
   sync(cards, arranged(v), ([, e, create]) => create(e), (child, [, e, , update]) => update(child, e, v, s, extra))

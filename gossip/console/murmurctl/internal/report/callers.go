@@ -50,6 +50,27 @@ func (x *Incident) countCallers() {
 	}
 }
 
+// withCallersOnce returns the endpoints' records of one member's incident, in which only the one with the most
+// calls to each service keeps their counts. All of them count from the start of the incident.
+func withCallersOnce(records []gossip.Incident) []gossip.Incident {
+	records = slices.Clone(records)
+	total := func(r *gossip.Incident) uint64 { return r.Callers.Succeeded + r.Callers.Failed }
+	most := map[string]*gossip.Incident{}
+	for i := range records {
+		r := &records[i]
+		fewer := most[r.Service]
+		if fewer == nil || total(r) > total(fewer) {
+			most[r.Service] = r
+		} else {
+			fewer = r
+		}
+		if fewer != nil {
+			fewer.Callers = inspect.IncidentCallers{Impact: fewer.Callers.Impact}
+		}
+	}
+	return records
+}
+
 // callersOf adds up the calls during all incidents. It counts a call once, even if several incidents overlap.
 func callersOf(groups []*Group) (total inspect.CallCounts) {
 	var records []gossip.Incident

@@ -86,6 +86,10 @@ func (x *Incident) Plot() *Plot {
 
 // roundStep returns the smallest round number that is at least the given one.
 func roundStep(least float64) uint64 {
+	const largest = 1e18 // A damaged record can have any rate, and the power must not overflow.
+	if !(least < largest) {
+		return largest
+	}
 	for power := uint64(1); ; power *= 10 {
 		for _, digit := range []uint64{1, 2, 3, 5} {
 			if float64(digit*power) >= least {
