@@ -1,6 +1,7 @@
 package incident_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -134,6 +135,33 @@ func TestUnseenEndIsALowerBound(t *testing.T) {
 		if !r.Ended.Equal(second(tt.ended)) || r.LowerBound != tt.lowerBound {
 			t.Errorf("%s: the incident ends at %v, and LowerBound is %v", tt.name, r.Ended, r.LowerBound)
 		}
+	}
+}
+
+func TestLaterFaultHidesTheEnd(t *testing.T) {
+	orders, db := failing(0, "web", "orders"), failing(100, "web", "orders", "db")
+	hearsay := failing(0, "web", "orders", "db") // The calls of web have failed since the first fault.
+	hearsay.Cause = ""
+	records := replay([]showing{{2, 107, orders}, {101, 111, db}, {111, 112, hearsay}}, noEnds)
+	if len(records) != 2 {
+		t.Fatalf("there are %d records", len(records))
+	}
+	if r := records[0]; !r.LowerBound || r.Ended.After(second(100)) || r.Ended.Before(second(95)) {
+		t.Errorf("the first incident ends at %v, and LowerBound is %v", r.Ended, r.LowerBound)
+	}
+	if began := records[1].Began; !began.Equal(second(100)) {
+		t.Errorf("the second incident begins at %v", began)
+	}
+}
+
+func TestPodsOfASlowServiceAreNoIncidents(t *testing.T) {
+	var showings []showing
+	for at := 0; at < 240; at += 8 {
+		pod := badPod(at+6, "db", fmt.Sprint("db-", at/8%4))
+		showings = append(showings, showing{at, at + 7, failing(0, "web", "db")}, showing{at + 7, at + 8, pod})
+	}
+	if records := replay(showings, noEnds); len(records) != 1 || records[0].RootCause.LookAt != "db" {
+		t.Errorf("there are %d records, of which the first is %+v", len(records), records[0])
 	}
 }
 

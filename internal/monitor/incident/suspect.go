@@ -44,6 +44,8 @@ type suspect struct {
 
 	notBefore, appeared   time.Time // the bounds of its start
 	causeFrom, causeUntil time.Time // when the cause in latest was first and last reported
+
+	maskedFrom, maskedUntil time.Time // when a later fault at a dependency has made the calls to its service fail
 }
 
 func newSuspect(now time.Time, c *inspect.RootCause) *suspect {
@@ -55,7 +57,9 @@ func (s *suspect) observe(now time.Time, took time.Duration, reported *inspect.R
 	c := *reported
 	// Only direct callers report a cause. The start that others give can be that of an earlier fault on the way.
 	replacesHearsay := s.latest.Cause == "" && c.Cause != ""
-	if !replacesHearsay && c.Since.Sub(s.latest.Since).Abs() <= maxStartCorrection {
+	onlyHearsayIsLeft := s.latest.Cause != "" && c.Cause == ""
+	correctsClock := c.Since.Sub(s.latest.Since).Abs() > maxStartCorrection && !onlyHearsayIsLeft
+	if !replacesHearsay && !correctsClock {
 		c.Since = s.latest.Since
 	}
 	c.Cause = s.steadyCause(now, c.Cause)
@@ -69,6 +73,34 @@ func (s *suspect) observe(now time.Time, took time.Duration, reported *inspect.R
 		s.affecting += took
 	}
 	return c
+}
+
+// noteMasking notes whether one of the current root causes has begun later, and hides the end of this one.
+func (s *suspect) noteMasking(now time.Time, causes []inspect.RootCause) {
+	for i := range causes {
+		c := &causes[i]
+		from := c.Since.Add(-distinctStarts) // Calls can hang for a while before the first of them fails.
+		beganMeanwhile := from.After(s.start()) && c.Since.Before(s.current)
+		if beganMeanwhile && c.Service != s.latest.Service && leadsThrough(c, s.latest.Service) {
+			s.maskedFrom = from
+			s.maskedUntil = now
+		}
+	}
+}
+
+// joinSuspects returns the state of a root cause that has been current in two periods.
+func joinSuspects(first, second *suspect) *suspect {
+	if second.current.Before(first.current) {
+		first, second = second, first
+	}
+	s := *second
+	s.total = culprit.Union(&second.total, &first.total)
+	s.shown += first.shown
+	s.affecting += first.affecting
+	s.latest.Since = first.latest.Since
+	s.notBefore = first.notBefore
+	s.appeared = first.appeared
+	return &s
 }
 
 // start returns when its fault began, as far as the reports of other clocks are plausible.
@@ -91,10 +123,12 @@ func (s *suspect) steadyCause(now time.Time, reported inspect.Cause) inspect.Cau
 
 // involves reports whether the root cause lies at a service, or has affected calls through it.
 func (s *suspect) involves(service string) bool {
-	if s.latest.Service == service {
-		return true
-	}
-	return slices.ContainsFunc(s.total.Paths, func(path []string) bool { return slices.Contains(path[1:], service) })
+	return s.latest.Service == service || leadsThrough(&s.total, service)
+}
+
+// leadsThrough reports whether a root cause affects calls to a service.
+func leadsThrough(c *inspect.RootCause, service string) bool {
+	return slices.ContainsFunc(c.Paths, func(path []string) bool { return slices.Contains(path[1:], service) })
 }
 
 // isRelated reports whether one of two root causes can be a symptom of the other.
