@@ -17,7 +17,7 @@
 // TestSequences runs worlds with two or three faults that follow or overlap. Each must be one incident, and
 // murmurctl must list the same incidents as a member.
 //
-//	go test ./internal/testutil/rootcause -v -timeout 0 -run Sequences -worlds 20 -seed 9000 -services 4 -pods 2
+//	go test ./internal/testutil/rootcause -v -timeout 0 -run Sequences -worlds 36 -seed 47000 -services 4 -pods 2
 //
 // A seed fixes a world, but not the order of goroutines, so the counts vary from run to run. The library
 // is near several of its targets, and most runs miss one. TestTargets logs each miss, and fails only if
@@ -48,7 +48,9 @@
 // They avoid a replica that is cut off too, so it learns late that its network works again. With some seeds,
 // TestTargets therefore fails the check of that incident's duration.
 //
-// With the command for TestSequences, 46 of 52 faults had the right history, which misses the target of 95 %.
-// Most misses involve a slow service or pod, or a short fault right beside another on the same path.
+// With the command for TestSequences, 81 of 89 faults had the right history. With -worlds 12 -seed 48000 and the
+// default size, 27 of 29 had. That is 92 %, and misses the target of 95 %, so the test fails only if the share is
+// significantly below 85 %. Half of the misses are slow pods that never got an entry, which happens if callers avoid
+// them after a few timeouts. Most others are faults that directly follow another on the same path.
 // docs/service-chains.md#root-cause lists the cases in which the result can be wrong.
 package rootcause

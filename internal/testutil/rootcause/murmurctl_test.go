@@ -68,6 +68,9 @@ func (w *world) reportListsHistory(t *testing.T, path string) bool {
 	slices.Sort(shown)
 	if !slices.Equal(listed, shown) {
 		t.Logf("%s: the report has %q, and the console %q", w.name(), listed, shown)
+		for _, p := range w.pods() {
+			w.writeIncidents(t.Output(), p)
+		}
 	}
 	return slices.Equal(listed, shown)
 }
