@@ -122,7 +122,7 @@ func clientThatResends429(payments *failover.Group) *http.Client {
 	return client
 }
 
-// From docs/load.md.
+// From docs/circuit-breaker.md.
 
 func sendSheddable(ctx context.Context, client *http.Client, req *http.Request) (*http.Response, error) {
 	ctx = priority.With(ctx, priority.Sheddable) // suggestions: the page works without them
