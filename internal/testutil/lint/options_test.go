@@ -84,12 +84,11 @@ func TestOptionsTable(t *testing.T) {
 			t.Errorf("the options above lack %s", name)
 		}
 	}
-	var tables strings.Builder
+	var defaults, rest strings.Builder
 	for _, o := range options {
 		i := slices.IndexFunc(types, func(d declared) bool {
 			return filepath.Base(d.folder)+"."+d.name == o.name
 		})
-		fmt.Fprintf(&tables, "### [%s](../%s)\n\n", o.name, types[i].folder)
 		var rows [][2]string // names, and their default
 		for _, f := range types[i].spec.Type.(*ast.StructType).Fields.List {
 			doc := strings.Join(strings.Fields(f.Doc.Text()), " ")
@@ -113,29 +112,33 @@ func TestOptionsTable(t *testing.T) {
 			}
 			rows = append(rows, [2]string{strings.Join(names, ", "), defaultIn(doc)})
 		}
-		var numbers, others []string
+		var others []string
 		for _, row := range rows {
 			if strings.ContainsAny(row[1], "0123456789") {
-				numbers = append(numbers, fmt.Sprintf("| %s | %s |\n", row[0], row[1]))
+				fmt.Fprintf(&defaults, "| `%s.%s | %s |\n", o.name, strings.TrimPrefix(row[0], "`"), row[1])
 			} else {
 				others = append(others, row[0])
 			}
 		}
-		if len(numbers) > 0 {
-			fmt.Fprintf(&tables, "| option | default |\n|---|---|\n%s\n", strings.Join(numbers, ""))
-		}
 		if len(others) > 0 {
-			fmt.Fprintf(&tables, "Others: %s.\n\n", strings.Join(others, ", "))
+			fmt.Fprintf(&rest, "| [%s](../%s) | %s |\n", o.name, types[i].folder, strings.Join(others, ", "))
 		}
 	}
-	made(t, "docs/reference.md", "options", strings.TrimSuffix(tables.String(), "\n"))
+	made(t, "docs/reference.md", "options", "| option | default |\n|---|---|\n"+defaults.String()+
+		"\n| type | other options |\n|---|---|\n"+rest.String())
 }
 
 // ofDefault matches the statement of the default in a comment.
-var ofDefault = regexp.MustCompile(`(?:The default is|Default:|defaults to|[Zz]ero means|Nil means|Empty means|By default|If it is (?:nil|empty|zero),) (?:that )?(.+?)(?:; |: |, and a negative|, because|, or to| \(|\.(?: |$))`)
+var ofDefault = regexp.MustCompile(`(?:The default is|Default:|defaults to|[Zz]ero means|Nil means|Empty means|By default|If it is (?:nil|empty|zero),) (?:that )?(.+?)(?:; |: |, and a negative|, because|, or to|, as far as|\.(?: |$))`)
+
+// ofAdaptiveDefault matches the statement of a default that has several cases, which fill a sentence.
+var ofAdaptiveDefault = regexp.MustCompile(`The default is adaptive: (.+?)\.(?: |$)`)
 
 // defaultIn returns the default that a comment on a field names.
 func defaultIn(doc string) string {
+	if m := ofAdaptiveDefault.FindStringSubmatch(doc); m != nil {
+		return m[1]
+	}
 	var all []string
 	for _, m := range ofDefault.FindAllStringSubmatch(doc, -1) {
 		if len(all) == 0 || strings.Contains(m[0], "defaults to") {
