@@ -121,11 +121,11 @@ func TestOptionsTable(t *testing.T) {
 			}
 		}
 		if len(others) > 0 {
-			fmt.Fprintf(&rest, "| [%s](../%s) | %s |\n", o.name, types[i].folder, strings.Join(others, ", "))
+			fmt.Fprintf(&rest, "- [%s](../%s): %s\n", o.name, types[i].folder, strings.Join(others, ", "))
 		}
 	}
 	made(t, "docs/reference.md", "options", "| option | default |\n|---|---|\n"+defaults.String()+
-		"\n| type | other options |\n|---|---|\n"+rest.String())
+		"\nThe other options are:\n\n"+rest.String())
 }
 
 // ofDefault matches the statement of the default in a comment.
