@@ -53,6 +53,7 @@ spec:
           env:
             - {name: GOSSIP_SEEDS, value: "dns+shop-gossip:7960"} # the headless Service in gossip.yaml, in the same namespace
             - {name: GOSSIP_CLUSTER, value: shop-production} # must be different in each environment
+            - {name: GOSSIP_PROGRAM, value: checkout} # the name by which other services call this one; root causes depend on it
             - {name: GOSSIP_KEY_FILE, value: /etc/gossip/gossip.key}
             - name: ZONE # replicas prefer endpoints in their own zone; empty before Kubernetes 1.35, which has no such label on pods
               valueFrom:
