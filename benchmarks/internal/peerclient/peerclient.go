@@ -1,5 +1,5 @@
 // Package peerclient configures the other libraries that the benchmarks run. Each benchmark passes
-// its own settings. The simulator uses the models in package peers instead.
+// its own settings.
 package peerclient
 
 import (
