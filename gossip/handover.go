@@ -55,8 +55,8 @@ func (c *cluster) restrictionOn(service, endpoint string) (model.Advice, bool) {
 // A joining member also receives the latest incidents, so that they survive a rolling restart.
 
 const (
-	// endOfOverrides takes the place of the next override's length in the push/pull state. Members
-	// of older releases stop reading there, because the length exceeds the state. Verdicts follow,
+	// endOfOverrides takes the place of the next override's length in the push/pull state. The
+	// reader of overrides stops there, because the length exceeds the state. Verdicts follow,
 	// each preceded by its length.
 	endOfOverrides = math.MaxUint64
 

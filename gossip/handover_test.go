@@ -69,7 +69,7 @@ func TestNewcomerFollowsAtOnce(t *testing.T) {
 }
 
 // TestVerdictsInState checks how a member reads a handover that is truncated at any point, and that
-// members of older releases stop after the overrides.
+// the reader of overrides stops at their end.
 func TestVerdictsInState(t *testing.T) {
 	k, operators := operator(1)
 	c := Config{Cluster: "test", Operators: operators, Logger: slog.New(slog.DiscardHandler)}
@@ -79,7 +79,7 @@ func TestVerdictsInState(t *testing.T) {
 	if _, err := from.overrides.accept(time.Now(), signed(t, k, anOrder(ForceOpen)), override.Gossiped); err != nil {
 		t.Fatal(err)
 	}
-	row := wire.VerdictRow{Service: "payments", Endpoint: "eu"}
+	row := wire.VerdictRow{Service: "payments", Endpoint: "eu", Program: wire.ProgramOf(defaultProgram())}
 	restriction := member.Restriction{Service: row.Service, Endpoint: row.Endpoint}
 	var verdicts [][]byte
 	for _, name := range []string{"a", "b"} {
@@ -96,7 +96,7 @@ func TestVerdictsInState(t *testing.T) {
 
 	n, _ := binary.Uvarint(state[len(plain):])
 	if rest := len(state) - len(plain); n <= uint64(rest) {
-		t.Errorf("an older release takes the end of the orders for an order of %d bytes; %d follow", n, rest)
+		t.Errorf("the end of the overrides looks like an override of %d bytes; %d follow", n, rest)
 	}
 	for cut := range len(state) + 1 {
 		to := &delegate{inbox: make(chan *inbound, inboxSize), overrides: newOverrideSet(c, &from.queue), incidents: &incidents{}}

@@ -71,8 +71,12 @@ type forger struct {
 	buf   []byte
 }
 
+// verdictsBy encodes verdicts for members that run the default program.
 func verdictsBy(t testing.TB, member string, seq uint64, rows ...wire.VerdictRow) []byte {
 	t.Helper()
+	for i := range rows {
+		rows[i].Program = wire.ProgramOf(defaultProgram())
+	}
 	b, err := wire.AppendVerdicts(nil, &wire.Verdicts{Origin: wire.Origin{Member: member, Incarnation: 1, Seq: seq}, Rows: rows})
 	if err != nil {
 		t.Fatal(err)

@@ -389,19 +389,14 @@ func TestConsoleCannotInjectEscapes(t *testing.T) {
 	}
 }
 
-func TestListAtAConsoleOfAnotherRelease(t *testing.T) {
-	for want, overrides := range map[string]string{
-		"local-rules": `"overrides": [], "later_overrides": [{"id": "12ab", "kind": "kind-7", "service": "*"}]`, // release 3f664dc8
-		"pause":       `"overrides": [{"id": "12ab", "kind": "pause", "service": "*"}]`,                         // a later one
-	} {
-		console := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			_, _ = w.Write([]byte(`{"cluster": "shop", ` + overrides + `}`))
-		}))
-		defer console.Close()
-		status, out, errs := ctl(t, "list", "-console", console.URL+"/")
-		if status != 0 || !strings.Contains(out, "12ab  "+want+"  ") {
-			t.Errorf("%d: %s%s", status, out, errs)
-		}
+func TestListAtAConsoleOfALaterRelease(t *testing.T) {
+	console := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write([]byte(`{"cluster": "shop", "overrides": [{"id": "12ab", "kind": "pause", "service": "*"}]}`))
+	}))
+	defer console.Close()
+	status, out, errs := ctl(t, "list", "-console", console.URL+"/")
+	if status != 0 || !strings.Contains(out, "12ab  pause  ") {
+		t.Errorf("%d: %s%s", status, out, errs)
 	}
 }
 

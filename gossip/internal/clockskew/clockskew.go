@@ -18,8 +18,8 @@ const (
 )
 
 // Tracker compares clocks whenever a member responds to a probe. It implements
-// memberlist.PingDelegate, and is safe for concurrent use. Members of earlier releases send no time
-// and are not compared.
+// memberlist.PingDelegate, and is safe for concurrent use. A member that sends no time is not
+// compared.
 type Tracker struct {
 	mu       sync.Mutex
 	readings map[string]reading

@@ -6,8 +6,8 @@ import "slices"
 // staging and production share a cluster name and key. Outcomes at one server say nothing about the
 // other, so only the reports about the server that most reporters call are pooled.
 //
-// A member identifies its server by a number (model.Place.Target). Members of earlier releases send
-// none, and are always pooled. If most reporters name a different server each, as when every host
+// A member identifies its server by a number (model.Place.Target). A report without that number
+// is always pooled. If most reporters name a different server each, as when every host
 // has its own proxy, the servers are treated as one endpoint.
 
 // majorityTarget returns the server whose reports are pooled while the others are left out. It

@@ -34,9 +34,8 @@ func TestWhatOpensTheSharedBreaker(t *testing.T) {
 		{"those of one member do not", working().tick(saw{late: 100}, saw{late: 1}).Outage.State, closed},
 		{"those of the only member do not", fleetOf(1).tick(saw{late: 100}).Outage.State, closed},
 		{"most failures decide the kind", failingFleet().tick(saw{slow: 3}).Outage.State, hanging},
-		{"a closed breaker denies an outage during timeouts", working().tick(saw{slow: 1}).Outage, model.Outage{ProbeChance: model.AdmitAll}},
 		{"it says nothing about the outage of an only caller", fleetOf(1).tick(saw{fast: 100}).Outage, model.Outage{}},
-		{"otherwise it says nothing", working().tick(one).Outage, model.Outage{}},
+		{"a closed breaker says nothing", working().tick(one).Outage, model.Outage{}},
 	})
 }
 

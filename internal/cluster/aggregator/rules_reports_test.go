@@ -213,11 +213,11 @@ func TestServerWhoseReportsArePooled(t *testing.T) {
 	checkRules(t, []rule{
 		{"one server excludes none", pooled(0, 7, 0, 7), 0},
 		{"the majority wins", pooled(7, 8, 8), 8},
-		{"earlier releases do not vote", pooled(0, 0, 0, 7, 8, 8), 8},
+		{"reporters without a target do not vote", pooled(0, 0, 0, 7, 8, 8), 8},
 		{"the lower number wins a tie", pooled(8, 7), 7},
 		{"a server for each member excludes none", pooled(7, 8, 9), 0},
 		{"a few other servers are excluded", pooled(7, 8, 9, 9, 9, 9), 9},
-		{"earlier releases are always pooled", new(reporter).calls(7), true},
+		{"reporters without a target are always pooled", new(reporter).calls(7), true},
 	})
 }
 

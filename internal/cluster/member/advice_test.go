@@ -213,7 +213,7 @@ func TestStandaloneTakesNoAdvice(t *testing.T) {
 	s.wants(1, inspect.RetryAll, 0)
 }
 
-// TestOnlyAboutOneReporter checks that a verdict based on one reporter, as earlier releases send it,
+// TestOnlyAboutOneReporter checks that a verdict based on one reporter
 // binds no member. An only caller follows its own concurrency limit.
 func TestOnlyAboutOneReporter(t *testing.T) {
 	one := dim

@@ -140,7 +140,7 @@ func (s *single) wait(d time.Duration) {
 // verdict returns a verdict that is based on several reporters.
 func verdict(admitRatio float64, mode inspect.RetryMode, state wire.State) wire.VerdictRow {
 	return wire.VerdictRow{
-		Service: "svc", Endpoint: "e", Phi: model.RatioOf(admitRatio), Mode: mode, State: state, Reporters: 5,
+		Service: "svc", Endpoint: "e", Program: wire.ProgramOf(""), Phi: model.RatioOf(admitRatio), Mode: mode, State: state, Reporters: 5,
 		L0: 10 * time.Millisecond, SlowFrom: 110 * time.Millisecond,
 	}
 }

@@ -19,7 +19,7 @@ var anyVerdict = rapid.Custom(func(t *rapid.T) wire.VerdictRow {
 	span := rapid.Map(rapid.Int64Range(0, int64(wire.MaxSpan/time.Microsecond)), func(us int64) time.Duration { return time.Duration(us) * time.Microsecond })
 	count := rapid.Uint64Range(0, wire.MaxCount)
 	return wire.VerdictRow{
-		Service: "svc", Endpoint: "e",
+		Service: "svc", Endpoint: "e", Program: wire.ProgramOf(""),
 		Phi:   model.Ratio(rapid.SampledFrom([]uint16{0, 1, 100, 655, 4096, 16384, 40000, 65535}).Draw(t, "phi")),
 		Mode:  rapid.SampledFrom([]inspect.RetryMode{inspect.RetryAll, inspect.RetryRatio, inspect.RetryNone}).Draw(t, "mode"),
 		State: rapid.SampledFrom([]wire.State{wire.Closed, wire.NotLoad, wire.Throttled}).Draw(t, "state"),
@@ -181,7 +181,7 @@ func TestSheddingByClassWithRetriesAllowed(t *testing.T) {
 	s := newMember(t)
 	for _, name := range s.stewards {
 		s.hearAs(wire.Origin{Member: name, Seq: 1}, 0, wire.VerdictRow{
-			Service: "svc", Endpoint: "e", Phi: model.AdmitAll, Mode: inspect.RetryAll, Reporters: 2, Outcomes: 100, Failures: 40,
+			Service: "svc", Endpoint: "e", Program: wire.ProgramOf(""), Phi: model.AdmitAll, Mode: inspect.RetryAll, Reporters: 2, Outcomes: 100, Failures: 40,
 			Back: 100, Mix: model.Mix{Sheddable: 97},
 		})
 	}

@@ -29,8 +29,8 @@ func (h *callerHistory) record(now time.Duration, member string) {
 }
 
 // leaveToOnlyCaller lets an only caller judge the endpoints as it would without a cluster. The next caller
-// then inherits no ejection. Members of earlier releases would take a latency up to SlowFrom for normal,
-// and expect the aggregators to throttle them in an overload.
+// then inherits no ejection. With a SlowFrom, the caller would take a latency up to it for normal,
+// and expect the aggregators to throttle it in an overload.
 func (s *programState) leaveToOnlyCaller() {
 	s.tiers = nil
 	for _, d := range s.endpoints.All() {

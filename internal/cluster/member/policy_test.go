@@ -269,7 +269,7 @@ func TestPoliciesAreComparedWithinAProgram(t *testing.T) {
 		{"it has the policy of another program", map[string]uint32{"nightly": 3}},
 		{"two programs drift at the same time", map[string]uint32{"checkout": 9, "nightly": 9}},
 		{"all drift", map[string]uint32{"checkout": 9, "nightly": 8, "": 9}},
-		{"members of earlier releases do", map[string]uint32{"": 9}},
+		{"members without a program do", map[string]uint32{"": 9}},
 		{"it is over", nil},
 	} {
 		for program, replicas := range by {
@@ -354,8 +354,7 @@ func TestBroadcastsCarryNoPolicy(t *testing.T) {
 	}
 }
 
-// A member uses only claims about its own program. Aggregators of earlier releases compare all
-// members with each other, so their claims are ignored.
+// A member uses only claims about its own program.
 func TestDriftOfOtherProgramsIsNotOwn(t *testing.T) {
 	all := names(12)
 	s := newAmong(t, all, false)
@@ -375,7 +374,7 @@ func TestDriftOfOtherProgramsIsNotOwn(t *testing.T) {
 		row  wire.VerdictRow
 		want *member.Drift
 	}{
-		{"earlier releases", drifting(9, 1), nil},
+		{"members without a program", drifting(9, 1), nil},
 		{"the other program", about(other, 9, 1), nil},
 		{"no drift", about(own, 9, 0), &member.Drift{}},
 		{"drift", about(own, 9, 2), &member.Drift{Policy: 9, Members: 2}},

@@ -46,8 +46,8 @@
 //   - Add a section: they skip it.
 //   - Append fields to the origin, a row or a header: they skip them. In a row such fields must be
 //     optional numbers, and zero must mean the same as a missing field.
-//   - Add a mode or a state at the end of its constants: they read the most restrictive value of
-//     the first release instead, which is sent in the old place; see enum.
+//   - Add a mode or a state at the end of its constants: they read the last value that they know
+//     instead, which must therefore be the most restrictive; see enum.
 //   - Add a kind of override, with a row in its table (see model.OverrideKind): they
 //     keep it and pass it on byte for byte, but do not obey it.
 //   - Append fields to an override: they obey it as if it had none. An override that must not be

@@ -14,37 +14,30 @@ import (
 // writeEnum writes a value as in a row that has no other fields.
 func writeEnum(e enum, v uint64) ([]byte, *Error) {
 	var c codec
-	enumFields(&c, e, &v)
+	e.field(&c, &v)
 	return c.b, c.err
 }
 
 func readEnum(e enum, b []byte) (v uint64, unknown bool, err *Error) {
 	c := codec{b: b, reads: true}
-	enumFields(&c, e, &v)
+	e.field(&c, &v)
 	return v, c.unknown, c.err
 }
 
-func enumFields(c *codec, e enum, v *uint64) {
-	e.compatible(c, v)
-	c.optional()
-	e.exact(c, v)
-	c.trimZeros()
-}
-
 // TestValuesOfLaterReleases checks that a build which knows a value reads it exactly, and that
-// any other build reads the most restrictive value of the first release.
+// any other build reads the last value that it knows.
 func TestValuesOfLaterReleases(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		build := rapid.Uint64Range(2, 300)
-		from, to := enum{"mode", 2, build.Draw(t, "last of the writer")}, enum{"mode", 2, build.Draw(t, "last of the reader")}
+		from, to := enum{"mode", build.Draw(t, "last of the writer")}, enum{"mode", build.Draw(t, "last of the reader")}
 		v := rapid.Uint64Range(0, from.last).Draw(t, "value")
 		b, err := writeEnum(from, v)
-		if err != nil || b[0] > 2 || v <= 2 && len(b) > 1 {
+		if err != nil {
 			t.Fatalf("%d is %x, %v", v, b, err)
 		}
 		want, known := v, v <= to.last
 		if !known {
-			want = 2
+			want = to.last
 		}
 		if got, unknown, err := readEnum(to, b); got != want || unknown == known || err != nil {
 			t.Fatalf("%d reads as %d, unknown %t, %v", v, got, unknown, err)
@@ -55,20 +48,15 @@ func TestValuesOfLaterReleases(t *testing.T) {
 // TestEnumHasOneForm checks that a value read without unknown parts is written the same way
 // again.
 func TestEnumHasOneForm(t *testing.T) {
-	e := enum{"mode", 2, 4}
-	for old := range byte(8) {
-		for exact := range byte(8) {
-			b := []byte{old, exact}
-			if exact == 0 {
-				b = b[:1]
-			}
-			v, unknown, err := readEnum(e, b)
-			if err != nil || v > e.last {
-				t.Errorf("%x: %d, %v", b, v, err)
-			}
-			if again, err := writeEnum(e, v); !unknown && (err != nil || !bytes.Equal(again, b)) {
-				t.Errorf("%x is written again as %x, %v", b, again, err)
-			}
+	e := enum{"mode", 4}
+	for n := range byte(8) {
+		b := []byte{n}
+		v, unknown, err := readEnum(e, b)
+		if err != nil || v > e.last {
+			t.Errorf("%x: %d, %v", b, v, err)
+		}
+		if again, err := writeEnum(e, v); !unknown && (err != nil || !bytes.Equal(again, b)) {
+			t.Errorf("%x is written again as %x, %v", b, again, err)
 		}
 	}
 	if _, err := writeEnum(e, 5); err == nil {

@@ -13,8 +13,7 @@ func ProgramOf(name string) uint32 {
 	return max(h.Sum32(), 2)
 }
 
-// Concerns reports whether the verdict applies to the members that run a program. Aggregators of
-// earlier releases decide for all members, and name either no program or that of the recipient.
+// Concerns reports whether the verdict applies to the members that run a program.
 func (row *VerdictRow) Concerns(program string) bool {
-	return row.Program == 0 || row.Program == ProgramOf(program)
+	return row.Program == ProgramOf(program)
 }

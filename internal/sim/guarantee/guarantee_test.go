@@ -171,7 +171,7 @@ func injectVerdict(t *testing.T, w *sim.World, x *rigged, member, agg *sim.Membe
 	}
 	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{
 		Origin: wire.Origin{Member: agg.Name, Incarnation: 1, Seq: 1 << 40},
-		Rows:   []wire.VerdictRow{{Service: "svc", Endpoint: "a", Phi: ratio, Mode: inspect.RetryAll, State: state}},
+		Rows:   []wire.VerdictRow{{Service: "svc", Endpoint: "a", Program: wire.ProgramOf(""), Phi: ratio, Mode: inspect.RetryAll, State: state}},
 	})
 	if err != nil {
 		t.Fatal(err)

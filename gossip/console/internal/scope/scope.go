@@ -3,8 +3,8 @@
 //
 // Metrics, alerts, spans and logs spell an endpoint in different ways, but members obey an override
 // only if it has their exact name. The console and murmurctl therefore resolve the name before the
-// override is signed. Matching loosely in each member was rejected, because members of earlier
-// releases would then ignore an override that the others obey.
+// override is signed. Matching loosely in each member was rejected, because members with
+// different endpoints or releases could then disagree about what an override covers.
 package scope
 
 import (
@@ -19,8 +19,7 @@ import (
 )
 
 // Confirmed is the word in an override's list of confirmations ("over") that accepts its scope as
-// typed. It cannot be mistaken for the beginning of an ID, which is hexadecimal. It has four
-// letters because earlier versions of murmurctl print only that much of each confirmation.
+// typed. It cannot be mistaken for the beginning of an ID, which is hexadecimal.
 const Confirmed = "name"
 
 // maxListed is the number of known names that an error lists.
@@ -124,14 +123,9 @@ func findService(typed Scope, known []Endpoint) Scope {
 // findEndpoints returns the endpoints that match in the most exact way in which any matches.
 func findEndpoints(s Scope, endpoints []Endpoint) []Endpoint {
 	names := spellings(s)
-	for _, name := range names {
-		public := publicname.Of(s.Service, name)
-		if public != name && slices.ContainsFunc(endpoints, func(e Endpoint) bool { return e.Name == public }) {
-			return []Endpoint{{Service: s.Service, Name: name}} // Members of earlier releases know only the whole address.
-		}
-	}
 	for _, matches := range []func(e Endpoint, name string) bool{
 		func(e Endpoint, name string) bool { return e.Name == name },
+		func(e Endpoint, name string) bool { return e.Name == publicname.Of(s.Service, name) },
 		func(e Endpoint, name string) bool {
 			return strings.TrimSuffix(e.Name, "/") == strings.TrimSuffix(name, "/")
 		},

@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/model/publicname"
 )
 
 func TestResolve(t *testing.T) {
+	const withSecret = "https://app:hunter2@vault.example/v1"
 	known := []Endpoint{
 		{Service: "payments", Name: "eu"},
 		{Service: "payments", Name: "http://10.0.0.1:8080"},
@@ -24,6 +26,7 @@ func TestResolve(t *testing.T) {
 		{Service: "both", Name: "a:80"},
 		{Service: "both", Name: "http://a:80"},
 		{Service: "both/ways", Name: "b"},
+		{Service: "vault", Name: publicname.Of("vault", withSecret)},
 	}
 	for _, tt := range []struct {
 		service, endpoint string
@@ -53,6 +56,7 @@ func TestResolve(t *testing.T) {
 		{"both", "http://a:80", "[both/http://a:80]"},
 		{"both/ways", "", "[both/ways]"},
 		{"both/ways/b", "", "[both/ways/b]"},
+		{"vault", withSecret, "[vault/" + publicname.Of("vault", withSecret) + "]"},
 
 		{"paymnets", "eu", `unknown: no service "paymnets"; it calls both, both/ways, mail, payments`},
 		{"payments/", "", `unknown: no service "payments/"`},
@@ -73,6 +77,9 @@ func TestResolve(t *testing.T) {
 		} else if fmt.Sprint(r.Scopes) != tt.want || r.Unknown != "" || asTyped != (r.Note == "") {
 			t.Errorf("%q: %+v, want %s", typed, r, tt.want)
 		}
+	}
+	if r := Resolve(inspect.ForceOpen, Scope{"vault", withSecret}, known); strings.Contains(r.Scopes[0].Endpoint+r.Note, "hunter2") {
+		t.Errorf("the password would be signed or shown: %q, %q", r.Scopes[0].Endpoint, r.Note)
 	}
 	if r := Resolve(inspect.Drain, Scope{"search", "search.svc:80"}, known); len(r.Scopes) != 2 {
 		t.Errorf("a drain needs endpoints, but applies to %v", r.Scopes)
