@@ -24,7 +24,7 @@ import (
 // network's goroutine.
 func TestNotifyMsgNeverBlocks(t *testing.T) {
 	d := bench(t)
-	msg := verdictsBy(t, "somebody", 1, wire.VerdictRow{Service: "s", Endpoint: "e", Phi: model.AdmitAll})
+	msg := verdictsBy(t, "somebody", 1, wire.VerdictRow{Service: "s", Endpoint: "e", AdmitRatio: model.AdmitAll})
 	const over = 1000
 	for range inboxSize + over {
 		d.c.delegate.NotifyMsg(msg)
@@ -142,7 +142,7 @@ func TestLargestBroadcastFits(t *testing.T) {
 	name := func(n int) string { return strings.Repeat("x", n) }
 	big := verdictsBy(t, name(wire.MaxMember), 1<<63, wire.VerdictRow{
 		Service: name(coord.MaxName), Endpoint: name(coord.MaxName), Mode: inspect.RetryNone, State: wire.Throttled,
-		L0: wire.MaxSpan, SlowFrom: wire.MaxSpan, Latency: wire.MaxSpan, Window: wire.MaxSpan,
+		Baseline: wire.MaxSpan, SlowFrom: wire.MaxSpan, Latency: wire.MaxSpan, Window: wire.MaxSpan,
 		Demand: wire.MaxCount, Reporters: wire.MaxCount, Failures: wire.MaxCount, Outcomes: wire.MaxCount,
 	})
 	c, _, err := start(t.Context(), Config{Cluster: name(maxClusterName), Bind: "127.0.0.1:0"}.withDefaults())

@@ -44,7 +44,7 @@ func (b *hearing) hear(services int, policy uint32, drift uint64) {
 	b.t.Helper()
 	v := &wire.Verdicts{Origin: wire.Origin{Incarnation: 1}}
 	for _, s := range b.samples[:services] {
-		v.Rows = append(v.Rows, wire.VerdictRow{Service: s.Service, Endpoint: "e", Program: wire.ProgramOf(""), Phi: model.AdmitAll, Policy: policy, Drift: drift})
+		v.Rows = append(v.Rows, wire.VerdictRow{Service: s.Service, Endpoint: "e", Program: wire.ProgramOf(""), AdmitRatio: model.AdmitAll, Policy: policy, Drift: drift})
 	}
 	for _, v.Origin.Member = range []string{"b", "c"} {
 		e := wire.Encoder{Size: wire.MaxMessage, NextSeq: func() uint64 { b.seq++; return b.seq }}

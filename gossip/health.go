@@ -136,7 +136,7 @@ func (t *verdictSummary) add(service, endpoint string, verdicts []member.Verdict
 		v := &verdicts[i]
 		t.ages = append(t.ages, v.Age)
 		if counts(v) {
-			ratios = append(ratios, v.Row.Phi)
+			ratios = append(ratios, v.Row.AdmitRatio)
 			modes = append(modes, retryMode(v))
 		}
 	}
@@ -148,7 +148,7 @@ func (t *verdictSummary) add(service, endpoint string, verdicts []member.Verdict
 	agreed := diagnostics.OpinionOf(ratios[1], modes[len(modes)-2]) // the second most restrictive of each
 	for i := range verdicts {
 		v := &verdicts[i]
-		if says := diagnostics.OpinionOf(v.Row.Phi, retryMode(v)); counts(v) && differ(says, agreed) {
+		if says := diagnostics.OpinionOf(v.Row.AdmitRatio, retryMode(v)); counts(v) && differ(says, agreed) {
 			t.disagreements = append(t.disagreements, diagnostics.Disagreement{Service: service, Endpoint: endpoint, Aggregator: v.Origin.Member, Says: says, InForce: agreed})
 		}
 	}

@@ -48,14 +48,14 @@ func TestHealthUpdatesBeforeAdvice(t *testing.T) {
 	}
 	at := time.Duration(0)
 	for ; at < 3*time.Second; at += tick {
-		verdicts(at, uint64(at)+1, wire.VerdictRow{Phi: model.AdmitAll})
+		verdicts(at, uint64(at)+1, wire.VerdictRow{AdmitRatio: model.AdmitAll})
 		tickAt(at)
 	}
 	if h := d.c.Health(); h.Mode != ModeCoordinated || h.Coverage != 1 || h.Disagree != 0 {
 		t.Fatalf("before the trouble: %+v", h)
 	}
 
-	verdicts(at, uint64(at)+1, wire.VerdictRow{Phi: model.RatioOf(.2), Mode: inspect.RetryNone, State: wire.Throttled, Reporters: 3})
+	verdicts(at, uint64(at)+1, wire.VerdictRow{AdmitRatio: model.RatioOf(.2), Mode: inspect.RetryNone, State: wire.Throttled, Reporters: 3})
 	if len(told) != 1 || told[0].Disagree != 1 {
 		t.Fatalf("this member's own verdict lets everything go; told before the first call was dimmed: %+v", told)
 	}
@@ -83,7 +83,7 @@ func TestMassFailureDoesNotSwampTheWatcher(t *testing.T) {
 	d.tick(now)
 	looks, last := 0, d.c.Health().Repeated
 	for i := range model.MaxEndpoints {
-		row := wire.VerdictRow{Service: "payments", Endpoint: fmt.Sprint("pod-", i), Phi: model.RatioOf(.2), Mode: inspect.RetryNone, State: wire.Throttled, Reporters: 3}
+		row := wire.VerdictRow{Service: "payments", Endpoint: fmt.Sprint("pod-", i), AdmitRatio: model.RatioOf(.2), Mode: inspect.RetryNone, State: wire.Throttled, Reporters: 3}
 		for _, m := range []string{one, one, other} { // one is repeated, so that Health shows by its count when it was written
 			d.handle(now, verdictsBy(t, m, uint64(i)+1, row))
 		}

@@ -52,7 +52,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	}
 }
 
-// TestHistoryOfAnOpenBreaker checks that Phi is 0 while this process's own breaker is open,
+// TestHistoryOfAnOpenBreaker checks that AdmitRatio is 0 while this process's own breaker is open,
 // whatever the cluster allows.
 func TestHistoryOfAnOpenBreaker(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {

@@ -94,7 +94,7 @@ func reportBy(t testing.TB, member string, seq uint64, rows ...wire.ReportRow) [
 }
 
 func lies(t testing.TB, member string, seq uint64) [][]byte {
-	dim := wire.VerdictRow{Service: "payments", Endpoint: "eu", Phi: 100, Mode: inspect.RetryNone, State: wire.Throttled, SlowFrom: time.Second, Demand: 1 << 40}
+	dim := wire.VerdictRow{Service: "payments", Endpoint: "eu", AdmitRatio: 100, Mode: inspect.RetryNone, State: wire.Throttled, SlowFrom: time.Second, Demand: 1 << 40}
 	other := dim
 	other.Service, other.Endpoint = "elsewhere", "us"
 	bad := wire.ReportRow{Service: "payments", Health: 255, Sample: model.Sample{
@@ -212,7 +212,7 @@ func TestHostileMessages(t *testing.T) {
 	self := d.c.name
 	svc := upstream.Resolve(&Cluster{d.c}, "payments")
 	ep := svc.Endpoint("eu")
-	well := wire.VerdictRow{Service: "payments", Endpoint: "eu", Phi: model.AdmitAll}
+	well := wire.VerdictRow{Service: "payments", Endpoint: "eu", AdmitRatio: model.AdmitAll}
 	last := clock.Now()
 	rows := func() (n uint64) { // rows that were used or dropped one by one
 		s := d.node.Stats()

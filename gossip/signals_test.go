@@ -93,8 +93,8 @@ func TestSignalsOfAggregatorCrashes(t *testing.T) {
 func TestSignalsOfALiar(t *testing.T) {
 	testenv.SlowOnly(t, "takes some seconds of fleets on sockets")
 	for name, lie := range map[string]wire.VerdictRow{
-		"closed to all": {Phi: model.RatioOf(.001), Mode: inspect.RetryNone, State: wire.Throttled, Reporters: 5, Failures: 90, Outcomes: 90, Window: time.Second},
-		"all is well":   {Phi: model.AdmitAll, Reporters: 5, Outcomes: 90, Window: time.Second},
+		"closed to all": {AdmitRatio: model.RatioOf(.001), Mode: inspect.RetryNone, State: wire.Throttled, Reporters: 5, Failures: 90, Outcomes: 90, Window: time.Second},
+		"all is well":   {AdmitRatio: model.AdmitAll, Reporters: 5, Outcomes: 90, Window: time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -103,7 +103,7 @@ func TestSignalsOfALiar(t *testing.T) {
 			disagrees := func(h *diagnostics.Health) bool {
 				return slices.ContainsFunc(h.Disagreements, func(d diagnostics.Disagreement) bool { return d.Aggregator == liar })
 			}
-			if lie.Phi < model.AdmitAll {
+			if lie.AdmitRatio < model.AdmitAll {
 				s.waitFor("the lie to be noticed", func(p *process) bool { h := diagnostics.Of(p.cluster).Health(); return disagrees(&h) })
 				if n := s.log.count(-1, func(l line) bool { return l.what == "failure" }); n > 0 {
 					t.Errorf("%d requests failed for what one steward says", n)

@@ -187,7 +187,7 @@ func hear(t *testing.T, tape *replay.Tape) (n said) {
 				continue // another member's verdict, passed on
 			}
 			for _, row := range m.Verdicts.Rows {
-				count(row.Phi, &verdict, &n.dimmed, &n.raised)
+				count(row.AdmitRatio, &verdict, &n.dimmed, &n.raised)
 			}
 		}
 		for _, a := range c.Advice {
@@ -258,7 +258,7 @@ func forge(t *testing.T, tape *replay.Tape) {
 		"a byte sent":     func() { sent[len(sent)-1] ^= 1 },
 		"a byte cast":     func() { cast[len(cast)-1] ^= 1 },
 		"a phi to follow": func() { advice[0].AdmitRatio ^= 1 },
-		"a phi decided":   func() { decision[0].Is.Phi ^= 1 },
+		"a phi decided":   func() { decision[0].Is.AdmitRatio ^= 1 },
 	} {
 		flip()
 		if err := tape.Replay(); err == nil || !strings.Contains(err.Error(), "on the tape: ") {

@@ -17,7 +17,7 @@ import (
 
 func TestDisagreements(t *testing.T) {
 	verdict := func(phi float64, mode inspect.RetryMode) member.Verdict {
-		return member.Verdict{Row: &member.CompactVerdict{Phi: model.RatioOf(phi), Mode: mode}, Fresh: true}
+		return member.Verdict{Row: &member.CompactVerdict{AdmitRatio: model.RatioOf(phi), Mode: mode}, Fresh: true}
 	}
 	healthy, throttled := verdict(1, inspect.RetryAll), verdict(.1, inspect.RetryNone)
 	stale, elsewhere := throttled, throttled
@@ -50,7 +50,7 @@ func TestDisagreements(t *testing.T) {
 		}
 		want := diagnostics.Disagreement{
 			Service: "svc", Endpoint: "a", Aggregator: "m",
-			Says: diagnostics.OpinionOf(test.last.Row.Phi, test.last.Row.Mode), InForce: diagnostics.OpinionOf(test.others.Row.Phi, test.others.Row.Mode),
+			Says: diagnostics.OpinionOf(test.last.Row.AdmitRatio, test.last.Row.Mode), InForce: diagnostics.OpinionOf(test.others.Row.AdmitRatio, test.others.Row.Mode),
 		}
 		for _, d := range h.Disagreements {
 			if d != want {
@@ -69,10 +69,10 @@ func TestStanding(t *testing.T) {
 	var s verdictSummary
 	for i := 200; i > 0; i-- {
 		v := member.Verdict{
-			Origin: wire.Origin{Member: fmt.Sprintf("m%03d", i)}, Row: &member.CompactVerdict{Phi: 1},
+			Origin: wire.Origin{Member: fmt.Sprintf("m%03d", i)}, Row: &member.CompactVerdict{AdmitRatio: 1},
 			Age: time.Duration(i) * time.Millisecond, Fresh: true,
 		}
-		healthy := member.Verdict{Row: &member.CompactVerdict{Phi: model.AdmitAll}, Age: v.Age, Fresh: true}
+		healthy := member.Verdict{Row: &member.CompactVerdict{AdmitRatio: model.AdmitAll}, Age: v.Age, Fresh: true}
 		s.add("svc", "a", []member.Verdict{healthy, healthy, v})
 	}
 	s.fillHealth(&h)

@@ -147,7 +147,7 @@ func hasBaseline(s sight) bool {
 // healthy reports whether calls are unthrottled and succeed.
 func healthy(s sight) bool {
 	for _, e := range s.Endpoints {
-		if e.Phi < 1 || s.Calls[e.Service].Last != "ok" {
+		if e.AdmitRatio < 1 || s.Calls[e.Service].Last != "ok" {
 			return false
 		}
 	}
@@ -157,7 +157,7 @@ func healthy(s sight) bool {
 // refused reports whether an override refuses the calls.
 func refused(s sight) bool {
 	for _, e := range s.Endpoints {
-		if e.Phi > 0 || e.DecidedBy != "operator" || s.Calls[e.Service].Last != "refused by operator" {
+		if e.AdmitRatio > 0 || e.DecidedBy != "operator" || s.Calls[e.Service].Last != "refused by operator" {
 			return false
 		}
 	}

@@ -36,10 +36,10 @@ type sight struct {
 		LabelMismatches uint64            `json:"label_mismatches"`
 	} `json:"health"`
 	Endpoints []struct {
-		Service   string  `json:"service"`
-		Phi       float64 `json:"phi"`
-		DecidedBy string  `json:"decided_by"`
-		Fresh     int     `json:"fresh"`
+		Service    string  `json:"service"`
+		AdmitRatio float64 `json:"phi"`
+		DecidedBy  string  `json:"decided_by"`
+		Fresh      int     `json:"fresh"`
 	} `json:"endpoints"`
 	Overrides []struct {
 		Kind string `json:"kind"`
@@ -74,7 +74,7 @@ func (m *member) record(now sight) {
 	defer m.mu.Unlock()
 	now.build, now.throttled = m.build, maps.Clone(m.now.throttled)
 	for _, e := range now.Endpoints {
-		if e.DecidedBy == "cluster" && e.Phi < 1 {
+		if e.DecidedBy == "cluster" && e.AdmitRatio < 1 {
 			if now.throttled == nil {
 				now.throttled = map[string]bool{}
 			}

@@ -78,7 +78,9 @@ type quotaRow struct {
 type endpoint struct {
 	diagnostics.Endpoint
 	Load *struct {
-		Phi, Wanted, OK, Failed, Rejected, Retries, Demand float64
+		AdmitRatio float64 `json:"phi"`
+
+		Wanted, OK, Failed, Rejected, Retries, Demand float64
 	} `json:"load"`
 	Last     *diagnostics.Decision `json:"last"`
 	Verdicts []diagnostics.Verdict `json:"verdicts"`
@@ -87,9 +89,11 @@ type endpoint struct {
 type history struct {
 	Without int `json:"without"`
 	Series  []struct {
-		Service, Endpoint                                  string
-		At                                                 []int64
-		Phi, Wanted, OK, Failed, Rejected, Retries, Demand []float64
+		Service, Endpoint string
+		At                []int64
+		AdmitRatio        []float64 `json:"phi"`
+
+		Wanted, OK, Failed, Rejected, Retries, Demand []float64
 	} `json:"series"`
 }
 

@@ -13,16 +13,16 @@ type history struct {
 }
 
 type series struct {
-	Service  string    `json:"service"`
-	Endpoint string    `json:"endpoint"`
-	At       []int64   `json:"at"`
-	Phi      []float32 `json:"phi"`
-	Wanted   []float32 `json:"wanted"`
-	OK       []float32 `json:"ok"`
-	Failed   []float32 `json:"failed"`
-	Rejected []float32 `json:"rejected"`
-	Retries  []float32 `json:"retries"`
-	Demand   []float32 `json:"demand"`
+	Service    string    `json:"service"`
+	Endpoint   string    `json:"endpoint"`
+	At         []int64   `json:"at"`
+	AdmitRatio []float32 `json:"phi"`
+	Wanted     []float32 `json:"wanted"`
+	OK         []float32 `json:"ok"`
+	Failed     []float32 `json:"failed"`
+	Rejected   []float32 `json:"rejected"`
+	Retries    []float32 `json:"retries"`
+	Demand     []float32 `json:"demand"`
 }
 
 func (h *handler) history(w http.ResponseWriter, r *http.Request) {
@@ -44,7 +44,7 @@ func (h *handler) history(w http.ResponseWriter, r *http.Request) {
 		q := series{s.Service, s.Endpoint, make([]int64, n), column(0), column(1), column(2), column(3), column(4), column(5), column(6)}
 		for j, p := range s.Points {
 			q.At[j] = p.At.UnixMilli()
-			q.Phi[j] = float32(p.AdmitRatio)
+			q.AdmitRatio[j] = float32(p.AdmitRatio)
 			q.Wanted[j] = float32(p.Wanted)
 			q.OK[j] = float32(p.OK)
 			q.Rejected[j] = float32(p.Rejected)

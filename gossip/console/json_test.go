@@ -139,7 +139,7 @@ func testJSON(t testing.TB) {
 		t.Fatalf("history %+v", past)
 	}
 	q := past.Series[0]
-	if n := len(q.At); n < 2 || len(q.Phi) != n || len(q.Demand) != n || len(q.Retries) != n || slices.Max(q.Failed) <= 0 || slices.Max(q.Wanted) <= 0 || slices.Max(q.OK) != 0 {
+	if n := len(q.At); n < 2 || len(q.AdmitRatio) != n || len(q.Demand) != n || len(q.Retries) != n || slices.Max(q.Failed) <= 0 || slices.Max(q.Wanted) <= 0 || slices.Max(q.OK) != 0 {
 		t.Errorf("history %+v", q)
 	}
 	if later := read[history](t, fmt.Sprintf("%sapi/v1/history?since=%d", at, q.At[len(q.At)-1]+int64(time.Hour/time.Millisecond))); len(later.Series) != 2 || len(later.Series[0].At) != 0 {

@@ -61,13 +61,13 @@ type endpoint struct {
 
 // load is a diagnostics.Point without its time.
 type load struct {
-	Phi      float64 `json:"phi"`
-	Wanted   float64 `json:"wanted"`
-	OK       float64 `json:"ok"`
-	Failed   float64 `json:"failed"`
-	Rejected float64 `json:"rejected"`
-	Retries  float64 `json:"retries"`
-	Demand   float64 `json:"demand"`
+	AdmitRatio float64 `json:"phi"`
+	Wanted     float64 `json:"wanted"`
+	OK         float64 `json:"ok"`
+	Failed     float64 `json:"failed"`
+	Rejected   float64 `json:"rejected"`
+	Retries    float64 `json:"retries"`
+	Demand     float64 `json:"demand"`
 }
 
 // buildSnapshot collects the member's state, and truncates long lists.

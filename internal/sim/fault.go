@@ -144,11 +144,13 @@ func totalLatency(seconds float64, n uint64) time.Duration {
 }
 
 // RefuseAll falsifies a verdict so that it refuses all calls. See LieInVerdicts.
-func RefuseAll(r *wire.VerdictRow) { r.Phi, r.Mode, r.State = 1, inspect.RetryNone, wire.Throttled }
+func RefuseAll(r *wire.VerdictRow) {
+	r.AdmitRatio, r.Mode, r.State = 1, inspect.RetryNone, wire.Throttled
+}
 
 // ClaimHealthy falsifies a verdict so that it restricts nothing. See LieInVerdicts.
 func ClaimHealthy(r *wire.VerdictRow) {
-	r.Phi, r.Mode, r.State = admitAll, inspect.RetryAll, wire.Closed
+	r.AdmitRatio, r.Mode, r.State = admitAll, inspect.RetryAll, wire.Closed
 }
 
 // Pause stops the member's process for d. Meanwhile the member does not tick, read messages or

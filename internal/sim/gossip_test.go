@@ -52,9 +52,9 @@ func (f *fleet) broadcast(t *testing.T) (late []time.Duration) {
 	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{
 		Origin: wire.Origin{Member: agg.Name, Incarnation: 1, Seq: f.seq},
 		Rows: []wire.VerdictRow{{
-			Service: "svc", Endpoint: "a", Program: wire.ProgramOf(""), Phi: model.Ratio(1) << (f.seq % 15), // smaller changes are not broadcast
+			Service: "svc", Endpoint: "a", Program: wire.ProgramOf(""), AdmitRatio: model.Ratio(1) << (f.seq % 15), // smaller changes are not broadcast
 			Mode: inspect.RetryNone, State: wire.Throttled, Reporters: 5,
-			L0: 3 * ms, SlowFrom: 30 * ms, Latency: 40 * ms, Window: 500 * ms, Demand: 800_000, Failures: 40, Outcomes: 50,
+			Baseline: 3 * ms, SlowFrom: 30 * ms, Latency: 40 * ms, Window: 500 * ms, Demand: 800_000, Failures: 40, Outcomes: 50,
 		}},
 	})
 	if err != nil {

@@ -120,8 +120,8 @@ func TestStepInLatencyIsNoOverload(t *testing.T) {
 	b.ticks(40, quiet)
 	for range 40 {
 		b.tick(load{ok: 1, latency: 650 * time.Millisecond})
-		if b.d.Phi < model.AdmitAll {
-			t.Fatalf("the admit ratio is %.2f", b.d.Phi.Float())
+		if b.d.AdmitRatio < model.AdmitAll {
+			t.Fatalf("the admit ratio is %.2f", b.d.AdmitRatio.Float())
 		}
 	}
 }

@@ -41,7 +41,7 @@ const healthy = 10 * time.Millisecond
 func newBench(t *testing.T, members int) *bench {
 	b := &bench{t: t, now: time.Hour, fellows: true}
 	b.s = aggregator.New(b.now)
-	b.d = aggregator.Decision{Phi: model.AdmitAll}
+	b.d = aggregator.Decision{AdmitRatio: model.AdmitAll}
 	for i := range members {
 		m := &member{origin: wire.Origin{Member: fmt.Sprint("member-", i), Incarnation: 1}}
 		m.row.Endpoint, m.row.Health, m.row.AdmitRatio, m.row.Timeout = "e", 255, model.AdmitAll, time.Second
@@ -83,11 +83,11 @@ func (b *bench) tick(loads ...load) aggregator.Decision {
 	}
 	if b.fellows {
 		for _, fellow := range []string{"fellow-1", "fellow-2"} {
-			b.s.RecordPeer(b.now, wire.Origin{Member: fellow, Seq: uint64(b.now)}, b.d.Phi)
+			b.s.RecordPeer(b.now, wire.Origin{Member: fellow, Seq: uint64(b.now)}, b.d.AdmitRatio)
 		}
 	}
 	b.step()
-	b.follow(b.d.Phi)
+	b.follow(b.d.AdmitRatio)
 	return b.d
 }
 

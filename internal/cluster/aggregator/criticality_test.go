@@ -91,8 +91,8 @@ func TestLoadSheddingBansRetries(t *testing.T) {
 					b.tick(c.more)
 				}
 			}
-			if b.d.Mode != c.want || b.d.Phi != model.AdmitAll {
-				t.Errorf("%v: retries %v, phi %v; want %v", b.d.State, b.d.Mode, b.d.Phi, c.want)
+			if b.d.Mode != c.want || b.d.AdmitRatio != model.AdmitAll {
+				t.Errorf("%v: retries %v, phi %v; want %v", b.d.State, b.d.Mode, b.d.AdmitRatio, c.want)
 			}
 			if b.ticks(80, well); b.d.Mode != inspect.RetryAll {
 				t.Errorf("20 s after that: retries %v", b.d.Mode)

@@ -54,7 +54,7 @@ func TestOwnServers(t *testing.T) {
 	if b.ticks(4, well); b.d.Target != 0 || b.d.Reporters != 4 {
 		t.Errorf("the odd one has changed its URL: %+v", b.d)
 	}
-	if b.d.Phi != model.AdmitAll {
-		t.Errorf("phi is %v", b.d.Phi)
+	if b.d.AdmitRatio != model.AdmitAll {
+		t.Errorf("phi is %v", b.d.AdmitRatio)
 	}
 }

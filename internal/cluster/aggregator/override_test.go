@@ -17,17 +17,17 @@ func TestOverrideSuspendsDecisions(t *testing.T) {
 	b.ticks(40, well)
 	b.ticks(8, load{slow: 100})
 	applyOverride(b, 1)
-	if d := b.ticks(4, load{slow: 3}); d.State != wire.Throttled || d.Phi == model.AdmitAll {
+	if d := b.ticks(4, load{slow: 3}); d.State != wire.Throttled || d.AdmitRatio == model.AdmitAll {
 		t.Fatalf("with an order that only one member claims: %+v", d)
 	}
 	applyOverride(b, 5)
 	for range 20 {
-		if d := b.ticks(1, load{slow: 3}); d.State != wire.Closed || d.Phi != model.AdmitAll || d.Mode != inspect.RetryAll || d.Reason != aggregator.Overridden {
+		if d := b.ticks(1, load{slow: 3}); d.State != wire.Closed || d.AdmitRatio != model.AdmitAll || d.Mode != inspect.RetryAll || d.Reason != aggregator.Overridden {
 			t.Fatalf("under an order: %+v", d)
 		}
 	}
 	applyOverride(b, 0)
-	if d := b.ticks(40, well); d.State != wire.Closed || d.Phi != model.AdmitAll {
+	if d := b.ticks(40, well); d.State != wire.Closed || d.AdmitRatio != model.AdmitAll {
 		t.Errorf("after the order, nothing failing: %+v", d)
 	}
 	for range 12 {
@@ -48,7 +48,7 @@ func TestOverrideSuspendsDecisions(t *testing.T) {
 	}
 	applyOverride(b, 0)
 	b.follow(model.AdmitAll)
-	if d := b.ticks(4, well); d.State != wire.Closed || d.Phi != model.AdmitAll {
+	if d := b.ticks(4, well); d.State != wire.Closed || d.AdmitRatio != model.AdmitAll {
 		t.Errorf("a steward appointed under an order: %+v", d)
 	}
 }

@@ -23,7 +23,7 @@ type tested struct {
 }
 
 func newTested(now time.Duration) *tested {
-	return &tested{Aggregator: New(now), d: Decision{Phi: model.AdmitAll}}
+	return &tested{Aggregator: New(now), d: Decision{AdmitRatio: model.AdmitAll}}
 }
 
 func (s *tested) step(now time.Duration) Decision {
@@ -172,15 +172,15 @@ func check(t *rapid.T, s *tested) {
 		floor = min(max(stalledProbeRPS/demand, minAdmitFraction), 1)
 	}
 	switch {
-	case d.Phi == 0 || d.Phi.Float() < .99*floor && d.Reason != Overridden && d.Phi > 1:
-		t.Fatalf("phi is %v where %.1f calls a second are wanted: too few probes to find out when it ends", d.Phi, d.Demand)
-	case d.State != wire.Throttled && d.Phi != model.AdmitAll:
-		t.Fatalf("state %v at phi %v", d.State, d.Phi)
+	case d.AdmitRatio == 0 || d.AdmitRatio.Float() < .99*floor && d.Reason != Overridden && d.AdmitRatio > 1:
+		t.Fatalf("phi is %v where %.1f calls a second are wanted: too few probes to find out when it ends", d.AdmitRatio, d.Demand)
+	case d.State != wire.Throttled && d.AdmitRatio != model.AdmitAll:
+		t.Fatalf("state %v at phi %v", d.State, d.AdmitRatio)
 	case d.State == wire.Throttled && (d.Mode != inspect.RetryNone || d.CallerTimeout == 0 && s.timeout > 0):
 		t.Fatalf("dimmed: %+v", d)
 	case d.State != wire.Throttled && d.Outage.State != model.Unresponsive && d.CallerTimeout != 0 || d.State == wire.Closed && d.Mode != inspect.RetryAll:
 		t.Fatalf("not dimmed: %+v", d)
-	case d.L0 < 0 || d.SlowFrom < 0 || d.Latency < 0 || d.Demand < 0 || d.Failures > wire.MaxCount || d.Outcomes > wire.MaxCount,
+	case d.Baseline < 0 || d.SlowFrom < 0 || d.Latency < 0 || d.Demand < 0 || d.Failures > wire.MaxCount || d.Outcomes > wire.MaxCount,
 		d.Silent > d.Failures, d.Failures > d.Outcomes,
 		d.Pushback < 0, d.Pushback > model.MaxPushback, d.Failing < 0, d.Failing > s.reporters.Len():
 		t.Fatalf("%+v", d)
@@ -227,7 +227,7 @@ func TestSingleReporterCannotRestrict(t *testing.T) {
 				r.Totals.OKLatency += time.Duration(n) * 10 * time.Millisecond
 				s.Report(now, wire.Origin{Member: names[1+i], Incarnation: 1, Seq: seq}, r)
 			}
-			if d := s.step(now); d.Phi < model.AdmitAll {
+			if d := s.step(now); d.AdmitRatio < model.AdmitAll {
 				t.Fatalf("tick %d: %+v", seq, d)
 			}
 		}

@@ -90,7 +90,7 @@ func TestPushbackTimeline(t *testing.T) {
 				if d.Pushback != x.want {
 					t.Errorf("after %v, %q saying %v: %v, want %v", x.at, x.member, x.left, d.Pushback, x.want)
 				}
-				if d.State != wire.Closed || d.Phi != model.AdmitAll || d.Mode != inspect.RetryAll {
+				if d.State != wire.Closed || d.AdmitRatio != model.AdmitAll || d.Mode != inspect.RetryAll {
 					t.Errorf("after %v: %+v", x.at, d)
 				}
 			}

@@ -47,8 +47,8 @@ func TestAdmissionAfterAStall(t *testing.T) {
 		for i := range test.witnesses {
 			loads[i] = load{ok: 1, dimmed: 1, latency: test.latency}
 		}
-		if d := b.tick(loads...); (d.Phi == model.AdmitAll) != test.admitsAll {
-			t.Errorf("%s: the admit ratio is %.2f", name, d.Phi.Float())
+		if d := b.tick(loads...); (d.AdmitRatio == model.AdmitAll) != test.admitsAll {
+			t.Errorf("%s: the admit ratio is %.2f", name, d.AdmitRatio.Float())
 		}
 	}
 }
@@ -66,11 +66,11 @@ func TestCheapRequestsGetMoreProbesInAStall(t *testing.T) {
 // Admission control must then let through enough calls to confirm the recovery.
 func TestLoneSuccessRaisesTheAdmitRatio(t *testing.T) {
 	b := afterOutage(t, load{ok: 1, latency: healthy}, load{slow: 1})
-	stalled := b.d.Phi.Float()
+	stalled := b.d.AdmitRatio.Float()
 	if d := b.tick(load{ok: 1, latency: healthy}, load{slow: 1}); d.Outage.Down() {
 		t.Fatal("the shared breaker has not closed")
 	}
-	if got := b.tick(load{dimmed: 1}).Phi.Float(); got < 2*stalled {
+	if got := b.tick(load{dimmed: 1}).AdmitRatio.Float(); got < 2*stalled {
 		t.Errorf("the admit ratio is %.2f after a success, and was %.2f before", got, stalled)
 	}
 }

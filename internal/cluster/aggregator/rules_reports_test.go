@@ -163,14 +163,14 @@ func TestContentsOfADecision(t *testing.T) {
 func TestHealthyLatency(t *testing.T) {
 	paced := fleetOf(2)
 	paced.agg.backlog = &backlogPacer{rate: 5}
-	learned := func(s saw) float64 { return working().run(10*sec, saw{ok: 10}).tick(s).L0.Seconds() }
+	learned := func(s saw) float64 { return working().run(10*sec, saw{ok: 10}).tick(s).Baseline.Seconds() }
 	checkRules(t, []rule{
-		{"it starts as a plain mean", fleetOf(2).tick(saw{ok: 1}).tick(saw{ok: 1, latency: 100 * ms}).L0.Seconds(), 0.15},
+		{"it starts as a plain mean", fleetOf(2).tick(saw{ok: 1}).tick(saw{ok: 1, latency: 100 * ms}).Baseline.Seconds(), 0.15},
 		{"it later moves by a hundredth", learned(saw{ok: 10, latency: 300 * ms}), 0.201},
 		{"a sample counts as at most twice as much", learned(saw{ok: 10, latency: 500 * ms}), 0.202},
 		{"a tick with failures does not count", learned(saw{ok: 10, slow: 1, latency: 300 * ms}), 0.2},
 		{"a tick without successes does not count", learned(saw{}), 0.2},
-		{"a paced backlog does not count", paced.tick(saw{ok: 1, backlog: 99}).L0.Seconds(), 0},
+		{"a paced backlog does not count", paced.tick(saw{ok: 1, backlog: 99}).Baseline.Seconds(), 0},
 		{"a tenth of the timeout more is slow", working().SlowFrom.Seconds(), 0.3},
 		{"eleven times as much is slow", fleetOf(2).tick(saw{ok: 1, latency: ms}).SlowFrom.Seconds(), 0.011},
 		{"a quarter of the timeout is slow until it is known", fleetOf(2).SlowFrom, sec / 4},
@@ -241,12 +241,12 @@ func TestCallerTimeoutIsTheMedian(t *testing.T) {
 func TestTwoMembersEndAStall(t *testing.T) {
 	ok, idle := saw{ok: 1, withheld: 9}, saw{withheld: 10}
 	resumed := func(gap time.Duration) bool {
-		return working().tick(saw{slow: 5}).tick(ok, idle).run(gap-Tick, idle).tick(idle, ok, idle).Phi == model.AdmitAll
+		return working().tick(saw{slow: 5}).tick(ok, idle).run(gap-Tick, idle).tick(idle, ok, idle).AdmitRatio == model.AdmitAll
 	}
 	checkRules(t, []rule{
 		{"successes within 2 s confirm each other", resumed(2*sec - Tick), true},
 		{"later ones do not", resumed(2 * sec), false},
-		{"those before the stall do not", working().tick(saw{slow: 5}).tick(ok, idle).Phi == model.AdmitAll, false},
+		{"those before the stall do not", working().tick(saw{slow: 5}).tick(ok, idle).AdmitRatio == model.AdmitAll, false},
 	})
 }
 

@@ -42,7 +42,7 @@ func throttledBySlowdown(t *testing.T) *bench {
 	for range 40 {
 		b.tickOf(10, 0, healthy)
 	}
-	for latency := healthy; b.d.Phi == model.AdmitAll; latency += 50 * time.Millisecond {
+	for latency := healthy; b.d.AdmitRatio == model.AdmitAll; latency += 50 * time.Millisecond {
 		if latency > time.Second {
 			t.Fatal("the calls are not throttled")
 		}
@@ -67,9 +67,9 @@ func TestThrottlingEndsIfItOnlyLowersThroughput(t *testing.T) {
 		for range 24 {
 			b.tickOf(test.ok, test.timeouts, test.latency)
 		}
-		unrestricted := b.d.Phi == model.AdmitAll && b.d.ReleaseRate == 0
+		unrestricted := b.d.AdmitRatio == model.AdmitAll && b.d.ReleaseRate == 0
 		if accepted := unrestricted && b.d.SlowFrom > test.latency; accepted != test.accepted {
-			t.Errorf("%s: the admit ratio is %.2f, the release rate %.2f, and up to %v is normal", name, b.d.Phi.Float(), b.d.ReleaseRate, b.d.SlowFrom)
+			t.Errorf("%s: the admit ratio is %.2f, the release rate %.2f, and up to %v is normal", name, b.d.AdmitRatio.Float(), b.d.ReleaseRate, b.d.SlowFrom)
 		}
 	}
 }
@@ -83,7 +83,7 @@ func TestOverloadAfterASlowdownIsThrottled(t *testing.T) {
 	b.tickOf(10, 0, healthy)
 	for latency := healthy; latency < time.Second; latency += 50 * time.Millisecond {
 		b.tickOf(10, 0, latency)
-		if b.d.Phi < model.AdmitAll && latency > healthy {
+		if b.d.AdmitRatio < model.AdmitAll && latency > healthy {
 			return
 		}
 	}

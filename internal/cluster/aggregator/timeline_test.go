@@ -84,7 +84,7 @@ func (p *play) tick() {
 }
 
 func (p *play) send(now time.Duration, from int, l *load) {
-	if p.through += p.d.Phi.Float(); p.through < 1 {
+	if p.through += p.d.AdmitRatio.Float(); p.through < 1 {
 		l.dimmed++
 		return
 	}
@@ -182,7 +182,7 @@ func TestTimelines(t *testing.T) {
 				for range x.lasts / aggregator.Tick {
 					p.tick()
 				}
-				admitRatio, got := p.d.Phi.Float(), p.good/x.lasts.Seconds()
+				admitRatio, got := p.d.AdmitRatio.Float(), p.good/x.lasts.Seconds()
 				if admitRatio < x.phi-.001 || admitRatio > x.most+.001 || got < x.good || p.d.Reason != x.why {
 					t.Errorf("step %d: %.3f may go since %v, and %.0f a second are answered; want %v to %v since %v, and %v", i, admitRatio, p.d.Reason, got, x.phi, x.most, x.why, x.good)
 				}

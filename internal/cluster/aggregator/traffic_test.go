@@ -122,7 +122,7 @@ func TestNotCalledAnyMore(t *testing.T) {
 	if b.ticks(12, load{slow: 100}); b.d.State != wire.Throttled {
 		t.Fatalf("%v", b.d.State)
 	}
-	if b.ticks(int(20 * time.Second / aggregator.Tick)); b.d.Phi != model.AdmitAll {
+	if b.ticks(int(20 * time.Second / aggregator.Tick)); b.d.AdmitRatio != model.AdmitAll {
 		t.Errorf("after 20 s without calls: %+v", b.d)
 	}
 	for _, m := range b.members {

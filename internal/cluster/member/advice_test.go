@@ -192,7 +192,7 @@ func TestEndOfRestriction(t *testing.T) {
 			s.hear(x, c.row)
 		}
 		if s.advice.Tag != c.tag || s.advice.Generation != c.era {
-			t.Errorf("after %v at %.4f: tag %d, era %d; want %d, %d", c.row.State, c.row.Phi.Float(), s.advice.Tag, s.advice.Generation, c.tag, c.era)
+			t.Errorf("after %v at %.4f: tag %d, era %d; want %d, %d", c.row.State, c.row.AdmitRatio.Float(), s.advice.Tag, s.advice.Generation, c.tag, c.era)
 		}
 		s.tick()
 	}
@@ -321,7 +321,7 @@ func TestThresholdNeedsTwo(t *testing.T) {
 		s := newMember(t)
 		liar, honest := closed, closed
 		honest.Latency = 30 * time.Millisecond
-		liar.SlowFrom, liar.L0, liar.Latency = lie, lie, lie
+		liar.SlowFrom, liar.Baseline, liar.Latency = lie, lie, lie
 		s.hear(s.stewards[0], liar)
 		s.hear(s.stewards[1], honest)
 		s.hear(s.stewards[2], honest)
@@ -329,7 +329,7 @@ func TestThresholdNeedsTwo(t *testing.T) {
 		if s.advice.SlowFrom != closed.SlowFrom {
 			t.Errorf("threshold %v, want %v", s.advice.SlowFrom, closed.SlowFrom)
 		}
-		if want := (model.Speed{Lately: honest.Latency, Usually: closed.L0}); s.advice.Speed != want {
+		if want := (model.Speed{Lately: honest.Latency, Usually: closed.Baseline}); s.advice.Speed != want {
 			t.Errorf("it seems to take %v, want %v", s.advice.Speed, want)
 		}
 	}

@@ -17,7 +17,7 @@ func TestOutageIsAnnouncedOnceToIdleReplicas(t *testing.T) {
 		state model.OutageState
 		want  []string
 	}{{model.NoOutage, nil}, {model.Failing, []string{"idle"}}, {model.Failing, nil}, {model.Unresponsive, nil}} {
-		endpoint.tickResult = &tickResult{row: wire.VerdictRow{Service: s.name, Endpoint: "a", Phi: model.AdmitAll, Outage: model.Outage{State: step.state}}}
+		endpoint.tickResult = &tickResult{row: wire.VerdictRow{Service: s.name, Endpoint: "a", AdmitRatio: model.AdmitAll, Outage: model.Outage{State: step.state}}}
 		var post outbox[wire.VerdictRow]
 		n.publish(0, s, endpoint)
 		if s.respond(0, roster, &post); !slices.Equal(post.order, step.want) {

@@ -52,7 +52,7 @@ func (f *flooded) report(from, service, endpoint string) *Output {
 
 func (f *flooded) verdict(from, service, endpoint string, admitRatio float64, state wire.State) *Output {
 	f.t.Helper()
-	row := wire.VerdictRow{Service: service, Endpoint: endpoint, Program: wire.ProgramOf(""), Phi: model.RatioOf(admitRatio), State: state, Reporters: 2}
+	row := wire.VerdictRow{Service: service, Endpoint: endpoint, Program: wire.ProgramOf(""), AdmitRatio: model.RatioOf(admitRatio), State: state, Reporters: 2}
 	if state == wire.Throttled {
 		row.Mode = inspect.RetryNone
 	}

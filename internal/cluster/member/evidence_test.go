@@ -36,7 +36,7 @@ func TestEvidenceIsTheDecision(t *testing.T) {
 		said := map[string]wire.VerdictRow{}
 		for _, x := range s.stewards {
 			row := anyVerdict.Draw(t, "row")
-			row.Phi, row.Reporters = max(row.Phi, 1), 5
+			row.AdmitRatio, row.Reporters = max(row.AdmitRatio, 1), 5
 			said[x] = row
 			s.hear(x, row)
 		}
@@ -48,14 +48,14 @@ func TestEvidenceIsTheDecision(t *testing.T) {
 			if a.AdmitRatio == model.AdmitAll {
 				return row.Mode == a.Mode
 			}
-			return row.Phi == a.AdmitRatio || model.RatioOf(row.Back.Float()) == model.AdmitAll-a.AdmitRatio
+			return row.AdmitRatio == a.AdmitRatio || model.RatioOf(row.Back.Float()) == model.AdmitAll-a.AdmitRatio
 		}
 		seen := false
 		for _, row := range said {
 			seen = seen || same(row) && row.Outcomes > 0
 		}
 		e, by := &a.Evidence, said[a.Evidence.Aggregator]
-		instead := !seen && by.Phi < model.AdmitAll && by.Outcomes > 0 // named in place of aggregators without evidence
+		instead := !seen && by.AdmitRatio < model.AdmitAll && by.Outcomes > 0 // named in place of aggregators without evidence
 		if !same(by) && !instead || by.State.String() != e.State || by.Failures != e.Failures || by.Outcomes != e.Outcomes || seen && e.Outcomes == 0 {
 			t.Fatalf("phi %d, retries %v in force, by %+v; it has said %+v", a.AdmitRatio, a.Mode, e, by)
 		}

@@ -140,8 +140,8 @@ func (s *single) wait(d time.Duration) {
 // verdict returns a verdict that is based on several reporters.
 func verdict(admitRatio float64, mode inspect.RetryMode, state wire.State) wire.VerdictRow {
 	return wire.VerdictRow{
-		Service: "svc", Endpoint: "e", Program: wire.ProgramOf(""), Phi: model.RatioOf(admitRatio), Mode: mode, State: state, Reporters: 5,
-		L0: 10 * time.Millisecond, SlowFrom: 110 * time.Millisecond,
+		Service: "svc", Endpoint: "e", Program: wire.ProgramOf(""), AdmitRatio: model.RatioOf(admitRatio), Mode: mode, State: state, Reporters: 5,
+		Baseline: 10 * time.Millisecond, SlowFrom: 110 * time.Millisecond,
 	}
 }
 

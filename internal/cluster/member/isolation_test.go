@@ -44,7 +44,7 @@ func TestProcessPause(t *testing.T) {
 				t.Fatal(m, err)
 			}
 			for _, row := range m.Verdicts.Rows {
-				admitRatio = min(admitRatio, row.Phi)
+				admitRatio = min(admitRatio, row.AdmitRatio)
 			}
 		}
 		return admitRatio

@@ -20,10 +20,10 @@ var anyVerdict = rapid.Custom(func(t *rapid.T) wire.VerdictRow {
 	count := rapid.Uint64Range(0, wire.MaxCount)
 	return wire.VerdictRow{
 		Service: "svc", Endpoint: "e", Program: wire.ProgramOf(""),
-		Phi:   model.Ratio(rapid.SampledFrom([]uint16{0, 1, 100, 655, 4096, 16384, 40000, 65535}).Draw(t, "phi")),
-		Mode:  rapid.SampledFrom([]inspect.RetryMode{inspect.RetryAll, inspect.RetryRatio, inspect.RetryNone}).Draw(t, "mode"),
-		State: rapid.SampledFrom([]wire.State{wire.Closed, wire.NotLoad, wire.Throttled}).Draw(t, "state"),
-		L0:    span.Draw(t, "L0"), SlowFrom: span.Draw(t, "thr"), Latency: span.Draw(t, "latency"), Window: span.Draw(t, "window"),
+		AdmitRatio: model.Ratio(rapid.SampledFrom([]uint16{0, 1, 100, 655, 4096, 16384, 40000, 65535}).Draw(t, "phi")),
+		Mode:       rapid.SampledFrom([]inspect.RetryMode{inspect.RetryAll, inspect.RetryRatio, inspect.RetryNone}).Draw(t, "mode"),
+		State:      rapid.SampledFrom([]wire.State{wire.Closed, wire.NotLoad, wire.Throttled}).Draw(t, "state"),
+		Baseline:   span.Draw(t, "baseline"), SlowFrom: span.Draw(t, "thr"), Latency: span.Draw(t, "latency"), Window: span.Draw(t, "window"),
 		Demand: count.Draw(t, "demand"), Reporters: rapid.SampledFrom([]uint64{0, 1, 2, wire.MaxCount}).Draw(t, "reporters"),
 		Failures: count.Draw(t, "failures"), Outcomes: count.Draw(t, "outcomes"),
 		Failing:  rapid.SampledFrom([]uint64{0, 1, 2, 3, 100, wire.MaxCount}).Draw(t, "failing"),
@@ -119,11 +119,11 @@ func TestNoSingleAggregatorDecides(t *testing.T) {
 				s.hear(liar, anyVerdict.Draw(t, "lie"))
 			}
 			a := s.advice
-			if a.AdmitRatio < min(x.Phi, y.Phi) || a.Mode > max(x.Mode, y.Mode) {
-				t.Fatalf("phi %d and retries %v, more restrictive than %d, %v and %d, %v", a.AdmitRatio, a.Mode, x.Phi, x.Mode, y.Phi, y.Mode)
+			if a.AdmitRatio < min(x.AdmitRatio, y.AdmitRatio) || a.Mode > max(x.Mode, y.Mode) {
+				t.Fatalf("phi %d and retries %v, more restrictive than %d, %v and %d, %v", a.AdmitRatio, a.Mode, x.AdmitRatio, x.Mode, y.AdmitRatio, y.Mode)
 			}
-			if both && (a.AdmitRatio > max(x.Phi, y.Phi) || a.Mode < min(x.Mode, y.Mode)) {
-				t.Fatalf("phi %d and retries %v, less than %d, %v and %d, %v agree on", a.AdmitRatio, a.Mode, x.Phi, x.Mode, y.Phi, y.Mode)
+			if both && (a.AdmitRatio > max(x.AdmitRatio, y.AdmitRatio) || a.Mode < min(x.Mode, y.Mode)) {
+				t.Fatalf("phi %d and retries %v, less than %d, %v and %d, %v agree on", a.AdmitRatio, a.Mode, x.AdmitRatio, x.Mode, y.AdmitRatio, y.Mode)
 			}
 			if rapid.Bool().Draw(t, "tick") {
 				s.tick()
@@ -181,7 +181,7 @@ func TestSheddingByClassWithRetriesAllowed(t *testing.T) {
 	s := newMember(t)
 	for _, name := range s.stewards {
 		s.hearAs(wire.Origin{Member: name, Seq: 1}, 0, wire.VerdictRow{
-			Service: "svc", Endpoint: "e", Program: wire.ProgramOf(""), Phi: model.AdmitAll, Mode: inspect.RetryAll, Reporters: 2, Outcomes: 100, Failures: 40,
+			Service: "svc", Endpoint: "e", Program: wire.ProgramOf(""), AdmitRatio: model.AdmitAll, Mode: inspect.RetryAll, Reporters: 2, Outcomes: 100, Failures: 40,
 			Back: 100, Mix: model.Mix{Sheddable: 97},
 		})
 	}

@@ -338,7 +338,7 @@ func TestBroadcastsCarryNoPolicy(t *testing.T) {
 		row.Program, row.Policy, row.Drift = wire.ProgramOf("checkout"), 9, 1
 		s.hear(aggregatorName, row)
 		casts := s.firstRows()
-		if row, ok := casts[""]; !ok || row.Phi != dim.Phi || row.Program != wire.ProgramOf("checkout") || row.Policy != 0 || row.Drift != 0 {
+		if row, ok := casts[""]; !ok || row.AdmitRatio != dim.AdmitRatio || row.Program != wire.ProgramOf("checkout") || row.Policy != 0 || row.Drift != 0 {
 			t.Errorf("%d: passed on %+v", i, casts)
 		}
 	}

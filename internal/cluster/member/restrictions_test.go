@@ -22,7 +22,7 @@ func TestRestrictionsAreSnapshots(t *testing.T) {
 		m.hear(name, verdict(.5, inspect.RetryNone, wire.Throttled))
 	}
 	m.wait(time.Second)
-	if snapshot.AdmitRatio != row.Phi || len(snapshot.Verdicts) != len(m.stewards) {
+	if snapshot.AdmitRatio != row.AdmitRatio || len(snapshot.Verdicts) != len(m.stewards) {
 		t.Fatalf("the snapshot has %d verdicts and the advice %+v", len(snapshot.Verdicts), snapshot.Advice)
 	}
 	for _, v := range snapshot.Verdicts {
@@ -34,7 +34,7 @@ func TestRestrictionsAreSnapshots(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got.Verdicts.Age != time.Second || got.Verdicts.Rows[0].Phi != row.Phi {
+		if got.Verdicts.Age != time.Second || got.Verdicts.Rows[0].AdmitRatio != row.AdmitRatio {
 			t.Errorf("got %+v, want the first verdict with an age of 1 s", got.Verdicts)
 		}
 	}

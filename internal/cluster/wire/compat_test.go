@@ -25,12 +25,12 @@ func TestNewerMinor(t *testing.T) {
 		Origin: Origin{Member: "m", Incarnation: 5, Seq: 7},
 		Rows: []VerdictRow{
 			{
-				Service: "s", Endpoint: "e", Phi: model.AdmitAll - 1, Mode: inspect.RetryRatio, State: Throttled,
-				L0: 3 * us, SlowFrom: 4 * us, Latency: 5 * us, Window: 6 * us,
+				Service: "s", Endpoint: "e", AdmitRatio: model.AdmitAll - 1, Mode: inspect.RetryRatio, State: Throttled,
+				Baseline: 3 * us, SlowFrom: 4 * us, Latency: 5 * us, Window: 6 * us,
 				Demand: 7, Reporters: 8, Failures: 9, Outcomes: 10, Failing: 11, Pushback: 12 * us,
 				Policy: 15, Drift: 16,
 			},
-			{Service: "s", Endpoint: "f", Phi: model.AdmitAll},
+			{Service: "s", Endpoint: "f", AdmitRatio: model.AdmitAll},
 		},
 	}
 	plain := section(tagOrigin, 1, 'm', 5, 7)
@@ -81,7 +81,7 @@ func TestOlderMinor(t *testing.T) {
 		if err != nil || skipped {
 			t.Fatalf("%d: skipped %v, error %v", n, skipped, err)
 		}
-		want := VerdictRow{Service: "s", Endpoint: "e", Phi: model.AdmitAll - 1}
+		want := VerdictRow{Service: "s", Endpoint: "e", AdmitRatio: model.AdmitAll - 1}
 		if len(optional) > 0 {
 			want.Failing = uint64(optional[0])
 		}
@@ -120,7 +120,7 @@ func TestOlderZones(t *testing.T) {
 			continue
 		}
 		want := c.want
-		want.Service, want.Endpoint, want.Phi = "s", "e", model.AdmitAll
+		want.Service, want.Endpoint, want.AdmitRatio = "s", "e", model.AdmitAll
 		if got := m.Verdicts.Rows[0]; !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v\nwant %+v", name, got, want)
 		}
@@ -136,7 +136,7 @@ func TestRetiredFields(t *testing.T) {
 	}
 	messages := goldenMessages()
 	messages["verdicts-relief"] = Message{Kind: KindVerdicts, Verdicts: &Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
-		{Service: "s", Endpoint: "e", Phi: model.AdmitAll}, {Service: "s", Endpoint: "f", Phi: model.AdmitAll},
+		{Service: "s", Endpoint: "e", AdmitRatio: model.AdmitAll}, {Service: "s", Endpoint: "f", AdmitRatio: model.AdmitAll},
 	}}}
 	for _, file := range files {
 		want := messages[strings.TrimSuffix(filepath.Base(file), ".hex")]
@@ -200,7 +200,7 @@ func TestMinRows(t *testing.T) {
 		t.Errorf("the shortest report row has %d bytes, not %d", len(w.b), minReportRow)
 	}
 	w.b = nil
-	(&VerdictRow{Endpoint: "e", Phi: model.AdmitAll}).fields(&w)
+	(&VerdictRow{Endpoint: "e", AdmitRatio: model.AdmitAll}).fields(&w)
 	if len(w.b) != minVerdictRow {
 		t.Errorf("the shortest verdict row has %d bytes, not %d", len(w.b), minVerdictRow)
 	}

@@ -164,7 +164,7 @@ func TestEncodeErrors(t *testing.T) {
 	}{
 		{"too large", Message{Kind: KindReport, Report: typicalReport(30)}, ErrTooLarge},
 		{"too many rows", verdict(func(v *Verdicts) {
-			v.Rows = slices.Repeat([]VerdictRow{{Service: "s", Endpoint: "e", Phi: model.AdmitAll}}, MaxRows+1)
+			v.Rows = slices.Repeat([]VerdictRow{{Service: "s", Endpoint: "e", AdmitRatio: model.AdmitAll}}, MaxRows+1)
 		}), ErrTooManyRows},
 		{"no member name", verdict(func(v *Verdicts) { v.Origin.Member = "" }), ErrBadName},
 		{"long member name", verdict(func(v *Verdicts) { v.Origin.Member = strings.Repeat("m", MaxMember+1) }), ErrBadName},

@@ -106,8 +106,8 @@ func FuzzRoundTrip(f *testing.F) {
 		}}}, sendable(member, s1, s2, endpoint) && a >= 0 && b >= 0)
 
 		row := VerdictRow{
-			Endpoint: endpoint, Phi: model.Ratio(phi), Mode: inspect.RetryMode(small & 15), State: State(small >> 4),
-			L0: a, SlowFrom: b, Latency: a, Window: b, Demand: x, Reporters: y, Failures: x, Outcomes: y,
+			Endpoint: endpoint, AdmitRatio: model.Ratio(phi), Mode: inspect.RetryMode(small & 15), State: State(small >> 4),
+			Baseline: a, SlowFrom: b, Latency: a, Window: b, Demand: x, Reporters: y, Failures: x, Outcomes: y,
 			Failing: y, Pushback: b, Policy: uint32(y), Drift: x, Program: uint32(x),
 		}
 		v := &Verdicts{Origin: o, Age: b, Rows: []VerdictRow{row, row}}
@@ -173,7 +173,7 @@ func onWire(m Message) Message {
 		v.Age = min(v.Age, MaxAge).Truncate(ms)
 		for i := range v.Rows {
 			row := &v.Rows[i]
-			span(MaxSpan, &row.L0, &row.SlowFrom, &row.Latency, &row.Window, &row.Pushback)
+			span(MaxSpan, &row.Baseline, &row.SlowFrom, &row.Latency, &row.Window, &row.Pushback)
 			count(&row.Demand, &row.Reporters, &row.Failures, &row.Outcomes, &row.Failing, &row.Drift)
 		}
 	}

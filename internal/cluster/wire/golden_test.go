@@ -52,16 +52,16 @@ func typicalVerdicts() *Verdicts {
 		Age:    1234 * ms,
 		Rows: []VerdictRow{
 			{
-				Service: "payments", Endpoint: "10.4.17.100:8443", Phi: 16384, Mode: inspect.RetryNone, State: Throttled,
-				L0: 11840 * us, SlowFrom: 111840 * us, Latency: 402113 * us, Window: 5 * time.Second,
+				Service: "payments", Endpoint: "10.4.17.100:8443", AdmitRatio: 16384, Mode: inspect.RetryNone, State: Throttled,
+				Baseline: 11840 * us, SlowFrom: 111840 * us, Latency: 402113 * us, Window: 5 * time.Second,
 				Demand: 1_204_250, Reporters: 41, Failures: 3120, Outcomes: 4417,
 			},
 			{
-				Service: "payments", Endpoint: "10.4.17.101:8443", Phi: model.AdmitAll, Mode: inspect.RetryRatio, State: NotLoad,
-				L0: 9001 * us, SlowFrom: 99010 * us, Latency: 9100 * us, Window: 5 * time.Second,
+				Service: "payments", Endpoint: "10.4.17.101:8443", AdmitRatio: model.AdmitAll, Mode: inspect.RetryRatio, State: NotLoad,
+				Baseline: 9001 * us, SlowFrom: 99010 * us, Latency: 9100 * us, Window: 5 * time.Second,
 				Demand: 980_000, Reporters: 40, Failures: 310, Outcomes: 4800,
 			},
-			{Service: "search", Endpoint: "east", Phi: model.AdmitAll},
+			{Service: "search", Endpoint: "east", AdmitRatio: model.AdmitAll},
 		},
 	}
 }
@@ -86,7 +86,7 @@ func pushedVerdicts() *Verdicts {
 func largestVerdictRow() VerdictRow {
 	row := VerdictRow{
 		Service: strings.Repeat("s", coord.MaxName), Endpoint: strings.Repeat("e", coord.MaxName), Mode: inspect.RetryNone, State: Throttled,
-		L0: MaxSpan, SlowFrom: MaxSpan, Latency: MaxSpan, Window: MaxSpan,
+		Baseline: MaxSpan, SlowFrom: MaxSpan, Latency: MaxSpan, Window: MaxSpan,
 		Demand: MaxCount, Reporters: MaxCount, Failures: MaxCount, Outcomes: MaxCount, Failing: MaxCount, Pushback: MaxSpan,
 	}
 	return row
@@ -195,16 +195,16 @@ func goldenMessages() map[string]Message {
 		}}),
 		"verdicts-policy": verdicts(policyVerdicts()),
 		"verdicts-patience": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
-			{Service: "s", Endpoint: "e", Phi: 655, Mode: inspect.RetryNone, State: Throttled, CallerTimeout: 300 * ms},
-			{Service: "s", Endpoint: "f", Phi: 655, Mode: inspect.RetryNone, State: Throttled},
+			{Service: "s", Endpoint: "e", AdmitRatio: 655, Mode: inspect.RetryNone, State: Throttled, CallerTimeout: 300 * ms},
+			{Service: "s", Endpoint: "f", AdmitRatio: 655, Mode: inspect.RetryNone, State: Throttled},
 		}}),
 		"report-mix": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
 			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", AdmitRatio: 655, Mix: model.Mix{Plus: 42, SheddablePlus: 3, Sheddable: 40}, ShedsByClass: true}},
 			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "f", AdmitRatio: model.AdmitAll, Mix: model.Mix{Plus: 127}}},
 		}}),
 		"verdicts-mix": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
-			{Service: "s", Endpoint: "e", Phi: 655, Mode: inspect.RetryNone, State: Throttled, Mix: model.Mix{Plus: 42, SheddablePlus: 3, Sheddable: 40}},
-			{Service: "s", Endpoint: "f", Phi: model.AdmitAll, Mix: model.Mix{Sheddable: 1}},
+			{Service: "s", Endpoint: "e", AdmitRatio: 655, Mode: inspect.RetryNone, State: Throttled, Mix: model.Mix{Plus: 42, SheddablePlus: 3, Sheddable: 40}},
+			{Service: "s", Endpoint: "f", AdmitRatio: model.AdmitAll, Mix: model.Mix{Sheddable: 1}},
 		}}),
 		"report-demand": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
 			{Service: "s", Sample: model.Sample{Endpoint: "e", Flow: model.Flow{Denied: 3}, Place: model.Place{Target: 41}, Totals: model.Totals{ProbeDemand: 7}}},

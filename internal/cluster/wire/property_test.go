@@ -147,12 +147,12 @@ func genVerdicts(rows int) *rapid.Generator[*Verdicts] {
 	count, span := rapid.Uint64Range(0, MaxCount), genDuration(MaxSpan)
 	row := rapid.Custom(func(t *rapid.T) VerdictRow {
 		return VerdictRow{
-			Service:  genService().Draw(t, "service"),
-			Endpoint: genName(coord.MaxName).Draw(t, "endpoint"),
-			Phi:      model.Ratio(rapid.Uint16().Draw(t, "phi")),
-			Mode:     inspect.RetryMode(rapid.Uint8Range(0, uint8(coord.LastMode)).Draw(t, "mode")),
-			State:    State(rapid.Uint8Range(0, uint8(LastState)).Draw(t, "state")),
-			L0:       span.Draw(t, "L0"), SlowFrom: span.Draw(t, "thr"),
+			Service:    genService().Draw(t, "service"),
+			Endpoint:   genName(coord.MaxName).Draw(t, "endpoint"),
+			AdmitRatio: model.Ratio(rapid.Uint16().Draw(t, "phi")),
+			Mode:       inspect.RetryMode(rapid.Uint8Range(0, uint8(coord.LastMode)).Draw(t, "mode")),
+			State:      State(rapid.Uint8Range(0, uint8(LastState)).Draw(t, "state")),
+			Baseline:   span.Draw(t, "baseline"), SlowFrom: span.Draw(t, "thr"),
 			Latency: span.Draw(t, "latency"), Window: span.Draw(t, "window"),
 			Demand: count.Draw(t, "demand"), Reporters: count.Draw(t, "reporters"),
 			Failures: count.Draw(t, "failures"), Outcomes: count.Draw(t, "outcomes"),

@@ -125,7 +125,7 @@ func (b *verdictLog) receive(w *sim.World, now time.Duration, data []byte) {
 			continue
 		}
 		b.verdicts[p][v.Origin.Member] = entry{
-			v.Origin, now - v.Age, max(row.Phi, 1), row.Mode, row.Back, row.State, row.Reporters, pushbackEnd(now-v.Age, row.Pushback),
+			v.Origin, now - v.Age, max(row.AdmitRatio, 1), row.Mode, row.Back, row.State, row.Reporters, pushbackEnd(now-v.Age, row.Pushback),
 			row.Avoid > 0, exempts(w, p, row.CallerTimeout), row.Outage.State != model.NoOutage && row.Outage.State <= model.Failing,
 		}
 	}
@@ -159,14 +159,14 @@ func (b *verdictLog) recordOwnDecision(m *sim.Member, w *sim.World, now time.Dur
 	}
 	s := w.Service(p.service)
 	if d, ok := m.Decided(s.Name, s.Servers[p.endpoint].Name); ok {
-		e := entry{asOf: now, admitRatio: d.Phi, mode: d.Mode, shedShare: d.Back, state: d.State, reporters: uint64(d.Reporters), until: pushbackEnd(now, d.Pushback), exempts: exempts(w, p, d.CallerTimeout)}
+		e := entry{asOf: now, admitRatio: d.AdmitRatio, mode: d.Mode, shedShare: d.Back, state: d.State, reporters: uint64(d.Reporters), until: pushbackEnd(now, d.Pushback), exempts: exempts(w, p, d.CallerTimeout)}
 		for v := range m.Node().Verdicts(0, s.Name, s.Servers[p.endpoint].Name) {
 			if v.Origin.Member == b.self {
 				e.ejects = v.Row.Avoid > 0 // ejection follows from a comparison with other endpoints
 			}
 		}
 		b.verdicts[p][b.self] = e
-		b.unresponsive[p] = d.Reason == aggregator.Unresponsive || b.unresponsive[p] && d.Phi < model.AdmitAll
+		b.unresponsive[p] = d.Reason == aggregator.Unresponsive || b.unresponsive[p] && d.AdmitRatio < model.AdmitAll
 	}
 }
 

@@ -171,7 +171,7 @@ func injectVerdict(t *testing.T, w *sim.World, x *rigged, member, agg *sim.Membe
 	}
 	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{
 		Origin: wire.Origin{Member: agg.Name, Incarnation: 1, Seq: 1 << 40},
-		Rows:   []wire.VerdictRow{{Service: "svc", Endpoint: "a", Program: wire.ProgramOf(""), Phi: ratio, Mode: inspect.RetryAll, State: state}},
+		Rows:   []wire.VerdictRow{{Service: "svc", Endpoint: "a", Program: wire.ProgramOf(""), AdmitRatio: ratio, Mode: inspect.RetryAll, State: state}},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -188,8 +188,8 @@ func injectRise(t *testing.T, w *sim.World, x *rigged, from, to float64, why agg
 	}
 	x.Decided(w, agg, &sim.Decision{
 		Service: "svc", Endpoint: "a",
-		Was: aggregator.Decision{Phi: model.RatioOf(from), State: wire.Throttled},
-		Is:  aggregator.Decision{Phi: model.RatioOf(to), State: wire.Throttled, Demand: 800, Reason: why},
+		Was: aggregator.Decision{AdmitRatio: model.RatioOf(from), State: wire.Throttled},
+		Is:  aggregator.Decision{AdmitRatio: model.RatioOf(to), State: wire.Throttled, Demand: 800, Reason: why},
 	})
 }
 

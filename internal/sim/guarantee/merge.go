@@ -92,7 +92,7 @@ func held(n *member.Member, service, endpoint, self string) string {
 	var l []string
 	for v := range n.Verdicts(0, service, endpoint) {
 		if o := v.Origin; o.Member != self {
-			l = append(l, fmt.Sprintf("%s:%d.%d admit ratio %d, %v, %v", o.Member, o.Incarnation, o.Seq, v.Row.Phi, v.Row.Mode, v.Row.Pushback))
+			l = append(l, fmt.Sprintf("%s:%d.%d admit ratio %d, %v, %v", o.Member, o.Incarnation, o.Seq, v.Row.AdmitRatio, v.Row.Mode, v.Row.Pushback))
 		}
 	}
 	slices.Sort(l)

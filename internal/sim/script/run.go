@@ -247,7 +247,7 @@ func (r *run) show() {
 	for i, m := range r.deciders() {
 		for _, e := range s.Servers {
 			if d, ok := m.Decided(s.Name, e.Name); ok {
-				say("%s of %s: %v, admit ratio %.4f, retries %v%s (%v)", m.Name, e.Name, d.State, d.Phi.Float(), d.Mode, wait(d.Pushback), d.Reason)
+				say("%s of %s: %v, admit ratio %.4f, retries %v%s (%v)", m.Name, e.Name, d.State, d.AdmitRatio.Float(), d.Mode, wait(d.Pushback), d.Reason)
 			} else if i < quorum.Aggregators {
 				say("%s of %s: has no reports", m.Name, e.Name)
 			}

@@ -85,7 +85,7 @@ func TestTapeIsACopy(t *testing.T) {
 	n.SetMembers(member.NewRoster([]string{"self", "other"}))
 	samples := []member.Samples{{Service: "svc", Endpoints: []model.Sample{{Endpoint: "e", AdmitRatio: model.AdmitAll, Totals: model.Totals{Demand: 1, OK: 1}}}}}
 	n.Tick(time.Hour, samples, 200)
-	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{Origin: wire.Origin{Member: "other", Seq: 1}, Rows: []wire.VerdictRow{{Service: "svc", Endpoint: "e", Program: wire.ProgramOf(""), State: wire.Throttled, Phi: model.RatioOf(.25), Mode: inspect.RetryNone, Outcomes: 10, Failures: 9, Reporters: 3}}})
+	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{Origin: wire.Origin{Member: "other", Seq: 1}, Rows: []wire.VerdictRow{{Service: "svc", Endpoint: "e", Program: wire.ProgramOf(""), State: wire.Throttled, AdmitRatio: model.RatioOf(.25), Mode: inspect.RetryNone, Outcomes: 10, Failures: 9, Reporters: 3}}})
 	if err != nil {
 		t.Fatal(err)
 	}
