@@ -34,8 +34,9 @@ const (
 	maxMTUProbeInterval = 20 * time.Second // longest time between two MTU probes
 )
 
-// checkPaths detects broken paths between this member and others, and sets h.Unreachable.
-func (w *watcher) checkPaths(now time.Duration, k *driverState, h *diagnostics.Health) {
+// checkPaths detects broken paths between this member and others, and sets h.Unreachable. It logs
+// when they break or work again, and returns a description of the problem, or "" if there is none.
+func (w *watcher) checkPaths(now time.Duration, k *driverState, h *diagnostics.Health) string {
 	if now-w.faultsAt >= pathCheckInterval {
 		live := make([]reachability.Peer, 0, len(k.addrs))
 		for _, m := range k.members {
@@ -51,6 +52,10 @@ func (w *watcher) checkPaths(now time.Duration, k *driverState, h *diagnostics.H
 		}
 	}
 	h.Unreachable = append(h.Unreachable, w.faults[:min(len(w.faults), maxUnreachable)]...)
+	problem := reachability.Describe(w.faults, len(k.addrs), w.c.advertisedAddr().Port())
+	w.logTransition(&w.pathsLogged, problem != "", "gossip: traffic between this member and some others fails, so its breakers and retries may miss what those members see",
+		"gossip: the traffic that failed between this member and others works again, or those members are gone", reasonAttr(problem)...)
+	return problem
 }
 
 // probeMTU periodically sends a full-size gossip datagram to a random member, to detect MTU black
