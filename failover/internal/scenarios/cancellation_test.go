@@ -11,6 +11,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
@@ -48,10 +49,10 @@ func TestEarlyCancellation(t *testing.T) {
 		for _, pods := range []int{1, 3} {
 			t.Run(fmt.Sprintf("%s, %d pods", name, pods), func(t *testing.T) {
 				virtualtime.Test(t, func(t *testing.T) {
-					cfg, servers := failover.Config{Retry: retry.Policy{AttemptTimeout: tc.timeout}}, map[string]*backlog{}
+					cfg, servers := failover.Config{Retry: retry.Policy{AttemptTimeout: tc.timeout}}, map[string]*calltest.FIFOServer{}
 					for i := range pods {
 						cfg.Endpoints = append(cfg.Endpoints, failover.Endpoint{Name: fmt.Sprint(i)})
-						servers[fmt.Sprint(i)] = new(backlog)
+						servers[fmt.Sprint(i)] = new(calltest.FIFOServer)
 					}
 					g, err := failover.New("payments", cfg)
 					if err != nil {
@@ -70,7 +71,7 @@ func TestEarlyCancellation(t *testing.T) {
 						all.Go(func() {
 							if tc.around(t.Context(), func(ctx context.Context) error {
 								return g.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
-									return tc.within(ctx, func(ctx context.Context) error { return answerIn(ctx, servers[e.Name].add(takes), nil) })
+									return tc.within(ctx, func(ctx context.Context) error { return answerIn(ctx, servers[e.Name].Occupy(takes), nil) })
 								})
 							}) != nil {
 								lastFailed.Store(int64(at))

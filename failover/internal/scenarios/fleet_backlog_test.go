@@ -2,41 +2,27 @@ package scenarios
 
 import (
 	"context"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
-// serialServer has one worker, which also works on the requests that their callers have abandoned.
-type serialServer struct {
-	mu      sync.Mutex
-	free    time.Time     // when the worker has finished its queue
-	longest time.Duration // the highest latency so far
-}
-
-// taking returns a handler whose requests need the given work.
-func (s *serialServer) taking(work time.Duration) *func(context.Context) error {
-	return new(func(ctx context.Context) error {
-		s.mu.Lock()
-		latency := max(time.Until(s.free), 0) + work
-		s.free = time.Now().Add(latency)
-		s.longest = max(s.longest, latency)
-		s.mu.Unlock()
-		return testbed.Sleep(ctx, latency)
-	})
+// taking returns a handler whose requests need the given work of a server.
+func taking(s *calltest.FIFOServer, work time.Duration) *func(context.Context) error {
+	return new(func(ctx context.Context) error { return testbed.Sleep(ctx, s.Occupy(work)) })
 }
 
 func TestQuietFleetReleasesOneBacklog(t *testing.T) {
 	testenv.ThoroughOnly(t)
 	inVirtualFleet(t, 30, func(t testing.TB, members []*gossip.Cluster) {
-		var server serialServer
-		up := server.taking(11 * time.Millisecond)
+		var server calltest.FIFOServer
+		up := taking(&server, 11*time.Millisecond)
 		l := newFleetLoad(t, members, failover.Config{})
 		l.fault.Store(up)
 		l.run(fleetWarmUp)
@@ -45,8 +31,8 @@ func TestQuietFleetReleasesOneBacklog(t *testing.T) {
 		l.fault.Store(up)
 		l.run(12 * time.Second)
 		l.pending.Wait()
-		t.Logf("%d calls fail, and latency reaches %v", l.failed.Load(), server.longest)
-		if l.failed.Load() > 2 || server.longest >= time.Second {
+		t.Logf("%d calls fail, and latency reaches %v", l.failed.Load(), server.Longest())
+		if l.failed.Load() > 2 || server.Longest() >= time.Second {
 			t.Error("the backlog has overloaded the server")
 		}
 	})
@@ -84,8 +70,8 @@ func TestBusyReplicaGetsUnusedCapacity(t *testing.T) {
 // Calls with a short deadline expire in the queue, which must not cost the others their places.
 func TestBriefOverloadKeepsPatientCalls(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		var server serialServer
-		up, halved := server.taking(10*time.Millisecond), server.taking(25*time.Millisecond)
+		var server calltest.FIFOServer
+		up, halved := taking(&server, 10*time.Millisecond), taking(&server, 25*time.Millisecond)
 		l := newFleetLoad(t, []*gossip.Cluster{nil}, failover.Config{})
 		l.fault.Store(up)
 		l.run(fleetWarmUp)

@@ -11,6 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
@@ -25,9 +26,9 @@ func lostAtHalfCapacity(clients []replicaClient, seed uint64) int64 {
 	)
 	random := rand.New(rand.NewPCG(7, seed))
 	onset := time.Now().Add(fleetWarmUp)
-	var server serialServer
-	healthy := *server.taking(work)
-	halved := *server.taking(2 * work)
+	var server calltest.FIFOServer
+	healthy := *taking(&server, work)
+	halved := *taking(&server, 2*work)
 	send := func(ctx context.Context) error {
 		if age := time.Since(onset); 0 <= age && age < overload {
 			return halved(ctx)

@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -29,7 +30,7 @@ type day struct {
 type request struct {
 	at   time.Duration // when the attempt is sent
 	luck float64       // in [0, 1), and the same for all attempts of a call
-	pod  *backlog
+	pod  *calltest.FIFOServer
 }
 
 // troubled reports whether the attempt is sent during the 20 s of the fault.
@@ -39,32 +40,18 @@ func (r request) troubled() bool { return 40*time.Second < r.at && r.at < time.M
 // pod will have finished.
 func (r request) work(troubled time.Duration) time.Duration {
 	if r.troubled() {
-		return r.pod.add(troubled)
+		return r.pod.Occupy(troubled)
 	}
-	return r.pod.add(30 * time.Millisecond)
-}
-
-// backlog serves requests one at a time, even those whose callers have given up.
-type backlog struct {
-	mu   sync.Mutex
-	free time.Time
-}
-
-func (w *backlog) add(takes time.Duration) time.Duration {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	takes += max(time.Until(w.free), 0)
-	w.free = time.Now().Add(takes)
-	return takes
+	return r.pod.Occupy(30 * time.Millisecond)
 }
 
 // wants fails unless at least this share of the calls succeeds.
 func (s day) wants(t *testing.T, least float64) {
 	virtualtime.Test(t, func(t *testing.T) {
-		cfg, pods := failover.Config{Retry: retry.Policy{AttemptTimeout: s.timeout}}, map[string]*backlog{}
+		cfg, pods := failover.Config{Retry: retry.Policy{AttemptTimeout: s.timeout}}, map[string]*calltest.FIFOServer{}
 		for i := range max(s.pods, 1) {
 			cfg.Endpoints = append(cfg.Endpoints, failover.Endpoint{Name: fmt.Sprint(i)})
-			pods[fmt.Sprint(i)] = new(backlog)
+			pods[fmt.Sprint(i)] = new(calltest.FIFOServer)
 		}
 		g, err := failover.New("payments", cfg)
 		if err != nil {

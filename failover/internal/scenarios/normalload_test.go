@@ -106,9 +106,9 @@ func TestBehindAProxy(t *testing.T) {
 	t.Run("calls do not queue up behind such requests", func(t *testing.T) {
 		day{pods: 10, rate: 20, timeout: 10 * time.Second, from: time.Minute, to: 4 * time.Minute, serve: func(ctx context.Context, r request) error {
 			if r.luck < .05 {
-				return proxy(ctx, r.pod.add(3*time.Second))
+				return proxy(ctx, r.pod.Occupy(3*time.Second))
 			}
-			return proxy(ctx, r.pod.add(100*time.Millisecond))
+			return proxy(ctx, r.pod.Occupy(100*time.Millisecond))
 		}}.wants(t, .57) // about 0.45 succeed if the limiter uses the configured timeout
 	})
 	t.Run("the 504 is the server's own, and other answers take longer", func(t *testing.T) {

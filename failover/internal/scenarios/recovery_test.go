@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
 	"github.com/murmuration-go/murmuration/internal/base/random"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
@@ -215,20 +216,13 @@ func TestNestedCallsKeepTheLimitInAnOverload(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		h := recoveryHistory{Client: "group"}
 		do, start := h.guard(t), time.Now().Add(20*time.Second)
-		var mu sync.Mutex
-		var free time.Time
-		var longest time.Duration
-		serve := func(ctx context.Context) error { // It has one worker, and also serves abandoned requests.
-			mu.Lock()
+		var server calltest.FIFOServer
+		serve := func(ctx context.Context) error {
 			work := healthy
 			if time.Now().After(start) {
 				work = slow
 			}
-			latency := max(time.Until(free), 0) + work
-			free = time.Now().Add(latency)
-			longest = max(longest, latency)
-			mu.Unlock()
-			return answerIn(ctx, latency+20*time.Millisecond, nil)
+			return answerIn(ctx, server.Occupy(work)+20*time.Millisecond, nil)
 		}
 		var all sync.WaitGroup
 		for i := 0; time.Since(start) < overload; i++ {
@@ -240,7 +234,7 @@ func TestNestedCallsKeepTheLimitInAnOverload(t *testing.T) {
 			time.Sleep(interval)
 		}
 		all.Wait()
-		if longest > 4*time.Second {
+		if longest := server.Longest(); longest > 4*time.Second {
 			t.Errorf("the server's queue grew to %v", longest)
 		}
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/attempts/middleware"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
@@ -160,14 +161,9 @@ func TestAReplicaThatAloneGetsNoResponseIsTheSuspect(t *testing.T) {
 
 func TestAJobThatFloodsFromItsStartIsNamed(t *testing.T) {
 	inShop(t, func(s *shop) {
-		var mu sync.Mutex
-		var free time.Time // when the server, which handles 100 requests a second, has none left
+		var server calltest.FIFOServer // It handles 100 requests a second.
 		serve := func(ctx context.Context) error {
-			mu.Lock()
-			wait := max(time.Until(free), 0) + 10*time.Millisecond
-			free = time.Now().Add(wait)
-			mu.Unlock()
-			return testbed.Sleep(ctx, wait)
+			return testbed.Sleep(ctx, server.Occupy(10*time.Millisecond))
 		}
 		s.start("web", "db", 100*time.Millisecond, serve)
 		s.start("web", "db", 100*time.Millisecond, serve)

@@ -57,10 +57,10 @@ func TestCallsSucceedSoonAfterAHang(t *testing.T) {
 func TestAServerThatIsWeakerAfterAHangIsNotFlooded(t *testing.T) {
 	for replicas, most := range map[int]int64{1: 15, 5: 80} {
 		calltest.InVirtualTime(t, fmt.Sprint(replicas, " replicas"), func(t *testing.T) {
-			var server fifoServer
+			var server calltest.FIFOServer
 			var late atomic.Int64
 			failed := afterAHang(t, replicas, 750*ms, func() time.Duration {
-				latency := 400*ms + server.occupy(vary(100*ms))
+				latency := 400*ms + server.Occupy(vary(100*ms))
 				if latency > 2*time.Second {
 					late.Add(1)
 				}

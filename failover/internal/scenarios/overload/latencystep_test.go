@@ -43,30 +43,15 @@ func TestCallsSucceedAfterAStepInLatency(t *testing.T) {
 	}
 }
 
-// fifoServer has one handler, and also works on requests whose callers have left.
-type fifoServer struct {
-	mu        sync.Mutex
-	busyUntil time.Time
-}
-
-// occupy adds work to the server's queue, and returns the time until it is done.
-func (s *fifoServer) occupy(work time.Duration) time.Duration {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	done := max(time.Until(s.busyUntil), 0) + work
-	s.busyUntil = time.Now().Add(done)
-	return done
-}
-
 func TestWaitingCallsSucceedAfterAStall(t *testing.T) {
 	calltest.InVirtualTime(t, "8 s of 10 s", func(t *testing.T) {
 		g := calltest.NewGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
-		var server fifoServer
-		time.AfterFunc(10*time.Second, func() { server.occupy(8 * time.Second) })
+		var server calltest.FIFOServer
+		time.AfterFunc(10*time.Second, func() { server.Occupy(8 * time.Second) })
 		const calls = 1600
 		failed := calltest.Failures(calls, 25*ms, 10*time.Second, func(ctx context.Context) error {
 			return g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error {
-				return calltest.Sleep(ctx, 150*ms+server.occupy(15*ms))
+				return calltest.Sleep(ctx, 150*ms+server.Occupy(15*ms))
 			})
 		})
 		if failed > 0 {
@@ -79,10 +64,10 @@ func TestWaitingCallsSucceedAfterAStall(t *testing.T) {
 func TestWorkerPoolCostsNoCallsAfterItHasEnded(t *testing.T) {
 	calltest.InVirtualTime(t, "100 workers for 5 s", func(t *testing.T) {
 		g := calltest.NewGroup(t, failover.Config{})
-		servers := map[string]*fifoServer{"a": {}, "b": {}}
+		servers := map[string]*calltest.FIFOServer{"a": {}, "b": {}}
 		call := func(ctx context.Context) error {
 			return g.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
-				return calltest.Sleep(ctx, servers[e.Name].occupy(vary(20*ms)))
+				return calltest.Sleep(ctx, servers[e.Name].Occupy(vary(20*ms)))
 			})
 		}
 		begin := time.Now().Add(10 * time.Second)

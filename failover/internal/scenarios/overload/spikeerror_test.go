@@ -11,6 +11,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
@@ -26,14 +27,9 @@ func TestTheErrorOfASpikeIsNoVerdict(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer g.Close()
-		var mu sync.Mutex
-		var free time.Time // when the server, which handles 100 requests a second, has none left
+		var server calltest.FIFOServer // It handles 100 requests a second.
 		serve := func(ctx context.Context, _ failover.Endpoint) error {
-			mu.Lock()
-			wait := max(time.Until(free), 0) + 10*time.Millisecond
-			free = time.Now().Add(wait)
-			mu.Unlock()
-			return testbed.Sleep(ctx, wait)
+			return testbed.Sleep(ctx, server.Occupy(10*time.Millisecond))
 		}
 		var calls sync.WaitGroup
 		var spikes, verdicts atomic.Int32

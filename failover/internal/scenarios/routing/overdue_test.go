@@ -260,16 +260,9 @@ func TestWhichHealthChecksKeepTheCallsOfAPauseFromTheStandby(t *testing.T) {
 // The standby serves one request at a time, and five a second. Its queue would outlast the deadline.
 func TestACapacityKeepsTheCallsOfAPauseFromASmallStandby(t *testing.T) {
 	calltest.InVirtualTime(t, "100 calls a second", func(t *testing.T) {
-		var mu sync.Mutex
-		var idleAt time.Time
+		var standby calltest.FIFOServer
 		p := pauseFor(3 * time.Second)
-		p.standby = func() time.Duration {
-			mu.Lock()
-			defer mu.Unlock()
-			latency := max(time.Until(idleAt), 0) + 200*ms
-			idleAt = time.Now().Add(latency)
-			return latency
-		}
+		p.standby = func() time.Duration { return standby.Occupy(200 * ms) }
 		g := calltest.NewGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b", Priority: 1, Capacity: 5}}})
 		if n := calltest.Failures(1000, 10*ms, 5*time.Second, p.calls(g)); n > 0 {
 			t.Errorf("%d calls have failed, and the standby has got %d", n, p.atStandby.Load())

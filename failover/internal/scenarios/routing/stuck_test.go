@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -71,15 +70,8 @@ func endpointsNamed(preferred, standby string) (all []failover.Endpoint) {
 
 // oneAtATime returns the latency of a server that needs d for each request.
 func oneAtATime(d time.Duration) func(*pausingPrimary) time.Duration {
-	var mu sync.Mutex
-	var free time.Time
-	return func(*pausingPrimary) time.Duration {
-		mu.Lock()
-		defer mu.Unlock()
-		latency := max(time.Until(free), 0) + d
-		free = time.Now().Add(latency)
-		return latency
-	}
+	var server calltest.FIFOServer
+	return func(*pausingPrimary) time.Duration { return server.Occupy(d) }
 }
 
 func TestStuckReadsMove(t *testing.T) {
