@@ -1,7 +1,6 @@
 package scenarios
 
 import (
-	"runtime"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -10,10 +9,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// In virtual time, more threads mostly wake each other. The other two modes also use real time.
-	if !testenv.RaceDetector && !testenv.Slow() {
-		runtime.GOMAXPROCS(1)
-	}
+	testenv.ReduceThreads()
 	testenv.ReduceGC()
 	goleak.VerifyTestMain(m)
 }

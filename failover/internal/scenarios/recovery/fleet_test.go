@@ -33,7 +33,7 @@ const (
 	afterFault = 8 * sec // for how long calls go on
 )
 
-func TestMain(m *testing.M) { testenv.RunCPUBound(m) }
+func TestMain(m *testing.M) { testenv.RunInVirtualTime(m) }
 
 // An outage is one service, its callers and a fault of its server.
 type outage struct {
