@@ -78,6 +78,9 @@ func TestWritingADefaultChangesNoCall(t *testing.T) {
 	paths := slices.DeleteFunc(numericSettings(reflect.TypeFor[failover.Config](), ""), func(path string) bool { return documentedDefaults[path] == nil })
 	all := slices.DeleteFunc(scenarios(), func(s scenario) bool { return s.setting != "defaults" && s.setting != "timeout" })
 	for i, s := range all {
+		if !testenv.Thorough() && !inQuickSample(i) {
+			continue
+		}
 		want := golden.results[s.String()]
 		for _, path := range sampleOf(paths, i) {
 			s.written = path
