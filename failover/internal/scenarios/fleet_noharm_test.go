@@ -142,7 +142,7 @@ func TestClusterAgainstSeparateReplicas(t *testing.T) {
 		{"breaker", "hang", breakerClient, recoveryCost},
 	} {
 		t.Run(test.name+"/"+test.fault, func(t *testing.T) {
-			testenv.QuickSample(t, test.name == "group" && test.fault == "hang" || test.name == "retry.Do" && test.fault == "error")
+			testenv.QuickSample(t, test.name == "group" && test.fault == "hang")
 			inVirtualFleet(t, 5, func(t testing.TB, members []*gossip.Cluster) {
 				cluster := meanLoss(t, members, test.client, outages, shortOutageOf(test.fault))
 				separate := meanLoss(t, make([]*gossip.Cluster, len(members)), test.client, outages, shortOutageOf(test.fault))

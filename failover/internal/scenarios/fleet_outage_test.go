@@ -233,7 +233,7 @@ func TestFleetKeepsHardLimits(t *testing.T) {
 	for layout, endpoints := range layouts {
 		for name, limit := range limits {
 			t.Run(name+"/"+layout, func(t *testing.T) {
-				testenv.QuickSample(t, layout == "siblings")
+				testenv.QuickSample(t, layout == "siblings" && name == "ratio")
 				inVirtualFleet(t, 12, func(t testing.TB, members []*gossip.Cluster) {
 					l := newFleetLoad(t, members, failover.Config{Endpoints: endpoints, Budget: limit.budget})
 					l.run(fleetWarmUp)

@@ -61,6 +61,7 @@ func TestBursts(t *testing.T) {
 // load, while the tenth comes from a cache. The concurrency limit must still be lifted. The call
 // rates vary at which point of the recovery the cache hits arrive.
 func TestLongResponsesAfterAnOutage(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	serve := func(ctx context.Context, r request) error {
 		switch {

@@ -19,11 +19,13 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // In a large fleet only some replicas announce a fault that all have. Any of them announces one that
 // only it has.
 func TestRootCausesInALargeFleet(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	const replicas = 40
 	live.InFleet(t, replicas, gossip.Config{Cluster: "shop", Program: "web"}, func(t testing.TB, members []*gossip.Cluster) {
 		slices.SortFunc(members, func(a, b *gossip.Cluster) int { return strings.Compare(a.Health().Name, b.Health().Name) })

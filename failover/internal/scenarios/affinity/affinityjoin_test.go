@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/gossiptest"
 	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // This file tests key affinity when a pod joins the others, or returns to them.
@@ -27,6 +28,7 @@ func differences(got, want []string) (n int) {
 }
 
 func TestAPodWithAColdCacheGetsItsKeys(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	const misses = 100 // the first requests of the new pod
 	for name, via := range keyedTransports {
 		for _, interval := range []time.Duration{0, time.Second} {

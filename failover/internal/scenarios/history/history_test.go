@@ -15,7 +15,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed")
-	histories = flag.Uint64("histories", 12, "the number of seeds")
+	histories = flag.Uint64("histories", testenv.Size[uint64](1, 12), "the number of seeds")
 	only      = flag.String("only", "", "a regular expression for the descriptions of the histories to run")
 	trace     = flag.Bool("requests", false, "print the failed calls, and the requests during incidents")
 )
@@ -73,6 +73,7 @@ func TestPastsThatUsedToCostCalls(t *testing.T) {
 		{"the tail latency", "standby", incident{"slow", "abc", 90 * sec}, incident{"hang", "a", 15 * sec}, false},
 	} {
 		t.Run(tc.state, func(t *testing.T) {
+			testenv.QuickSample(t, tc.topology != "standby")
 			h := history{
 				seed: 1, entry: "HTTP", topology: tc.topology, replicas: 1, rate: 40, writes: true,
 				latency: 30 * time.Millisecond, deadline: 5 * sec,

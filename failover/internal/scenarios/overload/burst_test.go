@@ -15,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/random"
 	pace "github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // A queueingServer is a healthy server with a queue. It skips the requests whose callers have left.
@@ -79,6 +80,7 @@ func failuresIn(phases []phase, deadline time.Duration, call func(context.Contex
 
 // The server completes about 575 requests a second, and the burst queues there for about 6 s of 10 s.
 func TestABurstThatTheServerCanAbsorb(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	burst := []phase{{time.Minute, 3}, {10 * time.Second, 575}, {5 * time.Second, 1300}, {5 * time.Second, 575}, {10 * time.Second, 250}}
 	for name, client := range map[string]func(queueingServer, *testing.T) func(context.Context) error{"Do": queueingServer.viaDo, "HTTP": queueingServer.viaHTTP} {
 		calltest.InVirtualTime(t, name, func(t *testing.T) {

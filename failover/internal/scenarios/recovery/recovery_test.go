@@ -48,6 +48,7 @@ func grid() []outage {
 }
 
 func TestGrid(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	sizes := []int{16}
 	if testenv.Slow() {
 		sizes = []int{5, 16, 50}
@@ -71,6 +72,7 @@ func TestGrid(t *testing.T) {
 // The backlog has the calls of 25 s. The guarantee allows a server with one worker three requests, and three
 // from each replica.
 func TestALongOutageIsWaitedOut(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	const size, guaranteed = 16, 3 + 3*16
 	outages := []outage{
 		{name: "a half busy server returns 503", fault: sends503, capacity: 60},
@@ -91,6 +93,7 @@ func TestALongOutageIsWaitedOut(t *testing.T) {
 
 // A small standby turns an outage into an overload, which ends when the primary is back.
 func TestThePrimaryEndsAnOverloadOfTheStandby(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	o := outage{name: "small standby", fault: sends503, capacity: 133, standby: 40, length: 12 * sec, rate: 100, deadline: 6 * sec}
 	atMost(t, o, "the mean percentage of failed calls", meanFailed(inCluster(t, 10, bothProtocols(o, o))), 19)
 }
@@ -105,6 +108,7 @@ func TestMaxAttemptsOutlastsAPause(t *testing.T) {
 
 // A step in latency looks like a hang until the first response, so low-traffic members still lose calls.
 func TestASlowServerIsUsed(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	o := outage{name: "slow", latency: 6 * sec, capacity: 1000, length: 20 * sec, rate: 24, deadline: 10 * sec}
 	atMost(t, o, "the mean percentage of failed calls", meanFailed(inCluster(t, 16, bothProtocols(o))), 20)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // timeUntilPodReturns sends five writes a second to three pods, of which one hangs for two minutes. It
@@ -48,6 +49,7 @@ func timeUntilPodReturns(t *testing.T) time.Duration {
 // At this rate, the next ejection probe is about 30 s away on average. The test takes the mean of many runs,
 // because the draws are random.
 func TestAnEjectedPodThatGetsOnlyWritesReturnsWithTheNextProbe(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	const runs = 20
 	var total time.Duration
 	for run := range runs {
@@ -110,6 +112,7 @@ func TestAPodThatHasDroppedRequestsGetsItsShareBackSoon(t *testing.T) {
 
 // Ejection moves only a part of the calls in these cases.
 func TestCallsLeaveHangingPodsThatTheBalancerDoesNotAvoid(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	for name, c := range map[string]struct {
 		pods, bad int
 		rate      float64

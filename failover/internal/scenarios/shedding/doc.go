@@ -4,5 +4,5 @@
 // Each world of internal/testutil/sheddingworlds runs with plain calls, separate replicas and a cluster.
 // benchmarks/shedding/README.md has the results, beside those of other libraries.
 //
-//	go test ./failover/internal/scenarios/shedding -v -worlds 16 -seed 640100
+//	THOROUGH=1 go test ./failover/internal/scenarios/shedding -v -worlds 16 -seed 640100
 package shedding

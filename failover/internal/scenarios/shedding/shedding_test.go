@@ -22,7 +22,7 @@ const smallFleet, largeFleet = 6, 24
 
 var costlyRejections = sheddingworlds.Fault{RejectionCost: 0.25, Spread: sheddingworlds.UsualSpread}
 
-func TestMain(m *testing.M) { testenv.RunCPUBound(m) }
+func TestMain(m *testing.M) { testenv.RunInVirtualTime(m) }
 
 func TestRetriesDoNotAmplifyAnOverload(t *testing.T) {
 	for _, tc := range []struct {
@@ -37,6 +37,7 @@ func TestRetriesDoNotAmplifyAnOverload(t *testing.T) {
 		{"a wide latency", sheddingworlds.Fault{RejectionCost: 0.25, Spread: sheddingworlds.WideSpread}, 1.3, 1.2, 3},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
+			testenv.QuickSample(t, tc.fault == costlyRejections)
 			plain, separate, cluster := compare(t, tc.fault, smallFleet)
 			if separate.Load > tc.separateLoad {
 				t.Errorf("separate replicas must send at most %v requests for each call", tc.separateLoad)
@@ -52,6 +53,7 @@ func TestRetriesDoNotAmplifyAnOverload(t *testing.T) {
 }
 
 func TestThePooledBudgetBoundsQuietReplicas(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	plain, _, cluster := compare(t, costlyRejections, largeFleet)
 	if cluster.Load > 1.15 {
 		t.Error("a cluster must send at most 1.15 requests for each call")
@@ -62,6 +64,7 @@ func TestThePooledBudgetBoundsQuietReplicas(t *testing.T) {
 }
 
 func TestRetriesCureRandomFailures(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	for name, failFast := range map[string]bool{"calls that wait": false, "fail-fast calls": true} {
 		t.Run(name, func(t *testing.T) {
 			plain, separate, cluster := compare(t, sheddingworlds.Fault{Random: true, Spread: sheddingworlds.WideSpread, FailFast: failFast}, smallFleet)
@@ -73,6 +76,7 @@ func TestRetriesCureRandomFailures(t *testing.T) {
 }
 
 func TestRetriesCureRandomFailuresAtASlowerServer(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	fault := sheddingworlds.Fault{Random: true, Served: 0.65, Slowdown: 3, Spread: sheddingworlds.UsualSpread}
 	if _, separate, cluster := compare(t, fault, smallFleet); max(separate.Failed, cluster.Failed) > 2.5 {
 		t.Error("with 35 % of errors, at most 2.5 % of the calls may fail")
@@ -84,6 +88,7 @@ func TestRetriesCureRandomFailuresAtASlowerServer(t *testing.T) {
 }
 
 func TestTheBacklogOfAnOverloadSlowsNoLaterCalls(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	fault := sheddingworlds.Fault{Utilization: 0.8, Deadline: -1, Spread: sheddingworlds.UsualSpread}
 	_, separate, cluster := compare(t, fault, smallFleet)
 	for _, r := range []sheddingworlds.Result{separate, cluster} {

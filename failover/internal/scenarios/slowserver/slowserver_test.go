@@ -24,7 +24,7 @@ var (
 	only       = flag.String("only", "", "a regular expression for the descriptions of the worlds to run")
 )
 
-func TestMain(m *testing.M) { testenv.RunCPUBound(m) }
+func TestMain(m *testing.M) { testenv.RunInVirtualTime(m) }
 
 // worldsPerFleet is how many worlds run as services of one fleet, because forming a cluster takes longer
 // than a world.
@@ -63,6 +63,7 @@ func TestSlowerServers(t *testing.T) {
 }
 
 func TestFullServers(t *testing.T) {
+	testenv.QuickSample(t, *worldCount > 0)
 	worlds := drawWorlds(t, overloads, 6)
 	inBothLayouts(t, worlds, func(t *testing.T, results []tally) {
 		used := means{}
@@ -128,6 +129,7 @@ func inBothLayouts(t *testing.T, worlds []world, judge func(*testing.T, []tally)
 	for _, layout := range []string{"separate", "cluster"} {
 		t.Run(layout, func(t *testing.T) {
 			nettest.SkipUnderRace(t)
+			testenv.QuickSample(t, layout == "separate" || *worldCount > 0)
 			results := make([]tally, len(worlds))
 			for _, size := range slices.Sorted(maps.Keys(bySize)) {
 				for chunk := range slices.Chunk(bySize[size], worldsPerFleet) {
