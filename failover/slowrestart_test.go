@@ -13,6 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -66,7 +67,7 @@ func succeedAfter(ctx context.Context, d time.Duration) error {
 
 // A server whose responses take 10 to 30 s refuses connections for 3 s. A plain client loses 30 calls.
 func TestARestartOfASlowServerIsWaitedOut(t *testing.T) {
-	inFleets(t, failover.Config{}, []int{3, 10}, func(t testing.TB, groups []*failover.Group) {
+	inFleets(t, failover.Config{}, testenv.Size([]int{3}, []int{3, 10}), func(t testing.TB, groups []*failover.Group) {
 		began := time.Now()
 		failed := callInTurn(groups, 1200, 100*ms, time.Minute, func(ctx context.Context, call int, _ failover.Endpoint) error {
 			if at := time.Since(began); at >= 70*time.Second && at < 73*time.Second {

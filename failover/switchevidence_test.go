@@ -24,6 +24,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/dnstest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
@@ -350,11 +351,13 @@ func evidenceRows() []evidenceRow {
 }
 
 func TestWhichOutcomesCauseASwitch(t *testing.T) {
-	for _, row := range evidenceRows() {
+	for i, row := range evidenceRows() {
 		t.Run(row.name, func(t *testing.T) {
+			testenv.QuickSample(t, i%8 == 0)
 			virtualtime.Test(t, func(t *testing.T) { row.run(t, false, row.plain) })
 		})
 		t.Run(row.name+", OneWay", func(t *testing.T) {
+			testenv.QuickSample(t, i%8 == 4)
 			virtualtime.Test(t, func(t *testing.T) { row.run(t, true, row.oneWay) })
 		})
 	}
