@@ -19,6 +19,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // refusedFleet has replicas whose server, which is in memory, refuses connections until up is set.
@@ -96,6 +97,7 @@ func (f *refusedFleet) wantStates(t testing.TB, want connectivity.State) {
 }
 
 func TestOnlyProbesDialDuringSharedOutage(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	for name, route := range map[string]string{"group": "", "route": "reports"} {
 		t.Run(name, func(t *testing.T) {
 			inRefusedFleet(t, 12, route, func(t testing.TB, f *refusedFleet) {

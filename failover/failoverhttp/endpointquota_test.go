@@ -55,6 +55,7 @@ func TestQuotaPerEndpoint(t *testing.T) {
 	for _, how := range []string{"QuotasOf", "below", "below, with a stream", "below, with hedges", "below, with one account"} {
 		for _, wanted := range []int{15, 30, 60} {
 			inBubble(t, fmt.Sprint(how, " ", wanted), func(t *testing.T) {
+				testenv.QuickSample(t, wanted == 30)
 				a, allowed := newAccounts(quota.Limit{Count: 20, Per: time.Second}), 40
 				var far, good, late atomic.Int64
 				vendor := stub(func(r *http.Request) (*http.Response, error) {

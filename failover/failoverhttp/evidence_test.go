@@ -186,6 +186,7 @@ func recoversAfter(d time.Duration, faulty mockServer) mockServer {
 }
 
 func TestCallsLeaveAFaultyPrimaryAndReturn(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	own := breaker.Config{ConsecutiveFailures: 5, OpenTimeout: 10 * time.Second}
 	for name, c := range map[string]struct {
 		primary mockServer

@@ -23,6 +23,7 @@ import (
 // Calls that do not need it continue, the upstream tiers are not throttled, and it gets few failed
 // attempts. TestThreeTiers counts retries where no breaker opens.
 func TestUpstreamTiersDuringOutage(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	testenv.ParallelCPUBound(t)
 	const tiers, replicas = 3, 4
 	const every, begins, ends, last = 10 * time.Millisecond, 4 * time.Second, 14 * time.Second, 30 * time.Second
