@@ -14,6 +14,7 @@ import (
 // TestHealthyErrors checks that an error rate of 5 % never causes throttling, whether errors are
 // fast or slow.
 func TestHealthyErrors(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	for _, how := range []sim.Fate{sim.Rejected, sim.Dropped} {
 		c := newCluster(1, 12, 1000, 400, sim.Network{})
@@ -34,6 +35,7 @@ func TestHealthyErrors(t *testing.T) {
 // pauses for slightly longer than the attempt timeout, at any phase of a tick. It cannot be avoided
 // if an aggregator's tick falls into the moment in which only timeouts have been reported.
 func TestShortPause(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	const phases = 8
 	throttled := 0
@@ -218,6 +220,7 @@ func TestSplit(t *testing.T) {
 // TestDemandFalls lets the demand fall while a dead endpoint is being probed, as it does when users
 // give up. When the endpoint is back, the traffic must come back too.
 func TestDemandFalls(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	for _, load := range []float64{300, 150, 40} {
 		for seed := range uint64(2) {

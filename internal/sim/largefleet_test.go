@@ -95,6 +95,7 @@ func TestLargeFleetRetriesRandomFailures(t *testing.T) {
 // At 60 % errors, retries need nearly all tokens that the fleet earns, so the pool must discard few.
 // Five attempts let 92 % of the calls succeed.
 func TestFleetSpendsWhatItEarns(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	t.Parallel()
 	inBothConfigurations(t, func(t *testing.T, o sim.Options) {
 		got := runFleet(o, 1, 60, 240, sim.Rejected, .6).count().Goodput(faultFrom, faultUntil)

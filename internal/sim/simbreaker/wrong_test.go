@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // wrong is a stand-in with one fault, which is one of these functions.
@@ -70,6 +71,7 @@ func (w *wrong) State(now time.Duration, a *model.Advice) State {
 
 // The differential tests must be able to find each of these faults.
 func TestFaultsAreFound(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	current := func(b *Breaker, tk Ticket) bool { return tk.generation == b.generation && b.state == Closed }
 	for _, tc := range []struct {
 		name string
