@@ -21,6 +21,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
@@ -248,6 +249,7 @@ func TestObservedBudgets(t *testing.T) {
 // However many services a process has, each instrument stays within its cardinality limit and
 // aggregates the rest. The cluster counts the services that it does not coordinate.
 func TestTenThousandServices(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	virtualtime.Test(t, tenThousandServices) // in virtual time, so that no group does background work while the others are created
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // rootCauseCase is a fault of the application in tiers_test.go, and what the metrics must say about it.
@@ -60,15 +61,22 @@ var rootCauseCases = []rootCauseCase{
 func TestPagesNameTheRootCause(t *testing.T) {
 	nettest.SkipUnderRace(t)
 	for _, c := range rootCauseCases {
-		t.Run(c.name+" in a cluster", func(t *testing.T) { c.run(t, true) })
+		t.Run(c.name+" in a cluster", func(t *testing.T) {
+			testenv.QuickSample(t, c.name == "bad pod")
+			c.run(t, true)
+		})
 		if c.alone {
-			t.Run(c.name+" without a cluster", func(t *testing.T) { c.run(t, false) })
+			t.Run(c.name+" without a cluster", func(t *testing.T) {
+				testenv.QuickSample(t, c.name == "hang")
+				c.run(t, false)
+			})
 		}
 	}
 }
 
 func (c rootCauseCase) run(t *testing.T, clustered bool) {
 	t.Helper()
+	promtool := os.Getenv("PROMTOOL")
 	series := scrapedSeries{}
 	nettest.InVirtualTime(t, func(t testing.TB) {
 		app := startTiers(t, clustered)
@@ -85,6 +93,9 @@ func (c rootCauseCase) run(t *testing.T, clustered bool) {
 		app.fault.Store(&c.fault)
 		for scrape := range c.scrapes {
 			time.Sleep(scrapeInterval)
+			if promtool == "" {
+				continue // Only promtool reads the scrapes.
+			}
 			for _, p := range app.processes {
 				series.add(p.lab, p.name, scrape)
 			}
@@ -100,7 +111,7 @@ func (c rootCauseCase) run(t *testing.T, clustered bool) {
 			t.Errorf("after the fault, the application still has %q", app.seriesOf("root_cause"))
 		}
 	})
-	if promtool := os.Getenv("PROMTOOL"); promtool != "" {
+	if promtool != "" {
 		testRules(t, promtool, series, c.checks(t))
 	}
 }
