@@ -19,7 +19,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-var backgrounds = flag.Uint64("backgrounds", testenv.Size[uint64](8, 32), "the number of worlds in TestBackgroundTraffic")
+var backgrounds = flag.Uint64("backgrounds", testenv.Size[uint64](3, 32), "the number of worlds in TestBackgroundTraffic")
 
 // TestBackgroundTraffic checks that traffic which is normal at a working server is not taken for
 // evidence about the whole endpoint. TestRelease also covers the worlds in which it resembles a fault.

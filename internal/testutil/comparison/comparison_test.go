@@ -20,7 +20,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("seed", 1, "the seed of the first world")
-	worlds    = flag.Uint64("worlds", testenv.Size[uint64](12, 110), "the number of worlds")
+	worlds    = flag.Uint64("worlds", testenv.Size[uint64](5, 110), "the number of worlds")
 	only      = flag.String("only", "", "run only the worlds whose description matches this regular expression")
 )
 

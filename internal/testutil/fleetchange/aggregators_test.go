@@ -3,12 +3,15 @@ package fleetchange
 import (
 	"testing"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // A quiet fleet loses its aggregators just as a hang ends. Their last admit ratio must fade once their
 // verdicts have expired. All gossip is lost, because after a crash new aggregators would end the
 // throttling at a random time.
 func TestLostAggregatorsDoNotProlongThrottling(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	hung := fault{hang, 6 * time.Second, 5 * time.Second}
 	faded := hung.ends() + 10*time.Second // Verdicts last for 5 s, and the ratio then doubles each second.
 	var later tally

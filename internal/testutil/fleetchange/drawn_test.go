@@ -4,6 +4,8 @@ import (
 	"flag"
 	"fmt"
 	"testing"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 var (
@@ -65,6 +67,7 @@ func checkMean(t *testing.T, all *totals) {
 // TestSample has worlds with several kinds of fault and event, in which a cluster is far enough
 // ahead on average that chance cannot reverse the result.
 func TestSample(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	all := newTotals()
 	for _, seed := range []uint64{10, 16, 21, 28, 32, 45} {
 		all.add(draw(seed).compare(t))

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestSizeOfAClient checks that a program without a cluster links no code that only a cluster
@@ -26,6 +28,9 @@ func TestSizeOfAClient(t *testing.T) {
 				t.Errorf("a client without a cluster imports %s", dep)
 			}
 		}
+	}
+	if !testing.Verbose() && !testenv.Thorough() {
+		return // The sizes are only logged, and linking takes seconds.
 	}
 	size := func(program string) int64 {
 		to := filepath.Join(t.TempDir(), program)

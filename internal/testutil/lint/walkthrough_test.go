@@ -14,6 +14,7 @@ import (
 
 // TestFollowREADME follows the README's install steps and runs its example.
 func TestFollowREADME(t *testing.T) {
+	testenv.ThoroughOnly(t)
 	_, section, _ := strings.Cut(read(t, "README.md"), "\n## Wrap your http.Client\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	// The checksum database is not needed, because the versions are those that the library requires.

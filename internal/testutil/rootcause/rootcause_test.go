@@ -29,7 +29,7 @@ func TestMain(m *testing.M) { testenv.RunCPUBound(m) }
 func TestSample(t *testing.T) {
 	nettest.SkipUnderRace(t)
 	small := limits{services: 4, pods: 2, rate: 12}
-	for _, p := range []*plan{
+	for i, p := range []*plan{
 		failingOutright(draw(failing, 2, false, small)),
 		draw(down, 2, true, small),
 		draw(throttled, 1, true, small),
@@ -39,6 +39,7 @@ func TestSample(t *testing.T) {
 		draw(none, 1, true, small),
 	} {
 		t.Run(p.name(), func(t *testing.T) {
+			testenv.QuickSample(t, i < 2)
 			w := p.run(t)
 			result := scores{w.score()}
 			if p.kind != none {
