@@ -16,7 +16,7 @@ func (s *switcher) warn(w switchover.Warning) {
 	if w.Problem == switchover.OtherPorts {
 		s.link.ReportOtherPorts()
 	}
-	w.About = publicname.Of(s.group.service, w.About)
+	w.About = publicname.Of(s.dir.service, w.About)
 	s.logWarning(describeSwitchWarning(w))
 }
 
@@ -25,17 +25,17 @@ func (s *switcher) warnOfLateCuts(t *target) {
 	if s.warnedOfCuts.Swap(true) || len(s.status().Endpoints) < 2 {
 		return
 	}
-	s.logWarning(publicname.Of(s.group.service, t.Name) + " has cut a response of unknown length after 4 s or more, which causes no switch " +
+	s.logWarning(publicname.Of(s.dir.service, t.Name) + " has cut a response of unknown length after 4 s or more, which causes no switch " +
 		"because proxies do that routinely; to leave such an endpoint, detect it with a health check, or in a two-way group pass the errors to Group.Report")
 }
 
 func (s *switcher) logWarning(problem string) {
-	text := "failover: " + s.group.service + ": " + problem
+	text := "failover: " + s.dir.service + ": " + problem
 	if s.log == nil {
 		log.Print(text)
 		return
 	}
-	s.log.LogAttrs(context.Background(), slog.LevelWarn, text, slog.String("service", s.group.service))
+	s.log.LogAttrs(context.Background(), slog.LevelWarn, text, slog.String("service", s.dir.service))
 }
 
 func describeSwitchWarning(w switchover.Warning) string {

@@ -68,10 +68,10 @@ func (s *switcher) probeCredentials(ctx context.Context, streak *unpreparedStrea
 func (s *switcher) reachesOnlyOthers(ctx context.Context, active string) bool {
 	defer func() {
 		if v := recover(); v != nil { // Its text may have a secret.
-			s.group.logForTransport(slog.LevelError, "failover: a wrapper has panicked in a probe of the credentials", fmt.Errorf("panic of type %T", v))
+			s.dir.logProblem(slog.LevelError, "failover: a wrapper has panicked in a probe of the credentials", fmt.Errorf("panic of type %T", v))
 		}
 	}()
-	timeout := cmp.Or(s.group.current().calls.Timeout, conclusiveWait)
+	timeout := cmp.Or(s.dir.config().calls.Timeout, conclusiveWait)
 	probe := HealthCheck{Check: sendProbe, Timeout: max(timeout, minCredentialProbeTimeout)}
 	reaches := func(entry string) bool {
 		return ctx.Err() == nil && s.checkEntry(ctx, probe, entry) == nil
