@@ -12,7 +12,7 @@ import (
 )
 
 // hedges reports whether the retry policy of the group has a Hedge.
-func (g *Group) hedges() bool { return g.current().Retry.Hedge != nil }
+func (c *Config) hedges() bool { return c.Retry.Hedge != nil }
 
 // Unhedged is Value without hedging, whatever the group's policy says. Use it for calls that must
 // not run twice at the same time. fn runs only on the caller's goroutine, so the variables that
@@ -52,11 +52,11 @@ func attemptWithHedge[T any](ctx context.Context, terms *attempts.Terms, g *Grou
 		if c.Sent > 0 { // this is the hedge, which has its own Terms
 			var err error
 			t, terms = r.targets[other], attempts.Of(ctx)
-			if ctx, ticket, err = g.acquireQuotasNow(ctx, t); err != nil {
+			if ctx, ticket, err = t.acquireQuotasNow(ctx); err != nil {
 				return v, attempts.Result{Err: err, Kind: attempts.Invalid}
 			}
 			defer endTicket(ticket) // in case fn panics
-		} else if g.hasQuotas() { // The first attempt must not keep its slot while the hedge streams.
+		} else if g.current().hasQuotas() { // The first attempt must not keep its slot while the hedge streams.
 			ticket = acquire.TicketOf(ctx)
 		}
 		v = attempt(ctx, terms, t, c, &attemptOptions{timeout: config.calls.Timeout}, fn, result)

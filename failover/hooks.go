@@ -51,10 +51,10 @@ func awaitValueEnd[T any](v T) error {
 }
 
 // reportEjection calls the Decided hook for a call that skips t, if the cluster has ejected t.
-func (g *Group) reportEjection(ctx context.Context, t *target) {
+func (t *target) reportEjection(ctx context.Context) {
 	if a := t.Advice().Ejected(clock.Now()); a.Share > 0 {
-		g.current().Retry.Hooks.Decided(ctx, retry.Decision{
-			Kind: inspect.DecisionEjected, Service: g.service, Endpoint: t.Name,
+		t.group.current().Retry.Hooks.Decided(ctx, retry.Decision{
+			Kind: inspect.DecisionEjected, Service: t.group.service, Endpoint: t.Name,
 			Age: a.Age, Reporters: a.Evidence.Reporters, Failures: a.Evidence.Failures, Outcomes: a.Evidence.Outcomes,
 		})
 	}

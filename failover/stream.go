@@ -44,7 +44,7 @@ func streamAttempt[T any](ctx, attemptCtx context.Context, t *target, at *health
 	})
 	if !begun {
 		if err != nil {
-			t.group.classify(ctx, at, sent.timeout, err, r)
+			t.classify(ctx, at, sent.timeout, err, r)
 		}
 		t.endAttempt(ctx, sent.terms, at, &sent.count, sent.released, r)
 		return v

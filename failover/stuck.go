@@ -29,10 +29,10 @@ type stuckRule struct {
 }
 
 // newStuckRule returns the rule for a request with the context ctx, or nil if it is never cancelled.
-func (g *Group) newStuckRule(ctx context.Context, endpoint string) *stuckRule {
+func newStuckRule(ctx context.Context, g *Group, endpoint string) *stuckRule {
 	terms := attempts.Of(ctx)
 	deadline, limited := terms.Deadline(ctx)
-	if !limited || !g.movesStuckRequests(terms) {
+	if !limited || !g.current().movesStuckRequests(terms) {
 		return nil
 	}
 	t := g.table.Load().find(endpoint)
@@ -44,8 +44,8 @@ func (g *Group) newStuckRule(ctx context.Context, endpoint string) *stuckRule {
 }
 
 // movesStuckRequests reports whether the settings allow that for an attempt with the given terms.
-func (g *Group) movesStuckRequests(terms *attempts.Terms) bool {
-	policy := &g.current().Retry
+func (c *Config) movesStuckRequests(terms *attempts.Terms) bool {
+	policy := &c.Retry
 	if timeout, _ := terms.EnclosingAttempt(); timeout > 0 || terms.AttemptTimeout(policy.AttemptTimeout) > 0 {
 		return false // The timeout ends the attempt.
 	}
@@ -58,10 +58,10 @@ func (g *Group) movesStuckRequests(terms *attempts.Terms) bool {
 	if terms.Pin != nil || terms.Hint != nil {
 		return false // The call may be unable to use the other endpoints.
 	}
-	if g.singleAttempt(terms) || policy.Retryable != nil || g.hasQuotas() {
+	if c.singleAttempt(terms) || policy.Retryable != nil || c.hasQuotas() {
 		return false // The next attempt may be refused.
 	}
-	return g.leavesOverdueEndpoints() && !g.hedges()
+	return c.leavesOverdueEndpoints() && !c.hedges()
 }
 
 func (r *stuckRule) NextCheck() (time.Duration, bool) {

@@ -33,7 +33,7 @@ type unpreparedStreak struct{ began, nextProbe time.Duration }
 
 // observeUnprepared records an attempt at t whose request could not be prepared. ctx is that of its call.
 func (s *switcher) observeUnprepared(ctx context.Context, t *target, o *outcome) {
-	if t.group.hasLeft(t) || !s.reliesOnWrappers() {
+	if t.isSwitchedAway() || !s.reliesOnWrappers() {
 		return
 	}
 	s.mu.Lock()
