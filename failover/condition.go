@@ -37,11 +37,11 @@ func (t *target) readExpectedHang(now time.Duration, r *attempts.Result, c *call
 // readView fills l.View with the balancer's proposal in l.step, and the state of the endpoint of a retry.
 func (l *retryLoop) readView(ctx context.Context) {
 	v := &l.View
-	v.Endpoints = len(l.targets)
+	v.Endpoints = len(l.table.targets)
 	v.Closed = l.group.closed.Load()
-	v.AnyHealthy = l.anyHealthy()
-	if l.Last.Mark.Throttled && len(l.targets) > 1 {
-		l.lastResort = l.lastResortAfter429(clock.Now())
+	v.AnyHealthy = l.table.anyHealthy()
+	if l.Last.Mark.Throttled && len(l.table.targets) > 1 {
+		l.lastResort = l.table.lastResortAfter429(clock.Now())
 		v.LastResort = l.lastResort >= 0
 	}
 	switch {
@@ -50,13 +50,13 @@ func (l *retryLoop) readView(ctx context.Context) {
 	case l.step.Do == balancer.Send:
 		v.Next = call.Elsewhere
 	case l.step.Do == balancer.Retry:
-		next := l.course.Next(&l.Table, l.endpointTable)
-		v.Next, v.Route = call.Again, l.retryRoute(next.At)
+		next := l.course.Next(&l.table.Table, l.table)
+		v.Next, v.Route = call.Again, l.table.retryRoute(next.At)
 		v.Moves, v.Failover = next.Moves, next.Failover
 		if next.At >= 0 { // Otherwise no endpoint can take the retry.
-			v.Moves = v.Moves && !l.pauses.holds(l.targets[next.At])
-			v.Pause = l.pauseBeforeRetry(ctx, l.targets[next.At])
-			l.checkRetryAt(ctx, l.targets[next.At], &v.Route)
+			v.Moves = v.Moves && !l.pauses.holds(l.table.targets[next.At])
+			v.Pause = l.pauseBeforeRetry(ctx, l.table.targets[next.At])
+			l.checkRetryAt(ctx, l.table.targets[next.At], &v.Route)
 		}
 	}
 }

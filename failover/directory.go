@@ -48,5 +48,5 @@ func (d *directory) start(endpoints []Endpoint) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.configure(endpoints)
-	d.root.start(d.selectMembers(clock.Now()))
+	d.root.start(d.selectInUse(clock.Now()))
 }

@@ -46,8 +46,8 @@ func (l *retryLoop) notePause(ctx context.Context, pause time.Duration) time.Dur
 
 	// If the call cannot wait for a fallback, its preferred endpoint may still come back in time.
 	if !l.canAwait(ctx, pause) {
-		if !l.IsPreferred(slices.Index(l.targets, l.at)) {
-			preferred := l.targets[l.Nearest()].endpointStats
+		if !l.table.IsPreferred(slices.Index(l.table.targets, l.at)) {
+			preferred := l.table.targets[l.table.Nearest()].endpointStats
 			l.pauses[preferred] = max(l.pauses[preferred], now)
 		}
 	}
