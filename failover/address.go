@@ -12,6 +12,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/address"
 )
 
+// This file checks the address of an endpoint.
+
 // checkURL rejects addresses that are clearly mistyped. It accepts unknown schemes and strings that
 // are not URLs, because the function given to Do may understand them. The HTTP and gRPC transports
 // apply their own, stricter rules when they are created.

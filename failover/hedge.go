@@ -11,6 +11,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota/acquire"
 )
 
+// This file races the first attempt of a call against a hedge.
+
 // hedges reports whether the retry policy of the group has a Hedge.
 func (c *Config) hedges() bool { return c.Retry.Hedge != nil }
 

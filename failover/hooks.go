@@ -10,6 +10,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
+// This file runs the hooks that observe attempts.
+
 // hasAttemptHooks reports whether any hook observes attempts.
 func (c *Config) hasAttemptHooks() bool {
 	return c.Hooks.Diverted != nil || c.Hooks.DivertedFor != nil || c.Hooks.Routed != nil ||

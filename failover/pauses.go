@@ -9,6 +9,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/call"
 )
 
+// This file remembers the pauses that endpoints have asked of one call.
+
 // requestedPauses has the end of each pause that an endpoint has asked of one call. It belongs to the
 // call, because a pause may concern only that call's customer.
 type requestedPauses map[*endpointStats]time.Duration

@@ -11,6 +11,8 @@ import (
 	"sync"
 )
 
+// This file identifies the server behind an endpoint to the other members of a cluster.
+
 // serverHash returns a hash of the host and port in the endpoint's URL, so that members notice when
 // they call different servers under one name. It returns 0 if the server is unknown: the URL has no
 // host, or names this machine, where a proxy may forward anywhere.

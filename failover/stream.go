@@ -15,6 +15,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
+// This file runs an attempt whose function reads a streamed response.
+
 // sentAttempt has what a stream needs to record the outcome of its attempt.
 type sentAttempt struct {
 	terms    *attempts.Terms

@@ -10,14 +10,13 @@ import (
 	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/balancer/outlier"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
-	"github.com/murmuration-go/murmuration/internal/base/quantile"
 	"github.com/murmuration-go/murmuration/internal/base/random"
 	"github.com/murmuration-go/murmuration/internal/call"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/upstream"
-	"github.com/murmuration-go/murmuration/internal/upstream/health"
 	"github.com/murmuration-go/murmuration/internal/upstream/routing"
 )
+
+// This file has the endpoint table, and what the balancer reads from it.
 
 // endpointTable is the set of endpoints that calls choose from. It is immutable: a change replaces
 // the whole table. Package balancer chooses the endpoint of each attempt, and the table supplies
@@ -43,47 +42,6 @@ type paddedCounter struct {
 	_ [60]byte
 }
 
-// target is an endpoint in one endpointTable.
-type target struct {
-	*endpointInUse
-	*endpointStats
-	inFlight *upstream.InFlight // nil if it has no sibling to be compared with
-	outcomes *outlier.Stats     // for outlier detection; nil if the group never had another endpoint
-
-	hasOthers      bool        // the table has other endpoints
-	standby        bool        // it is not among the preferred endpoints
-	drained        bool        // by Group.Drain
-	override       model.Route // the operator's routing override
-	disabled       bool        // out of use, by Group.Drain or an operator
-	frozenEjection model.Ratio // see endpointTable.freezeEjections
-
-	spillover *spilloverLimiter // nil unless it has a Capacity and is not a preferred endpoint
-}
-
-// endpointStats holds the breaker and the statistics of an endpoint. It is carried over from table
-// to table as long as the group has an endpoint of that name.
-type endpointStats struct {
-	health.Record
-	group       *Group
-	breaker     *breaker.Breaker
-	tailLatency quantile.P95 // recorded only if calls are hedged
-	history     routing.History
-	errorStatus atomic.Int64 // of its last error; see statusOf
-
-	server atomic.Pointer[internedServer] // nil until a call has an idempotency key
-
-	// blamedForShedding is set if outlier detection holds its 429s against it. Its next failure
-	// clears it, and it has no effect unless the endpoint is ejected.
-	blamedForShedding atomic.Bool
-
-	// downstreamEndsCalls is set if the last failure for which it alone blamed a dependency could not be retried.
-	downstreamEndsCalls atomic.Bool
-
-	freeProbes balancer.FreeProbes
-	keyedCalls balancer.KeyedCalls
-	nameHash   uint64 // the balancer.AffinityHash of its name
-}
-
 // newEndpointTable sorts targets, nearest first, and returns their table.
 func newEndpointTable(zone string, targets []*target) *endpointTable {
 	slices.SortStableFunc(targets, func(a, b *target) int {
@@ -106,6 +64,49 @@ func newEndpointTable(zone string, targets []*target) *endpointTable {
 	return r
 }
 
+func (r *endpointTable) find(name string) *target {
+	if r == nil {
+		return nil
+	}
+	for _, t := range r.targets {
+		if t.Name == name {
+			return t
+		}
+	}
+	return nil
+}
+
+// has reports whether r has an endpoint with the name and the address of t.
+func (r *endpointTable) has(t *target) bool {
+	same := r.find(t.Name)
+	return same != nil && same.URL == t.URL
+}
+
+// usesMoreThan reports whether r uses an endpoint that old does not.
+func (r *endpointTable) usesMoreThan(old *endpointTable) bool {
+	return slices.ContainsFunc(r.targets, func(t *target) bool {
+		if t.disabled {
+			return false
+		}
+		was := old.find(t.Name)
+		return was == nil || was.disabled || was.URL != t.URL
+	})
+}
+
+// closeExcept closes the breakers of all endpoints that are not in keep.
+func (r *endpointTable) closeExcept(keep []*endpointInUse) {
+	for _, t := range r.targets {
+		if !slices.ContainsFunc(keep, func(u *endpointInUse) bool { return u.Name == t.Name }) {
+			t.breaker.Close()
+		}
+	}
+}
+
+// allUnreachable reports whether the latest attempt at every endpoint in use failed to reach it.
+func (r *endpointTable) allUnreachable() bool {
+	return !slices.ContainsFunc(r.targets, func(t *target) bool { return !t.disabled && !t.RecentlyUnreached() })
+}
+
 // freezeEjections returns a copy of r in which the current ejections stay in force. An endpoint
 // that is being drained is no longer compared with the others, but must not get its calls back.
 func (r *endpointTable) freezeEjections() *endpointTable {
@@ -117,30 +118,6 @@ func (r *endpointTable) freezeEjections() *endpointTable {
 		is.targets[i] = &c
 	}
 	return &is
-}
-
-// forcedClosed reports whether an operator has forced the endpoint's breaker closed.
-func (t *target) forcedClosed() bool {
-	a := t.Advice()
-	return a.InForce() && a.Override != nil && a.Override.Kind == inspect.ForceClosed
-}
-
-// HasSpareCapacity reports whether the concurrency limit and the Capacity would admit another call.
-func (t *target) HasSpareCapacity() bool {
-	return t.HasCapacity(false) && (t.spillover == nil || t.checkSpillover() == nil)
-}
-
-// restricted reports whether the cluster, an operator or the local concurrency limit restricts
-// calls to the endpoint.
-func (t *target) restricted() bool { return t.Advice().Degraded() || t.LimiterState().Limit > 0 }
-
-func (t *target) place() balancer.Place {
-	return balancer.Place{Zone: t.Zone, Priority: t.Priority, Weight: t.weight() * t.warmup, Preferred: t.override == model.RouteHere, Off: t.disabled}
-}
-
-// AwaitingResponse returns how many attempts in flight have no response yet, apart from long-lived ones.
-func (t *target) AwaitingResponse() int {
-	return max(t.inFlight.AwaitingResponse()-t.Shared.LongLived(), 0)
 }
 
 // siblings returns the input of outlier detection for each endpoint.
