@@ -26,8 +26,8 @@ type directory struct {
 	switcher *switcher // nil unless active/passive
 	routes   routeGroups
 
-	// mu guards the fields below and the sources, and serialises changes of the configuration and of
-	// the tables. It is locked after routeGroups.adding and before switcher.mu. No goroutine holds
+	// mu guards the next three fields and the sources, and serialises changes of the configuration and
+	// of the tables. It is locked after routeGroups.adding and before switcher.mu. No goroutine holds
 	// it for two directories.
 	mu            sync.Mutex
 	endpointsHash uint64     // hash of the endpoints last given to New, Update or Reconfigure

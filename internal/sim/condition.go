@@ -12,7 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream/evidence"
 )
 
-// This file describes attempts and endpoints to package call, as failover/condition.go does.
+// This file describes attempts and endpoints to package call, as failover/retryloop.go does.
 
 var errFailed = errors.New("sim: the attempt has failed")
 
