@@ -26,7 +26,7 @@ func runWithHooks[T any](ctx context.Context, t *target, c *call.Count, diverted
 		h(ctx, g.service, diverted.from.Name, diverted.to.Name)
 	}
 	if h := g.current().Hooks.DivertedFor; h != nil && diverted.from != nil {
-		h(ctx, diverted.reason(g))
+		h(ctx, diverted.reason())
 	}
 	if h := g.current().Hooks.Routed; h != nil {
 		h(ctx, g.service, t.Name, c.Number())
