@@ -10,16 +10,16 @@ import (
 	"context"
 	"net/http"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 )
 
-// baseURL is the URL to give to a Connect client. The group replaces its host.
+// baseURL is the URL to give to connecthttp.NewTransport. The group replaces its host.
 const baseURL = "http://orders"
 
-// newHTTPClient returns the HTTP client to give to a Connect client.
+// newHTTPClient returns the HTTP client to give to connecthttp.NewTransport.
 func newHTTPClient(orders *failover.Group, base http.RoundTripper) *http.Client {
 	transport := failoverhttp.NewTransport(orders, base).Only("orders")
 	// This service has no proxy, and returns these statuses only before it begins the work.
@@ -31,11 +31,11 @@ func newHTTPClient(orders *failover.Group, base http.RoundTripper) *http.Client 
 
 // resendIdempotent is an interceptor that lets a unary call run twice if its method has an
 // idempotency_level. Such a call is also retried after a timeout or a broken connection.
-func resendIdempotent(next connect.UnaryFunc) connect.UnaryFunc {
-	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
-		if req.Spec().IdempotencyLevel != connect.IdempotencyUnknown {
+func resendIdempotent(next connect.ClientFunc) connect.ClientFunc {
+	return func(ctx context.Context, spec connect.Spec) (connect.ClientStream, error) {
+		if spec.StreamType == connect.StreamTypeUnary && spec.IdempotencyLevel != connect.IdempotencyUnknown {
 			ctx = failoverhttp.WithResend(ctx)
 		}
-		return next(ctx, req)
+		return next(ctx, spec)
 	}
 }

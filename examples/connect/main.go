@@ -10,7 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 
 	"github.com/murmuration-go/murmuration/failover"
 )
@@ -69,7 +70,7 @@ type result struct {
 }
 
 // run starts the pods, and makes calls during a fault.
-func run(ctx context.Context, n network, f fault, options ...connect.ClientOption) (result, error) {
+func run(ctx context.Context, n network, f fault, options ...connecthttp.Option) (result, error) {
 	service := &orderService{runs: map[int64]int{}}
 	var pods []*pod
 	var endpoints []failover.Endpoint
@@ -89,8 +90,8 @@ func run(ctx context.Context, n network, f fault, options ...connect.ClientOptio
 		return result{}, err
 	}
 	defer func() { _ = orders.Close() }()
-	client := newOrderClient(newHTTPClient(orders, n.transport()),
-		connect.WithInterceptors(connect.UnaryInterceptorFunc(resendIdempotent)), connect.WithClientOptions(options...))
+	transport := connecthttp.NewTransport(newHTTPClient(orders, n.transport()), baseURL, options...)
+	client := newOrderClient(connect.NewClient(transport, resendIdempotent))
 
 	injected := make(chan error, 1)
 	time.AfterFunc(faultDelay, func() { injected <- f.inject(ctx, pods[0]) })

@@ -7,18 +7,19 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
 // forEachProtocol runs a test in virtual time with each protocol of connect-go.
-func forEachProtocol(t *testing.T, test func(t *testing.T, protocol connect.ClientOption)) {
-	for name, protocol := range map[string]connect.ClientOption{
-		"Connect":  connect.WithClientOptions(),
-		"gRPC":     connect.WithGRPC(),
-		"gRPC-Web": connect.WithGRPCWeb(),
+func forEachProtocol(t *testing.T, test func(t *testing.T, protocol []connecthttp.Option)) {
+	for name, protocol := range map[string][]connecthttp.Option{
+		"Connect":  nil,
+		"gRPC":     {connecthttp.WithGRPC()},
+		"gRPC-Web": {connecthttp.WithGRPCWeb()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) { test(t, protocol) })
@@ -29,8 +30,8 @@ func forEachProtocol(t *testing.T, test func(t *testing.T, protocol connect.Clie
 func TestNoCallIsLostOrRepeated(t *testing.T) {
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
-			forEachProtocol(t, func(t *testing.T, protocol connect.ClientOption) {
-				r, err := run(t.Context(), inMemory(), f, protocol)
+			forEachProtocol(t, func(t *testing.T, protocol []connecthttp.Option) {
+				r, err := run(t.Context(), inMemory(), f, protocol...)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -46,9 +47,9 @@ func TestNoCallIsLostOrRepeated(t *testing.T) {
 }
 
 // servePlace starts a pod with the given implementation of Place, and returns a client for it.
-func servePlace(t *testing.T, place func(context.Context, *orderID) (*orderID, error), options ...connect.ClientOption) *orderClient {
+func servePlace(t *testing.T, place orderHandler, protocol []connecthttp.Option) *orderClient {
 	t.Helper()
-	p := &pod{network: inMemory(), handler: connect.NewUnaryHandlerSimple(placeProcedure, place)}
+	p := &pod{network: inMemory(), handler: serve(method(placeSpec, place))}
 	if err := p.start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -58,20 +59,21 @@ func servePlace(t *testing.T, place func(context.Context, *orderID) (*orderID, e
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = orders.Close() })
-	return newOrderClient(newHTTPClient(orders, p.network.transport()), options...)
+	transport := connecthttp.NewTransport(newHTTPClient(orders, p.network.transport()), baseURL, protocol...)
+	return newOrderClient(connect.NewClient(transport, resendIdempotent))
 }
 
 func TestHandlerHasTheCallersDeadlineAfterAWait(t *testing.T) {
-	forEachProtocol(t, func(t *testing.T, protocol connect.ClientOption) {
+	forEachProtocol(t, func(t *testing.T, protocol []connecthttp.Option) {
 		recovers := time.Now().Add(downtime)
 		deadlines := make(chan time.Time, 1)
-		client := servePlace(t, func(ctx context.Context, id *orderID) (*orderID, error) {
+		client := servePlace(t, func(ctx context.Context, id *orderID, stream connect.ServerStream) error {
 			if time.Now().Before(recovers) {
-				return nil, connect.NewError(connect.CodeUnavailable, errUnavailable)
+				return errUnavailable
 			}
 			deadline, _ := ctx.Deadline()
 			deadlines <- deadline
-			return id, nil
+			return stream.Send(id)
 		}, protocol)
 
 		want := time.Now().Add(callTimeout)
@@ -94,14 +96,15 @@ func TestOnlyIdempotentCallsRunTwice(t *testing.T) {
 		connect.IdempotencyIdempotent: 2,
 	} {
 		t.Run(level.String(), func(t *testing.T) {
-			forEachProtocol(t, func(t *testing.T, protocol connect.ClientOption) {
+			forEachProtocol(t, func(t *testing.T, protocol []connecthttp.Option) {
 				var runs atomic.Int64
-				client := servePlace(t, func(_ context.Context, id *orderID) (*orderID, error) {
+				client := servePlace(t, func(_ context.Context, id *orderID, stream connect.ServerStream) error {
 					if runs.Add(1) == 1 {
 						panic(http.ErrAbortHandler)
 					}
-					return id, nil
-				}, protocol, connect.WithIdempotency(level), connect.WithInterceptors(connect.UnaryInterceptorFunc(resendIdempotent)))
+					return stream.Send(id)
+				}, protocol)
+				client.place.IdempotencyLevel = level
 
 				err := client.Place(t.Context(), 1)
 				if got := runs.Load(); got != wantRuns {
