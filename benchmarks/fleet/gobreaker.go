@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/cenkalti/backoff/v7"
 	"github.com/sony/gobreaker/v2"
 
 	"github.com/murmuration-go/murmuration/benchmarks/internal/peerclient"

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/cenkalti/backoff/v7"
 	"github.com/failsafe-go/failsafe-go"
 	"github.com/hashicorp/go-retryablehttp"
 	"google.golang.org/grpc"

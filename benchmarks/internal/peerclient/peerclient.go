@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/cenkalti/backoff/v7"
 	"github.com/failsafe-go/failsafe-go/retrypolicy"
 	"github.com/hashicorp/go-retryablehttp"
 	"github.com/sony/gobreaker/v2"
@@ -62,7 +62,7 @@ func Backoff(ctx context.Context, r Retries, multiplier float64, attempt func() 
 	}
 	operation := func() (struct{}, error) { return struct{}{}, attempt() }
 	_, err := backoff.Retry(ctx, operation, backoff.WithBackOff(delays), backoff.WithMaxTries(uint(r.Attempts)))
-	return err
+	return backoff.LastError(err)
 }
 
 // HalfFailed reports whether a gobreaker has seen at least minCalls calls complete, of which half or

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/cenkalti/backoff/v7"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/stats"
 
@@ -81,10 +81,11 @@ func responseError(resp *http.Response) error {
 	if resp.StatusCode < 500 {
 		return nil
 	}
+	failure := fmt.Errorf("status %d", resp.StatusCode)
 	if s, err := strconv.Atoi(resp.Header.Get("Retry-After")); err == nil {
-		return backoff.RetryAfter(s)
+		return backoff.RetryAfter(time.Duration(s)*time.Second, failure)
 	}
-	return fmt.Errorf("status %d", resp.StatusCode)
+	return failure
 }
 
 // sender makes single attempts over HTTP or gRPC.
