@@ -13,12 +13,12 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// This file encodes the semantic conventions, version 1.43.0, and the names that the package
+// This file encodes the semantic conventions, version 1.45.0, and the names that the package
 // documents, for tests to check spans against. All names are spelled out, so that the tests cannot
 // inherit a mistake from the code.
 
 const (
-	conventions = "https://opentelemetry.io/schemas/1.43.0"
+	conventions = "https://opentelemetry.io/schemas/1.45.0"
 	ours        = "github.com/murmuration-go/murmuration/otel"
 	theirHTTP   = "the HTTP client's" // scopes of the clients' own instrumentation
 	theirGRPC   = "the gRPC client's"
@@ -53,6 +53,7 @@ var values = map[string]check{
 	"network.io.direction":      oneOf("receive", "transmit"),
 	"rpc.method":                matches(`^[\w.]+/\w+$`),
 	"rpc.response.status_code":  oneOf(grpcNames...),
+	"rpc.status_code":           oneOf(grpcNames...),
 	"rpc.system.name":           oneOf("grpc"),
 	"server.address":            matches(`^[^/@]+$`),
 	"server.port":               whole(1, 65535),
@@ -147,7 +148,7 @@ var spanRules = map[string]spanRule{
 	"murmuration.call": {
 		kind: trace.SpanKindInternal, must: []string{"murmuration.attempt_count", "murmuration.service"},
 		may: append([]string{
-			"error.type", "http.response.status_code", "rpc.response.status_code", "murmuration.endpoint",
+			"error.type", "http.response.status_code", "rpc.response.status_code", "rpc.status_code", "murmuration.endpoint",
 			"murmuration.stop", "murmuration.refused_endpoint", "murmuration.window", "murmuration.diverted_from",
 			"murmuration.queue.wait", "murmuration.queue.reason",
 		}, why...), failed: 500,
@@ -155,7 +156,7 @@ var spanRules = map[string]spanRule{
 	"murmuration.attempt": {
 		kind: trace.SpanKindInternal, must: []string{"murmuration.attempt", "murmuration.service", "murmuration.endpoint"},
 		may: []string{
-			"error.type", "http.response.status_code", "rpc.response.status_code", "murmuration.wait", "murmuration.hedged_after", "murmuration.token", "murmuration.because",
+			"error.type", "http.response.status_code", "rpc.response.status_code", "rpc.status_code", "murmuration.wait", "murmuration.hedged_after", "murmuration.token", "murmuration.because",
 		}, failed: 500,
 	},
 	theirHTTP: {
@@ -166,7 +167,7 @@ var spanRules = map[string]spanRule{
 	theirGRPC: {
 		name: regexp.MustCompile(`^[\w.]+/\w+$`), kind: trace.SpanKindClient,
 		must: []string{"rpc.system.name", "rpc.method"},
-		may:  []string{"error.type", "rpc.response.status_code", "server.address", "server.port"},
+		may:  []string{"error.type", "rpc.status_code", "server.address", "server.port"},
 	},
 }
 
@@ -221,7 +222,7 @@ func faults(s sdktrace.ReadOnlySpan) (all []string) {
 	} else if failing.MatchString(why) {
 		bad("error.type %s without a status code", why)
 	}
-	if code, ok := told["rpc.response.status_code"]; ok {
+	if code, ok := told["rpc.status_code"]; ok {
 		name := code.AsString()
 		fine := name == "OK" || scope.Name == ours && slices.Contains(noFailures, name)
 		if !fine && why == "" || slices.Contains(grpcNames, why) && why != name {
@@ -229,6 +230,9 @@ func faults(s sdktrace.ReadOnlySpan) (all []string) {
 		}
 	}
 	if scope.Name == ours {
+		if former, stable := told["rpc.response.status_code"].AsString(), told["rpc.status_code"].AsString(); former != stable {
+			bad("rpc.response.status_code is %q, rpc.status_code %q", former, stable)
+		}
 		all = append(all, ownFaults(s, told, why)...)
 	}
 	return all

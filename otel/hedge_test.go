@@ -55,7 +55,7 @@ func TestSpansOfAHedgedCall(t *testing.T) {
 			{15 * ms, time.Minute, coded(14), []string{ // an error that is not caused by the cancellation
 				"murmuration.call attempt_count=2 endpoint=a service=svc",
 				"  murmuration.attempt attempt=1 endpoint=a service=svc",
-				"  murmuration.attempt error.type=UNAVAILABLE attempt=2 endpoint=b hedged_after=0.01 service=svc token=held rpc.response.status_code=UNAVAILABLE Error",
+				"  murmuration.attempt error.type=UNAVAILABLE attempt=2 endpoint=b hedged_after=0.01 service=svc token=held rpc.response.status_code=UNAVAILABLE rpc.status_code=UNAVAILABLE Error",
 			}},
 			{5 * ms, 5 * ms, context.Canceled, []string{
 				"murmuration.call attempt_count=1 endpoint=a service=svc",

@@ -41,7 +41,7 @@ func (h spansGRPC) HandleRPC(ctx context.Context, s stats.RPCStats) {
 		span.SetAttributes(attribute.String("server.address", a.IP.String()), attribute.Int("server.port", a.Port))
 	case *stats.End:
 		code := grpcNames[status.Code(s.Error)]
-		span.SetAttributes(attribute.String("rpc.response.status_code", code))
+		span.SetAttributes(attribute.String("rpc.status_code", code))
 		if s.Error != nil {
 			span.SetStatus(codes.Error, "")
 			span.SetAttributes(attribute.String("error.type", code))
@@ -130,7 +130,7 @@ func TestGRPCSpansFollowTheConventions(t *testing.T) {
 	_, _ = gone.UnaryCall(t.Context(), &testpb.SimpleRequest{})
 
 	l.wantConventions(t,
-		"error.type", "rpc.method", "rpc.response.status_code", "rpc.system.name", "server.address",
+		"error.type", "rpc.method", "rpc.response.status_code", "rpc.status_code", "rpc.system.name", "server.address",
 		"murmuration.attempt", "murmuration.attempt_count", "murmuration.decided_by", "murmuration.diverted_from",
 		"murmuration.endpoint", "murmuration.evidence.age", "murmuration.hedged_after", "murmuration.refused_endpoint",
 		"murmuration.service", "murmuration.stop", "murmuration.wait")

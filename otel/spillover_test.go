@@ -37,7 +37,7 @@ func TestSpanOfASpilloverCall(t *testing.T) {
 		{model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3}, []error{errDown, coded(14)}, []string{
 			"murmuration.call attempt_count=3 endpoint=a service=svc", // the endpoint that the call has returned to
 			"  murmuration.attempt error.type=_OTHER attempt=1 endpoint=a service=svc Error",
-			"  murmuration.attempt error.type=UNAVAILABLE attempt=2 endpoint=b service=svc rpc.response.status_code=UNAVAILABLE Error",
+			"  murmuration.attempt error.type=UNAVAILABLE attempt=2 endpoint=b service=svc rpc.response.status_code=UNAVAILABLE rpc.status_code=UNAVAILABLE Error",
 			"  murmuration.attempt attempt=3 endpoint=a service=svc token=held",
 		}},
 		{model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3}, []error{errDown}, []string{

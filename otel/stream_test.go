@@ -37,7 +37,7 @@ func TestStreamThatBreaksLater(t *testing.T) {
 	}
 	_ = conn.Close() // waits for the hooks
 	wantLines(t, l.spans(),
-		"murmuration.call error.type=INTERNAL attempt_count=1 endpoint=a service=svc rpc.response.status_code=INTERNAL Error",
+		"murmuration.call error.type=INTERNAL attempt_count=1 endpoint=a service=svc rpc.response.status_code=INTERNAL rpc.status_code=INTERNAL Error",
 		"  murmuration.attempt attempt=1 endpoint=a service=svc",
 	)
 }
