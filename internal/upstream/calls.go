@@ -9,6 +9,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
+// This file counts the calls to a service by their outcome. That includes the calls that a quota rejects
+// or delays, which no endpoint sees, because a call acquires its quotas before its attempt begins.
+
 const (
 	windowSeconds    = 10 // the longest rolling window of calls, and how long a success counts as recent
 	minWindowSeconds = 3  // the shortest one, so that the status follows a recovery quickly
@@ -211,4 +214,90 @@ func (c *callCounter) recentFailures(now time.Duration) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.failures.sum(c.notBeforeNewest(secondOf(now)))
+}
+
+// QuotaRejected records that the named quota has rejected a call. The caller must count the call with
+// CallFailed afterwards.
+func (s *Service) QuotaRejected(name string) { s.calls.noteQuota(name) }
+
+// QuotaDelayed counts a call that has waited for the named quota, however it has ended.
+func (s *Service) QuotaDelayed(name string) {
+	s.calls.noteQuota(name)
+	s.calls.delayed.Add(1)
+}
+
+// TakeQuotaDelays returns how many calls a quota has delayed since its last use. Only the log counts
+// them. They are no part of Calls, because the pacing of calls must not raise alerts about a service.
+func (s *Service) TakeQuotaDelays() uint64 { return uint64(s.calls.delayed.Swap(0)) }
+
+func (c *callCounter) noteQuota(name string) {
+	c.quota.Store(&name)
+	c.limited.Add(1)
+}
+
+// LimitingQuota returns the name of a quota that has recently rejected or delayed calls. It returns ""
+// if there is none, or if most of the calls that fail or wait have another cause.
+func (s *Service) LimitingQuota(now time.Duration) string {
+	c := &s.calls
+	name := c.quota.Load()
+	if name == nil {
+		return ""
+	}
+	c.add(now, inspect.CallCounts{}, model.FailedAttempts{})
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var limited, affected uint32
+	buckets, _ := c.window(secondOf(now))
+	for _, b := range buckets {
+		limited += b.limited
+		affected += b.failed + b.waited
+	}
+	if 2*limited <= affected {
+		return ""
+	}
+	return *name
+}
+
+// minTellingFailures is how many failed attempts can show a fault of a service whose calls a quota limits.
+const minTellingFailures = 3
+
+// areSporadic reports whether so few attempts have failed that a healthy service could have caused them.
+func areSporadic(failed model.FailedAttempts, calls inspect.CallCounts) bool {
+	n := failed.TimedOut + failed.Other + failed.Throttled
+	return n < minTellingFailures || float64(n) < model.KeepsFailingShare*float64(calls.Succeeded+n)
+}
+
+const (
+	failurePeriods       = 6
+	failurePeriodSeconds = 5
+)
+
+// recentFailures counts the failed calls of the last half minute. The rolling window of calls is too
+// short for that: at a low failure rate it often holds no failure.
+type recentFailures [failurePeriods]struct {
+	period int64
+	failed uint32
+}
+
+func (r *recentFailures) add(second int64, failed uint64) {
+	period := second / failurePeriodSeconds
+	b := &r[uint64(period)%failurePeriods]
+	if b.period != period {
+		b.period = period
+		b.failed = 0
+	}
+	b.failed += uint32(failed)
+}
+
+// sum is valid on a nil receiver.
+func (r *recentFailures) sum(second int64) (failed uint64) {
+	if r == nil {
+		return 0
+	}
+	for _, b := range r {
+		if age := second/failurePeriodSeconds - b.period; 0 <= age && age < failurePeriods {
+			failed += uint64(b.failed)
+		}
+	}
+	return failed
 }

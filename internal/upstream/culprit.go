@@ -1,6 +1,8 @@
 package upstream
 
 import (
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/murmuration-go/murmuration/inspect"
@@ -11,7 +13,7 @@ import (
 )
 
 // This file gathers the evidence for culprit.Find, and keeps its last result for the request path,
-// which cannot afford to gather it.
+// which cannot afford to gather it. The result is for people, and changes no call.
 
 const (
 	// culpritFreshFor is how long the request path uses a result. While calls fail, each tick renews it.
@@ -184,4 +186,168 @@ func (e *Endpoint) CauseHint(now time.Duration) string {
 		return ""
 	}
 	return causechain.Hint(c.Chain)
+}
+
+const (
+	// ownPathSlack is by how much a failure may follow the cluster's evidence of other members' successes.
+	// The attempt was sent earlier, and is counted only at the next tick.
+	ownPathSlack = 500 * time.Millisecond
+	// ownPathMemory is how long after the last failure the path counts as broken.
+	ownPathMemory = 30 * time.Second
+	// maxVerdictLag is how old that evidence may be. Aggregators repeat the verdict on a healthy endpoint
+	// every 5 s.
+	maxVerdictLag = 10 * time.Second
+)
+
+// OwnPathBroken reports whether this member fails to reach the endpoint although the cluster, which
+// has received its reports, considers the endpoint healthy.
+func (e *Endpoint) OwnPathBroken(now time.Duration) bool {
+	if e == nil {
+		return false
+	}
+	if e.announcedChain() != nil && len(e.namedWithin(now, causePeriod)) > 0 {
+		return false // The server and its responses agree that a dependency fails, which can open the local breaker.
+	}
+	if isSlow(e.Advice()) {
+		return false // An overloaded server can respond to one replica and not to another.
+	}
+	if own := lastReported(e, (*User).breaker); own != nil && (*own).OwnPath() {
+		return true
+	}
+	// The local breaker stays closed if few attempts are sent, or if each takes long to time out.
+	r := e.recentOutcomes()
+	return r.streak > 0 && e.othersGetResponses(&r) && e.getsNoResponse(now, &r)
+}
+
+// othersGetResponses reports whether other members have succeeded during the present streak of failures.
+func (e *Endpoint) othersGetResponses(r *recentOutcomes) bool {
+	if e.service.callers.reachedByOthers.Load() {
+		return true
+	}
+	a := e.Advice()
+	if !a.ReflectsOthers() || othersFail(a) {
+		return false
+	}
+	lastFailure := clockOf(r.failedAt)
+	if lastFailure < a.HealthyFrom+time.Second {
+		return false // The endpoint has had an outage, and this member has yet to see its recovery.
+	}
+	return a.HealthyUntil+ownPathSlack >= max(r.streakSince, lastFailure-maxVerdictLag)
+}
+
+// othersFail reports whether the cluster has found anything wrong with an endpoint that one member alone
+// cannot explain.
+func othersFail(a *model.Advice) bool {
+	avoided := a.Eject > 0 || a.Outage.Down()
+	return isSlow(a) || avoided || a.FailingMembers > 1
+}
+
+// isSlow reports whether the cluster finds the responses of an endpoint much slower than usual.
+func isSlow(a *model.Advice) bool { return a.SlowFrom > 0 && a.Speed.Lately > a.SlowFrom }
+
+// Responsive returns the sorted names of the endpoints that serve calls, if one has succeeded within about the
+// last d and none is slow.
+func (s *Service) Responsive(now, d time.Duration) (names []string) {
+	if !s.SucceededWithin(now, d) {
+		return nil
+	}
+	for _, e := range s.Endpoints() {
+		if isSlow(e.Advice()) {
+			return nil
+		}
+		if r := e.recentOutcomes(); r.serving(now) {
+			names = append(names, e.name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// GetsNoResponse reports whether no endpoint of the service responds to this process.
+func (s *Service) GetsNoResponse(now time.Duration) bool {
+	if s.SucceededWithin(now, time.Second) {
+		return false
+	}
+	return slices.ContainsFunc(s.Endpoints(), func(e *Endpoint) bool {
+		r := e.recentOutcomes()
+		return r.streak > 0 && e.getsNoResponse(now, &r)
+	})
+}
+
+// getsNoResponse reports whether several attempts in a row have got no response, at this endpoint or at
+// all endpoints of the service.
+func (e *Endpoint) getsNoResponse(now time.Duration, r *recentOutcomes) bool {
+	if now-clockOf(r.failedAt) > ownPathMemory {
+		return false
+	}
+	unreached := e.evidence() != nil && e.evidence().Unreached()
+	if !r.timeouts && !unreached {
+		return false
+	}
+	if len(e.Causes(now)) > 0 || e.announcedChain() != nil {
+		return false // It waits for a dependency that the requests of the others may not need.
+	}
+	if r.streak >= failureStreak {
+		return true
+	}
+	failures := 0
+	for _, sibling := range e.service.Endpoints() {
+		its := sibling.recentOutcomes()
+		if clockOf(its.okAt) > r.streakSince {
+			return false
+		}
+		failures += int(its.streak)
+	}
+	return failures >= failureStreak
+}
+
+// callerFacts is what is known about this process as a caller of a service. It only helps to find the culprit.
+type callerFacts struct {
+	forRequest, inBackground atomic.Bool  // such a call has had a failed or rejected attempt
+	internal                 atomic.Bool  // such an attempt was for one of the program's own services
+	reachedByOthers          atomic.Bool  // see SetReachedByOthers
+	spikeAt                  atomic.Int64 // see hasSpike
+	newSince                 atomic.Int64 // see SetNewCaller; 0 if it has not been called
+}
+
+// NoteTroubledCall records a call whose attempt has failed or was rejected: whether it is made for an
+// incoming request, and whether its endpoint is one of the program's own.
+func (s *Service) NoteTroubledCall(forRequest, internal bool) {
+	raise := func(flag *atomic.Bool, is bool) {
+		if is && !flag.Load() {
+			flag.Store(true)
+		}
+	}
+	raise(&s.callers.forRequest, forRequest)
+	raise(&s.callers.inBackground, !forRequest)
+	raise(&s.callers.internal, internal)
+}
+
+// MayNameDependencies reports whether the service is one of the program's own, whose failed responses
+// can have a cause chain.
+func (s *Service) MayNameDependencies() bool { return s.callers.internal.Load() }
+
+// OnlyInBackground reports whether there have been such calls, and none of them was made for a request.
+func (s *Service) OnlyInBackground() bool {
+	return s.callers.inBackground.Load() && !s.callers.forRequest.Load()
+}
+
+// SetReachedByOthers records whether other members say that the service responds to them.
+func (s *Service) SetReachedByOthers(reached bool) { s.callers.reachedByOthers.Store(reached) }
+
+// SetNewCaller records that this process has just begun to call a service that others have been using
+// without a problem.
+func (s *Service) SetNewCaller(now time.Duration) { s.callers.newSince.Store(int64(now)) }
+
+// newCallerFor is for how long after that an overload is put down to this process.
+const newCallerFor = 15 * time.Second
+
+func (s *Service) isNewCaller(now time.Duration) bool {
+	since := time.Duration(s.callers.newSince.Load())
+	return since != 0 && now-since < newCallerFor
+}
+
+// SucceededWithin reports whether an attempt at any endpoint has succeeded within about the last d.
+func (s *Service) SucceededWithin(now, d time.Duration) bool {
+	return slices.ContainsFunc(s.Endpoints(), func(e *Endpoint) bool { return now-clockOf(e.recentOutcomes().okAt) <= d })
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
+// This file has the Endpoint and its accessors.
+
 // Endpoint is a member's state for one endpoint of a service: the counters that it reports and the
 // advice that it follows. All methods are safe for concurrent use. A nil Endpoint stands for "no
 // cluster"; its methods count nothing and restrict nothing.
@@ -105,3 +107,6 @@ func (e *Endpoint) Timing() *Timing {
 	}
 	return &e.service.timing
 }
+
+// HasPolicy reports whether the endpoint's service has a Policy. It is false on a nil Endpoint.
+func (e *Endpoint) HasPolicy() bool { return e != nil && e.service.policy != nil }

@@ -16,9 +16,6 @@ type Policy struct {
 	hashes coord.PolicyHashes
 }
 
-// HasPolicy reports whether the endpoint's service has a Policy. It is false on a nil Endpoint.
-func (e *Endpoint) HasPolicy() bool { return e != nil && e.service.policy != nil }
-
 // set replaces the hashes of all parts, in which 0 stands for an absent part. It does nothing on a
 // nil Policy.
 func (p *Policy) set(group, budget uint64, breakers []uint64) {

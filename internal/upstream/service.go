@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,7 +11,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
+
+// This file has the Service, and the retry budgets, wait queues and lookups that register with it.
 
 // Service is a member's shared state for one upstream service: its endpoints and the advice
 // about them. It is safe for concurrent use.
@@ -158,3 +162,119 @@ func (s *Service) Attached(key any) any {
 
 // Burns returns how often advice has asked for the retry budget to be emptied.
 func (s *Service) Burns() uint64 { return uint64(s.burns.Load()) }
+
+// RegisterBudget sets the function that returns the state of the service's retry budget. Only the
+// first such function is kept. The budget's settings come from its owners; see ShareBudget.
+func (s *Service) RegisterBudget(stats func() inspect.BudgetStats) {
+	s.budget.CompareAndSwap(nil, &stats)
+}
+
+// Bucket returns the token bucket of the service's retry budget, or nil if there is none.
+func (s *Service) Bucket() *budget.Budget {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.bucket
+}
+
+// Budget returns the state of the service's retry budget, or false if there is none.
+func (s *Service) Budget() (inspect.BudgetStats, bool) {
+	if f := s.budget.Load(); f != nil {
+		return (*f)(), true
+	}
+	return inspect.BudgetStats{}, false
+}
+
+// WaitQueue is a *waitqueue.Queue, or the simulator's equivalent.
+type WaitQueue interface {
+	Len() int
+	Status() waitqueue.Status
+	Recovered()
+	Flush()
+	Closed() bool
+}
+
+// AddQueue registers a wait queue. A service has one queue for each group that
+// uses it. AddQueue also drops the queues that have been closed, so they do not accumulate.
+func (s *Service) AddQueue(q WaitQueue) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	list := slices.DeleteFunc(slices.Clone(s.queues()), WaitQueue.Closed)
+	s.waitQueues.Store(new(append(list, q)))
+}
+
+// QueueStatus describes the calls that are waiting in all queues of the service.
+func (s *Service) QueueStatus() waitqueue.Status {
+	var total waitqueue.Status
+	for _, q := range s.queues() {
+		total.Add(q.Status())
+	}
+	return total
+}
+
+// queues returns the registered queues. The caller must not change the slice.
+func (s *Service) queues() []WaitQueue {
+	list := s.waitQueues.Load()
+	if list == nil {
+		return nil
+	}
+	return *list
+}
+
+// backlog returns the number of calls that are waiting in all queues of the service.
+func (s *Service) backlog() (calls int) {
+	for _, q := range s.queues() {
+		calls += q.Len()
+	}
+	return calls
+}
+
+// Lookup is the status of one source of a service's endpoints: a DNS name or a resolver. The group
+// that owns the source updates it, and package otel reads it.
+type Lookup struct {
+	Service string
+	Entry   string      // the name that metrics use for the endpoints from this source
+	Failing atomic.Bool // the latest lookup failed
+}
+
+// Handle makes the struct that embeds it a ServiceHolder, and adds nothing to that struct's API.
+type Handle struct{ held *Service }
+
+// NewHandle returns a Handle for s.
+func NewHandle(s *Service) Handle { return Handle{held: s} }
+
+func (h *Handle) heldService() *Service { return h.held }
+
+// ServiceHolder is implemented by *failover.Group.
+type ServiceHolder interface{ heldService() *Service }
+
+// ServiceOf returns the service that a group calls, so that package otel can observe the lookups of
+// a group that has no cluster.
+func ServiceOf(h ServiceHolder) *Service { return h.heldService() }
+
+// lookupsKey is the key of the attachment that lists a service's lookups. Its value is a
+// *[]*Lookup, which Service.mu guards.
+type lookupsKey struct{}
+
+// AddLookup includes l in Lookups until remove is called. Further calls of remove do nothing.
+func (s *Service) AddLookup(l *Lookup) (remove func()) {
+	list := s.Attach(lookupsKey{}, func() any { return new([]*Lookup) }).(*[]*Lookup)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	*list = append(*list, l)
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		*list = slices.DeleteFunc(*list, func(other *Lookup) bool { return other == l })
+	}
+}
+
+// Lookups returns the lookups of all open groups that call the service.
+func (s *Service) Lookups() []*Lookup {
+	list, ok := s.Attached(lookupsKey{}).(*[]*Lookup)
+	if !ok {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(*list)
+}
