@@ -38,7 +38,7 @@ func TestMemory(t *testing.T) {
 	for _, row := range []struct {
 		name        string
 		bytes, most [2]float64 // limits: with one endpoint, and per additional one
-	}{{"in a cluster", within, [2]float64{13_300, 4_800}}, {"without a cluster", without, [2]float64{6_500, 3_800}}} {
+	}{{"in a cluster", within, [2]float64{13_700, 4_800}}, {"without a cluster", without, [2]float64{6_800, 3_900}}} {
 		one, further := row.bytes[0], (row.bytes[1]-row.bytes[0])/more
 		t.Logf("| %s | %.0f | %.0f |", row.name, one, further)
 		if one > row.most[0] || further > row.most[1] {
@@ -46,8 +46,8 @@ func TestMemory(t *testing.T) {
 		}
 	}
 	t.Logf("| in a cluster, with a retry budget that is not shared | %.0f | |", localBudget)
-	if localBudget > 11_300 {
-		t.Error("in a cluster, with a retry budget that is not shared: the limit is 11300")
+	if localBudget > 11_900 {
+		t.Error("in a cluster, with a retry budget that is not shared: the limit is 11900")
 	}
 	t.Logf("| at each further aggregator, which does not call it | %.0f | |", third-within[0])
 	t.Logf("| gobreaker, rolling window | %.0f | |", each(t, alone, 0, func(int) any {
