@@ -39,10 +39,10 @@ func CallInfo(resp *http.Response, err error) retry.CallInfo {
 
 // summary carries a CallInfo in Response.Request. It is the context of a copy of the caller's request.
 type summary struct {
-	context.Context //nolint:containedctx // It is a context itself.
-	original        *http.Request
-	request         http.Request
-	info            retry.CallInfo
+	context.Context
+	original *http.Request
+	request  http.Request
+	info     retry.CallInfo
 }
 
 // summaryOf returns the summary that contains r, or nil. r may be nil.

@@ -126,7 +126,7 @@ func TestAResentRequestDoesNotInheritASummary(t *testing.T) {
 func TestAnErrorAtTheHostOfTheURLStaysTheBases(t *testing.T) {
 	base := stub(func(*http.Request) (*http.Response, error) { return nil, io.ErrUnexpectedEOF })
 	s := newSetup(t, failover.Config{}, base, "http://eu.test")
-	if _, err := s.transport.RoundTrip(request(t, "POST", "http://eu.test/", "x")); err != io.ErrUnexpectedEOF { //nolint:bodyclose // There is no response.
+	if _, err := s.transport.RoundTrip(request(t, "POST", "http://eu.test/", "x")); err != io.ErrUnexpectedEOF {
 		t.Errorf("got %v", err)
 	}
 	if got := summaryOf(t, s.transport, request(t, "POST", "http://eu.test/", "x")).Error(); got != `failed: Post "http://eu.test/": unexpected EOF` {
