@@ -88,6 +88,7 @@ func Resolve(kind inspect.OverrideKind, typed Scope, known []Endpoint) Resolutio
 			publicname.Of(s.Service, s.Endpoint), s.Service, list(endpoints, func(e Endpoint) string { return e.Name }))
 		return asTyped
 	case r.Scopes[0] == typed:
+	case r.Scopes[0] == Scope{typed.Service, publicname.Of(typed.Service, typed.Endpoint)}: // Members obey both names.
 	case len(found) == 1 && !matchesEntry(s, found[0]):
 		r.Note = fmt.Sprintf("members know %s as %s", typed, r.Scopes[0])
 	case len(found) == len(endpoints) && !routes:

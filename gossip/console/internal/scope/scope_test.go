@@ -56,7 +56,6 @@ func TestResolve(t *testing.T) {
 		{"both", "http://a:80", "[both/http://a:80]"},
 		{"both/ways", "", "[both/ways]"},
 		{"both/ways/b", "", "[both/ways/b]"},
-		{"vault", withSecret, "[vault/" + publicname.Of("vault", withSecret) + "]"},
 
 		{"paymnets", "eu", `unknown: no service "paymnets"; it calls both, both/ways, mail, payments`},
 		{"payments/", "", `unknown: no service "payments/"`},
@@ -78,8 +77,8 @@ func TestResolve(t *testing.T) {
 			t.Errorf("%q: %+v, want %s", typed, r, tt.want)
 		}
 	}
-	if r := Resolve(inspect.ForceOpen, Scope{"vault", withSecret}, known); strings.Contains(r.Scopes[0].Endpoint+r.Note, "hunter2") {
-		t.Errorf("the password would be signed or shown: %q, %q", r.Scopes[0].Endpoint, r.Note)
+	if r := Resolve(inspect.ForceOpen, Scope{"vault", withSecret}, known); r.Scopes[0].Endpoint != publicname.Of("vault", withSecret) || r.Note != "" {
+		t.Errorf("got %q with the note %q, want the public name without a note", r.Scopes[0].Endpoint, r.Note)
 	}
 	if r := Resolve(inspect.Drain, Scope{"search", "search.svc:80"}, known); len(r.Scopes) != 2 {
 		t.Errorf("a drain needs endpoints, but applies to %v", r.Scopes)
