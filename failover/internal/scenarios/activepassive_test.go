@@ -266,7 +266,7 @@ func TestReplicasSwitchTogether(t *testing.T) {
 	for _, size := range fleets {
 		for _, fault := range []string{"refused", "hang", "503", "error"} {
 			t.Run(fmt.Sprintf("%s/%d/%v", fault, size.n, size.rate), func(t *testing.T) {
-				testenv.QuickSample(t, size.n <= 3 && size.rate > 0)
+				testenv.QuickSample(t, size.n == 1 || size.n <= 3 && size.rate > 0)
 				f := &pairFleet{rate: size.rate, alone: size.n == 1, config: failover.ActivePassive{HealthCheck: withChecks, FailbackAfter: 5 * time.Second}}
 				inPairFleet(t, size.n, f, func(t *testing.T, f *pairFleet) {
 					f.locked(func() { clear(f.checkers) })
