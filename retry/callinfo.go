@@ -99,7 +99,7 @@ func (c CallInfo) outcomeWithoutAttempts() string {
 // adds to them.
 func (c CallInfo) attemptErrors() (last, earlier error) {
 	if c.Attempts == 0 && c.Stop != nil {
-		return nil, nil
+		return nil, nil //nolint:nilerr // Err is the rejection, which Stop has too.
 	}
 	if e, ok := c.Err.(*Error); ok {
 		return e.Err, e.Earlier

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
@@ -23,7 +23,7 @@ func TestCallInfoOfAnError(t *testing.T) {
 		{retry.Permanent(broken), "failed after 1 attempt in 1 s: first second; stopped: this error is not retryable"},
 		{retry.After(broken, -1), "failed after 1 attempt in 1 s: first second; stopped: the server has asked for no retry"},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			var hooked retry.CallInfo
 			p := retry.Policy{BaseDelay: -1, Hooks: retry.Hooks{CallEnd: func(_ context.Context, info retry.CallInfo) { hooked = info }}}
 			err := retry.Do(t.Context(), p, func(context.Context) error {
