@@ -195,8 +195,8 @@ func TestConsoleInABrowser(t *testing.T) {
 
 	// The incident is in the list ten seconds after its end, and opens with the keyboard.
 	page.until("the record", says("#incidents", "look at payments")+" && !"+says("#incidents", "ongoing"))
-	// On a busy machine, the list also has incidents in which the process was short of CPU.
-	row := `[...document.querySelectorAll("#incidents tr")].find((r) => r.textContent.includes("look at payments"))`
+	// On a busy machine, the list also has a shortage of CPU, or a later overload of the other endpoint.
+	row := `[...document.querySelectorAll("#incidents tr")].findLast((r) => r.textContent.includes("look at payments"))`
 	eval[bool](page, row+`.querySelector("button").focus(), true`)
 	page.do("enter", chromedp.KeyEvent(kb.Enter))
 	page.until("its story", says("#incident-story", "of them failed")+` && document.activeElement.id === "incident-title"`)
