@@ -18,7 +18,7 @@ import (
 
 // A real model needs longer timeouts, above all if it thinks without sending events.
 const (
-	firstTokenTimeout = time.Second     // how long a provider may take to begin an answer
+	firstTokenTimeout = time.Second     // how long a provider may take to begin a response
 	stallTimeout      = 5 * time.Second // how long it may take for each later event
 )
 

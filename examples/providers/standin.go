@@ -53,7 +53,7 @@ var anthropicProtocol = protocol{
 	last:    "event: message_delta\n" + fmt.Sprintf(`data: {"type":"message_delta","usage":{"output_tokens":%d}}`, tokensPerAnswer),
 }
 
-// ending says how an answer ends.
+// ending says how a response ends.
 type ending int
 
 const (

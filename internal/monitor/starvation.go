@@ -134,7 +134,7 @@ func (s *Service) callerTimeout() (longest time.Duration) {
 }
 
 // othersSuffer reports whether the scheduling delay shows at the services other than s, whose attempts had the
-// given time. It is also true if no other has responded lately, because the delay alone must then decide.
+// given time. It is also true if no other has responded recently, because the delay alone must then decide.
 func (w *Watcher) othersSuffer(s *Service, delay, had time.Duration) bool {
 	var responds, suffers bool
 	for _, other := range w.services {

@@ -51,7 +51,7 @@ type Watcher struct {
 	Log     Logger                  // nil disables logging
 	Record  func(*inspect.Incident) // receives the record of each finished incident; not nil
 	Cluster Cluster                 // nil for a standalone process
-	// Departed reports whether the process at an endpoint has lately announced its departure. It may be nil.
+	// Departed reports whether the process at an endpoint has recently announced its departure. It may be nil.
 	Departed func(service, endpoint string) bool
 	Level    slog.Level // level at which records are logged
 

@@ -32,7 +32,7 @@ func (r *Roster) recordDeparture(now time.Duration, addr netip.AddrPort, program
 	r.departures = append(r.departures[max(len(r.departures)+1-maxDepartures, 0):], d)
 }
 
-// Departed reports whether the process at an endpoint of a service has lately announced that it is leaving.
+// Departed reports whether the process at an endpoint of a service has recently announced that it is leaving.
 // If the IP address does not identify the process, its program must be named after the service.
 func (r *Roster) Departed(now time.Duration, service, endpoint string) bool {
 	at, _ := netip.ParseAddrPort(endpoint) // The result is invalid for a name that is no address.
