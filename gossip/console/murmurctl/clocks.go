@@ -44,9 +44,8 @@ func (r *remote) clockSkewWarning() string {
 }
 
 // checkValidity returns an error if, by the console's clock, a new override has already expired or
-// was issued in the future. The console's member would reject it, but a member of an earlier
-// release would still forward it. Other members might then obey an override that was reported as
-// rejected.
+// was issued in the future. The console's member would reject it too, but its error would not name
+// the clocks as the cause.
 func (r *remote) checkValidity(o *gossip.Override) error {
 	if now := r.now(); r.ahead == 0 || now.Before(o.Expires) && !o.Issued.After(now.Add(override.Skew)) {
 		return nil

@@ -10,9 +10,6 @@
 // If two aggregators crash at once, no new decision applies until memberlist has noticed, which takes
 // some seconds.
 //
-// Members of releases without the shared breaker report their failures, but keep their own budgets
-// and breakers. Sharing needs two aggregators of a later release.
-//
 // A member has two roles. As a reporter, it sends its counters to the aggregators of the services
 // that it uses (report.go, outbox.go) and turns the verdicts that it receives into advice (view.go,
 // advice.go). As an aggregator, it runs package aggregator on the members' reports (aggregator.go),

@@ -14,9 +14,6 @@ import (
 // Aggregators decide for each program from its own replicas' reports, because other programs have
 // other timeouts, other requests and their own bugs. Two programs that call one endpoint behave
 // like flows that share a link: each discovers the capacity that is left for it.
-//
-// Members of the first two releases do not announce their program. They could be replicas of any,
-// so their reports count for every program. They also have a programState of their own.
 type programState struct {
 	program   string
 	endpoints container.SortedTable[*endpointState]
