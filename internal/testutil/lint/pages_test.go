@@ -146,9 +146,11 @@ func TestLinks(t *testing.T) {
 	})
 }
 
-// TestMapOfTheCode checks that the folders and files named in ARCHITECTURE.md exist.
+// TestMapOfTheCode checks that the folders and files named in ARCHITECTURE.md exist, and that the
+// page names every public package.
 func TestMapOfTheCode(t *testing.T) {
-	_, places, found := strings.Cut(read(t, "ARCHITECTURE.md"), "\n## Where to change what\n")
+	text := read(t, "ARCHITECTURE.md")
+	_, places, found := strings.Cut(text, "\n## Where to change what\n")
 	all := regexp.MustCompile("`([a-z]+(?:/[a-z0-9.]+)+)`").FindAllStringSubmatch(places, -1)
 	if !found || len(all) < 20 {
 		t.Errorf("ARCHITECTURE.md names %d places", len(all))
@@ -156,6 +158,18 @@ func TestMapOfTheCode(t *testing.T) {
 	for _, m := range all {
 		if _, err := os.Stat(filepath.Join("..", "..", "..", filepath.FromSlash(m[1]))); err != nil {
 			t.Errorf("ARCHITECTURE.md names %s: %v", m[1], err)
+		}
+	}
+	notPublic := regexp.MustCompile(`^(benchmarks|docs|examples)/|(^|/)(internal|testdata)/|_test\.go$`)
+	packages := map[string]bool{}
+	sources(t, func(file, _ string) {
+		if path.Ext(file) == ".go" && !notPublic.MatchString(file) {
+			packages[path.Dir(file)] = true
+		}
+	})
+	for _, name := range slices.Sorted(maps.Keys(packages)) {
+		if !strings.Contains(text, "`"+name+"`") {
+			t.Errorf("ARCHITECTURE.md does not name the public package %s", name)
 		}
 	}
 }
