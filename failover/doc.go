@@ -11,9 +11,9 @@
 // Each [Endpoint] has a circuit breaker and an adaptive concurrency limit. A first attempt goes to
 // one of the nearest endpoints, by zone and priority. If it fails or is rejected, and the error is
 // not final, the call moves to another endpoint, is retried within the retry budget, or waits for
-// the service to recover. By default it waits through 10 s of an outage, or 30 s in a cluster, as far
-// as its deadline allows. [What happens to a call] has the rules, and [Group.Explain] shows what your settings
-// amount to.
+// the service to recover. By default it waits through 10 s of an outage, or 30 s with a cluster and
+// a deadline, as far as that deadline allows. [What happens to a call] has the rules, and [Group.Explain]
+// shows what your settings amount to.
 //
 // All of this works in a single process. With [Config.Cluster], replicas share breaker state and
 // the retry budget. The manual describes [load balancing], [discovery] and [active/passive

@@ -60,7 +60,7 @@ func weaklyFrom(s float64) switchTime { return switchTime{s + 4.9, s + 6.5} }
 // around is for a switch whose time depends on more than the weight of the outcomes.
 func around(s float64) switchTime { return switchTime{s - 0.5, s + 0.5} }
 
-// The rows follow the table in docs/active-passive.md, and then the sentences below it.
+// The rows follow the rules in the comment of ActivePassive.
 func evidenceRows() []evidenceRow {
 	const ms, s = time.Millisecond, time.Second
 	type (

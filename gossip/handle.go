@@ -128,8 +128,9 @@ func (c *Cluster) Incidents() []Incident { return diagnostics.Of(c).Incidents() 
 // coordination itself does harm, so it neither blocks nor depends on other members.
 //
 // The member stays in the cluster in shadow mode: it sends reports and receives verdicts as before,
-// and its Incidents show what the cluster would have done. Overrides have no effect on it. An
-// operator can put all members into this state with a LocalRules override.
+// and its Incidents show what the cluster would have done. Quotas and active/passive choices stay
+// shared, and overrides affect only those choices. An operator can put all members into this state
+// with a LocalRules override.
 //
 // A member starts suspended if the environment variable MURMURATION_SUSPEND is set to anything but
 // "", 0, false, no or off.

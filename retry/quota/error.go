@@ -37,8 +37,8 @@ func (l *Limiter) reject(ctx context.Context, r client.Request, wait time.Durati
 	return e
 }
 
-// Error is the error of a call that a quota has not admitted. Nothing was sent, and no quota was
-// used.
+// Error is the error of a call that a quota has not admitted. The refused attempt was not sent and
+// used no quota, but earlier attempts of the call may have been sent.
 type Error struct {
 	Quota string        // the name of the quota
 	Cost  float64       // the cost of the call

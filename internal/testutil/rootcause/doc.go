@@ -52,5 +52,5 @@
 // default size, 27 of 29 had. That is 92 %, and misses the target of 95 %, so the test fails only if the share is
 // significantly below 85 %. Half of the misses are slow pods that never got an entry, which happens if callers avoid
 // them after a few timeouts. Most others are faults that directly follow another on the same path.
-// docs/service-chains.md#root-cause lists the cases in which the result can be wrong.
+// The comment of inspect.RootCause lists the cases in which the result can be wrong.
 package rootcause

@@ -95,8 +95,7 @@ func carries(f *Facts) bool {
 	return f.Breaker == model.StateClosed || f.Limiter.InFlight == 0 // A half-open breaker admits one call.
 }
 
-// cause returns what is wrong with an endpoint. The first rule that applies decides. The numbers are
-// those of docs/observability.md#the-status-of-a-service.
+// cause returns what is wrong with an endpoint. The first rule that applies decides.
 func cause(f *Facts, r *model.Restriction) inspect.Cause {
 	a := f.Advice
 	limit := &f.Limiter

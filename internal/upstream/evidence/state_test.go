@@ -73,7 +73,7 @@ func healthyFacts() *Facts {
 	return f
 }
 
-// TestCause follows the numbered table in docs/observability.md#the-status-of-a-service.
+// TestCause follows the numbered rules of cause.
 func TestCause(t *testing.T) {
 	throttled := func(failures, silent uint64) func(*Facts) {
 		return func(f *Facts) {

@@ -42,7 +42,6 @@ func TestStatusDescribesWaitingCalls(t *testing.T) {
 	})
 }
 
-// TestReasonNames follows the table in docs/contract.md#the-wait-queue.
 func TestReasonNames(t *testing.T) {
 	for _, tc := range []struct {
 		reason       inspect.WaitReason
