@@ -47,9 +47,6 @@ func (x *exchange) mayWatch() bool {
 	if x.watch == nil || x.outer != nil {
 		return false
 	}
-	if x.req.ContentLength > maxBufferedBytes {
-		return false // The upload may need most of its time.
-	}
 	return x.mayOverlap()
 }
 

@@ -2,6 +2,7 @@ package routing
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -23,6 +24,8 @@ type stuckCase struct {
 	standby  func(*pausingPrimary) time.Duration // the latency of the others; 20 ms if nil
 	method   string
 	header   http.Header
+	body     string // the requests' body, if they have one
+	chunked  bool   // its length is not declared
 	mark     func(context.Context) context.Context
 }
 
@@ -47,6 +50,9 @@ func (c stuckCase) run(t *testing.T) (failed, cancelled int) {
 		if c.header != nil {
 			r.Header = c.header.Clone()
 		}
+		if c.body != "" {
+			c.addBody(r)
+		}
 		if c.mark != nil {
 			r = r.WithContext(c.mark(r.Context()))
 		}
@@ -57,6 +63,14 @@ func (c stuckCase) run(t *testing.T) (failed, cancelled int) {
 	}
 	failed = calltest.Failures(int(12*time.Second/c.interval), c.interval, 6*time.Second, call)
 	return failed, int(early.Load())
+}
+
+func (c stuckCase) addBody(r *http.Request) {
+	r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(c.body)), nil }
+	r.Body = io.NopCloser(strings.NewReader(c.body))
+	if !c.chunked {
+		r.ContentLength = int64(len(c.body))
+	}
 }
 
 func endpointsNamed(preferred, standby string) (all []failover.Endpoint) {
@@ -83,6 +97,7 @@ func TestStuckReadsMove(t *testing.T) {
 		"from a zone of pods":      {config: failover.Config{Endpoints: endpointsNamed("a1 a2 a3", "b1 b2 b3")}},
 		"to a distant standby":     {standby: func(*pausingPrimary) time.Duration { return 150 * ms }},
 		"by a caller's WithResend": {method: http.MethodPut, mark: failoverhttp.WithResend},
+		"with a small body":        {method: http.MethodPut, mark: failoverhttp.WithResend, body: "small"},
 	} {
 		calltest.InVirtualTime(t, name, func(t *testing.T) {
 			c.pause = time.Hour
@@ -99,6 +114,8 @@ func TestWhichRequestsWaitOutAPause(t *testing.T) {
 		"a short pause":     {pause: 2500 * ms},
 		"writes":            {method: http.MethodPost},
 		"keyed writes":      {method: http.MethodPost, header: http.Header{"Idempotency-Key": {"1"}}},
+		"large uploads":     {method: http.MethodPut, mark: failoverhttp.WithResend, body: strings.Repeat("x", 5<<20)},
+		"chunked uploads":   {method: http.MethodPut, mark: failoverhttp.WithResend, body: "small", chunked: true},
 		"long polls":        {mark: breaker.WithLongPoll},
 		"no deadline":       {mark: context.WithoutCancel},
 		"one attempt":       {config: policy(retry.Policy{MaxAttempts: 1})},
