@@ -57,7 +57,7 @@ func place(ctx context.Context, args []string, out, errs io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if *life <= 0 || *life > 24*time.Hour {
+	if *life <= 0 || *life > inspect.MaxOverrideLife {
 		return fmt.Errorf("-for is %v; it must be more than 0 and at most 24h", *life)
 	}
 	o := gossip.Override{Service: *service, Endpoint: *endpoint, Author: *author, Reason: *reason}
