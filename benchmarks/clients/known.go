@@ -20,6 +20,8 @@ var documented = []known{
 	{"net/http", "the breaker refuses a call after ten failures in a row", []string{"TestDontCacheBrokenHTTP2Conn/h2"}},
 	{"net/http", "the error after the deprecated Request.Cancel also matches context.Canceled", []string{"TestNoCrashReturningTransportAltConn"}},
 	{"net/http", "the deprecated Transport.CancelRequest only knows requests that it got itself", []string{"TestTransportAndServerSharedBodyRace/h1"}},
+	{"connect-go", "the transport waits 20 ms after a stream's headers for its status, and the test allows no time", []string{"TestServerStreamSendHeaders"}},
+	{"connect-go", "a redirect stops the first request's body, because GetBody may rewind it", []string{"TestUnaryRedirectBeforeBodyRead"}},
 	{"azcore", "the group sends a GET again after 429 or 503, so the SDK has less to do than the test counts", []string{
 		"TestNewPollerWithThrottling", "TestPipelineRetryOn429", "TestSSEHTTPInitialConnectionPipelineRetries/retries_exhausted", "TestWithThrottling",
 	}},

@@ -20,9 +20,9 @@ type edit struct{ library, file, old, new string }
 
 var suites = []suite{
 	{name: "net/http", packages: []string{"net/http"}, client: overHTTP, flags: []string{"-test.short"}},
-	{name: "connect-go", module: "connectrpc.com/connect@v1.21.1", packages: []string{"connectrpc.com/connect"}, client: overHTTP},
-	{name: "go-github", module: "github.com/google/go-github/v89@v89.0.0", packages: []string{"github.com/google/go-github/v89/github"}, client: overHTTP},
-	{name: "azcore", module: "github.com/Azure/azure-sdk-for-go/sdk/azcore@v1.24.1", packages: []string{"github.com/Azure/azure-sdk-for-go/sdk/azcore/..."}, client: overHTTP},
+	{name: "connect-go", module: "connectrpc.com/connect/v2@v2.2.1", packages: []string{"connectrpc.com/connect/v2/connecthttp"}, client: overHTTP},
+	{name: "go-github", module: "github.com/google/go-github/v93@v93.0.0", packages: []string{"github.com/google/go-github/v93/github"}, client: overHTTP},
+	{name: "azcore", module: "github.com/Azure/azure-sdk-for-go/sdk/azcore@v1.25.0", packages: []string{"github.com/Azure/azure-sdk-for-go/sdk/azcore/..."}, client: overHTTP},
 	{name: "interop", packages: []string{"./interop"}},
 }
 

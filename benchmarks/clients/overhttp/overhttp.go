@@ -9,6 +9,7 @@ import (
 	"os"
 	"reflect"
 	"sync"
+	"unsafe"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
@@ -34,11 +35,17 @@ func Chosen(base http.RoundTripper) http.RoundTripper {
 var chosen sync.Map // by base transport
 
 func kept(base, over http.RoundTripper) http.RoundTripper {
-	if !reflect.TypeOf(base).Comparable() {
-		return over
-	}
-	first, _ := chosen.LoadOrStore(base, over)
+	first, _ := chosen.LoadOrStore(identity(base), over)
 	return first.(http.RoundTripper)
+}
+
+// identity returns a map key for base. A function is not comparable, so its key is the two words of
+// the interface value, which all copies of that value share.
+func identity(base http.RoundTripper) any {
+	if reflect.TypeOf(base).Comparable() {
+		return base
+	}
+	return *(*[2]unsafe.Pointer)(unsafe.Pointer(&base))
 }
 
 type wrapper struct{ http.RoundTripper }

@@ -19,8 +19,13 @@ func TestChosen(t *testing.T) {
 	if one, other := Chosen(base), Chosen(base); one == base || one != other {
 		t.Errorf("got %v and %v", one, other)
 	}
-	if got := Chosen(function(nil)); got == nil {
-		t.Error("nothing for what cannot be a key of a map")
+	var first, second http.RoundTripper = function(base.RoundTrip), function(new(http.Transport).RoundTrip)
+	one := Chosen(first)
+	if Chosen(first) != one {
+		t.Error("a function has got a second transport")
+	}
+	if Chosen(second) == one {
+		t.Error("two functions share a transport")
 	}
 }
 
