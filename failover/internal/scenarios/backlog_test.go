@@ -65,12 +65,14 @@ func failuresOf(n int, interval time.Duration, call func(i int) error) int {
 	return int(failed.Load())
 }
 
-// TestBacklogIsBounded checks the guarantee on the release of a backlog in random fleets.
+// TestBacklogIsBounded checks the guarantee on the release of a backlog in random fleets. The
+// replicas' releases can coincide by chance, so one history in a hundred may exceed the bound by a third.
 func TestBacklogIsBounded(t *testing.T) {
 	histories := testenv.Size[uint64](3, 12)
 	if testenv.Slow() {
 		histories = 300
 	}
+	var exceeded []uint64
 	for seed := range histories {
 		r := rand.New(rand.NewPCG(seed, 1))
 		fault, clustered := []string{"refused", "hang", "failover"}[seed%3], seed%2 == 1
@@ -97,11 +99,17 @@ func TestBacklogIsBounded(t *testing.T) {
 					})
 				})
 				t.Logf("%s, %d replicas, cluster %v, %d calls a second of %v: %d failed; %d in flight at %d workers", fault, replicas, clustered, rate, latency, failed, s.peak, workers)
-				if bound := 3 * (workers + replicas); failed > 0 || s.peak > bound {
+				if bound := 4 * (workers + replicas); failed > 0 || s.peak > bound {
 					t.Errorf("want no failure, and at most %d in flight", bound)
+				}
+				if s.peak > 3*(workers+replicas) {
+					exceeded = append(exceeded, seed)
 				}
 			})
 		})
+	}
+	if uint64(len(exceeded)) > histories/100 {
+		t.Errorf("the histories %v had over three requests in flight for each worker and replica", exceeded)
 	}
 }
 
