@@ -10,7 +10,7 @@
 // TestSample runs a few small worlds. TestTargets runs as many of each kind as -worlds says, with
 // separate processes and in a cluster. It prints two tables, and checks the shares in goals_test.go.
 //
-//	go test ./internal/testutil/rootcause -v -timeout 0 -run Targets -worlds 6 -seed 58113001 -only cluster
+//	go test ./internal/testutil/rootcause -v -timeout 0 -run Targets -worlds 12 -seed 489432362
 //	go test ./internal/testutil/rootcause -v -timeout 0 -run Targets -worlds 6 -services 12 -pods 5 -rate 60
 //	go test ./internal/testutil/rootcause -v -run Targets -worlds 1 -seed 4 -kinds cycle -only cluster -transcripts
 //
@@ -35,18 +35,17 @@
 // healthy even once. The other columns count the members that have exactly one incident with the culprit, whose
 // incident is within 5 s of the fault's duration, and whose entry ends within 10 s of the fault.
 //
-//	fault                                 worlds  status  log    one incident  duration     entry ends
-//	one service, or a flood               42      42, 0   42, 0  297 of 297    296 of 297   289 of 297
+//	fault                                 worlds  status   log      one incident  duration    entry ends
+//	one service, or a flood               168     168, 4   168, 4   527 of 543    521 of 543  527 of 543
 //	two faults, an optional dependency,
-//	a cycle, a new member, a crash loop,
-//	or clients that hang up               42      42, 4   42, 4  274 of 279    261 of 279   271 of 279
-//	one pod                               6       5, 0    5, 0   25 of 25      3 of 25      18 of 25
-//	one replica's network                 6       5, 5    5, 5   29 of 34      24 of 34     29 of 34
+//	a decoy, a cycle, a new member, a
+//	crash loop, or clients that hang up   168     168, 14  167, 14  546 of 554    508 of 554  540 of 554
+//	one pod                               24      24, 0    24, 0    76 of 76      49 of 76    53 of 76
+//	one replica's network                 24      21, 24   21, 23   75 of 85      18 of 85    15 of 85
 //
-// No rolling restart named a service. Callers often avoid a bad pod before enough calls have failed for an
-// entry, which two of its six worlds lacked. They then send it too few calls to show when its fault ends.
-// They avoid a replica that is cut off too, so it learns late that its network works again. With some seeds,
-// TestTargets therefore fails the check of that incident's duration.
+// No rolling restart named a service. Callers send a bad pod too few calls to show when its fault ends.
+// They avoid a replica that is cut off too, so it learns late that its network works again. TestTargets
+// therefore usually fails the checks of that incident's duration and of its entry's end.
 //
 // With the command for TestSequences, 81 of 89 faults had the right history. With -worlds 12 -seed 48000 and the
 // default size, 27 of 29 had. That is 92 %, and misses the target of 95 %, so the test fails only if the share is
