@@ -119,15 +119,21 @@ func TestDefaults(t *testing.T) {
 	}
 }
 
-// TestPods checks that every call succeeds when one of ten pods refuses or hangs.
+// TestPods checks that a call goes on at another pod when one of ten refuses or hangs. A balancer that
+// picks at random can choose the bad pod for every attempt, so another library may lose one call.
 func TestPods(t *testing.T) {
 	for _, id := range []string{"P1", "P2"} {
 		Pods.each(t, SharedSchedule, func(t *testing.T, w *Strategy, protocol string) {
 			c := member(t, w, protocol, id)
+			mayLoseCall := !strings.HasPrefix(w.Name, Ours)
 			for range 500 { // About a tenth of the calls reach the bad pod.
 				ctx, trip := NewAttemptLog(t.Context())
 				if err := c.Call(ctx); err != nil {
-					t.Fatalf("%s: %v", id, err)
+					if !mayLoseCall {
+						t.Fatalf("%s: %v", id, err)
+					}
+					mayLoseCall = false
+					continue
 				}
 				if len(trip.Sent()) > 1 {
 					return
