@@ -100,7 +100,7 @@ func (c *libraryClient) holdNewCall(a *Attempt) progress {
 	if q == nil || !c.limits(a).Queue {
 		return due
 	}
-	if !q.Holds(now) && !q.Urgent(now) {
+	if !q.Holds(now) && !q.Urgent(now, c.timeLeft(a)) {
 		return due
 	}
 	first := t.proposal

@@ -192,7 +192,7 @@ func TestUnusedQueueReportsNothing(t *testing.T) {
 		q.Flush()
 		q.Recovered()
 		q.Close()
-		if _, _, holds := q.Holds(); holds || q.Watching() || q.Urgent() || q.InShortOutage() || q.Ahead() != 0 {
+		if _, _, holds := q.Holds(); holds || q.Watching() || q.Urgent(time.Hour) || q.InShortOutage() || q.Ahead() != 0 {
 			t.Errorf("a %s queue reports trouble", name)
 		}
 	}

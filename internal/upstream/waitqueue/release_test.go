@@ -143,10 +143,11 @@ func TestUrgent(t *testing.T) {
 		{"it has used half of its time", unchanged, true},
 		{"it has used less", func(r *rig, c *Call) { r.now -= ms }, false},
 		{"its deadline is later than its wait", func(r *rig, c *Call) { c.request.ByDeadline = false }, false},
+		{"the new call has less time left", func(r *rig, c *Call) { c.rank = r.now + 2*time.Hour }, false},
 		{"the service is down", func(r *rig, c *Call) { r.outage(0) }, false},
 		{"the concurrency limit paces the calls", func(r *rig, c *Call) { r.limited = true }, false},
 		{"no call waits", func(r *rig, c *Call) { r.close() }, false},
-	}.check(t, func(r *rig, c *Call) { r.join(c, Request{ByDeadline: true}); r.now += 30 * sec }, func(r *rig, c *Call) bool { return r.Urgent(r.now) })
+	}.check(t, func(r *rig, c *Call) { r.join(c, Request{ByDeadline: true}); r.now += 30 * sec }, func(r *rig, c *Call) bool { return r.Urgent(r.now, time.Hour) })
 }
 
 func TestNewCallGivesItsTurn(t *testing.T) {
