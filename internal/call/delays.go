@@ -29,13 +29,20 @@ const (
 	closeGrace = 3 * time.Second
 )
 
+// FallbackTime returns how much of its time a call that gives up leaves to its caller, who may need it
+// to read a cache or to send an error. A larger share would end waits that outlast the outage.
+func FallbackTime(total time.Duration) time.Duration { return min(total/20, 250*time.Millisecond) }
+
+// fallbackTime is FallbackTime for a call with a deadline. Its time counts from its first failure.
+func (s *State) fallbackTime(v *View) time.Duration { return FallbackTime(v.Now - s.began + v.Left) }
+
 // remaining returns the time that a delay must be shorter than, so that the endpoint can respond
-// before the deadline.
-func (v *View) remaining() time.Duration {
+// before the deadline, and a failure leaves time for a fallback.
+func (s *State) remaining(v *View) time.Duration {
 	if v.Left == Forever {
 		return backoff.NoDeadline
 	}
-	return v.Left - v.Latency
+	return v.Left - v.Latency - s.fallbackTime(v)
 }
 
 // random returns v.Random[i]. A call that fails at once draws no number.
@@ -57,7 +64,7 @@ func (v *View) upTo(d time.Duration) time.Duration {
 
 // retryDelay returns the backoff before a retry, or the reason why there can be no retry now.
 func retryDelay(l *Limits, s *State, v *View) (time.Duration, error) {
-	d := backoff.Delay{Backoff: l.Backoff, Retry: s.counted() + s.unsent, Latency: v.Latency, SharedPause: v.Pushback, Remaining: v.remaining()}
+	d := backoff.Delay{Backoff: l.Backoff, Retry: s.counted() + s.unsent, Latency: v.Latency, SharedPause: v.Pushback, Remaining: s.remaining(v)}
 	d.Backoff.Failing, d.Reserve = v.Failing, cmp.Or(l.Timeout, coord.DefaultAttemptTimeout)
 	if !v.Moves {
 		d.RetryAfter = max(s.Last.Pause, v.Pause)
@@ -130,7 +137,7 @@ func holdDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 		return 0, false
 	}
 	delay := max(holdInterval/2, s.failedAt+pause-v.Now, s.minDelayLeft(l, v.Now)) + v.upTo(holdInterval)
-	return delay, v.Now+delay <= until && delay < v.remaining()-v.Latency-holdInterval
+	return delay, v.Now+delay <= until && delay < s.remaining(v)-v.Latency-holdInterval
 }
 
 // rejectionDelay returns the backoff of a call without a queue that a breaker has rejected,
@@ -156,7 +163,7 @@ func rejectionDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 		return 0, false
 	}
 	delay := max(v.upperHalf(l.Backoff.Longest(n, 0)), l.Backoff.Min)
-	return delay, v.Now+delay <= s.began+l.Wait && delay < v.remaining()
+	return delay, v.Now+delay <= s.began+l.Wait && delay < s.remaining(v)
 }
 
 // beganInLongOutage reports whether, when a rejected call began, the outage had already outlasted
@@ -172,12 +179,12 @@ func keepTryingDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 	pause = max(pause, v.Pushback)
 	schedule := freeBackoff(l, keepTryingBase, 0)
 	schedule.Min = l.Backoff.Min
-	backoff := v.upperHalf(schedule.LongestWithin(s.rounds+1, v.Latency, v.remaining()-cmp.Or(l.Timeout, coord.DefaultAttemptTimeout)))
-	if delay := max(pause+backoff, l.Backoff.Min); delay < v.remaining() {
+	backoff := v.upperHalf(schedule.LongestWithin(s.rounds+1, v.Latency, s.remaining(v)-cmp.Or(l.Timeout, coord.DefaultAttemptTimeout)))
+	if delay := max(pause+backoff, l.Backoff.Min); delay < s.remaining(v) {
 		return delay, true
 	}
-	delay := max(v.remaining()/2, l.Backoff.Min) // one last attempt fits if it comes sooner than usual
-	return delay, delay >= max(pause, keepTryingBase/2) && delay < v.remaining()
+	delay := max(s.remaining(v)/2, l.Backoff.Min) // one last attempt fits if it comes sooner than usual
+	return delay, delay >= max(pause, keepTryingBase/2) && delay < s.remaining(v)
 }
 
 // freeBackoff returns the backoff of attempts that cost no token. It grows to MaxDelay, or to longest
@@ -201,8 +208,8 @@ func finalPause(l *Limits, s *State, v *View, withheld error) time.Duration {
 	}
 	pause, _ := s.pause(l)
 	pause -= v.Now - s.failedAt
-	if pause >= v.remaining() || errors.Is(withheld, context.DeadlineExceeded) {
+	if pause >= s.remaining(v) || errors.Is(withheld, context.DeadlineExceeded) {
 		return 0
 	}
-	return max(pause+v.upTo(min(pause/4, (min(v.remaining(), Forever)-pause)/2)), 0)
+	return max(pause+v.upTo(min(pause/4, (min(s.remaining(v), Forever)-pause)/2)), 0)
 }

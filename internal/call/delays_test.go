@@ -34,7 +34,7 @@ func TestFinalPauseJitter(t *testing.T) {
 	base.halfJitter()
 	rules[time.Duration]{
 		{"up to a quarter of the pause", unchanged, 5*sec + 5*sec/8},
-		{"up to half of the time that is left", func(x *scene) { x.v.Left = 6 * sec }, 5*sec + sec/4},
+		{"up to half of the time that is left", func(x *scene) { x.v.Left = 6250 * ms }, 5*sec + sec/4},
 		{"none once the pause is over", func(x *scene) { x.v.Now += time.Minute }, 0},
 	}.check(t, base, func(x *scene) time.Duration { return finalPause(&x.l, &x.s, &x.v, ErrBudgetExhausted) })
 }
@@ -142,7 +142,7 @@ func TestKeepTryingDelay(t *testing.T) {
 		{"MaxDelay counts as at least 50 ms", func(x *scene) { x.l.Backoff.Max = ms }, 25 * ms},
 		{"after Retry-After", func(x *scene) { x.s.Last.Pause = sec }, 1125 * ms},
 		{"after the fleet's pause", func(x *scene) { x.v.Pushback = sec }, 1125 * ms},
-		{"the last attempt comes sooner", func(x *scene) { x.l.Backoff.Base, x.v.Left = time.Minute, sec }, 500 * ms},
+		{"the last attempt comes sooner", func(x *scene) { x.l.Backoff.Base, x.v.Left = time.Minute, sec }, 475 * ms},
 		{"but not within a pause", func(x *scene) { x.v.Pushback, x.v.Left = sec, sec }, never},
 		{"and not at once", func(x *scene) { x.v.Left = 100 * ms }, never},
 	}.check(t, newScene(Limits{}, unknown), func(x *scene) time.Duration { return orNever(keepTryingDelay(&x.l, &x.s, &x.v)) })

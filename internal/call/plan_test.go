@@ -75,7 +75,7 @@ func TestPlan(t *testing.T) {
 		{6, "an outage with its own delays", patient, results{refused, refused}, outage, Queue, 30 * time.Second, nil},
 		{7, "the delays of retry.Do in an outage", Settings{Backoff: second}, results{refused, refused}, outage, Retry, time.Second, nil},
 		{8, "an open breaker", group, results{open}, nil, Queue, 30 * time.Second, nil},
-		{8, "the deadline", group, results{open}, func(_ *State, v *View) { v.Left = time.Second }, Queue, time.Second - deadlineMargin, nil},
+		{8, "the deadline", group, results{open}, func(_ *State, v *View) { v.Left = time.Second }, Queue, 950 * ms, nil},
 		{8, "no token", group, results{unavailable}, noToken, Queue, 30 * time.Second, ErrBudgetExhausted},
 		{8, "retry.Do in a shared outage", Settings{}, results{timedOut}, down, Hold, holdInterval / 2, nil},
 		{8, "retry.Do around a default breaker", Settings{Backoff: second}, results{open}, nil, Retry, time.Second / 2, nil},
