@@ -126,9 +126,9 @@ func (r *endpointTable) siblings() []outlier.Sibling {
 	for i, t := range r.targets {
 		all[i] = outlier.Sibling{
 			Name: t.Name, Stats: t.outcomes, InFlight: t.AwaitingResponse(), Weight: t.weight() * t.warmup, Capacity: t.Capacity,
-			SlowFrom:   t.Advice().SlowFrom,
-			Restricted: r.Restricted(i) || r.throttlesDisplacedCalls(t),
-			OtherTier:  !r.IsPreferred(i), ClusterEjected: t.Advice().Eject > 0, Forced: t.forcedClosed(),
+			SlowFrom:     t.Advice().SlowFrom,
+			Restricted:   r.Restricted(i) || r.throttlesDisplacedCalls(t),
+			Incomparable: !r.IsPreferred(i) || r.servesNothing(t), ClusterEjected: t.Advice().Eject > 0, Forced: t.forcedClosed(),
 		}
 	}
 	return all

@@ -25,8 +25,12 @@ const (
 func (t *Table) ProbeTimeout(v View, endpoint int, limit time.Duration) time.Duration {
 	usual := time.Duration(0)
 	for _, i := range t.preferred {
-		if i != endpoint && v.EjectedShare(i) == 0 {
-			usual = max(usual, v.Latency(i))
+		if i == endpoint || v.EjectedShare(i) > 0 {
+			continue
+		}
+		usual = max(usual, v.Latency(i))
+		if returnsMoreErrors(v, i, endpoint) { // Errors take less time than a response.
+			usual = max(usual, v.Latency(endpoint))
 		}
 	}
 	if usual == 0 {

@@ -30,7 +30,7 @@ func (p *trafficShare) count(got, dt float64) {
 func updateTrafficShares(siblings []Sibling) {
 	var got, weights, latencies, n float64
 	for _, s := range siblings {
-		if !s.OtherTier {
+		if !s.Incomparable {
 			got += s.Stats.traffic.attempts
 			weights += s.Weight
 			latencies += s.Stats.RecentLatency()
@@ -42,7 +42,7 @@ func updateTrafficShares(siblings []Sibling) {
 		is := 0.0
 		due := got * s.Weight / weights
 		clearShortfall := due-c.traffic.attempts > shortfallDeviations*math.Sqrt(due) && c.traffic.attempts < maxReportedShare*due
-		if !s.OtherTier && clearShortfall && c.RecentLatency() > latencies/n {
+		if !s.Incomparable && clearShortfall && c.RecentLatency() > latencies/n {
 			is = max(c.traffic.attempts/due, .01)
 		}
 		c.traffic.share.Store(math.Float64bits(is))
