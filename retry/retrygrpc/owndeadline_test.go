@@ -88,6 +88,31 @@ func TestLateSuccessBecomesDeadlineExceeded(t *testing.T) {
 	})
 }
 
+func TestOnlyAServerErrorMayBeLate(t *testing.T) {
+	const cutoff = 950 * time.Millisecond // of a timeout of one second
+	for code := codes.Canceled; code <= codes.Unauthenticated; code++ {
+		late := codes.DeadlineExceeded
+		if code == codes.Unavailable || code == codes.ResourceExhausted || code == codes.DataLoss {
+			late = code
+		}
+		for takes, want := range map[time.Duration]codes.Code{cutoff - time.Millisecond: code, cutoff + time.Millisecond: late} {
+			virtualtime.Test(t, func(t *testing.T) {
+				client := newTier(t, false, func(context.Context) error {
+					time.Sleep(takes)
+					return status.Error(code, "the lookup has failed")
+				}).client(t, true)
+				for kind, call := range map[string]func(context.Context, grpc_health_v1.HealthClient, ...grpc.CallOption) error{"call": check, "stream": watch} {
+					ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+					if err := call(ctx, client); status.Code(err) != want || ctx.Err() != nil {
+						t.Errorf("%v after %v: the %s ends with %v, and its context with %v; want %v", code, takes, kind, err, ctx.Err(), want)
+					}
+					cancel()
+				}
+			})
+		}
+	}
+}
+
 // A handler may rightly succeed at the server's own deadline, for example in a long poll.
 func TestOwnDeadlineIsLeftAlone(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {

@@ -25,8 +25,12 @@ func TestHandlerWithoutResponse(t *testing.T) {
 		"has no content": {func(http.ResponseWriter, *http.Request) {}, http.StatusOK},
 		"says why": {func(w http.ResponseWriter, r *http.Request) {
 			<-r.Context().Done()
-			w.WriteHeader(http.StatusTeapot)
-		}, http.StatusTeapot},
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}, http.StatusServiceUnavailable},
+		"finds nothing in time": {func(w http.ResponseWriter, r *http.Request) {
+			time.Sleep(949 * time.Millisecond)
+			http.NotFound(w, r)
+		}, http.StatusNotFound},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
@@ -61,7 +65,7 @@ func serveLate(t *testing.T, contentType string, respond func(http.ResponseWrite
 	return rec
 }
 
-func TestLateSuccessBecomesATimeout(t *testing.T) {
+func TestLateResultBecomesATimeout(t *testing.T) {
 	for name, respond := range map[string]func(http.ResponseWriter){
 		"a status":   func(w http.ResponseWriter) { w.WriteHeader(http.StatusCreated) },
 		"a redirect": func(w http.ResponseWriter) { w.WriteHeader(http.StatusSeeOther) },
@@ -72,6 +76,17 @@ func TestLateSuccessBecomesATimeout(t *testing.T) {
 		"a flush":    func(w http.ResponseWriter) { _ = http.NewResponseController(w).Flush() },
 		"a hijack":   func(w http.ResponseWriter) { _, _, _ = w.(http.Hijacker).Hijack() },
 		"nothing":    func(http.ResponseWriter) {},
+		"not found":  func(w http.ResponseWriter) { w.WriteHeader(http.StatusNotFound) },
+		"a challenge": func(w http.ResponseWriter) {
+			w.Header().Set("WWW-Authenticate", "Basic")
+			w.Header().Set("Set-Cookie", "session=; Max-Age=0")
+			w.WriteHeader(http.StatusUnauthorized)
+			_, _ = io.WriteString(w, "wrong password")
+		},
+		"a rate limit": func(w http.ResponseWriter) {
+			w.Header().Set("Retry-After", "60")
+			w.WriteHeader(http.StatusTooManyRequests)
+		},
 	} {
 		rec := serveLate(t, "text/plain", func(w http.ResponseWriter) {
 			w.Header().Set("Content-Length", "2")
@@ -99,12 +114,15 @@ func TestLateGRPCSuccessBecomesDeadlineExceeded(t *testing.T) {
 	}
 }
 
-func TestEarlyHintsDoNotExcuseALateSuccess(t *testing.T) {
-	within(t, 0, func(w http.ResponseWriter, ctx context.Context) {
-		w.WriteHeader(http.StatusEarlyHints)
-		<-ctx.Done()
-		if _, err := io.WriteString(w, "[]"); !errors.Is(err, http.ErrHandlerTimeout) {
-			t.Errorf("the write returns %v", err)
-		}
-	}, "950")
+func TestEarlyHintsDoNotExcuseALateResult(t *testing.T) {
+	for _, status := range []int{http.StatusOK, http.StatusNotFound} {
+		within(t, 0, func(w http.ResponseWriter, ctx context.Context) {
+			w.WriteHeader(http.StatusEarlyHints)
+			<-ctx.Done()
+			w.WriteHeader(status)
+			if _, err := io.WriteString(w, "[]"); !errors.Is(err, http.ErrHandlerTimeout) {
+				t.Errorf("after status %d, the write returns %v", status, err)
+			}
+		}, "950")
+	}
 }
