@@ -1,6 +1,7 @@
 package attempts
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -37,12 +38,18 @@ func (r *Result) ownKind() string {
 		}
 	}
 	if e, ok := errors.AsType[grpcError](r.Err); ok {
+		if errors.Is(r.Err, context.Canceled) {
+			return callerLeft
+		}
 		if !r.Unreached {
 			return grpcKind(e.GRPCCode()) // The message may describe the server's own connections.
 		}
 		return withDetail(grpcKind(e.GRPCCode()), knownPhrase(r.Err))
 	}
 	if code, ok := plainGRPCCode(r.Err); ok {
+		if grpcCodes[code] == "Canceled" && wasCancelled(r.Err) {
+			return callerLeft
+		}
 		return withDetail(grpcKind(code), knownPhrase(r.Err))
 	}
 
@@ -55,10 +62,19 @@ func (r *Result) ownKind() string {
 		return withDetail("cannot connect", detail)
 	case detail != "":
 		return detail
-	case r.TimedOut:
+	case r.TimedOut, strings.Contains(fmt.Sprint(r.Err), context.DeadlineExceeded.Error()):
 		return "timeout"
+	case wasCancelled(r.Err):
+		return callerLeft
 	}
 	return fmt.Sprintf("an error of type %T", rootCause(r.Err))
+}
+
+const callerLeft = "the caller left before there was a response"
+
+// wasCancelled reports whether err wraps or quotes context.Canceled. gRPC keeps only its text.
+func wasCancelled(err error) bool {
+	return errors.Is(err, context.Canceled) || strings.Contains(fmt.Sprint(err), context.Canceled.Error())
 }
 
 func withDetail(kind, detail string) string {
@@ -160,8 +176,8 @@ var rewordedPhrases = []struct{ found, said string }{
 	{"stream error: stream ID", "the HTTP/2 stream was reset"},
 }
 
-// quotedPhrases occur in the messages of the standard library and of gRPC. A specific phrase comes
-// before a general one that the same message contains.
+// quotedPhrases occur in the messages of the standard library, of gRPC and of this library. A specific
+// phrase comes before a general one that the same message contains.
 var quotedPhrases = slices.Concat(
 	[]string{
 		"x509: certificate signed by unknown authority",
@@ -183,5 +199,11 @@ var quotedPhrases = slices.Concat(
 		"timeout awaiting response headers", "server closed idle connection", "malformed HTTP response",
 		"server sent GOAWAY", "client connection lost", "the server refused the HTTP/2 stream",
 		"authentication handshake failed", "error reading server preface", "name resolver error",
+		"transport connection broken", "client connection force closed", "read/write on closed pipe",
+		"unsupported protocol scheme", "stopped after 10 redirects", "http: Handler timeout",
+		"driver: bad connection", "sql: connection is already closed", "sql: database is closed",
+		"sql: no rows in result set", "sql: transaction has already been committed or rolled back",
+		"endpoint cannot reach a dependency that the other endpoints can reach", "the endpoint is a standby",
+		"the connection was closed because another request on it was abandoned",
 	},
 )

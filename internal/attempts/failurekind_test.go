@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
 	"io"
@@ -58,6 +60,34 @@ func TestFailureKindQuotesNothingOfTheCall(t *testing.T) {
 		r := Classify(t.Context(), fmt.Errorf("order of %s: %w", private, err), false, nil)
 		if got := r.FailureKind(); got != want {
 			t.Errorf("%v: got %q, want %q", err, got, want)
+		}
+	}
+}
+
+// Most of these errors have the type *errors.errorString, whose name explains nothing.
+func TestFailureKindOfCommonErrors(t *testing.T) {
+	for _, tc := range []struct {
+		err  error
+		want string
+	}{
+		{context.Canceled, callerLeft},
+		{&url.Error{URL: "ann.example", Err: context.Canceled}, callerLeft},
+		{errors.New("query for Ann: context canceled"), callerLeft},
+		{status.FromContextError(context.Canceled).Err(), callerLeft},
+		{status.Error(codes.Canceled, "Ann has cancelled"), "gRPC status Canceled"},
+		{status.Error(codes.Internal, "context canceled"), "gRPC status Internal"},
+		{codedError{errors.New("context canceled"), codes.Canceled}, "gRPC status Canceled"}, // the server's own
+		{fmt.Errorf("%w (context canceled)", ErrStalled), "timeout"},
+		{errors.New("query for Ann: context deadline exceeded"), "timeout"},
+		{driver.ErrBadConn, "driver: bad connection"},
+		{sql.ErrConnDone, "sql: connection is already closed"},
+		{sql.ErrNoRows, "sql: no rows in result set"},
+		{sql.ErrTxDone, "sql: transaction has already been committed or rolled back"},
+		{io.ErrClosedPipe, "read/write on closed pipe"},
+	} {
+		r := Classify(t.Context(), tc.err, false, nil)
+		if got := r.FailureKind(); got != tc.want {
+			t.Errorf("%v: got %q, want %q", tc.err, got, tc.want)
 		}
 	}
 }
