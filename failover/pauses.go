@@ -5,11 +5,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/call"
 )
 
-// This file remembers the pauses that endpoints have asked of one call.
+// This file remembers the pauses that endpoints have asked of one call, and where its own minimum
+// delay applies.
 
 // requestedPauses has the end of each pause that an endpoint has asked of one call. It belongs to the
 // call, because a pause may concern only that call's customer.
@@ -74,4 +76,16 @@ func (l *retryLoop) pauseBeforeRetry(ctx context.Context, t *target) time.Durati
 		return 0
 	}
 	return left
+}
+
+// isDelayedAt reports whether an attempt at t must wait for attempts.Mark.NotBefore.
+func (l *retryLoop) isDelayedAt(t *target) bool { return slices.Contains(l.delayedAt, t.endpointStats) }
+
+// spillsOverTooSoon reports whether the current attempt is a spillover, which has no backoff, to an
+// endpoint for which the call must still wait.
+func (l *retryLoop) spillsOverTooSoon() bool {
+	if l.step.For != balancer.Diverted {
+		return false
+	}
+	return l.isDelayedAt(l.at) && l.NotBefore() > clock.Now()
 }

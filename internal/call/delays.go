@@ -72,8 +72,12 @@ func retryDelay(l *Limits, s *State, v *View) (time.Duration, error) {
 	if v.MissingResponses { // this lengthens the backoff, but not the time reserved for the response
 		d.Latency = 2 * d.Reserve
 	}
+	shortest := l.Backoff.Min
+	if !v.Untried {
+		shortest = s.minDelay(l, v.Now)
+	}
 	// The shared breaker may have closed by the end of a delay that the program or the server has set.
-	explicitDelay := d.RetryAfter > 0 || max(l.Backoff.Base, l.Backoff.Min) > backoff.DefaultBaseDelay && !l.Queue
+	explicitDelay := d.RetryAfter > 0 || max(l.Backoff.Base, shortest) > backoff.DefaultBaseDelay && !l.Queue
 	mayOutlastOutage := v.Down && explicitDelay
 	if v.Mode == inspect.RetryNone && !mayOutlastOutage {
 		return 0, cmp.Or(v.Off, ErrRetriesOff)
@@ -82,8 +86,10 @@ func retryDelay(l *Limits, s *State, v *View) (time.Duration, error) {
 	if s.Outage && !l.Queue { // jitter must not use up the schedule in a fraction of its length
 		u = (1 + u) / 2
 	}
-	switch delay, ok := d.Draw(u, v.random(1)); {
-	case ok, s.Denied != nil: // a denial by the budget takes precedence over the reasons below
+	delay, ok := d.Draw(u, v.random(1))
+	delay = max(delay, shortest)
+	switch {
+	case ok && delay < d.Remaining, s.Denied != nil: // a denial by the budget takes precedence over the reasons below
 		return delay, s.Denied
 	case d.SharedPause > 0 && d.SharedPause >= d.Remaining:
 		return 0, errSharedPause
@@ -93,12 +99,17 @@ func retryDelay(l *Limits, s *State, v *View) (time.Duration, error) {
 	return 0, ErrNoTime
 }
 
-// minDelayLeft returns how much longer MinDelay keeps the call from being sent again.
+// minDelay returns the shortest backoff that the program allows, by MinDelay or Mark.NotBefore.
+func (s *State) minDelay(l *Limits, now time.Duration) time.Duration {
+	return max(l.Backoff.Min, s.notBefore-now)
+}
+
+// minDelayLeft is like minDelay, but deducts the time that the call has waited since its last attempt.
 func (s *State) minDelayLeft(l *Limits, now time.Duration) time.Duration {
-	if s.Sent == 0 || l.Backoff.Min == 0 {
+	if s.Sent == 0 {
 		return 0
 	}
-	return max(l.Backoff.Min-(now-s.failedAt), 0)
+	return max(s.minDelay(l, s.failedAt)-(now-s.failedAt), 0)
 }
 
 // fitsCloseGrace reports whether a retry after the given delay is made even if the client is closed.
@@ -162,7 +173,7 @@ func rejectionDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 	if n >= l.Attempts {
 		return 0, false
 	}
-	delay := max(v.upperHalf(l.Backoff.Longest(n, 0)), l.Backoff.Min)
+	delay := max(v.upperHalf(l.Backoff.Longest(n, 0)), s.minDelay(l, v.Now))
 	return delay, v.Now+delay <= s.began+l.Wait && delay < s.remaining(v)
 }
 
@@ -180,10 +191,10 @@ func keepTryingDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 	schedule := freeBackoff(l, keepTryingBase, 0)
 	schedule.Min = l.Backoff.Min
 	backoff := v.upperHalf(schedule.LongestWithin(s.rounds+1, v.Latency, s.remaining(v)-cmp.Or(l.Timeout, coord.DefaultAttemptTimeout)))
-	if delay := max(pause+backoff, l.Backoff.Min); delay < s.remaining(v) {
+	if delay := max(pause+backoff, s.minDelay(l, v.Now)); delay < s.remaining(v) {
 		return delay, true
 	}
-	delay := max(s.remaining(v)/2, l.Backoff.Min) // one last attempt fits if it comes sooner than usual
+	delay := max(s.remaining(v)/2, s.minDelay(l, v.Now)) // one last attempt fits if it comes sooner than usual
 	return delay, delay >= max(pause, keepTryingBase/2) && delay < s.remaining(v)
 }
 
