@@ -57,7 +57,7 @@ func (r *SwitchReason) UnmarshalText(text []byte) error {
 }
 
 // SwitchBlock is the reason why the active endpoint stays active although this process's calls to
-// it fail.
+// it fail, or an operator has drained it.
 type SwitchBlock string
 
 // The conditions that block a switch.
@@ -69,6 +69,7 @@ const (
 	BlockedByOverride  SwitchBlock = "pinned"      // an operator has pinned the endpoint
 	BlockedOneWay      SwitchBlock = "one_way"     // only deposed endpoints are left
 	BlockedNoChoice    SwitchBlock = "no_choice"   // this process does not know which server the fleet uses
+	BlockedDrain       SwitchBlock = "drain_waits" // an operator has drained the endpoint, but no other passes its check
 )
 
 // Explain returns the reason as a clause.
@@ -88,6 +89,8 @@ func (b SwitchBlock) Explain() string {
 		return "the group is one-way, and does not return to a deposed endpoint"
 	case BlockedNoChoice:
 		return "this process does not know which of its endpoints the fleet uses"
+	case BlockedDrain:
+		return "no other endpoint passes its health check; promote one, or place prefer to force a switch"
 	}
 	return string(b)
 }

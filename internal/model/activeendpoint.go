@@ -20,7 +20,7 @@ type Active struct {
 	Reason    inspect.SwitchReason `json:"reason"`             // why the switch was made
 	Source    inspect.Source       `json:"source"`             // who decided the switch
 	Pinned    bool                 `json:"pinned,omitempty"`   // an operator's override forbids a switch
-	Blocked   inspect.SwitchBlock  `json:"blocked,omitempty"`  // why there is no switch although calls fail
+	Blocked   inspect.SwitchBlock  `json:"blocked,omitempty"`  // why there is no switch despite failures or a drain
 	Deposed   []string             `json:"deposed,omitempty"`  // the entries to which a one-way group does not return
 }
 
@@ -38,6 +38,8 @@ func (a Active) String() string {
 		s = "calls wait, because the fleet uses " + a.Previous + ", whose server is not in this process's configuration"
 	case a.Blocked == inspect.BlockedNoChoice:
 		s = "calls wait, because " + a.Blocked.Explain() + "; it awaits its peers or its first health checks"
+	case a.Blocked == inspect.BlockedDrain:
+		s = fmt.Sprintf("an operator has taken %s out of use, but there is no switch yet: %s; %s", a.Endpoint, a.Blocked.Explain(), s)
 	case a.Blocked != "":
 		s = fmt.Sprintf("calls fail at %s, but there is no switch: %s; %s", a.Endpoint, a.Blocked.Explain(), s)
 	case a.Pinned:

@@ -307,6 +307,34 @@ func TestOverrides(t *testing.T) {
 		{"it stays if all are drained", under(drain("a", "b")).state(), "a"},
 		{"a drain of another entry changes nothing", under(drain("b"), threeEntries).state(), "a"},
 		{"a pin outranks a drain", under(View{Prefer: "a", Drained: []string{"a"}}).state(), "a"},
+		{"a drain outranks a freeze", under(View{Frozen: true, Drained: []string{"a"}}).state(), "b"},
+	})
+}
+
+func TestDrainWaitsForACheck(t *testing.T) {
+	drainA := View{Drained: []string{"a"}}
+	drained := func(results []Health, settings ...setting) *rig {
+		return running(append(settings, withChecks)...).checksGive(results...).calls(succeeding).run(2 * sec).sees(drainA)
+	}
+	waiting := func() *rig { return drained([]Health{Passing, Standby}, oneWay).run(time.Minute) }
+	uninformed := func() *rig { return bystander(oneWay, withChecks).sees(drainA) }
+	checkRules(t, []rule{
+		{"a one-way group stays, and says why", waiting().state(), "a drain_waits"},
+		{"it deposes nothing", waiting().status().Deposed, "[]"},
+		{"it stays if the check fails", drained([]Health{Passing, Failing}, oneWay).activeWithin(time.Minute), "a"},
+		{"it stays if the check cannot run", drained([]Health{Passing, Untested}, oneWay).activeWithin(time.Minute), "a"},
+		{"it follows a promotion", waiting().checksGive(Passing, Passing).run(2 * sec).state(), "b"},
+		{"the operator is the source", waiting().checksGive(Standby, Passing).switched().status().Source, inspect.SourceOperator},
+		{"a drain that has expired is not blocked", waiting().sees(View{}).tick().state(), "a"},
+		{"it follows no later promotion", waiting().sees(View{}).checksGive(Passing, Passing).activeWithin(time.Minute), "a"},
+		{"a pin does not wait", waiting().sees(View{Prefer: "b", Drained: []string{"a"}}).tick().Active(), "b"},
+		{"a check that passes already causes no wait", drained([]Health{Passing, Passing}, oneWay).tick().state(), "b"},
+		{"a replica is skipped", drained([]Health{Passing, Standby, Passing}, oneWay, threeEntries).tick().state(), "c"},
+		{"without a check there is nothing to wait for", running(oneWay).sees(drainA).tick().state(), "b"},
+		{"a member that runs no checks waits too", uninformed().run(time.Minute).state(), "a drain_waits"},
+		{"it uses the checks of its peers", uninformed().peerReports("p", Report{}.with(passAt("b"))).run(sec).state(), "b"},
+		{"a two-way group does not wait", drained([]Health{Passing, Failing}).tick().state(), "b"},
+		{"it prefers an entry that passes", drained([]Health{Passing, Failing, Passing}, threeEntries).tick().state(), "c"},
 	})
 }
 
