@@ -30,7 +30,7 @@ func (d *driver) advise(now time.Duration, u *usedEndpoint, a *model.Advice) {
 	d.enforce(now, u)
 }
 
-// enforceAll applies the overrides to all endpoints. It is called when the overrides change.
+// enforceAll applies the overrides to all endpoints. It is called at once when the overrides change.
 func (d *driver) enforceAll(now time.Duration) {
 	d.c.applyShadowOverrides()
 	for u := range d.endpoints {
@@ -39,18 +39,21 @@ func (d *driver) enforceAll(now time.Duration) {
 }
 
 // refreshOverrides republishes the advice while overrides are in force or endpoints are ramping up
-// after one, so that errors show the override's current age.
+// after one, so that errors show the override's current age, and new routes inherit shadow mode.
 func (d *driver) refreshOverrides(now time.Duration) {
-	anyActive := len(d.c.overrides.active()) > 0
+	if len(d.c.overrides.active()) > 0 {
+		d.enforceAll(now)
+		return
+	}
 	for u := range d.endpoints {
-		if anyActive || u.enforcer != nil && u.enforcer.Reopening() {
+		if u.enforcer != nil && u.enforcer.Reopening() {
 			d.enforce(now, u)
 		}
 	}
 }
 
 func (d *driver) enforce(now time.Duration, u *usedEndpoint) {
-	overrides := d.c.overrides.on(u.service, u.ep.Name())
+	overrides := d.c.overrides.inForceAt(u.notes.Service.Service, u.ep.Name())
 	if u.enforcer == nil {
 		if overrides == (model.Overrides{}) {
 			u.ep.Publish(*u.advice)

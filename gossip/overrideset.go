@@ -19,6 +19,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/override"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // overrideSet holds the overrides that a member knows, and replicates them to other members.
@@ -86,6 +87,23 @@ func (o *overrideSet) active() []*inspect.Override {
 // on returns the overrides that apply to an endpoint.
 func (o *overrideSet) on(service, endpoint string) model.Overrides {
 	return model.OverridesOn(o.active(), service, endpoint)
+}
+
+// inForceAt is like on, but includes the overrides that a route inherits from its group.
+func (o *overrideSet) inForceAt(s *upstream.Service, endpoint string) model.Overrides {
+	own := o.on(s.Name(), endpoint)
+	if group, ok := s.RouteOf(); ok {
+		own.Inherit(o.on(group, endpoint))
+	}
+	return own
+}
+
+// localRulesFor reports whether a LocalRules override covers a service, or the group of a route.
+func (o *overrideSet) localRulesFor(s *upstream.Service) bool {
+	if group, ok := s.RouteOf(); ok && model.LocalRulesFor(o.active(), group) != nil {
+		return true
+	}
+	return model.LocalRulesFor(o.active(), s.Name()) != nil
 }
 
 // accept verifies and stores a signed override, and forwards it if it is new.

@@ -89,7 +89,7 @@ func (c *cluster) newService(name string) *upstream.Service {
 		}
 		is.Tag = (c.endpointsCreated.Add(1) - 1) << 16
 		var o override.Enforcer
-		a := o.Enforce(clock.Now(), is, c.overrides.on(s.Name(), ep.Name()))
+		a := o.Enforce(clock.Now(), is, c.overrides.inForceAt(s, ep.Name()))
 		a.Tag = is.Tag
 		return a
 	})
@@ -196,13 +196,13 @@ func suspendedByEnvironment() bool {
 func (c *cluster) applyShadow(s *upstream.Service) {
 	s.Shadow(upstream.ShadowBySwitch, c.suspended.Load())
 	s.Shadow(upstream.ShadowByCluster, c.cfg.Shadow)
-	s.Shadow(upstream.ShadowByOverride, model.LocalRulesFor(c.overrides.active(), s.Name()) != nil)
+	s.Shadow(upstream.ShadowByOverride, c.overrides.localRulesFor(s))
 }
 
 // applyShadowOverrides turns shadow mode on or off according to the LocalRules overrides.
 func (c *cluster) applyShadowOverrides() {
 	for _, s := range held(c, &c.services) {
-		s.Shadow(upstream.ShadowByOverride, model.LocalRulesFor(c.overrides.active(), s.Name()) != nil)
+		s.Shadow(upstream.ShadowByOverride, c.overrides.localRulesFor(s))
 	}
 }
 

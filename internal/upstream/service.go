@@ -20,6 +20,7 @@ import (
 // about them. It is safe for concurrent use.
 type Service struct {
 	name        string
+	routeOf     atomic.Pointer[string]       // see SetRouteOf
 	burns       atomic.Uint32                // how often advice has emptied the retry budget
 	abandoned   atomic.Bool                  // see Abandoned
 	watchOnly   bool                         // see SetWatchOnly
@@ -83,6 +84,18 @@ func (s *Service) CoordService(string) coord.Service { return s }
 
 // Name returns the service's name.
 func (s *Service) Name() string { return s.name }
+
+// SetRouteOf records that the service is a route of the named one. Its own name cannot show that,
+// because any service may have a slash in its name.
+func (s *Service) SetRouteOf(group string) { s.routeOf.Store(&group) }
+
+// RouteOf returns the service of which this one is a route, if it is one.
+func (s *Service) RouteOf() (group string, ok bool) {
+	if p := s.routeOf.Load(); p != nil {
+		return *p, true
+	}
+	return "", false
+}
 
 // ClusterSize returns the estimate of the cluster size for the service. It returns nil in shadow mode,
 // in which the process acts as if it had no cluster.
