@@ -45,13 +45,15 @@
 // Later calls of the group with the same key, such as the retries of an SDK, stay at that server too,
 // and fail while it is down. The group remembers a key for 24 hours, as long as it is among the last
 // 16,384 that have failed, or the last 16,384 that have got a result. Other processes do not know it.
+// If the server has left the group, the key is forgotten 45 s after its last request there. A request
+// that gets 401, 403, 404 or 405 has not run, and does not bind its key.
 //
 // A 409 means that the server is still working on the key if an earlier attempt got no response or a
 // 5xx status. The call then waits in the queue and asks again, until it gets another response or its
 // wait ends. Any other 409 is final.
 //
 // If a write may have run, and its retries end with a transport error or with a status that concerns only
-// them, such as 409 or 429, the call returns an error that matches ErrResultUnknown.
+// them, such as 401, 403, 409 or 429, the call returns an error that matches ErrResultUnknown.
 //
 // # What counts against an endpoint
 //

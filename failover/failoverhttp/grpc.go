@@ -40,10 +40,16 @@ func asHTTP(status string) int {
 		return http.StatusInternalServerError
 	case "4": // DEADLINE_EXCEEDED
 		return http.StatusGatewayTimeout
+	case "5": // NOT_FOUND
+		return http.StatusNotFound
+	case "7": // PERMISSION_DENIED
+		return http.StatusForbidden
 	case "8": // RESOURCE_EXHAUSTED
 		return http.StatusTooManyRequests
 	case "14": // UNAVAILABLE
 		return http.StatusServiceUnavailable
+	case "16": // UNAUTHENTICATED
+		return http.StatusUnauthorized
 	}
 	return http.StatusBadRequest
 }

@@ -138,6 +138,8 @@ func TestLostResponseOfAKeyedWriteIsNoRejection(t *testing.T) {
 		change  func(*failoverhttp.Transport)
 		unknown bool
 	}{
+		{later: 401, unknown: true},
+		{later: 403, unknown: true},
 		{later: 409, unknown: true},
 		{later: 429, unknown: true},
 		{later: 408, unknown: true},
@@ -147,6 +149,7 @@ func TestLostResponseOfAKeyedWriteIsNoRejection(t *testing.T) {
 		{later: 409, unknown: true, change: func(rt *failoverhttp.Transport) { rt.Resend = func(*http.Request) bool { return true } }},
 		{later: 503},
 		{later: 402},
+		{later: 404},
 	} {
 		for _, failFast := range []bool{false, true} {
 			t.Run(fmt.Sprint(c.later, "/", failFast), func(t *testing.T) {

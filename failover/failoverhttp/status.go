@@ -100,6 +100,16 @@ func concernsOneRequest(code int) bool {
 	return false
 }
 
+// precedesKeyLookup reports whether a status rejects the caller or the path, which a server does before
+// it looks at an idempotency key. 402 is not among them, because it is also the result of a declined card.
+func precedesKeyLookup(code int) bool {
+	switch code {
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed:
+		return true
+	}
+	return false
+}
+
 // isGateway reports whether a status may concern only one of several servers behind an address.
 func isGateway(code int) bool {
 	return code == http.StatusBadGateway || code == http.StatusServiceUnavailable || code == http.StatusGatewayTimeout

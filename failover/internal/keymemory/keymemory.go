@@ -15,8 +15,12 @@ const (
 	Capacity = 1 << 14
 
 	// Lifetime is for how long a key is remembered after its last request. Providers commonly forget a
-	// key after that time, so a longer one would only fail calls whose server is gone.
+	// key after that time, so a longer one would protect nothing.
 	Lifetime = 24 * time.Hour
+
+	// OrphanLifetime replaces Lifetime for a key whose server has left the group. It covers the retries of
+	// an SDK, and lets a job that keeps trying recover within a minute.
+	OrphanLifetime = 45 * time.Second
 )
 
 // Key is the hash of an idempotency key, whose length is then of no concern.
@@ -37,7 +41,7 @@ type Memory[Server comparable] struct {
 type entry[Server comparable] struct {
 	server   Server
 	requests int           // those that are in flight or may have run
-	last     time.Duration // when the latest one was sent
+	last     time.Duration // when the latest one was sent, or has ended
 }
 
 // Server returns the server to which a key belongs, if it has one.
@@ -77,12 +81,28 @@ func (m *Memory[Server]) Release(key Key) {
 }
 
 // Finished records that a request with the key has got its result, so that a retry is unlikely.
-func (m *Memory[Server]) Finished(key Key) {
+func (m *Memory[Server]) Finished(now time.Duration, key Key) { m.end(now, key, &m.finished) }
+
+// Failed records that a request with the key has ended without a result, and may have run.
+func (m *Memory[Server]) Failed(now time.Duration, key Key) { m.end(now, key, &m.open) }
+
+func (m *Memory[Server]) end(now time.Duration, key Key, to *recent[Server]) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if e, found := m.open.get(key); found {
+		e.last = now // The caller's retries begin now, however long the request has taken.
 		m.open.delete(key)
-		m.finished.put(key, e)
+		to.put(key, e)
+	}
+}
+
+// ExpireOrphan forgets a key whose server has left the group, if its OrphanLifetime has passed.
+func (m *Memory[Server]) ExpireOrphan(now time.Duration, key Key) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if e, _ := m.find(now, key); now-e.last >= OrphanLifetime {
+		m.open.delete(key)
+		m.finished.delete(key)
 	}
 }
 

@@ -22,7 +22,7 @@ func TestKeyBelongsToItsServerUntilAllClaimsAreReleased(t *testing.T) {
 	if m.Claim(0, 1, "other") {
 		t.Error("a second server has got the key")
 	}
-	m.Finished(1)
+	m.Finished(0, 1)
 	m.Release(1)
 	wantServer(t, &m, 0, 1, "one")
 	m.Release(1)
@@ -46,7 +46,7 @@ func TestSuccessesDisplaceNoFailedKey(t *testing.T) {
 	const last = 3*Capacity + 1
 	for key := Key(1); key <= last; key++ {
 		m.Claim(0, key, "other")
-		m.Finished(key)
+		m.Finished(0, key)
 	}
 	wantServer(t, &m, 0, 0, "one")
 	wantServer(t, &m, 0, last-Capacity+1, "other")
@@ -60,5 +60,17 @@ func TestFailedKeysAreBounded(t *testing.T) {
 	}
 	if kept := len(m.open.newer) + len(m.open.older); kept < Capacity || kept > 2*Capacity {
 		t.Errorf("%d keys are kept, want %d to %d", kept, Capacity, 2*Capacity)
+	}
+}
+
+func TestOrphanExpiresAfterTheEndOfItsLastRequest(t *testing.T) {
+	for _, end := range []func(*Memory[string], time.Duration, Key){(*Memory[string]).Failed, (*Memory[string]).Finished} {
+		var m Memory[string]
+		m.Claim(0, 1, "one")
+		end(&m, time.Hour, 1)
+		m.ExpireOrphan(time.Hour+OrphanLifetime-1, 1)
+		wantServer(t, &m, time.Hour+OrphanLifetime, 1, "one")
+		m.ExpireOrphan(time.Hour+OrphanLifetime, 1)
+		wantServer(t, &m, time.Hour+OrphanLifetime, 1, "")
 	}
 }
