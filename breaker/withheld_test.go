@@ -23,7 +23,7 @@ func TestWithheldCallsGetTheirReason(t *testing.T) {
 		"the endpoint keeps failing (10 of 10 attempts failed)":                 m.BypassError(now, evidence.BySchedule, false),
 		"3 attempts are overdue, with no response for 2 s":                      m.StallError(now, 3, 2*time.Second),
 		"the wait queue holds new calls, because 3 have failed in the last 2 s": m.OutageError(now, 3, 2*time.Second),
-		"calls that have waited longer are sent first":                          m.BacklogError(now),
+		"calls that are nearer to their deadlines are sent first":               m.BacklogError(now),
 	} {
 		if want := "breaker: call to pay refused: " + reason; err.Error() != want {
 			t.Errorf("got %q, want %q", err, want)

@@ -11,7 +11,7 @@ const (
 	// releaseBurst is the size of a releaseBucket, in addition to the tokens of one tick.
 	releaseBurst = 2
 	// urgentOverdraft is how many tokens calls that are about to expire may borrow, unless the endpoint
-	// is overloaded. The oldest calls of the fleet then go first, at whichever member they wait.
+	// is overloaded. The most urgent calls of the fleet then go first, at whichever member they wait.
 	urgentOverdraft = 2
 	// releaseIdle is the time without a waiting call after which a releaseBucket starts anew.
 	releaseIdle = 2 * time.Second

@@ -5,37 +5,37 @@ import (
 	"time"
 )
 
-// The other call joins a second later, and has a timeout of 10 s.
-func TestOrderOfRelease(t *testing.T) {
-	timeout := func(r *rig, d time.Duration) Request {
-		return Request{ByDeadline: true, Deadline: r.now + d, Until: r.now + d/2}
-	}
-	replaced := func(request func(*rig) Request) func(*rig, *Call) {
-		return func(r *rig, c *Call) {
-			r.close()
-			*c = Call{}
-			r.join(c, request(r))
-		}
-	}
+func TestOlderCallGoesFirst(t *testing.T) {
 	rules[bool]{
-		{"the older call goes first", unchanged, true},
-		{"also after another attempt", func(r *rig, c *Call) { r.close(); r.now += 2 * sec; r.join(c, timeout(r, 10*sec)) }, true},
+		{"by default", unchanged, true},
+		{"also after another attempt", func(r *rig, c *Call) { r.close(); r.now += 2 * sec; r.join(c, Request{}) }, true},
 		{"unless it fails while others succeed", func(r *rig, c *Call) { c.suspect = true }, false},
 		{"its class matters more than that", func(r *rig, c *Call) { c.suspect, c.request.Class = true, -1 }, true},
-		{"a later deadline goes second", replaced(func(r *rig) Request { return timeout(r, 12*sec) }), false},
-		{"the end of a shorter wait counts instead", replaced(func(r *rig) Request { return Request{Deadline: r.now + time.Hour, Until: r.now + 5*sec} }), true},
-		{"KeepTrying counts from the start of the call", replaced(func(r *rig) Request {
-			request := timeout(r, 12*sec)
-			request.TryingSince = r.now - 2*sec
-			return request
-		}), true},
-	}.check(t, func(r *rig, c *Call) { r.join(c, timeout(r, 10*sec)) }, func(r *rig, c *Call) bool {
-		return before(c, &Call{rank: start + 11*sec})
-	})
+		{"KeepTrying ranks by the age of the call", func(r *rig, c *Call) { c.since, c.request.TryingSince = start+2*sec, start }, true},
+	}.check(t, func(r *rig, c *Call) { r.join(c, Request{}) }, func(r *rig, c *Call) bool { return before(c, &Call{since: start + sec}) })
 }
 
-func TestACallWithoutADeadlineIsNotPassedForEver(t *testing.T) {
-	if got := (&Request{Until: start + time.Hour}).rank(start); got != start+maxRankedWait {
-		t.Errorf("the call ranks at %v, want %v", got-start, maxRankedWait)
+// The older call may wait for 30 s.
+func TestWhenACallOvertakesAnOlderOne(t *testing.T) {
+	for _, tc := range []struct {
+		name                  string
+		joinsAt, wait, waited time.Duration
+		want                  bool
+	}{
+		{"not while it has time", sec, 4 * sec, sec, false},
+		{"after half of its wait", sec, 4 * sec, 2 * sec, true},
+		{"at once if its wait is very short", sec, sec / 2, 0, true},
+		{"also late in the wait of the older one", 25 * sec, 2 * sec, sec, true},
+		{"but not at its end", 27500 * ms, 2 * sec, sec, false},
+		{"never with the same timeout", sec, 30 * sec, 20 * sec, false},
+	} {
+		r, older, newer := newRig(), new(Call), new(Call)
+		r.join(older, Request{Until: r.now + 30*sec})
+		r.now += tc.joinsAt
+		r.join(newer, Request{Until: r.now + tc.wait})
+		r.main.advancePressed(r.now + tc.waited)
+		if got := r.main.calls[0] == newer; got != tc.want {
+			t.Errorf("%s: got %v, want %v", tc.name, got, tc.want)
+		}
 	}
 }

@@ -143,7 +143,7 @@ func TestUrgent(t *testing.T) {
 		{"it has used half of its time", unchanged, true},
 		{"it has used less", func(r *rig, c *Call) { r.now -= ms }, false},
 		{"its deadline is later than its wait", func(r *rig, c *Call) { c.request.ByDeadline = false }, false},
-		{"the new call has less time left", func(r *rig, c *Call) { c.rank = r.now + 2*time.Hour }, false},
+		{"the new call has less time left", func(r *rig, c *Call) { c.due = r.now + 2*time.Hour }, false},
 		{"the service is down", func(r *rig, c *Call) { r.outage(0) }, false},
 		{"the concurrency limit paces the calls", func(r *rig, c *Call) { r.limited = true }, false},
 		{"no call waits", func(r *rig, c *Call) { r.close() }, false},

@@ -7,7 +7,7 @@ import (
 
 // This file keeps the queue from sending calls that have too little time left for a response.
 //
-// The oldest call goes first, so a backlog leaves each call with just the time that the queue asks for.
+// The most urgent call goes first, so a backlog leaves each call with just the time that the queue asks for.
 // If the server has become slower than the queue expects, all those calls time out. No success then
 // corrects the estimate, and the breaker and the concurrency limit take the timeouts for a hang. The
 // queue therefore also learns from the calls that run out of time; see health.suspected.
@@ -147,7 +147,7 @@ func (q *Core) next(now time.Duration, l *lane) *Call {
 	return nil
 }
 
-// slowResponse returns the latency that few responses exceed. In a lasting overload, the oldest call that
+// slowResponse returns the latency that few responses exceed. In a lasting overload, each call that
 // is sent has only the time that the queue asks for. With the mean, a tenth of the server's work is wasted.
 func (h *health) slowResponse() time.Duration { return min(h.latestTail, maxTailFactor*h.expected) }
 
