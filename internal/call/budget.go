@@ -148,7 +148,7 @@ func (l *Loop) payFromFleet(ctx context.Context, v *View, held time.Duration) bo
 			return false
 		}
 		began, want := clock.Now(), l.Wanted(v, l.Terms.InRetry())
-		token, ok, timedOut := b.borrow(ctx, want, min(maxTokenWait, (l.remaining(v)-(began-v.Now))/2))
+		token, ok, timedOut := b.borrow(ctx, want, min(maxTokenWait, (v.remaining()-(began-v.Now))/2))
 		if timedOut {
 			token, ok = b.TakeReserve(clock.Now(), want)
 		}
@@ -180,7 +180,7 @@ func (l *Loop) payPerSecond(ctx context.Context, v *View) bool {
 		return true // This is still the first attempt.
 	}
 	if b.Pooled() { // The fleet's tokens go where the demand is, so they come before an equal share.
-		token, ok, _ := b.borrow(ctx, l.Wanted(v, l.Terms.InRetry()), min(maxTokenWait, l.remaining(v)/2))
+		token, ok, _ := b.borrow(ctx, l.Wanted(v, l.Terms.InRetry()), min(maxTokenWait, v.remaining()/2))
 		if ok {
 			l.Token = token
 			return true

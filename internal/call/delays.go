@@ -37,13 +37,17 @@ func FallbackTime(total time.Duration) time.Duration { return min(total/20, 250*
 func (s *State) fallbackTime(v *View) time.Duration { return FallbackTime(v.Now - s.began + v.Left) }
 
 // remaining returns the time that a delay must be shorter than, so that the endpoint can respond
-// before the deadline, and a failure leaves time for a fallback.
-func (s *State) remaining(v *View) time.Duration {
+// before the deadline.
+func (v *View) remaining() time.Duration {
 	if v.Left == Forever {
 		return backoff.NoDeadline
 	}
-	return v.Left - v.Latency - s.fallbackTime(v)
+	return v.Left - v.Latency
 }
+
+// waitLeft is remaining for a wait whose end is unknown, and which must leave time for a fallback. A
+// single backoff or Retry-After need not, because its retry is likely to succeed.
+func (s *State) waitLeft(v *View) time.Duration { return v.remaining() - s.fallbackTime(v) }
 
 // random returns v.Random[i]. A call that fails at once draws no number.
 func (v *View) random(i int) float64 {
@@ -64,7 +68,7 @@ func (v *View) upTo(d time.Duration) time.Duration {
 
 // retryDelay returns the backoff before a retry, or the reason why there can be no retry now.
 func retryDelay(l *Limits, s *State, v *View) (time.Duration, error) {
-	d := backoff.Delay{Backoff: l.Backoff, Retry: s.counted() + s.unsent, Latency: v.Latency, SharedPause: v.Pushback, Remaining: s.remaining(v)}
+	d := backoff.Delay{Backoff: l.Backoff, Retry: s.counted() + s.unsent, Latency: v.Latency, SharedPause: v.Pushback, Remaining: v.remaining()}
 	d.Backoff.Failing, d.Reserve = v.Failing, cmp.Or(l.Timeout, coord.DefaultAttemptTimeout)
 	if !v.Moves {
 		d.RetryAfter = max(s.Last.Pause, v.Pause)
@@ -148,7 +152,7 @@ func holdDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 		return 0, false
 	}
 	delay := max(holdInterval/2, s.failedAt+pause-v.Now, s.minDelayLeft(l, v.Now)) + v.upTo(holdInterval)
-	return delay, v.Now+delay <= until && delay < s.remaining(v)-v.Latency-holdInterval
+	return delay, v.Now+delay <= until && delay < s.waitLeft(v)-v.Latency-holdInterval
 }
 
 // rejectionDelay returns the backoff of a call without a queue that a breaker has rejected,
@@ -174,7 +178,7 @@ func rejectionDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 		return 0, false
 	}
 	delay := max(v.upperHalf(l.Backoff.Longest(n, 0)), s.minDelay(l, v.Now))
-	return delay, v.Now+delay <= s.began+l.Wait && delay < s.remaining(v)
+	return delay, v.Now+delay <= s.began+l.Wait && delay < s.waitLeft(v)
 }
 
 // beganInLongOutage reports whether, when a rejected call began, the outage had already outlasted
@@ -190,12 +194,17 @@ func keepTryingDelay(l *Limits, s *State, v *View) (time.Duration, bool) {
 	pause = max(pause, v.Pushback)
 	schedule := freeBackoff(l, keepTryingBase, 0)
 	schedule.Min = l.Backoff.Min
-	backoff := v.upperHalf(schedule.LongestWithin(s.rounds+1, v.Latency, s.remaining(v)-cmp.Or(l.Timeout, coord.DefaultAttemptTimeout)))
-	if delay := max(pause+backoff, s.minDelay(l, v.Now)); delay < s.remaining(v) {
+	backoff := v.upperHalf(schedule.LongestWithin(s.rounds+1, v.Latency, v.remaining()-cmp.Or(l.Timeout, coord.DefaultAttemptTimeout)))
+	if delay := max(pause+backoff, s.minDelay(l, v.Now)); delay < s.waitLeft(v) {
 		return delay, true
 	}
-	delay := max(s.remaining(v)/2, s.minDelay(l, v.Now)) // one last attempt fits if it comes sooner than usual
-	return delay, delay >= max(pause, keepTryingBase/2) && delay < s.remaining(v)
+	// One last attempt fits if it comes sooner than usual.
+	delay := max(v.remaining()/2, s.minDelay(l, v.Now))
+	if delay < keepTryingBase/2 {
+		return 0, false
+	}
+	delay = min(delay, s.waitLeft(v))
+	return delay, delay >= max(pause, s.minDelay(l, v.Now), MinProbeDelay)
 }
 
 // freeBackoff returns the backoff of attempts that cost no token. It grows to MaxDelay, or to longest
@@ -219,8 +228,8 @@ func finalPause(l *Limits, s *State, v *View, withheld error) time.Duration {
 	}
 	pause, _ := s.pause(l)
 	pause -= v.Now - s.failedAt
-	if pause >= s.remaining(v) || errors.Is(withheld, context.DeadlineExceeded) {
+	if pause >= s.waitLeft(v) || errors.Is(withheld, context.DeadlineExceeded) {
 		return 0
 	}
-	return max(pause+v.upTo(min(pause/4, (min(s.remaining(v), Forever)-pause)/2)), 0)
+	return max(pause+v.upTo(min(pause/4, (min(s.waitLeft(v), Forever)-pause)/2)), 0)
 }

@@ -142,7 +142,8 @@ func TestKeepTryingDelay(t *testing.T) {
 		{"MaxDelay counts as at least 50 ms", func(x *scene) { x.l.Backoff.Max = ms }, 25 * ms},
 		{"after Retry-After", func(x *scene) { x.s.Last.Pause = sec }, 1125 * ms},
 		{"after the fleet's pause", func(x *scene) { x.v.Pushback = sec }, 1125 * ms},
-		{"the last attempt comes sooner", func(x *scene) { x.l.Backoff.Base, x.v.Left = time.Minute, sec }, 475 * ms},
+		{"the last attempt comes sooner", func(x *scene) { x.l.Backoff.Base, x.v.Left = time.Minute, sec }, 500 * ms},
+		{"it leaves time for a fallback", func(x *scene) { x.l.Backoff.Base, x.s.began, x.v.Left = time.Minute, now-5*sec, 400*ms }, 150 * ms},
 		{"but not within a pause", func(x *scene) { x.v.Pushback, x.v.Left = sec, sec }, never},
 		{"and not at once", func(x *scene) { x.v.Left = 100 * ms }, never},
 	}.check(t, newScene(Limits{}, unknown), func(x *scene) time.Duration { return orNever(keepTryingDelay(&x.l, &x.s, &x.v)) })

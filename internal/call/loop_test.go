@@ -209,7 +209,7 @@ func TestNextAsksTheFleet(t *testing.T) {
 		{name: "the reserve pays after 250 ms", result: unknown, setup: (*driver).pool,
 			do: Retry, from: 250 * ms, to: 260 * ms, spent: 1, log: "OnWait"},
 		{name: "or after half of the time", result: unknown, setup: func(d *driver) { d.pool(); d.setTimeout(200 * ms) },
-			do: Retry, from: 95 * ms, to: 100 * ms, spent: 1, log: "OnWait"},
+			do: Retry, from: 100 * ms, to: 105 * ms, spent: 1, log: "OnWait"},
 		{name: "a denied retry asks again", result: unknown, setup: func(d *driver) { d.pool(); d.denies, d.grantAfter = true, sec },
 			do: Hold, from: sec, to: 1150 * ms, spent: 1, log: "OnWait TokenGranted"},
 		{name: "for up to 1.5 s", result: unknown, setup: func(d *driver) { d.pool(); d.denies = true },

@@ -53,8 +53,9 @@ type Config struct {
 	Safe bool
 
 	// MaxWait is how long a call may wait for quota. A call that would have to wait longer is
-	// rejected as soon as that is known. Zero means until the deadline of its context, and a negative value that no
-	// call waits. Under a concurrency limit in a cluster, a call still asks the aggregators for a slot.
+	// rejected as soon as that is known. Zero means until shortly before the deadline of its context,
+	// and a negative value that no call waits. Under a concurrency limit in a cluster, a call still asks
+	// the aggregators for a slot.
 	MaxWait time.Duration
 
 	// Shadow admits every call at once. The Limiter only counts the calls that would have waited or
