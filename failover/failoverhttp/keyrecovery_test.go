@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -15,6 +16,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 )
 
@@ -69,6 +71,30 @@ func TestKeyRecoversAfterItsServerHasLeft(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestKeyRecoversAfterItsPodHasLeftTheSubset(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		scaledUp := time.Now().Add(time.Second)
+		c := discovering(func() (pods []failover.Endpoint) {
+			if time.Now().After(scaledUp) {
+				for i := range 200 {
+					pods = append(pods, failover.Endpoint{URL: fmt.Sprintf("http://pod%d.example", i)})
+				}
+			}
+			return append(pods, providerOne)
+		})
+		c.Subset = 2
+		g := closedAtEnd(t, c)
+		synctest.Wait() // The first lookup ends.
+		rt := failoverhttp.NewTransport(g, crashingAt("one.example", 0))
+		charge(t, rt, time.Second/2, "order-1")
+		time.Sleep(time.Minute)
+		inSubset := slices.ContainsFunc(g.Status().Endpoints, func(e inspect.Endpoint) bool { return strings.Contains(e.Name, "one.example") })
+		if served := charge(t, rt, time.Second, "order-1") == 200; served == inSubset {
+			t.Errorf("the pod is in the subset: %v; another pod has served its key: %v", inSubset, served)
+		}
+	})
 }
 
 func TestPromptRetryOfALongRequestDoesNotFollowAnUpdate(t *testing.T) {
