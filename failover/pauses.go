@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/balancer"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/call"
 )
@@ -81,11 +80,6 @@ func (l *retryLoop) pauseBeforeRetry(ctx context.Context, t *target) time.Durati
 // isDelayedAt reports whether an attempt at t must wait for attempts.Mark.NotBefore.
 func (l *retryLoop) isDelayedAt(t *target) bool { return slices.Contains(l.delayedAt, t.endpointStats) }
 
-// spillsOverTooSoon reports whether the current attempt is a spillover, which has no backoff, to an
-// endpoint for which the call must still wait.
-func (l *retryLoop) spillsOverTooSoon() bool {
-	if l.step.For != balancer.Diverted {
-		return false
-	}
-	return l.isDelayedAt(l.at) && l.NotBefore() > clock.Now()
-}
+// returnsTooSoon reports whether the call must still wait for the endpoint of its current attempt. It can
+// come there without a backoff, by a spillover or after another endpoint has refused it.
+func (l *retryLoop) returnsTooSoon() bool { return l.isDelayedAt(l.at) && l.NotBefore() > clock.Now() }
