@@ -202,7 +202,7 @@ func (b *grpcBody) Read(p []byte) (n int, err error) {
 	}
 	if err == io.EOF && b.failed != nil {
 		if status := b.status(); isFailure(asHTTP(status)) && !b.hasExpired(status) {
-			b.failed(fmt.Errorf("gRPC status %s", status))
+			b.failed(fmt.Errorf("the stream has failed with gRPC status %s", status))
 		}
 		b.failed = nil
 	}

@@ -203,7 +203,7 @@ var quotedPhrases = slices.Concat(
 		"unsupported protocol scheme", "stopped after 10 redirects", "http: Handler timeout",
 		"driver: bad connection", "sql: connection is already closed", "sql: database is closed",
 		"sql: no rows in result set", "sql: transaction has already been committed or rolled back",
-		"endpoint cannot reach a dependency that the other endpoints can reach", "the endpoint is a standby",
+		"endpoint cannot reach a dependency that the other endpoints can reach", "the endpoint is a standby", "the stream has failed",
 		"the connection was closed because another request on it was abandoned",
 	},
 )
