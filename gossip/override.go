@@ -18,6 +18,9 @@ type Override = inspect.Override
 // whole service, and otherwise the one issued last counts. Freeze, ForceClosed and ForceOpen
 // replace each other in this way, and so do Drain and Prefer.
 //
+// An override for a group also covers its routes, unless it is Freeze or ForceClosed. Drain and
+// ForceOpen move a one-way active/passive group only to an endpoint that passes its health check.
+//
 // When an override that restricted first attempts ends, they ramp up over five seconds. The
 // aggregators then discard their earlier state for the endpoint.
 const (
