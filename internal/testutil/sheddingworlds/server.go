@@ -34,13 +34,13 @@ func (s *Server) Handle(ctx context.Context) (served bool, err error) {
 	return served, testbed.Sleep(ctx, latency)
 }
 
-// RoundTrip is Handle for HTTP. A rejection has the status 503.
+// RoundTrip is Handle for HTTP.
 func (s *Server) RoundTrip(r *http.Request) (*http.Response, error) {
 	served, err := s.Handle(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	status := http.StatusServiceUnavailable
+	status := cmp.Or(s.Status, http.StatusServiceUnavailable)
 	if served {
 		status = http.StatusOK
 	}

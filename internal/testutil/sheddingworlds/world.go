@@ -43,6 +43,7 @@ type Fault struct {
 	FailFast      bool    // calls use retry.WithFailFast
 
 	// These replace the usual values unless they are zero.
+	Status      int           // of a rejection; otherwise 503
 	Served      float64       // the share of the calls that the server can serve; otherwise drawn
 	Deadline    time.Duration // of a call; otherwise drawn; negative means none
 	Slowdown    float64       // the multiple of the latency during the fault; otherwise 1

@@ -2,6 +2,7 @@ package shedding
 
 import (
 	"flag"
+	"net/http"
 	"testing"
 
 	"github.com/murmuration-go/murmuration/gossip"
@@ -16,8 +17,8 @@ var (
 	worldCount = flag.Int("worlds", 6, "the number of worlds for each fault")
 )
 
-// In a fleet of smallFleet replicas, each sees enough responses to notice a queue by itself. In one of
-// largeFleet, only the pooled counts show it.
+// In a fleet of smallFleet replicas, each sees many responses. In one of largeFleet, each has only a few
+// retries from which to learn.
 const smallFleet, largeFleet = 6, 24
 
 var costlyRejections = sheddingworlds.Fault{RejectionCost: 0.25, Spread: sheddingworlds.UsualSpread}
@@ -33,6 +34,7 @@ func TestRetriesDoNotAmplifyAnOverload(t *testing.T) {
 	}{
 		{"free rejections", sheddingworlds.Fault{Spread: sheddingworlds.UsualSpread}, 1.45, 1.25, 0},
 		{"costly rejections", costlyRejections, 1.3, 1.2, 3},
+		{"status 429", sheddingworlds.Fault{RejectionCost: 0.25, Spread: sheddingworlds.UsualSpread, Status: http.StatusTooManyRequests}, 1.3, 1.25, 3},
 		{"fail-fast calls", sheddingworlds.Fault{RejectionCost: 0.25, Spread: sheddingworlds.UsualSpread, FailFast: true}, 1.3, 1.2, 8},
 		{"a wide latency", sheddingworlds.Fault{RejectionCost: 0.25, Spread: sheddingworlds.WideSpread}, 1.3, 1.2, 3},
 	} {
@@ -52,9 +54,12 @@ func TestRetriesDoNotAmplifyAnOverload(t *testing.T) {
 	}
 }
 
-func TestThePooledBudgetBoundsQuietReplicas(t *testing.T) {
+func TestQuietReplicasDoNotAmplifyAnOverload(t *testing.T) {
 	testenv.ThoroughOnly(t)
-	plain, _, cluster := compare(t, costlyRejections, largeFleet)
+	plain, separate, cluster := compare(t, costlyRejections, largeFleet)
+	if separate.Load > 1.3 || separate.Failed > plain.Failed+5 {
+		t.Error("separate replicas must send at most 1.3 requests for each call, and lose at most 5 points more than plain calls")
+	}
 	if cluster.Load > 1.15 {
 		t.Error("a cluster must send at most 1.15 requests for each call")
 	}
