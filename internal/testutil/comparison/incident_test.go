@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"net/http"
 	"strings"
 	"time"
 )
@@ -22,7 +23,7 @@ type symptoms struct {
 	hangs     float64 // the share of requests that get no response
 
 	lateErrors bool    // a random rejection comes after the request's work
-	throttles  bool    // rejections are 429 instead of 503, and ask for world.retryAfter
+	status     int     // of rejections, by default 503; a 429 asks for world.retryAfter
 	surge      float64 // further calls, as a multiple of the usual rate
 
 	outage                fault
@@ -105,14 +106,18 @@ func (w *world) drawSymptoms(r func(dimension string) *rand.Rand) {
 		errors:     sometimes("errors", 0.5, 0.08, 0.6),
 		hangs:      sometimes("hangs", 0.3, 0.005, 0.5),
 		lateErrors: oneOf(r("late errors"), false, true),
-		throttles:  oneOf(r("throttles"), false, false, true),
+		status:     oneOf(r("status"), http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable),
 		surge:      sometimes("surge", 0.3, 0.5, 2),
 	}
 	if w.handlers != unlimited {
 		s.extraWork = sometimes("extra work", 0.7, 0.2, 3)
 	}
 	rejections := unavailable
-	if s.throttles {
+	if s.status == http.StatusInternalServerError {
+		rejections = internalError
+	}
+	if oneOf(r("throttles"), false, false, true) {
+		s.status = http.StatusTooManyRequests
 		rejections = throttled
 		w.retryAfter = seconds(oneOf(r("pause"), 0.0, 1, 2, 5, 10, 30))
 	}
@@ -131,8 +136,11 @@ func (s symptoms) inOutage(since time.Duration) bool {
 
 // rejection returns the error with which a server fails or sheds a request.
 func (s symptoms) rejection() error {
-	if s.throttles {
+	switch s.status {
+	case http.StatusTooManyRequests:
 		return errThrottled
+	case http.StatusInternalServerError:
+		return errInternal
 	}
 	return errUnavailable
 }
@@ -208,7 +216,7 @@ func (w world) traits() []trait {
 		{s.errors > 0 && s.lateErrors, "late errors", percent(s.errors)},
 		{s.hangs > 0, "hangs", percent(s.hangs)},
 		{s.ramp > 0, "ramp", fmt.Sprint(" ", s.ramp)},
-		{s.throttles, "429", ""},
+		{s.status != 0, fmt.Sprint("status ", s.status), ""},
 		{s.outageLasts > 0 && !isLong, "short outage", outage},
 		{isLong, "long outage", outage},
 	}

@@ -64,7 +64,8 @@ func TestIncidentModel(t *testing.T) {
 		"more work and calls":  {symptoms{extraWork: 3, surge: 1}, plainCalls, 0.7, 0},
 		"refused connections":  {outage(refused), plainCalls, 0.5, 0},
 		"503 and the loop":     {symptoms{errors: 0.3}, retryLoop, 0, 0},
-		"429 pauses the loop":  {symptoms{errors: 0.3, throttles: true}, retryLoop, 0, 0.3},
+		"429 pauses the loop":  {symptoms{errors: 0.3, status: 429}, retryLoop, 0, 0.3},
+		"500 and the loop":     {symptoms{errors: 0.3, status: 500}, retryLoop, 0, 0},
 		"a hang ends the loop": {outage(hang), retryLoop, 0.5, 0},
 	} {
 		w := world{

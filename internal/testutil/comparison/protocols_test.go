@@ -116,6 +116,8 @@ func (httpProtocol) serve(t *testing.T, s *server) {
 			w.WriteHeader(http.StatusUnauthorized)
 		case errors.Is(err, errInternal):
 			w.WriteHeader(http.StatusInternalServerError)
+		case err != nil && s.world.symptoms.status == http.StatusBadGateway:
+			w.WriteHeader(http.StatusBadGateway)
 		case err != nil:
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
