@@ -56,7 +56,7 @@
 // # Probing a failing endpoint
 //
 // While another endpoint is healthy, the rate of probes depends on what a failed probe costs its call. A call
-// that would be lost, such as a POST or one that gets a 500, is a probe every 10 to 25 s, and only if there are
+// that would be lost, such as a POST or an RPC that gets INTERNAL, is a probe every 10 to 25 s, and only if there are
 // no other calls. At most one in ten such calls is a probe, so at one write a minute the probes are at least
 // ten minutes apart.
 //

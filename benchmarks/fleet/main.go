@@ -31,7 +31,8 @@
 //
 // # Faults
 //
-//   - 500 fails every request with status 500 or INTERNAL, which no client retries.
+//   - 500 fails every request with status 500 or INTERNAL, which only Murmuration retries, and only
+//     over HTTP.
 //   - 503 fails every request with status 503 or UNAVAILABLE.
 //   - refused closes the listener and all connections.
 //   - hang holds every request until the client cancels it or the fault ends.

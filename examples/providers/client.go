@@ -121,10 +121,8 @@ func alsoFailsOver(status int) bool {
 	switch status {
 	case http.StatusUnauthorized, http.StatusPaymentRequired:
 		return true // Each provider has its own account.
-	case http.StatusRequestTimeout, http.StatusConflict:
-		return true // Both SDKs retry these by default, and every 5xx status.
-	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		return false // CheckResponse retries them, and honours their Retry-After.
+	case http.StatusConflict:
+		return true // Both SDKs retry it by default.
 	}
-	return status >= http.StatusInternalServerError
+	return false
 }

@@ -56,7 +56,8 @@ func TestCallInfoExplainsACall(t *testing.T) {
 	}{
 		"healthy":       {"GET", 0, always(200), []string{"succeeded after 1 attempt"}},
 		"not found":     {"GET", 0, always(404), []string{"failed after 1 attempt: HTTP status 404", "not retryable"}},
-		"status 500":    {"GET", 0, always(500), []string{"failed after 1 attempt at eu: HTTP status 500", "not retryable"}},
+		"status 500":    {"GET", 0, always(500), []string{"failed after 3 attempts", "at eu: HTTP status 500", "has used all its attempts"}},
+		"status 507":    {"GET", 0, always(507), []string{"failed after 1 attempt at eu: HTTP status 507", "not retryable"}},
 		"short outage":  {"GET", 0, restarts, []string{"succeeded after", "the last one at eu", "in the queue"}},
 		"long outage":   {"GET", 0, always(503), []string{"failed after", "the last one at eu: HTTP status 503", "in the queue", "stopped: "}},
 		"refused":       {"GET", 0, refuses, []string{"connection refused", "in the queue", "stopped: "}},
@@ -101,7 +102,7 @@ func TestCallInfoLogsAttributesWithoutSecrets(t *testing.T) {
 		info := summaryOf(t, transport, request(t, "GET", "http://payments/", ""))
 		var log bytes.Buffer
 		slog.New(slog.NewTextHandler(&log, nil)).Warn("failed", "call", info)
-		for _, want := range []string{"call.attempts=1", "call.endpoint=", "eu.test", "call.error=", "call.stop="} {
+		for _, want := range []string{"call.attempts=3", "call.endpoint=", "eu.test", "call.error=", "call.stop="} {
 			if !strings.Contains(log.String(), want) {
 				t.Errorf("%s lacks %s", &log, want)
 			}

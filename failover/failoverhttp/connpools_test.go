@@ -227,7 +227,7 @@ func configuredHTTP2(t *testing.T) {
 func TestProbeHasANewConnection(t *testing.T) {
 	srv, conns := counting(t, func(n int, w http.ResponseWriter, _ *http.Request) {
 		if n <= 2 {
-			w.WriteHeader(500)
+			w.WriteHeader(507) // This failure is not retried.
 		}
 	})
 	s := newSetup(t, failover.Config{Breaker: breaker.Config{ConsecutiveFailures: 2, OpenTimeout: 20 * ms}}, nil, srv.URL)

@@ -14,7 +14,7 @@
 //
 // # Which requests are retried
 //
-// A request is retried after a response with status 429, 502, 503 or 504 (see
+// A request is retried after a response with a status such as 429, 500 or 503 (see
 // Transport.RetryStatus) and after a transport error, if one of these is true:
 //
 //   - Its method is GET, HEAD, OPTIONS, TRACE or QUERY.
@@ -100,8 +100,8 @@
 // # RPC codes
 //
 // The code resource_exhausted counts as 429, unavailable as 503, deadline_exceeded as 504, and unknown,
-// internal and data_loss as 500. Any other error counts as 400. A plain error from a handler has the code
-// unknown, so give bad requests a code such as invalid_argument.
+// internal and data_loss as 500, but with no retry by default. Any other error counts as 400. A plain error
+// from a handler has the code unknown, so give bad requests a code such as invalid_argument.
 //
 // The transport waits 20 ms after the headers for a code or a message. A later code causes no retry, and counts
 // against the endpoint only if it maps to 5xx. The call counts as a success until the caller reads that code,

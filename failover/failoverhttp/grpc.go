@@ -21,13 +21,10 @@ import (
 
 const grpcStatus = "Grpc-Status"
 
-// hasGRPCStatus reports whether a response belongs to gRPC, gRPC-Web or a stream of Connect.
-func hasGRPCStatus(resp *http.Response) bool {
-	t := resp.Header["Content-Type"]
-	if len(t) == 0 {
-		return false
-	}
-	return strings.HasPrefix(t[0], "application/grpc") || strings.HasPrefix(t[0], connectStreamType)
+// usesGRPCStatus reports whether a request or a response belongs to gRPC, gRPC-Web or a stream of Connect.
+func usesGRPCStatus(h http.Header) bool {
+	t := h["Content-Type"]
+	return len(t) > 0 && (strings.HasPrefix(t[0], "application/grpc") || strings.HasPrefix(t[0], connectStreamType))
 }
 
 // asHTTP returns the HTTP status that the group treats like the given grpc-status. The same codes
@@ -56,7 +53,7 @@ func asHTTP(status string) int {
 
 // detectGRPC sets a.grpc, and returns the response that takes the place of resp.
 func (a *attempt) detectGRPC(resp *http.Response) *http.Response {
-	a.grpc = resp.StatusCode == http.StatusOK && hasGRPCStatus(resp)
+	a.grpc = resp.StatusCode == http.StatusOK && usesGRPCStatus(resp.Header)
 	if !a.grpc {
 		return resp
 	}

@@ -100,7 +100,7 @@ func TestHedgedResponses(t *testing.T) {
 			0, "", 30 * ms, []string{"a"}, is(failure, failure)},
 		{"a response after an error", reply{takes: 15 * ms, err: boom}, reply{takes: 20 * ms, code: 503},
 			503, "b", 30 * ms, nil, is(failure, failure)},
-		{"first fails for good", reply{takes: 15 * ms, code: 500}, reply{takes: time.Minute}, 500, "a", 15 * ms, nil, is(failure)},
+		{"first fails for good", reply{takes: 15 * ms, code: 507}, reply{takes: time.Minute}, 507, "a", 15 * ms, nil, is(failure)},
 		{"hedge fails for good", reply{takes: time.Minute}, reply{takes: 5 * ms, code: 404}, 404, "b", 15 * ms, nil, is(neutral)},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -226,7 +226,7 @@ func TestWhatBecomesOfAnAttempt(t *testing.T) {
 			{"Request.Cancel ends a backoff", tripOf(t, pushback, cancelAfter(sec)).took, sec},
 			{"a request that it has ended is sent once", len(tripOf(t, pushback, cancelAfter(0)).sent), 1},
 			{"a spent body that prevents a retry is logged", replayWarnings(503, resend), 1},
-			{"it is not if there would be none", list(replayWarnings(503), replayWarnings(500, resend)), list(0, 0)},
+			{"it is not if there would be none", list(replayWarnings(503), replayWarnings(507, resend)), list(0, 0)},
 			{"an error is no download", errors.Is(tripOf(t, turns{returning(nil, errBroken)}, attemptsOf(1), onTransport(func(tr *Transport) { tr.Resume = true })).err, errBroken), true},
 		}
 	})

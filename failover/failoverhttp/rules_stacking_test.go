@@ -97,7 +97,7 @@ func TestWhenAnInnerTransportAddsRetries(t *testing.T) {
 		byDefault := func(h *handoff, _ *Transport) { h.from.base = httpstack.OrDefault(nil) }
 		meant := func(tr *Transport) bool { return tr.isMeantFor(urlOf("http://a/x")) }
 		keeps := func(endpoint string) bool { return transportOf(t, endpoint).keepsPath(urlOf("http://a/x")) }
-		wants := func(tr *Transport, code int) bool { return tr.wantsRetry(responseOf(code)) }
+		wants := func(tr *Transport, code int) bool { return tr.wantsRetry(responseOf(code), code) }
 		byResponse := &Transport{RetryResponse: func(r *http.Response) bool { return r.StatusCode != 204 }}
 		return []rule{
 			{"not without a setting", adds(), false},

@@ -184,7 +184,7 @@ func (t *Transport) passOn(h *handoff, r *http.Request) (*http.Response, error) 
 		resp.Request = r
 	}
 	closeOnPanic(resp.Body, func() {
-		if t.wantsRetry(resp) {
+		if t.wantsRetry(resp, resp.StatusCode) {
 			h.retryWanted.Store(true)
 		}
 	})
@@ -215,12 +215,12 @@ func leadsTo(endpoint string, u *url.URL) bool {
 // choosesResponses reports whether the program has set which responses t retries.
 func (t *Transport) choosesResponses() bool { return t.RetryStatus != nil || t.RetryResponse != nil }
 
-// wantsRetry reports whether such a setting asks for a retry of resp.
-func (t *Transport) wantsRetry(resp *http.Response) bool {
+// wantsRetry reports whether such a setting asks for a retry of resp, which counts as the status code.
+func (t *Transport) wantsRetry(resp *http.Response, code int) bool {
 	if t.RetryResponse != nil {
 		return resp.StatusCode != http.StatusSwitchingProtocols && t.RetryResponse(resp)
 	}
-	return t.RetryStatus != nil && resp.StatusCode >= http.StatusBadRequest && t.RetryStatus(resp.StatusCode)
+	return t.RetryStatus != nil && code >= http.StatusBadRequest && t.RetryStatus(code)
 }
 
 // isOnlyAttempt reports whether h belongs to a call that is limited to one attempt.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,11 +24,11 @@ import (
 // return. A status means what it means to a Transport with default settings, for a request that may be
 // repeated:
 //
-//	2xx and 3xx        a success
-//	429                retried after its Retry-After, and no failure of the endpoint
-//	502, 503 and 504   retried after their Retry-After, and a failure
-//	other 4xx, 501     final, and no failure
-//	other 5xx          final, and a failure
+//	2xx and 3xx                  a success
+//	429                          retried after its Retry-After, and no failure of the endpoint
+//	502 to 504, 520 to 524, 529  retried after their Retry-After, and a failure
+//	500 and 408                  retried twice (see Transport.RetryStatus); only 500 is a failure
+//	any other status             final; a failure if it is a 5xx other than 501 and 505
 //
 // err is the client's own error, or nil. If resp is nil or has a successful status, that is the
 // result. Otherwise the result wraps it and a *StatusError. A Response with only a StatusCode and a Header suffices.
@@ -52,7 +53,7 @@ func CheckResponse(ctx context.Context, resp *http.Response, err error) error {
 		err = breaker.Neutral(err)
 	}
 	err = markOf(code).On(err)
-	if !isTransient(code) {
+	if !isTransient(code) && !markOf(code).MayRecur {
 		return retry.Permanent(err)
 	}
 	return withRetryAfter(err, resp.Header)
@@ -68,8 +69,10 @@ func (e *StatusError) Error() string {
 	return strings.TrimSpace(fmt.Sprintf("HTTP status %d %s", e.StatusCode, http.StatusText(e.StatusCode)))
 }
 
-// GatewayTimeout reports whether the status is 504: the attempt has timed out at a proxy.
-func (e *StatusError) GatewayTimeout() bool { return e.StatusCode == http.StatusGatewayTimeout }
+// GatewayTimeout reports whether the status is 504, 522 or 524: the attempt has timed out at a proxy.
+func (e *StatusError) GatewayTimeout() bool {
+	return slices.Contains([]int{504, 522, 524}, e.StatusCode)
+}
 
 // isFailure reports whether a status counts as a failure of the endpoint.
 func isFailure(code int) bool {
@@ -90,14 +93,9 @@ func isTransient(code int) bool {
 	return code == http.StatusTooManyRequests || isGateway(code)
 }
 
-// concernsOneRequest reports whether a status says nothing about the next seconds of the server, so that
-// it is no reason to wait even if the program retries it.
-func concernsOneRequest(code int) bool {
-	switch code {
-	case http.StatusNotFound, http.StatusConflict, http.StatusGone, http.StatusInternalServerError:
-		return true
-	}
-	return false
+// waitsIfSelected reports whether a status becomes a reason to wait if the program retries it.
+func waitsIfSelected(code int) bool {
+	return !isTransient(code) && !slices.Contains([]int{404, 409, 410, 500}, code) // Those concern one request.
 }
 
 // precedesKeyLookup reports whether a status rejects the caller or the path, which a server does before
@@ -110,9 +108,10 @@ func precedesKeyLookup(code int) bool {
 	return false
 }
 
-// isGateway reports whether a status may concern only one of several servers behind an address.
+// isGateway reports whether a status may concern only one of several servers behind an address. A CDN
+// sends 520 to 524 if its origin gives no usable response, and some providers send 529 in an overload.
 func isGateway(code int) bool {
-	return code == http.StatusBadGateway || code == http.StatusServiceUnavailable || code == http.StatusGatewayTimeout
+	return slices.Contains([]int{502, 503, 504, 520, 521, 522, 523, 524, 529}, code)
 }
 
 // isSuccess reports whether a status is no error.
@@ -125,6 +124,7 @@ func markOf(code int) attempts.Mark {
 	return attempts.Mark{
 		HTTPStatus:  code,
 		Unavailable: isGateway(code),
+		MayRecur:    code == http.StatusInternalServerError || code == http.StatusRequestTimeout,
 		Throttled:   code == http.StatusTooManyRequests,
 		Denied:      code == http.StatusUnauthorized || code == http.StatusPaymentRequired,
 	}

@@ -48,7 +48,7 @@ func TestCheckResponseAgreesWithTheTransport(t *testing.T) {
 		})
 		return text
 	}
-	for _, status := range []int{200, 304, 400, 401, 402, 403, 404, 429, 500, 501, 502, 503, 504, 529} {
+	for _, status := range []int{200, 304, 400, 401, 402, 403, 404, 408, 429, 500, 501, 502, 503, 504, 505, 507, 520, 522, 524, 529} {
 		want := effects(t, status, func(g *failover.Group, s *fixedResponse) {
 			req, _ := http.NewRequestWithContext(context.Background(), http.MethodGet, "http://a.test", http.NoBody)
 			if resp, err := failoverhttp.NewTransport(g, s).RoundTrip(req); err == nil {

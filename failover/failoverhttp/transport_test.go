@@ -24,10 +24,11 @@ func TestStatuses(t *testing.T) {
 		evidence    breaker.Outcome
 	}{
 		{200, 1, success}, {204, 1, success}, {304, 1, success},
-		{400, 1, neutral}, {404, 1, neutral}, {408, 1, neutral}, {425, 1, neutral},
+		{400, 1, neutral}, {404, 1, neutral}, {408, 3, neutral}, {425, 1, neutral},
 		{429, 3, neutral},
-		{500, 1, failure}, {501, 1, neutral}, {505, 1, neutral}, {507, 1, failure},
+		{500, 3, failure}, {501, 1, neutral}, {505, 1, neutral}, {507, 1, failure},
 		{502, 3, failure}, {503, 3, failure}, {504, 3, failure},
+		{520, 3, failure}, {522, 3, failure}, {529, 3, failure}, {525, 1, failure},
 	} {
 		t.Run(fmt.Sprint(tc.code), func(t *testing.T) {
 			tries := 0

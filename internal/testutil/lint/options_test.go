@@ -50,7 +50,7 @@ var options = []struct {
 		"OpenTimeout":         {"internal/model DefaultOpenTimeout"},
 	}},
 	{"failoverhttp.Transport", map[string][]string{
-		"RetryStatus": {"429", "502", "503", "504"},
+		"RetryStatus": {"408", "429", "500", "502", "504", "520", "524", "529"},
 		"DrainBytes":  {"failover/failoverhttp defaultDrainBytes", "failover/failoverhttp defaultDrainTimeout"}, // and DrainTimeout
 	}},
 	{"failoverhttp.PerHostConfig", map[string][]string{

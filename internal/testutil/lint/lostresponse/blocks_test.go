@@ -107,8 +107,6 @@ func newFailsafeTransport(base http.RoundTripper) (*failoverhttp.PerHost, error)
 		Retry:  retry.Policy{MaxRetryAfter: time.Hour},
 		Queue:  failover.QueueConfig{MaxWait: 30 * time.Second},
 		Budget: retry.BudgetConfig{Burst: 1000},
-	}, Configure: func(_ string, t *failoverhttp.Transport) {
-		t.RetryStatus = func(code int) bool { return code == 429 || code >= 500 && code != 501 }
 	}})
 }
 
