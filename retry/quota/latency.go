@@ -6,12 +6,16 @@ import (
 )
 
 // latencyEstimate tracks the latency of responses. A call that waits for quota reserves this much
-// of its time for the response.
+// of its time for the response. One call can about double the estimate at most, so that the few
+// calls that meet a hang leave it low, while the many calls to a slow provider raise it soon.
 type latencyEstimate struct {
 	mu              sync.Mutex
 	mean, deviation time.Duration
 	unanswered      time.Duration // the longest call without a response since the last one with a response
 }
+
+// bound returns a latency that nearly all responses stay below, as in TCP (RFC 6298).
+func (l *latencyEstimate) bound() time.Duration { return l.mean + 4*l.deviation }
 
 func (l *latencyEstimate) record(latency time.Duration) {
 	l.mu.Lock()
@@ -20,24 +24,26 @@ func (l *latencyEstimate) record(latency time.Duration) {
 	if l.mean == 0 {
 		l.mean, l.deviation = latency, latency/8
 	}
+	latency = min(latency, 2*l.bound())
 	l.deviation += ((latency - l.mean).Abs() - l.deviation) / 8
 	l.mean += (latency - l.mean) / 8
 }
 
-// recordNoResponse records that a call ended without a response after the given time.
-func (l *latencyEstimate) recordNoResponse(after time.Duration) {
+// recordNoResponse records a call that waited for quota, was sent, and took a time without a response.
+func (l *latencyEstimate) recordNoResponse(waited, took time.Duration) {
+	if took > 3*waited {
+		return // It had more of its time than reserve would keep, so it was not sent too late.
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.unanswered = max(l.unanswered, after)
+	l.unanswered = max(l.unanswered, min(took, max(l.bound(), 2*l.unanswered, minDelay)))
 }
 
-// reserve returns how much of the time left a call keeps for its response. That is a latency that
-// nearly all responses stay below: the mean plus four deviations, as in TCP (RFC 6298).
-//
-// Calls without a response may have been sent too late, so they raise the reserve. But they may also
-// have met a hang, so they never take all the time for waiting.
+// reserve returns how much of the time left a call keeps for its response. Calls without a response
+// may have been sent too late, so they raise it. But they may also have met a hang, so they never
+// take all the time for waiting.
 func (l *latencyEstimate) reserve(left time.Duration) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return max(l.mean+4*l.deviation, min(2*l.unanswered, left-left/4))
+	return max(l.bound(), min(2*l.unanswered, left-left/4))
 }

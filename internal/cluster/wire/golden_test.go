@@ -224,6 +224,9 @@ func goldenMessages() map[string]Message {
 		"report-quota-windows": report(&Report{Origin: Origin{Member: "m"}, Quotas: []QuotaRow{
 			{Name: "p", Report: quota.Report{Opens: true}}, {Name: "q", Report: quota.Report{Windows: true}},
 		}}),
+		"report-quota-turns": report(&Report{Origin: Origin{Member: "m"}, Quotas: []QuotaRow{
+			{Name: "p", Report: quota.Report{Held: true, Yields: true}}, {Name: "q", Report: quota.Report{Held: true, Yields: true, Urgency: 1500 * ms}},
+		}}),
 		"report-retry-budget": report(&Report{Origin: Origin{Member: "m"}, Quotas: []QuotaRow{{Name: "q", Report: quota.Report{
 			Retries: quota.RetryReport{Lent: 1.5, Capacity: 2, Spent: 3, Borrowed: 4, Denied: 5, Request: 6, Waiting: 7},
 		}}}}),

@@ -87,6 +87,7 @@ func genQuota(t *rapid.T, name string) QuotaRow {
 		Held: rapid.Bool().Draw(t, "held"), Safe: rapid.Bool().Draw(t, "safe"), Opens: rapid.Bool().Draw(t, "opens"), Windows: rapid.Bool().Draw(t, "windows"), Limit: amount.Draw(t, "limit"), Burst: amount.Draw(t, "burst"),
 		Used: count.Draw(t, "used"), Refused: count.Draw(t, "refused"), Lately: count.Draw(t, "lately"),
 		Pause: perhaps(genDuration(MaxSpan)).Draw(t, "pause"), Unit: count.Draw(t, "unit"),
+		Yields: rapid.Bool().Draw(t, "yields"), Urgency: perhaps(genDuration(MaxSpan)).Draw(t, "urgency"),
 	}}
 	if row.HasLeft = rapid.Bool().Draw(t, "has left"); row.HasLeft {
 		row.Left = float64(rapid.IntRange(-maxAmount, maxAmount).Draw(t, "left"))

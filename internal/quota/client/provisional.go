@@ -10,12 +10,6 @@ import (
 // on its way: the provider's report of its remaining quota, or the aggregators' response to a request
 // for a slot. If that news does not admit it, it is rejected.
 
-// provisionalCall is a queued call that waits for news.
-type provisionalCall struct {
-	id       WaitID
-	deadline time.Duration
-}
-
 // asksFirst reports whether a call that cannot wait for a slot to become free asks the aggregators for
 // one. A member has no slots beyond those that it has asked for.
 func (m *Member) asksFirst(r *Request) bool {
@@ -54,14 +48,14 @@ func (m *Member) NextRejected(now time.Duration) WaitID {
 	q := &m.queue
 	for len(q.provisional) > 0 {
 		first := q.provisional[0]
-		at, queued := q.find(first.id)
+		at, queued := q.find(first)
 		if queued && m.awaitsNews(now, q.calls[at]) {
 			break
 		}
 		q.provisional = q.provisional[1:]
-		if queued && m.Delay(now, first.id) > first.deadline-now {
-			m.Leave(first.id)
-			return first.id
+		if queued && m.Delay(now, first) > q.calls[at].deadline-now {
+			m.Leave(first)
+			return first
 		}
 	}
 	return 0

@@ -1,12 +1,17 @@
 package client
 
-import "slices"
+import (
+	"slices"
+	"time"
 
-// waitQueue is a FIFO queue of waiting calls.
+	"github.com/murmuration-go/murmuration/internal/quota"
+)
+
+// waitQueue is a queue of waiting calls. It is FIFO, except for Request.Resumes.
 type waitQueue struct {
 	calls       []queuedCall
-	provisional []provisionalCall // some of them may have left the queue
-	cost        float64           // the total cost of the queued calls
+	provisional []WaitID // calls that wait for news; some may have left the queue
+	cost        float64  // the total cost of the queued calls
 	last        WaitID
 	typicalCost float64 // moving average of the cost of a call
 }
@@ -14,7 +19,8 @@ type waitQueue struct {
 type queuedCall struct {
 	id                 WaitID
 	cost               float64
-	optional, reported bool // as in its Request
+	deadline           time.Duration // when it stops waiting
+	optional, reported bool          // as in its Request
 }
 
 func (l *waitQueue) len() int { return len(l.calls) }
@@ -26,15 +32,21 @@ func (l *waitQueue) recordCost(cost float64) {
 	l.typicalCost += (cost - l.typicalCost) / 16
 }
 
-func (l *waitQueue) join(r *Request) WaitID {
+func (l *waitQueue) join(now time.Duration, r *Request) WaitID {
 	l.last++
-	l.calls = append(l.calls, queuedCall{l.last, r.Cost, r.Optional, r.Reported})
+	c := queuedCall{l.last, r.Cost, now + min(r.MaxWait, quota.Forever), r.Optional, r.Reported}
+	at := len(l.calls)
+	for r.Resumes && at > 0 && l.calls[at-1].deadline > c.deadline {
+		at--
+	}
+	l.calls = slices.Insert(l.calls, at, c)
 	l.cost += r.Cost
 	return l.last
 }
 
 func (l *waitQueue) find(id WaitID) (at int, found bool) {
-	return slices.BinarySearchFunc(l.calls, id, func(w queuedCall, id WaitID) int { return int(w.id) - int(id) })
+	at = slices.IndexFunc(l.calls, func(c queuedCall) bool { return c.id == id })
+	return at, at >= 0
 }
 
 func (l *waitQueue) drop(at int) {

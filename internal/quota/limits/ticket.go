@@ -9,6 +9,10 @@ type TicketKey struct{}
 // nil one.
 type DelayKey struct{}
 
+// ResumesKey marks the context of a call that has waited for its endpoint. At the back of the
+// queue for a slot, it would expire behind younger calls.
+type ResumesKey struct{}
+
 type noWaitKey struct{}
 
 // WithoutWait returns a context whose calls do not wait for quota. It is for hedges, which are
