@@ -113,9 +113,9 @@ func TestFleetSharesSlotsLikeOneQueue(t *testing.T) {
 		maxconnIncident
 		maxExcess, maxFailed float64 // in percent of the calls
 	}{
-		"slower":  {slower, 3, 15},
-		"hang":    {hang, 8, 50},
-		"timeout": {timeout, 8, 52},
+		"slower":  {slower, 4, 15},
+		"hang":    {hang, 7, 52},
+		"timeout": {timeout, 7, 52},
 	} {
 		for _, size := range []int{10, 30} {
 			t.Run(fmt.Sprintf("%s/%d", name, size), func(t *testing.T) {

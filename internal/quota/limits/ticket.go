@@ -9,8 +9,7 @@ type TicketKey struct{}
 // nil one.
 type DelayKey struct{}
 
-// ResumesKey marks the context of a call that has waited for its endpoint. At the back of the
-// queue for a slot, it would expire behind younger calls.
+// ResumesKey marks a call that has waited for its endpoint, and must not expire behind younger ones.
 type ResumesKey struct{}
 
 type noWaitKey struct{}
