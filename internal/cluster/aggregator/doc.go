@@ -23,7 +23,7 @@
 //     feedback period.
 //  5. If latency stays high when hardly any calls are admitted, load is not the cause, and that
 //     latency becomes the baseline. So does latency that has risen in one step, and latency that
-//     stays while throttling lowers the throughput (slowdown.go).
+//     stays while throttling lowers the throughput. A further rise refutes a slowdown (slowdown.go).
 //
 // The admit ratio applies to new calls. Calls that wait in the members' queues get the capacity that
 // is left, at a release rate (backlog.go).

@@ -183,6 +183,6 @@ func timeoutsAt(members int, n float64) given {
 
 func slowdownAgo(d time.Duration) given {
 	return func(s *scene) {
-		s.controller.slowdown = &slowdownDetector{latency: 0.7, foundAt: t0 - d}
+		s.controller.slowdown = &slowdownDetector{latency: 0.7, foundAt: t0 - d, before: 0.2}
 	}
 }
