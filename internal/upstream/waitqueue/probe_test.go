@@ -21,7 +21,8 @@ func TestTimeOfTheNextProbe(t *testing.T) {
 		{"a success ends the pause", func(r *rig, c *Call) { r.pausedTo = r.now + sec; r.succeed(nil, usual) }, 250 * ms},
 		{"a success ends the lease", func(r *rig, c *Call) { r.succeed(nil, usual); r.outage(0) }, 250 * ms},
 		{"another process sees a recovery", func(r *rig, c *Call) { r.outage(0); r.Failed(r.now, c, pause); r.Recovered(r.now) }, 100 * ms},
-		{"a saturated server needs a quiet period", func(r *rig, c *Call) { r.saturate() }, restPeriod},
+		{"a saturated server needs a quiet second", func(r *rig, c *Call) { r.saturate() }, sec},
+		{"or longer if new calls are rare", func(r *rig, c *Call) { r.saturate(); r.newCallGap = sec }, restPeriod},
 		{"unless a rate limit paces the calls", func(r *rig, c *Call) {
 			r.saturate()
 			r.join(c, Request{Paced: true})

@@ -59,6 +59,7 @@ func TestRejectedCallsRest(t *testing.T) {
 		{"a failed retry does not prolong it", func(r *rig, c *Call) { r.now += restPeriod; r.fail(c) }, false},
 		{"a rejected new call does", func(r *rig, c *Call) { r.now += restPeriod; r.fail(new(Call)) }, true},
 		{"at most for half of its wait", func(r *rig, c *Call) { c.request.Until = c.since + 2*sec; r.now += sec }, false},
+		{"not if a success has shown no queue", func(r *rig, c *Call) { r.now += ms; r.succeed(nil, usual); r.fail(c); r.credit = minCredit }, false},
 		{"not behind the shared breaker", func(r *rig, c *Call) { r.gated = true }, false},
 		{"not at a closed port", func(r *rig, c *Call) {
 			r.Failed(r.now, new(Call), Failure{Reason: inspect.WaitUnavailable, Unreached: true})
