@@ -27,7 +27,7 @@ func (r *replica) ask(ctx context.Context, prompt string, emit func(part)) error
 	const maxTokens = 100
 	ctx, openaiCost := r.tokens["openai"].Expect(ctx, len(prompt)/4+maxTokens)
 	ctx, anthropicCost := r.tokens["anthropic"].Expect(ctx, len(prompt)/4+maxTokens)
-	ctx, responded := retry.WithStream(ctx)
+	ctx, responded := retry.WithStream(failoverhttp.WithResend(ctx)) // Otherwise a 500 is final for a POST.
 	return r.providers.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
 		var resp *http.Response
 		if e.Name == "openai" {
@@ -119,10 +119,8 @@ func read[Event any](ctx context.Context, resp *http.Response, events stream[Eve
 // for final.
 func alsoFailsOver(status int) bool {
 	switch status {
-	case http.StatusUnauthorized, http.StatusPaymentRequired:
-		return true // Each provider has its own account.
-	case http.StatusConflict:
-		return true // Both SDKs retry it by default.
+	case http.StatusUnauthorized, http.StatusPaymentRequired, http.StatusConflict:
+		return true // Each provider has its own account, and both SDKs retry a conflict by default.
 	}
 	return false
 }

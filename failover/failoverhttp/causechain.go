@@ -8,7 +8,7 @@ import (
 )
 
 // takeCauseChain removes the Because header from a response. It returns the cause chain if the
-// endpoint is internal and code, the effective status, is a 5xx or 429.
+// endpoint is internal and code, the effective status, is a 5xx, 408 or 429.
 //
 // The header is removed so that a gateway which forwards responses does not reveal service names to
 // untrusted clients. The cause is appended to Response.Status instead, because programs log that

@@ -14,7 +14,7 @@
 //
 // # Which requests are retried
 //
-// A request is retried after a response with a status such as 429, 500 or 503 (see
+// A request is retried after a response with a status such as 429 or 503 (for 500 and the others, see
 // Transport.RetryStatus) and after a transport error, if one of these is true:
 //
 //   - Its method is GET, HEAD, OPTIONS, TRACE or QUERY.

@@ -14,8 +14,11 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/failover/internal/grouptest"
+	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
+	"github.com/murmuration-go/murmuration/internal/testutil/arrival"
 	"github.com/murmuration-go/murmuration/internal/testutil/calltest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/virtualtime"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
@@ -119,7 +122,8 @@ func TestRecurringStatusDoesNotWait(t *testing.T) {
 		requests int
 	}{
 		"the breaker opens": {breaker: breaker.Config{ConsecutiveFailures: 1}, requests: 1},
-		"Retry-After":       {header: []string{"Retry-After", "1"}, requests: 3},
+		"Retry-After":       {header: []string{"Retry-After", "1"}, requests: 1},
+		"Retry-After of 0":  {header: []string{"Retry-After", "0"}, requests: 3},
 	} {
 		calltest.InVirtualTime(t, name, func(t *testing.T) {
 			g := grouptest.New(t, failover.Config{Endpoints: podsNamed("a"), Breaker: tc.breaker})
@@ -133,16 +137,143 @@ func TestRecurringStatusDoesNotWait(t *testing.T) {
 }
 
 func TestCheckResponseLimitsTheRetries(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
-		requests := 0
-		err := grouptest.New(t, failover.Config{Endpoints: podsNamed("a")}).Do(t.Context(), func(ctx context.Context, _ failover.Endpoint) error {
-			requests++
-			return failoverhttp.CheckResponse(ctx, &http.Response{StatusCode: 500}, nil)
+	resend := failoverhttp.WithResend(t.Context())
+	post := func(ctx context.Context, header http.Header) *http.Request {
+		return (&http.Request{Method: "POST", Header: header}).WithContext(ctx)
+	}
+	for name, tc := range map[string]struct {
+		request *http.Request
+		header  http.Header
+		want    int
+	}{
+		"no request":       {want: 3},
+		"read":             {request: &http.Request{Method: "GET"}, want: 3},
+		"write":            {request: post(t.Context(), nil), want: 1},
+		"WithResend":       {request: post(resend, nil), want: 3},
+		"write with a key": {request: post(resend, http.Header{"Idempotency-Key": {"1"}}), want: 1},
+		"Connect":          {request: post(resend, http.Header{"Connect-Protocol-Version": {"1"}}), want: 1},
+		"Retry-After":      {header: http.Header{"Retry-After": {"1"}}, want: 1},
+	} {
+		for _, status := range []int{408, 500} {
+			calltest.InVirtualTime(t, fmt.Sprint(name, " ", status), func(t *testing.T) {
+				requests := 0
+				err := grouptest.New(t, failover.Config{Endpoints: podsNamed("a")}).Do(t.Context(), func(ctx context.Context, _ failover.Endpoint) error {
+					requests++
+					return failoverhttp.CheckResponse(ctx, &http.Response{StatusCode: status, Header: tc.header, Request: tc.request}, nil)
+				})
+				if requests != tc.want {
+					t.Errorf("%d requests, want %d: %v", requests, tc.want, err)
+				}
+			})
+		}
+	}
+}
+
+func TestOnlyRecurringStatusesCountTowardsTheirLimit(t *testing.T) {
+	for _, statuses := range [][]int{{503, 503, 500, 200}, {503, 500, 408, 500}, {503, 503, 503, 500, 500}} {
+		calltest.InVirtualTime(t, fmt.Sprint(statuses), func(t *testing.T) {
+			requests := 0
+			g := grouptest.New(t, failover.Config{Endpoints: podsNamed("a"), Queue: failover.QueueConfig{MaxWait: -1}})
+			ask(t.Context(), t, failoverhttp.NewTransport(g, calltest.Respond(func(*http.Request) int {
+				requests++
+				return statuses[min(requests, len(statuses))-1]
+			})), "/")
+			if requests != len(statuses) {
+				t.Errorf("%d requests, want %d", requests, len(statuses))
+			}
 		})
-		if requests != 3 {
-			t.Errorf("%d requests, want 3: %v", requests, err)
+	}
+}
+
+// TestBrokenPathSparesOtherCalls sends four reads that always get 500 for each healthy write.
+func TestBrokenPathSparesOtherCalls(t *testing.T) {
+	run := func(t testing.TB, config failover.Config) {
+		rt := failoverhttp.NewTransport(grouptest.New(t, config), calltest.Respond(func(r *http.Request) int {
+			time.Sleep(10 * ms)
+			if r.Method == "GET" {
+				return 500
+			}
+			return 200
+		}))
+		send := func(method string) bool {
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			defer cancel()
+			req, _ := http.NewRequestWithContext(ctx, method, "http://svc/", http.NoBody)
+			resp, err := rt.RoundTrip(req)
+			if err != nil {
+				return false
+			}
+			defer resp.Body.Close()
+			return resp.StatusCode == http.StatusOK
+		}
+		for i := range arrival.Every(time.Second, 30*time.Second) {
+			if began := time.Now(); !send("POST") || time.Since(began) > 50*ms {
+				t.Errorf("write %d has failed or waited", i)
+				return
+			}
+			for range 4 {
+				send("GET")
+			}
+		}
+	}
+	calltest.InVirtualTime(t, "alone", func(t *testing.T) { run(t, failover.Config{Endpoints: podsNamed("a")}) })
+	t.Run("in a cluster", func(t *testing.T) {
+		live.InFleet(t, 3, gossip.Config{Cluster: "test"}, func(t testing.TB, members []*gossip.Cluster) {
+			var running sync.WaitGroup
+			for _, m := range members {
+				running.Go(func() { run(t, failover.Config{Endpoints: podsNamed("a"), Cluster: m}) })
+			}
+			running.Wait()
+		})
+	})
+}
+
+func TestRecurringStatusCountsOnce(t *testing.T) {
+	config := breaker.Config{ConsecutiveFailures: 2}
+	fails := func(ctx context.Context) error {
+		return failoverhttp.CheckResponse(ctx, &http.Response{StatusCode: 500}, nil)
+	}
+	calltest.InVirtualTime(t, "standalone", func(t *testing.T) {
+		b := breaker.New("a", config)
+		for _, want := range []breaker.State{breaker.Closed, breaker.Open} {
+			_ = retry.Do(t.Context(), retry.Policy{}, func(ctx context.Context) error { return b.Do(ctx, fails) })
+			if b.State() != want {
+				t.Errorf("the breaker is %v, want %v", b.State(), want)
+			}
 		}
 	})
+	// The standby gets nothing but the retries of the broken calls, and must stay usable.
+	calltest.InVirtualTime(t, "standby", func(t *testing.T) {
+		endpoints := podsNamed("a", "b")
+		endpoints[1].Priority = 1
+		g := grouptest.New(t, failover.Config{Endpoints: endpoints, Breaker: config})
+		for i := range 5 {
+			reached := false
+			_ = g.Do(t.Context(), func(ctx context.Context, e failover.Endpoint) error {
+				reached = reached || e.Name == "b"
+				return fails(ctx)
+			})
+			if !reached {
+				t.Errorf("call %d has not reached the standby", i)
+			}
+			_ = g.Do(t.Context(), func(context.Context, failover.Endpoint) error { return nil })
+		}
+	})
+}
+
+func TestRecurringStatusIsRetriedByOneTier(t *testing.T) {
+	for _, status := range []int{408, 500} {
+		virtualtime.Test(t, func(t *testing.T) {
+			var arrived atomic.Int64
+			ask(t.Context(), t, threeTiers(t, true, func(w http.ResponseWriter, _ *http.Request) {
+				arrived.Add(1)
+				w.WriteHeader(status)
+			}), "/")
+			if arrived.Load() != 3 {
+				t.Errorf("status %d: the last tier gets %d requests, want 3", status, arrived.Load())
+			}
+		})
+	}
 }
 
 // TestBugBelowThreeTiers lets the last of three tiers return 500 for some of the calls, which the

@@ -30,6 +30,8 @@ import (
 //	500 and 408                  retried twice (see Transport.RetryStatus); only 500 is a failure
 //	any other status             final; a failure if it is a 5xx other than 501 and 505
 //
+// 500 and 408 are final if resp.Request is an RPC, or a write that has an idempotency key or lacks WithResend.
+//
 // err is the client's own error, or nil. If resp is nil or has a successful status, that is the
 // result. Otherwise the result wraps it and a *StatusError. A Response with only a StatusCode and a Header suffices.
 // CheckResponse may replace the Body by one that returns the same data, and does not close it.
@@ -52,8 +54,13 @@ func CheckResponse(ctx context.Context, resp *http.Response, err error) error {
 	if !isFailure(code) {
 		err = breaker.Neutral(err)
 	}
-	err = markOf(code).On(err)
-	if !isTransient(code) && !markOf(code).MayRecur {
+	m := markOf(code)
+	m.MayRecur = m.MayRecur && !asksForPause(resp.Header)
+	if r := resp.Request; r != nil && m.MayRecur {
+		m.MayRecur = repeatsAfterRecurring(r, r.Context().Value(resendKey{}) != nil)
+	}
+	err = m.On(err)
+	if !isTransient(code) && !m.MayRecur {
 		return retry.Permanent(err)
 	}
 	return withRetryAfter(err, resp.Header)
@@ -85,7 +92,7 @@ func isFailure(code int) bool {
 // mayHaveCause reports whether an internal endpoint may attach a cause chain to a status, or forbid
 // its retry.
 func mayHaveCause(code int) bool {
-	return code >= 500 || code == http.StatusTooManyRequests
+	return code >= 500 || code == http.StatusTooManyRequests || code == http.StatusRequestTimeout
 }
 
 // isTransient reports whether a status means that the same request may succeed later.
@@ -128,6 +135,13 @@ func markOf(code int) attempts.Mark {
 		Throttled:   code == http.StatusTooManyRequests,
 		Denied:      code == http.StatusUnauthorized || code == http.StatusPaymentRequired,
 	}
+}
+
+// asksForPause reports whether the headers request a delay. A 500 or 408 is then final, because a call
+// does not wait for such a status, and must not return sooner than the server asks.
+func asksForPause(h http.Header) bool {
+	d, _ := retryafter.Read(h, time.Now())
+	return d > 0
 }
 
 // withRetryAfter marks err with the delay that the headers of its response request, if they do.

@@ -35,6 +35,7 @@ type Attempt struct {
 	// A group sets these before Begin.
 	InGroup bool // a group makes it
 	Patient bool // the group's settings do not limit the wait for a slot
+	Recurs  bool // its call has already failed with Mark.MayRecur, at any endpoint
 
 	// A wait queue sets these before Begin.
 	Ahead  int32 // waiting calls that have precedence at the concurrency limit
