@@ -246,16 +246,13 @@ func TestRecurringStatusCountsOnce(t *testing.T) {
 	calltest.InVirtualTime(t, "standby", func(t *testing.T) {
 		endpoints := podsNamed("a", "b")
 		endpoints[1].Priority = 1
-		g := grouptest.New(t, failover.Config{Endpoints: endpoints, Breaker: config})
-		for i := range 5 {
-			reached := false
-			_ = g.Do(t.Context(), func(ctx context.Context, e failover.Endpoint) error {
-				reached = reached || e.Name == "b"
-				return fails(ctx)
-			})
-			if !reached {
-				t.Errorf("call %d has not reached the standby", i)
-			}
+		watched := config
+		watched.Hooks.StateChange = func(_, endpoint string, _, to breaker.State) {
+			t.Errorf("the breaker of %s is %v", endpoint, to)
+		}
+		g := grouptest.New(t, failover.Config{Endpoints: endpoints, Breaker: watched})
+		for range 5 {
+			_ = g.Do(t.Context(), func(ctx context.Context, _ failover.Endpoint) error { return fails(ctx) })
 			_ = g.Do(t.Context(), func(context.Context, failover.Endpoint) error { return nil })
 		}
 	})
