@@ -10,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
 	"github.com/murmuration-go/murmuration/internal/quota/acquire"
 	"github.com/murmuration-go/murmuration/internal/quota/httpquota"
 	"github.com/murmuration-go/murmuration/internal/retry/retryafter"
@@ -22,15 +23,13 @@ import (
 // that sends an HTTP request without a Transport, for example with a provider's SDK. It passes the
 // response to the quotas of the attempt with context ctx, and returns the error for the function to
 // return. A status means what it means to a Transport with default settings, for a request that may be
-// repeated:
+// repeated. For 500 and 408, resp.Request decides that if it is set, so a write needs WithResend:
 //
 //	2xx and 3xx                  a success
 //	429                          retried after its Retry-After, and no failure of the endpoint
 //	502 to 504, 520 to 524, 529  retried after their Retry-After, and a failure
 //	500 and 408                  retried twice (see Transport.RetryStatus); only 500 is a failure
 //	any other status             final; a failure if it is a 5xx other than 501 and 505
-//
-// 500 and 408 are final if resp.Request is an RPC, or a write that has an idempotency key or lacks WithResend.
 //
 // err is the client's own error, or nil. If resp is nil or has a successful status, that is the
 // result. Otherwise the result wraps it and a *StatusError. A Response with only a StatusCode and a Header suffices.
@@ -55,10 +54,7 @@ func CheckResponse(ctx context.Context, resp *http.Response, err error) error {
 		err = breaker.Neutral(err)
 	}
 	m := markOf(code)
-	m.MayRecur = m.MayRecur && !asksForPause(resp.Header)
-	if r := resp.Request; r != nil && m.MayRecur {
-		m.MayRecur = repeatsAfterRecurring(r, r.Context().Value(resendKey{}) != nil)
-	}
+	m.MayRecur = m.MayRecur && retriesRecurring(resp.Request, resp.Header, false)
 	err = m.On(err)
 	if !isTransient(code) && !m.MayRecur {
 		return retry.Permanent(err)
@@ -137,11 +133,20 @@ func markOf(code int) attempts.Mark {
 	}
 }
 
-// asksForPause reports whether the headers request a delay. A 500 or 408 is then final, because a call
-// does not wait for such a status, and must not return sooner than the server asks.
-func asksForPause(h http.Header) bool {
-	d, _ := retryafter.Read(h, time.Now())
-	return d > 0
+// retriesRecurring is the part of mayRetryRecurring that CheckResponse shares. r may be nil.
+func retriesRecurring(r *http.Request, h http.Header, idempotent bool) bool {
+	switch pause, _ := retryafter.Read(h, time.Now()); {
+	case pause > 0, httpheader.Postponed(h):
+		return false // The server allows a retry only after a wait.
+	case r == nil:
+		return true
+	case usesGRPCStatus(r.Header):
+		return false // As in failovergrpc, UNKNOWN and INTERNAL are final.
+	case hasHeader(r, "Connect-Protocol-Version"), r.URL != nil && r.URL.Query().Get("connect") == "v1":
+		return false // A unary call of Connect gets a 500 for the same codes.
+	}
+	idempotent = idempotent || r.Context().Value(resendKey{}) != nil
+	return hasSafeMethod(r) || idempotent && !hasIdempotencyKey(r) // A key's stored result may be this status.
 }
 
 // withRetryAfter marks err with the delay that the headers of its response request, if they do.

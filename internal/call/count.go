@@ -17,7 +17,7 @@ type Count struct {
 
 	Sent         int32 // attempts that have run and ended
 	uncounted    int32 // those of them that were taken over, or preceded an attempt by KeepTrying
-	recurring    int32 // those of them with Mark.MayRecur, and one that has lost a hedged race
+	Recurring    int32 // those of them with Mark.MayRecur, and one that has lost a hedged race
 	takesOver    bool  // the next attempt takes over one that did not reach its endpoint
 	earned       bool  // the first attempt has been reported to the budget
 	afterStall   bool  // other responses were missing too, so its success does not show a lost request
@@ -34,9 +34,6 @@ func (c *Count) Try() int {
 	}
 	return int(c.Sent-c.uncounted) + 1
 }
-
-// Recurs reports whether the call has already had a failure that its request may always meet.
-func (c *Count) Recurs() bool { return c.recurring > 0 }
 
 // Sending records that the current attempt has been admitted.
 func (c *Count) Sending() {
