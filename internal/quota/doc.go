@@ -22,7 +22,7 @@
 // a message.
 //
 // A member has a token bucket that fills at the second largest of the three levels. A call within
-// that rate never waits for the network. Calls that must wait form a FIFO queue.
+// that rate never waits for the network. Calls that must wait form a queue; see client/queue.go.
 // While an allocation is expected, a call may join it if the highest level would admit it in time. It
 // may also join it until other news has arrived; see client/provisional.go.
 //

@@ -6,8 +6,8 @@ import (
 )
 
 // latencyEstimate tracks the latency of responses. A call that waits for quota reserves this much
-// of its time for the response. One call can about double the estimate at most, so that the few
-// calls that meet a hang leave it low, while the many calls to a slow provider raise it soon.
+// of its time for the response. The first response sets the estimate. A later call can about double
+// it at most, so the few calls that meet a hang leave it low, while a slow provider raises it soon.
 type latencyEstimate struct {
 	mu              sync.Mutex
 	mean, deviation time.Duration

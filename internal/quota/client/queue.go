@@ -9,11 +9,11 @@ import (
 
 // waitQueue is a queue of waiting calls. It is FIFO, except for Request.Resumes.
 type waitQueue struct {
-	calls       []queuedCall
-	provisional []WaitID // calls that wait for news; some may have left the queue
-	cost        float64  // the total cost of the queued calls
-	last        WaitID
-	typicalCost float64 // moving average of the cost of a call
+	calls            []queuedCall
+	provisional      []WaitID // calls that wait for news; some may have left the queue
+	cost             float64  // the total cost of the queued calls
+	last, lastPasser WaitID   // the latest call, and the latest to pass another; later ones are in order
+	typicalCost      float64  // moving average of the cost of a call
 }
 
 type queuedCall struct {
@@ -38,6 +38,7 @@ func (l *waitQueue) join(now time.Duration, r *Request) WaitID {
 	at := len(l.calls)
 	for r.Resumes && at > 0 && l.calls[at-1].deadline > c.deadline {
 		at--
+		l.lastPasser = c.id
 	}
 	l.calls = slices.Insert(l.calls, at, c)
 	l.cost += r.Cost
@@ -45,6 +46,9 @@ func (l *waitQueue) join(now time.Duration, r *Request) WaitID {
 }
 
 func (l *waitQueue) find(id WaitID) (at int, found bool) {
+	if id > l.lastPasser {
+		return slices.BinarySearchFunc(l.calls, id, func(c queuedCall, id WaitID) int { return int(c.id) - int(id) })
+	}
 	at = slices.IndexFunc(l.calls, func(c queuedCall) bool { return c.id == id })
 	return at, at >= 0
 }
