@@ -91,7 +91,7 @@ var values = map[string]check{
 	"murmuration.cause":              oneOf("unresponsive", "failing", "overloaded", "slow", "traffic_spike", "throttling", "health_check", "override"),
 	"murmuration.service":            name,
 	"murmuration.culprit":            func(v attribute.Value) bool { return v.AsString() != "" },
-	"murmuration.culprit_kind":       oneOf("service", "dependency", "endpoint", "network_path", "flood"),
+	"murmuration.culprit_kind":       oneOf("service", "dependency", "endpoint", "network_path", "flood", "quota"),
 	"murmuration.culprit_service":    name,
 	"murmuration.shadow":             func(v attribute.Value) bool { return v.Type() == attribute.BOOL },
 	"murmuration.because":            name,

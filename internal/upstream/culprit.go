@@ -1,7 +1,9 @@
 package upstream
 
 import (
+	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -308,6 +310,34 @@ type callerFacts struct {
 	reachedByOthers          atomic.Bool  // see SetReachedByOthers
 	spikeAt                  atomic.Int64 // see hasSpike
 	newSince                 atomic.Int64 // see SetNewCaller; 0 if it has not been called
+
+	mu     sync.Mutex
+	checks map[string]checkResult // by endpoint; see NoteCheck
+}
+
+type checkResult struct {
+	fails   bool
+	expires time.Duration
+}
+
+// NoteCheck records a health check of an active/passive group, whose endpoints need not be in use.
+func (s *Service) NoteCheck(now time.Duration, endpoint string, fails bool, validFor time.Duration) {
+	c := &s.callers
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.checks == nil {
+		c.checks = map[string]checkResult{}
+	}
+	maps.DeleteFunc(c.checks, func(_ string, r checkResult) bool { return r.expires < now })
+	c.checks[endpoint] = checkResult{fails, now + validFor}
+}
+
+// FailsCheck returns what NoteCheck has last recorded, if that is still valid.
+func (s *Service) FailsCheck(now time.Duration, endpoint string) (fails, known bool) {
+	s.callers.mu.Lock()
+	defer s.callers.mu.Unlock()
+	r, known := s.callers.checks[endpoint]
+	return r.fails, known && now <= r.expires
 }
 
 // NoteTroubledCall records a call whose attempt has failed or was rejected: whether it is made for an

@@ -76,7 +76,7 @@ func TestRoots(t *testing.T) {
 		{
 			"a bad pod",
 			[]Report{from("web-1", "orders", endpoint("10.0.1.1:80"), harmless), from("web-2", "orders", endpoint("10.0.1.1:80"), harmless)},
-			[]string{"endpoint 10.0.1.1:80 of orders has been unresponsive" + since + "; calls still succeed; 2 members say so: look at 10.0.1.1:80"},
+			[]string{"endpoint 10.0.1.1:80 of orders has been unresponsive" + since + "; most calls succeed; 2 members say so: look at 10.0.1.1:80"},
 		},
 		{
 			"a flood",

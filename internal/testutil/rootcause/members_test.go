@@ -23,9 +23,9 @@ const (
 	learnsSoon   check = "joined"   // a latecomer has the culprits within maxLearningTime
 	forgetsFault check = "cleared"  // there is no outdated entry at worldEnds
 
-	endsSoon       check = "ends"     // there is no entry maxOutlasting after the fault
+	endsSoon       check = "ends"     // there is no entry maxOutlasting after the fault; but see mayOutlast
 	hasOneIncident check = "incident" // each fault that had an entry has one incident with its culprit, and there is no other
-	hasDuration    check = "duration" // that has the duration of the fault, to within maxDurationError
+	hasDuration    check = "duration" // that has the duration of the fault, or a range or a useful lower bound for it
 	inReport       check = "report"   // murmurctl lists those incidents for the records of all members; this counts worlds
 )
 

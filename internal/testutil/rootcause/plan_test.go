@@ -118,7 +118,10 @@ func (p *plan) where(fits func(*service) bool) []*service { return filter(p.serv
 
 // end returns the time at which the requests stop.
 func (p *plan) end() time.Duration {
-	if p.kind != sequence {
+	switch {
+	case p.kind == cut && p.clustered:
+		return faultEnds + afterAvoidedPod
+	case p.kind != sequence:
 		return worldEnds
 	}
 	var end time.Duration

@@ -1,7 +1,9 @@
 package rootcause
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -22,8 +24,6 @@ const (
 	// minRelapseGap is the shortest pause between two faults of one culprit. A relapse within the quiet period
 	// of an incident is a part of that.
 	minRelapseGap = 20 * time.Second
-	// maxRounding is by how much a lower bound can be too long, because members report whole seconds.
-	maxRounding = 1500 * time.Millisecond
 	// maxWrongFaults is the percentage of the faults whose history may be wrong.
 	maxWrongFaults = 5
 	// toleratedWrongFaults replaces it in the limit at which the test fails. The library misses its target by
@@ -98,15 +98,9 @@ func (w *world) misjudged(incidents []inspect.Incident) map[*fault]string {
 			problems[f] = fmt.Sprint(len(own[f]), " incidents")
 			continue
 		}
-		r := own[f][0]
-		excess := r.Ended.Sub(r.Began) - (f.ends - f.begins)
-		switch {
-		case r.LowerBound && excess > maxRounding:
-			problems[f] = "a lower bound that is too long"
-		case !r.LowerBound && excess.Abs() > maxDurationError:
-			problems[f] = "a wrong duration"
-		}
+		problems[f] = cmp.Or(w.misjudgedDuration(&own[f][0], f), problems[f])
 	}
+	maps.DeleteFunc(problems, func(_ *fault, problem string) bool { return problem == "" })
 	return problems
 }
 
@@ -138,7 +132,7 @@ func TestSequences(t *testing.T) {
 			}
 		}
 		for _, r := range w.console().incidents {
-			bounds.add(r.LowerBound)
+			bounds.add(r.Cut)
 		}
 		differing.add(!w.reportListsHistory(t, murmurctl))
 		if *transcripts {
@@ -147,7 +141,7 @@ func TestSequences(t *testing.T) {
 			t.Log(w.describeHistory())
 		}
 	}
-	t.Logf("faults with a wrong history: %v; incidents with a lower bound: %v; worlds with a different report: %v", wrong, bounds, differing)
+	t.Logf("faults with a wrong history: %v; incidents with a bare lower bound: %v; worlds with a different report: %v", wrong, bounds, differing)
 	goal{maxWrongFaults, sampled(toleratedWrongFaults, wrong.of).limit}.check(t, "faults with a wrong history", wrong)
 	sampled(maxWrongFaults, differing.of).check(t, "worlds whose report differs from the console", differing)
 }
