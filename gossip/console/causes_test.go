@@ -64,7 +64,7 @@ func TestRootCausesInWords(t *testing.T) {
 		{
 			"a pod that calls avoid",
 			inspect.RootCause{Kind: inspect.CulpritEndpoint, Service: "cart", Endpoint: "pod", Cause: inspect.CauseSlow, LookAt: "pod", Members: 2},
-			"info | Look at pod | endpoint pod of cart is slow | 2 members | no program: calls succeed", "",
+			"info | Look at pod | endpoint pod of cart is slow | 2 members | most calls succeed", "",
 		},
 		{
 			"a replica that has lost two services",
@@ -74,6 +74,11 @@ func TestRootCausesInWords(t *testing.T) {
 			},
 			"warn | Look at the network path of web-1 (10.0.0.1:7960) | a replica of web cannot reach cart, although other replicas reach it | 1 member | web",
 			"((web) network path*) cart, ((web) network path*) stock",
+		},
+		{
+			"a quota, which is not the fault of its service",
+			inspect.RootCause{Kind: inspect.CulpritQuota, Service: "llm", LookAt: "tokens", Members: 2, Affected: web, Paths: paths("web cart llm")},
+			"bad | Look at the quota tokens | the quota tokens for llm is exhausted | 2 members | web", "(((web) cart) quota tokens*) llm",
 		},
 		{
 			"a flood that also affects its sender",
@@ -112,7 +117,7 @@ func TestRootCauseHeadline(t *testing.T) {
 		"elsewhere":   "bad: ✕ Root cause: bank is overloaded",
 		"unconfirmed": "warn: ▲ Root cause: mail is failing (unconfirmed)",
 		"three":       "bad: ✕ Root causes: mail is failing (unconfirmed); bank is overloaded; and 1 more",
-		"harmless":    "info: ↷ Callers are not affected, but endpoint pod of cart is slow",
+		"harmless":    "info: ↷ Most calls succeed, but endpoint pod of cart is slow",
 		"unexplained": "bad: Calls fail. Also, endpoint pod of cart is slow",
 	}; !maps.Equal(got, want) {
 		t.Errorf("the page says\n%q, want\n%q", got, want)

@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -44,38 +45,38 @@ func TestFirstScreen(t *testing.T) {
 		{
 			"quiet day", []diagnostics.Endpoint{healthy("eu")}, inspect.CallCounts{Succeeded: 30}, 0,
 			"good: ● Calls succeed, and nothing is restricted", "",
-			"auth | ● succeed | 100 % | closed | – | allowed | – | 0 | auth-1",
+			"auth | ● succeed | 100 % | closed | – | allowed | – | 0 | auth-1 | –",
 		},
 		{
 			"a few failures", []diagnostics.Endpoint{healthy("eu")}, inspect.CallCounts{Succeeded: 95, Failed: 5}, 0,
 			"warn: ▲ Some callers are affected: 5 calls to payments failed in the last half minute",
 			"warn | payments: 5 of 100 calls fail | 5 of 100 calls failed in the last 3 s.",
-			"payments | ▲ some failed | 95 % | closed | – | allowed | 40 tokens, 1.5 used/s | 0 | eu",
+			"payments | ▲ some failed | 95 % | closed | – | allowed | 40 tokens, 1.5 used/s | 0 | eu | –",
 		},
 		{
 			"hang", []diagnostics.Endpoint{down}, inspect.CallCounts{Failed: 30, Rejected: 28}, 12,
 			"bad: ✕ Callers are affected: calls to payments fail",
 			"bad | payments is unresponsive; calls fail | 30 of 30 calls failed in the last 3 s; 28 of them were rejected without being sent. | " + explained,
-			"payments | ✕ fail | 0 % | open | the cluster | off | 40 tokens, 1.5 used/s | 12 | none",
+			"payments | ✕ fail | 0 % | open | the cluster | off | 40 tokens, 1.5 used/s | 12 | none | –",
 		},
 		{
 			"short outage", []diagnostics.Endpoint{down}, inspect.CallCounts{Waited: 30}, 30,
 			"warn: ▲ Callers are affected: calls to payments are delayed",
 			"warn | payments is unresponsive; calls are delayed | " + explained,
-			"payments | ▲ delayed | – | open | the cluster | off | 40 tokens, 1.5 used/s | 30 | none",
+			"payments | ▲ delayed | – | open | the cluster | off | 40 tokens, 1.5 used/s | 30 | none | –",
 		},
 		{
 			"working failover", []diagnostics.Endpoint{down, healthy("us")}, inspect.CallCounts{Succeeded: 30}, 0,
 			"info: ↷ Callers are not affected, but look at payments",
 			"info | payments: eu is unresponsive; calls go to us and succeed | 30 of 30 calls succeeded in the last 3 s. | " + explained,
-			"payments | ↷ succeed | 100 % | open at eu | the cluster | off at eu | 40 tokens, 1.5 used/s | 0 | us",
+			"payments | ↷ succeed | 100 % | open at eu | the cluster | off at eu | 40 tokens, 1.5 used/s | 0 | us | –",
 		},
 		{
 			"bad pods", []diagnostics.Endpoint{ejected("a"), ejected("b"), healthy("c"), healthy("d"), healthy("e")}, inspect.CallCounts{Succeeded: 30}, 0,
 			"info: ↷ Callers are not affected, but look at payments",
 			"info | payments: 2 of 5 endpoints are slow; calls go to the other endpoints and succeed | 30 of 30 calls succeeded in the last 3 s. | " +
 				"2 of 5 endpoints, such as a: slow, ejected. Ejected by this member 60 s ago. 95 % of its calls go to other endpoints.",
-			"payments | ↷ succeed | 100 % | ejected at 2 of 5 | this member | allowed | 40 tokens, 1.5 used/s | 0 | 3 of 5 endpoints",
+			"payments | ↷ succeed | 100 % | ejected at 2 of 5 | this member | allowed | 40 tokens, 1.5 used/s | 0 | 3 of 5 endpoints | –",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -99,5 +100,22 @@ func TestFirstScreen(t *testing.T) {
 				t.Errorf("the page says\n%s\nwant\n%s", have, want)
 			}
 		})
+	}
+}
+
+// TestLatencyInRow checks that the line of a service marks an endpoint that is slower than usual, and no jitter.
+func TestLatencyInRow(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	const cell = `Object.fromEntries(Object.entries(input).map(([name, speeds]) => [name, status.row({
+  status: { calls: { succeeded: 0 }, waiting: 0 }, affected: [], endpoints: speeds.map((speed) => ({ speed })),
+}).at(-1).join()]))`
+	got := inWords(t, cell, map[string][]model.Speed{
+		"unknown": {{}},
+		"jitter":  {{Lately: 4 * ms, Usually: 2 * ms}, {Lately: 5 * ms, Usually: 5 * ms}},
+		"slow":    {{Lately: 900 * ms, Usually: 900 * ms}, {Lately: 850 * ms, Usually: 20 * ms}},
+	})
+	if want := map[string]string{"unknown": "–", "jitter": "5 ms", "slow": "850 ms, usually 20 ms,true"}; !maps.Equal(got, want) {
+		t.Errorf("the page says %q, want %q", got, want)
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
@@ -157,25 +158,6 @@ func testEjection(t testing.TB) {
 	}
 }
 
-// TestEjectionIncidentInWords checks how the page describes an incident in which a pod was ejected.
-func TestEjectionIncidentInWords(t *testing.T) {
-	t.Parallel()
-	r := gossip.Incident{
-		Member: "web-2", FoundBy: inspect.SourceCluster, Decided: time.Now(), Evidence: inspect.Evidence{Aggregator: "web-1", Failures: 2, Outcomes: 2, Reporters: 4},
-		LowestAdmitRatio: 1, Retries: inspect.RetryRatio, Ejected: time.Minute, Fault: inspect.FaultFails, Calls: inspect.IncidentCalls{Wanted: 9, Attempts: 9, Failed: 8},
-	}
-	alone := r
-	alone.FoundBy, alone.Decided, alone.Evidence, alone.Fault = inspect.SourceLocal, time.Time{}, inspect.Evidence{State: "closed"}, inspect.FaultHangs
-	got := inWords(t, `Object.fromEntries(input.map((r) => [r.found_by, say.worst(r) + ", found by " + say.finder(r) + ": " + say.story(r)]))`, []gossip.Incident{r, alone})
-	const rest = " The endpoint was ejected for 60 s. The endpoint got 9 attempts, and 8 of them failed."
-	if want := map[string]string{
-		"cluster": "ejected: failing, found by the cluster: Only the calls of web-2 are counted here. The cluster's evidence: 2 of 2 attempts failed; seen by 4 members." + rest,
-		"local":   "ejected: unresponsive, found by the member: Only the calls of web-2 are counted here. The member decided by itself." + rest,
-	}; !maps.Equal(got, want) {
-		t.Errorf("the page says %q, want %q", got, want)
-	}
-}
-
 // TestLatencyInWords checks that the page does not show a latency of 0 ms for an endpoint without
 // successes.
 func TestLatencyInWords(t *testing.T) {
@@ -239,12 +221,11 @@ func inWords(t testing.TB, expression string, input any) map[string]string {
 // TestClassesInWords checks how the page says which classes of calls may go, and which were refused.
 func TestClassesInWords(t *testing.T) {
 	t.Parallel()
-	var r gossip.Incident
-	r.Calls.Refused, r.Calls.ByClass = 9300, inspect.ClassCounts{Critical: 200, Sheddable: 9100}
+	refused := inspect.ClassCounts{Critical: 200, Sheddable: 9100}
 	e := diagnostics.Endpoint{Classes: model.ClassShares{CriticalPlus: 1, Critical: .5}}
-	got := inWords(t, `({goes: say.classes(input.endpoint.classes), refused: say.refused(input.incident), usual: say.classes(undefined)})`, map[string]any{"endpoint": e, "incident": r})
+	got := inWords(t, `({goes: say.classes(input.endpoint.classes), refused: say.byClass(input.refused), usual: say.classes(undefined)})`, map[string]any{"endpoint": e, "refused": refused})
 	if want := map[string]string{
-		"goes": "critical-plus 100 %, critical 50 %, sheddable-plus 0 %, sheddable 0 %", "refused": "9,300 (9,100 sheddable)", "usual": "",
+		"goes": "critical-plus 100 %, critical 50 %, sheddable-plus 0 %, sheddable 0 %", "refused": "9,100 sheddable", "usual": "",
 	}; !maps.Equal(got, want) {
 		t.Errorf("the page says %q, want %q", got, want)
 	}
@@ -341,8 +322,10 @@ func TestMissingMembersInWords(t *testing.T) {
 func TestEndedOverrideInWords(t *testing.T) {
 	t.Parallel()
 	const describe = `Object.fromEntries(Object.entries(input.overrides).map(([name, overrides]) => {
-  const [v] = status.services({ services: [input.service], active: [input.active], overrides, endpoints: [], budgets: [], queues: [], health: {} })
-  const notice = status.notice(v, 0, 0).at(-1).replace(/ since .*, because/, ", because")
+  const routing = overrides.find((o) => o.service === "db" && o.endpoint)
+  const endpoints = [{ service: "db", state: "closed", retries: "all", routing }]
+  const [v] = status.services({ services: [input.service], active: [input.active], overrides, endpoints, budgets: [], queues: [], health: {} })
+  const notice = say.active(v.active, v.overrideEnded).replace(/ since .*, because/, ", because")
   return [name, notice + " Decided by " + status.row(v)[status.columns.indexOf("Decided by")][0]]
 }))`
 	got := inWords(t, describe, map[string]any{
@@ -372,53 +355,82 @@ func TestEndedOverrideInWords(t *testing.T) {
 	}
 }
 
-// TestIncidentDurations checks that a duration has its seconds up to an hour, and is marked if it is a
-// lower bound.
+// TestIncidentDurations checks each form of a duration, and that the page has the same words as murmurctl.
 func TestIncidentDurations(t *testing.T) {
 	t.Parallel()
 	began := time.Date(2027, 1, 9, 12, 0, 0, 0, time.UTC)
-	after := began.Add
-	got := inWords(t, `Object.fromEntries(Object.entries(input).map(([want, r]) => [want, say.lasted(r)]))`, map[string]inspect.Incident{
-		"83 s":                       {Began: began, Ended: after(83 * time.Second)},
-		"2 min":                      {Began: began, Ended: after(119600 * time.Millisecond)},
-		"2 min 28 s":                 {Began: began, Ended: after(148 * time.Second)},
-		"59 min 59 s":                {Began: began, Ended: after(time.Hour - time.Second)},
-		"1 h":                        {Began: began, Ended: after(time.Hour - time.Millisecond)},
-		"2 h 29 min":                 {Began: began, Ended: after(149 * time.Minute)},
-		"at least 3.0 s":             {Began: began, Ended: after(3 * time.Second), LowerBound: true},
-		"at least 17 s":              {Began: began, Ended: after(17 * time.Second), Cut: true},
-		"ongoing, 2 min 28 s so far": {Began: began, Ended: after(148 * time.Second), LowerBound: true, Ongoing: true},
-	})
-	if len(got) != 9 {
-		t.Fatalf("the page says %q", got)
+	at := func(seconds float64) time.Time { return began.Add(time.Duration(seconds * 1e9)) }
+	pod := inspect.RootCause{Kind: inspect.CulpritEndpoint, Endpoint: "pod"}
+	records := map[string]inspect.Incident{
+		"under 1 s":                    {Ended: at(0.2)},
+		"3 s":                          {Ended: at(2.5)},
+		"30 s":                         {Ended: at(30), Cleared: at(34)},
+		"2 min":                        {Ended: at(119.6)},
+		"2 min 28 s":                   {Ended: at(148)},
+		"59 min 59 s":                  {Ended: at(3599)},
+		"1 h":                          {Ended: at(3599.999)},
+		"2 h 29 min":                   {Ended: at(149 * 60)},
+		"1 h 1 min":                    {Ended: at(3660), Cleared: at(3670), RootCause: pod},
+		"10 s to 48 s":                 {Ended: at(10), Cleared: at(48), RootCause: pod},
+		"11 s to 48 s":                 {Ended: at(11), Cleared: at(48), LowerBound: true},
+		"12 s":                         {Ended: at(12), Cleared: at(12.3), RootCause: pod},
+		"up to 48 s":                   {Ended: began, Cleared: at(48), RootCause: pod},
+		"at least 3 s":                 {Ended: at(3), LowerBound: true, RootCause: pod},
+		"at least 17 s":                {Ended: at(17), Cleared: at(48), Cut: true},
+		"end not seen, shown for 20 s": {Ended: began, Cleared: at(20), Cut: true},
+		"end not seen":                 {Ended: began, LowerBound: true},
+		"ongoing, 2 min 28 s so far":   {Ended: at(148), Cut: true, Ongoing: true},
 	}
-	for want, text := range got {
-		if text != want {
-			t.Errorf("the page says %q, want %q", text, want)
+	for want, r := range records {
+		r.Began = began
+		records[want] = r
+	}
+	page := inWords(t, `Object.fromEntries(Object.entries(input).map(([want, r]) => [want, say.lasted(r)]))`, records)
+	for want, r := range records {
+		if got := incident.Lasted(&r); got != want || page[want] != want {
+			t.Errorf("murmurctl says %q and the page %q, want %q", got, page[want], want)
 		}
 	}
 }
 
-// TestWhoseCallsAreCounted checks that an incident names the member whose calls it counts, and shows no
-// zeros for a fault that has affected only other members.
-func TestWhoseCallsAreCounted(t *testing.T) {
+// TestIncidentPanel checks the tables and fields of an incident. They have no empty columns, and no zeros for a
+// fault that has affected only other members.
+func TestIncidentPanel(t *testing.T) {
 	t.Parallel()
-	bystander := inspect.Incident{Member: "web-1", Service: "db", RootCause: inspect.RootCause{Kind: inspect.CulpritService, Says: "db was failing"}}
-	bystander.FoundBy = inspect.SourceCluster
-	spared := bystander
-	spared.Calls = inspect.IncidentCalls{Wanted: 12, Attempts: 12}
-	spared.Callers = inspect.IncidentCallers{Succeeded: 12}
-	affected := bystander
-	affected.Calls = inspect.IncidentCalls{Wanted: 540, Refused: 500, Attempts: 43, Failed: 43, Retries: 3}
-	affected.Callers = inspect.IncidentCallers{Failed: 540}
-	got := inWords(t, `Object.fromEntries(Object.entries(input).map(([k, r]) => [k, [say.story(r), ...say.counts(r)].join(" | ")]))`,
-		map[string]inspect.Incident{"bystander": bystander, "spared": spared, "affected": affected})
-	if want := map[string]string{
-		"bystander": "db was failing. The calls of web-1, which made this record, were not affected. Each member counts only its own calls.",
-		"spared":    "db was failing. Only the calls of web-1 are counted here. Its 12 calls to db succeeded.",
-		"affected": "db was failing. Only the calls of web-1 are counted here. 540 of its 540 calls to db failed. " +
-			"500 of 540 first attempts at this endpoint were rejected. The endpoint got 43 attempts, and 43 of them failed. | Retries,3 | Rejected here,500",
-	}; !maps.Equal(got, want) {
-		t.Errorf("the page says %q, want %q", got, want)
+	bystander := inspect.Incident{Member: "web-1", Service: "db", LowestAdmitRatio: 1, RootCause: inspect.RootCause{Kind: inspect.CulpritService}}
+	open := bystander
+	open.Endpoint, open.BreakerOpen = "a", 30*time.Second
+	open.Calls = inspect.IncidentCalls{Wanted: 354, Refused: 344, Attempts: 10, Failed: 10}
+	open.Callers = inspect.IncidentCallers{Failed: 354, Rejected: 344}
+	tiers := open
+	tiers.Details = []inspect.Incident{
+		{Service: "db", Endpoint: "b", Callers: open.Callers, Ejected: time.Minute, Override: "drain by ada"},
+		{Service: "cart", Callers: inspect.IncidentCallers{Succeeded: 7, Failed: 2}},
+	}
+	old := inspect.Incident{
+		Member: "web-1", Service: "db", Endpoint: "a", Shadow: true, FoundBy: inspect.SourceCluster, LowestAdmitRatio: .05, Retries: inspect.RetryNone,
+		Evidence: inspect.Evidence{Failures: 2, Outcomes: 3}, Because: []inspect.Blame{{Services: []string{"disk"}, Responses: 4}},
+		Calls: inspect.IncidentCalls{Attempts: 9, Failed: 8}, Would: inspect.ShadowCalls{Refuse: inspect.Spared{OK: 1, Failed: 5}},
+	}
+	got := inWords(t, `Object.fromEntries(Object.entries(input).map(([k, r]) =>
+  [k, [say.coverage(r), ...say.serviceTable(r), ...say.endpointTable(r), ...say.endpointFacts(r), say.shadow(r)].filter(Boolean).join(" | ")]))`,
+		map[string]inspect.Incident{"bystander": bystander, "open": open, "tiers": tiers, "old": old})
+	const (
+		own   = "Only the calls of web-1 are counted here. | "
+		calls = own + "Calls to,Succeeded,Failed,Of these not sent | db,0,354,344 | "
+		facts = " | Most affected,db / a | Detected by,the member"
+	)
+	for name, want := range map[string]string{
+		"bystander": "Each member counts only its own calls, and this record of web-1 has none.",
+		"open":      calls + "Endpoint,Attempts,Failures,Rejections,Breaker open for | db / a,10,10,344,30 s" + facts,
+		"tiers": calls + "cart,7,2,– | Endpoint,Attempts,Failures,Rejections,Breaker open for,Ejected for,Override | " +
+			"db / a,10,10,344,30 s,–,– | db / b,–,–,–,–,60 s,drain by ada" + facts,
+		"old": own + "Endpoint,Attempts,Failures | db / a,9,8 | Most affected,db / a | Detected by,the cluster | Evidence,2 of 3 attempts failed | " +
+			"Lowest admit ratio,5 % | Retry mode,off | Failed responses name,disk (4) | " +
+			"The member was in shadow mode. The cluster would have rejected 6 first attempts: 5 of them failed anyway, and 1 succeeded.",
+	} {
+		if got[name] != want {
+			t.Errorf("%s: the page says\n%s, want\n%s", name, got[name], want)
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/json"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
 // recorded is what two members have recorded of one incident, an hour ago.
@@ -49,7 +51,7 @@ func TestIncidentsFromEverywhere(t *testing.T) {
 	a, b := recorded()
 	pages := consoleOf(t, a) + "," + consoleOf(t, a, b)
 	status, out, errs := ctl(t, "incidents", "-console", pages)
-	if status != 0 || errs != "" || strings.Count(out, "\n") != 2 || !strings.Contains(out, "  200    0         120              2         payments was failing at eu\uFFFD[2J for 58 s; no downstream cause is known\n") || strings.Contains(out, "\x1b") {
+	if status != 0 || errs != "" || strings.Count(out, "\n") != 2 || !strings.HasSuffix(strings.Join(strings.Fields(out), " "), " - - 0 120 2 payments was failing at eu\uFFFD[2J; no downstream cause is known (58 s)") || strings.Contains(out, "\x1b") {
 		t.Errorf("%d, %s%s", status, out, errs)
 	}
 	if _, out, _ := ctl(t, "incidents", "-console", pages, "-service", "search"); !strings.Contains(out, "no record") || !strings.Contains(out, "not over yet") {
@@ -58,7 +60,7 @@ func TestIncidentsFromEverywhere(t *testing.T) {
 
 	bad := a
 	bad.ID, bad.Endpoint, bad.Ejected, bad.Fault = "a/2", "10.0.0.7:80", time.Minute, inspect.FaultHangs
-	if _, out, _ := ctl(t, "incidents", "-console", consoleOf(t, bad)); !strings.HasSuffix(out, "  payments was unresponsive on 1 pod for 60 s: look at 10.0.0.7:80\n") {
+	if _, out, _ := ctl(t, "incidents", "-console", consoleOf(t, bad)); !strings.HasSuffix(out, "  payments was unresponsive on 1 pod: look at 10.0.0.7:80 (60 s)\n") {
 		t.Errorf("of a bad pod: %s", out)
 	}
 
@@ -79,7 +81,7 @@ func TestIncidentsFromEverywhere(t *testing.T) {
 		}
 	}
 	status, out, errs = ctl(t, "report", "-html", page, plain, packed)
-	for _, want := range []string{"There was 1 incident of 1 service, recorded by 2 replicas", "rejected 120 of these 200 first attempts", "cannot be read: 1; the first is " + plain} {
+	for _, want := range []string{"This report has 1 incident, recorded by 2 replicas", "rejected 120 of 200 first attempts", "cannot be read: 1; the first is " + plain} {
 		if !strings.Contains(strings.Join(strings.Fields(out), " "), want) {
 			t.Errorf("the report lacks %q: %d, %s%s", want, status, out, errs)
 		}
@@ -145,6 +147,25 @@ func TestIncidentsAtBystander(t *testing.T) {
 	zone, _ := a.Began.Local().Zone()
 	for _, want := range []string{zone + " - - - - bank was failing", "(at least 2 min 28 s)", "only the calls of batch-1", "for the calls of orders"} {
 		if !strings.Contains(text, want) {
+			t.Errorf("the output lacks %q:\n%s%s", want, out, errs)
+		}
+	}
+}
+
+// TestRangeFromLogs checks that a duration is the same range whichever format holds the record.
+func TestRangeFromLogs(t *testing.T) {
+	r, _ := recorded()
+	r.Endpoint, r.Shadow, r.Would = "eu", false, inspect.ShadowCalls{}
+	r.Recovered, r.Cleared = r.Ended, r.Ended.Add(30*time.Second)
+	r.Callers = inspect.IncidentCallers{Impact: inspect.ImpactSucceeding, Succeeded: 97, Failed: 3}
+	r.RootCause = inspect.RootCause{Kind: inspect.CulpritEndpoint, Service: "payments", Endpoint: "eu", LookAt: "eu", Since: r.Began}
+	var text, lines strings.Builder
+	for _, h := range []slog.Handler{slog.NewTextHandler(&text, nil), slog.NewJSONHandler(&lines, nil)} {
+		slog.New(h).LogAttrs(t.Context(), slog.LevelInfo, "record of an incident of an endpoint", incident.Attrs(&r)...)
+	}
+	for _, input := range []string{write(t, []byte(text.String())), write(t, []byte(lines.String())), consoleOf(t, r)} {
+		_, out, errs := ctl(t, "incidents", input)
+		if want := " 97 3 0 1 endpoint eu of payments was failing; most calls succeeded: look at eu (60 s to 90 s)"; !strings.HasSuffix(strings.Join(strings.Fields(out), " "), want) {
 			t.Errorf("the output lacks %q:\n%s%s", want, out, errs)
 		}
 	}

@@ -37,7 +37,7 @@ func testReportListsOngoingIncident(t testing.TB) {
 	})
 	for _, command := range []string{"report", "incidents"} {
 		status, out, errs := ctl(t, command, "-console", page)
-		if text := strings.Join(strings.Fields(out), " "); status != 0 || !strings.Contains(text, "endpoint eu of search was failing; calls still succeeded: look at eu (ongoing, ") {
+		if text := strings.Join(strings.Fields(out), " "); status != 0 || !strings.Contains(text, "endpoint eu of search was failing; most calls succeeded: look at eu (ongoing, ") {
 			t.Errorf("%s: %d, %s%s", command, status, out, errs)
 		}
 	}
@@ -51,7 +51,7 @@ func TestFinalRecordReplacesOngoing(t *testing.T) {
 	final, _ := recorded()
 	interim := final
 	interim.ID, interim.Ongoing, interim.Ended = "a/ongoing", true, final.Began.Add(time.Second)
-	if _, out, _ := ctl(t, "incidents", "-console", consoleOf(t, interim)+","+consoleOf(t, final)); strings.Contains(out, "ongoing") || !strings.Contains(out, "  100 ") {
+	if _, out, _ := ctl(t, "incidents", "-console", consoleOf(t, interim)+","+consoleOf(t, final)); strings.Contains(out, "ongoing") || !strings.Contains(out, "  60 ") {
 		t.Error(out)
 	}
 }

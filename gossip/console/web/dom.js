@@ -94,6 +94,16 @@ export function rows(body, list, none) {
   })
 }
 
+// table fills a table whose columns vary. The first row has their names.
+export function table(el, [names = [], ...body]) {
+  const fill = (parent, tag, list) => sync(parent, [...list.entries()], () => make("tr"), (tr, [, texts]) => {
+    sync(tr, [...texts.entries()], () => make(tag), (cell, [i, text]) => { set(cell, text).dataset.label = names[i] })
+  })
+  el.hidden = body.length === 0
+  fill(el.tHead, "th", [names])
+  fill(el.tBodies[0], "td", body)
+}
+
 // pairs fills a list of terms with [name, value, class].
 export function pairs(dl, list) {
   sync(dl, list, () => {

@@ -1,6 +1,6 @@
 // The list of incidents, and the details of one of them.
 
-import { $, make, pairs, rowsOf, set } from "./dom.js"
+import { $, make, pairs, rowsOf, set, table } from "./dom.js"
 import { Course } from "./plots.js"
 import * as say from "./words.js"
 
@@ -100,27 +100,13 @@ async function plot(listed) {
 
 function describe(r) {
   set($("incident-title"), `${say.subject(r)}, ${say.moment(r.began)}`)
-  set($("incident-story"), say.story(r))
-  pairs($("incident-facts"), [
-    ["Lasted", say.lasted(r)],
-    ...(r.recovered ? [[r.lower_bound ? "Fault last seen" : "Fault ended", say.moment(r.ended)], ["Calls back to normal", say.moment(r.recovered)]] : []),
-    ...(r.root_cause?.affected ? [["Affected programs", r.root_cause.affected.join(", ")]] : []),
-    ...(say.hasOwnCalls(r) ? endpointFacts(r) : []),
-    ...(r.details ?? []).map((d, i) => [`Further endpoint ${i + 1}`, `${d.service} / ${d.endpoint}: ${say.summary(d)}`]),
-  ])
-}
-
-// endpointFacts describes the endpoint at which the member was affected most.
-function endpointFacts(r) {
-  return [
-    ["Endpoint", `${r.service} / ${r.endpoint}`],
-    ["Detected by", say.finder(r)],
-    ["At worst", say.worst(r)],
-    ["Throttled for", r.dimmed > 0 ? say.span(r.dimmed) : "–"],
-    ["Recovery took", r.recovery > 0 ? say.span(r.recovery) : "–"],
-    ["Local breaker open for", r.breaker_open > 0 ? say.span(r.breaker_open) : "–"],
-    ...say.counts(r),
-  ]
+  set($("incident-headline"), say.summary(r))
+  pairs($("incident-times"), say.times(r))
+  set($("incident-coverage"), say.coverage(r))
+  table($("incident-services"), say.serviceTable(r))
+  table($("incident-endpoints"), say.endpointTable(r))
+  pairs($("incident-facts"), say.endpointFacts(r))
+  set($("incident-shadow"), say.shadow(r))
 }
 
 $("incident-close").addEventListener("click", () => {

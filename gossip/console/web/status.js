@@ -46,12 +46,15 @@ const failures = (status) => Math.max(status.recent_failures ?? 0, status.calls.
 
 const hasFault = (status) => Boolean(status.cause) && !say.recovering(status)
 
+const isCalm = (t) => t === "good" || t === "none"
+
+// tone does not depend on a completed switch, which is a state and no fault.
 function tone({ status, affected, active, queue }) {
   if (status.impact === "failing") return "bad"
   if (status.impact === "delayed" || failures(status) > 0 || active?.blocked) return "warn"
   if (affected.some((e) => e.override ?? e.routing)) return "operator"
   if (status.impact === "idle" && hasFault(status)) return "warn"
-  if (status.cause || affected.length > 0 || switched(active) || queue) return "info"
+  if (status.cause || affected.length > 0 || queue) return "info"
   return status.impact === "idle" ? "none" : "good"
 }
 
@@ -84,7 +87,7 @@ export function headline(all, quotas = [], extra = 0) {
   const delayed = having((v) => v.status.impact === "delayed")
   const recovers = (v) => v.tone === "info" && say.recovering(v.status)
   const recovering = having(recovers)
-  const notable = having((v) => v.tone !== "good" && v.tone !== "none" && !recovers(v))
+  const notable = having((v) => !isCalm(v.tone) && !recovers(v))
   const dependencies = [...new Set(all.flatMap((v) => v.status.culprit?.chain?.slice(-1) ?? []))]
   const line = (t, text) => [t, `${say.marks[t]} ${text}`]
   const losing = all.filter((v) => v.status.impact !== "failing" && failures(v.status) > 0)
@@ -107,7 +110,7 @@ export function headline(all, quotas = [], extra = 0) {
 // notice says what is wrong with a service and who decided what: [tone, title, ...paragraphs]. It
 // returns null if there is nothing to say. extra is the age of the snapshot.
 export function notice(v, at, extra) {
-  if (v.tone === "good" || v.tone === "none") return null
+  if (isCalm(v.tone)) return null
   const { summary } = v.status
   const groups = new Map() // of endpoints in the same state
   for (const e of v.affected) {
@@ -135,7 +138,7 @@ export function calls({ calls: c, window }) {
   return `${outcome} in the last ${Math.round(window / 1e9)} s${c.rejected > 0 ? `; ${n(c.rejected)} of them were rejected without being sent` : ""}.`
 }
 
-export const columns = ["Service", "Calls", "Success", "Breaker", "Decided by", "Retries", "Retry budget (fleet)", "Waiting", "Active endpoint"]
+export const columns = ["Service", "Calls", "Success", "Breaker", "Decided by", "Retries", "Retry budget (fleet)", "Waiting", "Active endpoint", "Latency"]
 
 // row returns [text, marked] for each column. A marked cell shows something unusual.
 export function row(v) {
@@ -151,6 +154,7 @@ export function row(v) {
     budget(v.budget),
     [waiting.toLocaleString("en"), waiting > 0],
     activeEndpoint(v),
+    latency(v),
   ]
 }
 
@@ -166,12 +170,12 @@ function acrossEndpoints({ endpoints }, stateOf, describe, normal) {
   return [text.join(", "), true]
 }
 
-function deciders({ affected, active, overrideEnded }) {
+function deciders({ affected, active, overrideEnded, tone }) {
   const sources = affected.flatMap((e) => [
     ...(say.breakerState(e) !== "closed" || e.retries !== "all" || say.excluded(e) ? [e.decided_by] : []),
     ...(e.override ?? e.routing ? ["operator"] : []),
   ])
-  if (switched(active) && !overrideEnded) sources.push(active.source)
+  if (switched(active) && !overrideEnded && !isCalm(tone)) sources.push(active.source)
   return sources.length > 0 ? [[...new Set(sources.map(say.decider))].join(", "), true] : ["–"]
 }
 
@@ -184,12 +188,20 @@ function budget(b) {
   return [`${tokens(pool)}, ${used < 0.05 ? "unused" : `${say.number(used)} used/s`}`]
 }
 
-function activeEndpoint({ status, active, endpoints }) {
-  if (active) return [active.endpoint, switched(active)]
+function activeEndpoint({ status, active, endpoints, tone }) {
+  if (active) return [active.endpoint, switched(active) && !isCalm(tone)]
   if (status.calls.succeeded === 0) return status.impact === "idle" ? ["–"] : ["none", true]
   const serving = status.serving ?? status.endpoints.filter((e) => e.serving).map((e) => e.name)
   if (serving.length <= 2) return [serving.join(", ") || "–", status.failed_over]
   return [status.endpoints.length > 0 ? `${serving.length} of ${endpoints.length} endpoints` : "several", status.failed_over]
+}
+
+// latency is that of the slowest endpoint, or of the slowest one that takes longer than usual.
+function latency({ endpoints }) {
+  const measured = endpoints.filter((e) => e.speed?.lately > 0).sort((a, b) => b.speed.lately - a.speed.lately)
+  const slow = measured.find(say.slower)
+  if (slow) return [say.latency(slow), true]
+  return [measured.length > 0 ? say.span(measured[0].speed.lately) : "–"]
 }
 
 // endpointTone returns the tone of an endpoint of a service. It is red only if callers are affected.

@@ -41,33 +41,23 @@ func TestReportLeadsWithOngoingIncident(t *testing.T) {
 	ongoing.Ongoing = true
 	later := record(0, stall.Add(time.Second), "search", "a", false)
 	text := head(t, ongoing, later)
-	const want = "Ongoing since 15 December at 14:02:09 CET: payments: eu is unresponsive; calls fail (ongoing, 62 s so far). 10 of 100 calls succeeded and 90 failed; 80 had to wait in the queue."
-	if !strings.HasPrefix(text, want) || !strings.Contains(text, "Calls failed in 1, were not counted in 1.") {
+	const want = "Ongoing since 15 December at 14:02:09 CET: payments: eu is unresponsive; calls fail (ongoing, 62 s so far). 10 of 100 calls succeeded."
+	if !strings.HasPrefix(text, want) || !strings.Contains(text, "CALLS TO SUCCEEDED FAILED WAITED payments 10 90 80") {
 		t.Errorf("the report does not begin with %q:\n%s", want, text)
 	}
 }
 
-// TestCallsAreCountedOnce has records of two endpoints that cover the same calls to their service.
+// TestCallsAreCountedOnce has two members, whose records of two endpoints cover the same calls to their service.
 func TestCallsAreCountedOnce(t *testing.T) {
-	callers := inspect.IncidentCallers{Failed: 100}
-	a, b, again := unresponsive(0, "a", callers), unresponsive(0, "b", callers), unresponsive(0, "a", callers)
-	again.Began, again.Ended = a.Ended, a.Ended.Add(time.Second)
-	x := New(now.AddDate(0, 0, -14), now, []gossip.Incident{a, b, again, unresponsive(1, "a", callers)}, nil)
-	if x.Callers.Failed != 300 || len(x.Groups) != 3 {
-		t.Errorf("%+v in %d incidents", x.Callers, len(x.Groups))
+	callers := inspect.IncidentCallers{Failed: 100, Rejected: 30}
+	var records []gossip.Incident
+	for member := range 2 {
+		r := causedBy("payments", "shop", unresponsive(member, "a", callers))
+		r.Details = []gossip.Incident{unresponsive(member, "b", callers)}
+		records = append(records, r)
 	}
-}
-
-// TestWhoRejected checks that the report names the same authority as errors and metrics, even if
-// the cluster noticed the incident first.
-func TestWhoRejected(t *testing.T) {
-	for source, want := range map[inspect.Source]string{
-		inspect.SourceLocal: "the replica itself", inspect.SourceCluster: "the cluster", inspect.SourceOperator: "an override",
-	} {
-		r := unresponsive(0, "eu", inspect.IncidentCallers{Failed: 1240})
-		r.DecidedBy = source
-		if text := head(t, r); !strings.Contains(text, "803 first attempts were rejected by "+want+".") {
-			t.Errorf("%v: %s", source, text)
-		}
+	const want = "CALLS TO SUCCEEDED FAILED OF THESE NOT SENT payments 0 200 60 ENDPOINT"
+	if text := head(t, records...); !strings.Contains(text, want) {
+		t.Errorf("the text lacks %q:\n%s", want, text)
 	}
 }

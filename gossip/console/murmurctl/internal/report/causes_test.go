@@ -17,8 +17,10 @@ func TestCauseChains(t *testing.T) {
 	b.Because = []inspect.Blame{{Services: []string{"payments", "ledger"}, Responses: 50}, {Services: []string{"\x1b[2J"}, Responses: 1}}
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{a, b}, nil))
 	for _, want := range []string{
-		"orders was failing for 62 s, because its calls to payments fail, and those of payments to ledger fail: look at ledger. Affected endpoints: eu.", "41 of 60 attempts timed out",
-		"Of 254 failed responses that say whose call failed, 250 said that its call to payments failed, and that of payments to ledger failed, and 3 said that none of its own calls failed, and 1 said that",
+		"orders was failing, because its calls to payments fail, and those of payments to ledger fail: look at ledger (62 s).",
+		"41 of 60 attempts timed out",
+		"Failed responses name: payments > ledger (250), none of its calls (3), \uFFFD[2J (1).",
+		"REJECTIONS ledger 1 62 s",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the text lacks %q:\n%s", want, text)

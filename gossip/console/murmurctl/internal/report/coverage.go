@@ -1,6 +1,7 @@
 package report
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,11 +12,12 @@ import (
 // This file says whose calls the counts of an incident cover. Every member records a root cause, but
 // counts only its own calls, so the records of a bystander have no counts.
 
-// Coverage says whose calls are counted, and which affected programs are missing. It returns "" for records
-// without a root cause, which only affected members make.
+// Coverage says whose calls are counted, and which affected programs are missing. Only affected members make
+// a record without a root cause, so others are known to be missing only from its evidence.
 func (g *Group) Coverage() string {
 	if g.cause.Kind == "" {
-		return ""
+		reporters := g.shown.Evidence.Reporters
+		return when(reporters > g.Members(), fmt.Sprintf("The counts cover the calls of %d of at least %d replicas.", g.Members(), reporters))
 	}
 	text := "No calls are counted, because those of " + replicas(g.recorders) + " were not affected."
 	if counted := g.counted(); len(counted) > 0 {
@@ -30,11 +32,8 @@ func (g *Group) Coverage() string {
 // counted returns the programs of the members whose calls are counted, by member.
 func (g *Group) counted() map[string]string {
 	programs := map[string]string{}
-	for _, x := range g.Parts {
-		for i := range x.Records {
-			member := x.Records[i].Member
-			programs[member] = g.recorders[member]
-		}
+	for member := range g.members {
+		programs[member] = g.recorders[member]
 	}
 	return programs
 }
@@ -59,13 +58,4 @@ func replicas(programs map[string]string) string {
 		return who
 	}
 	return who + " of " + strings.Join(names, ", ")
-}
-
-// Figure formats one of the counts. It returns a dash if no calls are counted, since a zero would say that
-// the fault had no cost.
-func (s *Sums) Figure(n uint64) string {
-	if s.Members() == 0 {
-		return "-"
-	}
-	return number(n)
 }

@@ -28,14 +28,12 @@ func TestEjectedPod(t *testing.T) {
 		record gossip.Incident
 		want   string
 	}{
-		{r, "payments was unresponsive on 1 pod for 60 s: look at 10.0.0.7:80. The cluster detected it from the reports of 4 replicas: 2 of 2 attempts failed. " +
-			"Outlier detection ejected it for 59 s. The replica directed 9 first attempts to the affected endpoints."},
-		{alone, "payments was failing on 1 pod for 60 s: look at 10.0.0.7:80. A replica detected it by itself. " +
-			"Outlier detection ejected it for 59 s. The cluster did not confirm that. Also check shop-1 and its network path."},
-		{replaced, "on 1 pod for at least 60 s"},
-		{replaced, "1 replica stopped calling the endpoint before it was over."},
-		{watched, "payments was degraded on 1 pod for 60 s: look at 10.0.0.7:80. The cluster detected it from the reports of 4 replicas: 2 of 2 attempts failed. " +
-			"Outlier detection ejected it, or would have without shadow mode, for 59 s."},
+		{r, "payments was unresponsive on 1 pod: look at 10.0.0.7:80 (60 s). The counts cover the calls of 1 of at least 4 replicas. " +
+			"ENDPOINT ATTEMPTS FAILURES EJECTED FOR payments / 10.0.0.7:80 9 8 59 s"},
+		{alone, "payments was failing on 1 pod: look at 10.0.0.7:80 (60 s)."},
+		{alone, "Most affected: payments / 10.0.0.7:80 at shop-1. Detected by: the replica."},
+		{replaced, "look at 10.0.0.7:80 (at least 60 s)"},
+		{watched, "payments was degraded on 1 pod"},
 	} {
 		if text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{c.record}, nil)); !strings.Contains(text, c.want) {
 			t.Errorf("the text lacks %q:\n%s", c.want, text)
@@ -43,7 +41,7 @@ func TestEjectedPod(t *testing.T) {
 	}
 }
 
-// TestManyPods checks that an incident has one part for a service, however many pods are affected.
+// TestManyPods checks that an incident has a row for each affected pod.
 func TestManyPods(t *testing.T) {
 	var all []gossip.Incident
 	for pod := range 12 {
@@ -57,8 +55,9 @@ func TestManyPods(t *testing.T) {
 	r.Details = append(all[1:], slow)
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r}, nil))
 	for _, want := range []string{
-		"There was 1 incident of 1 service", "Affected endpoints: 10.0.0.10:80, 10.0.0.11:80,", "10.0.0.19:80, 3 others.",
-		"Outlier detection ejected 10.0.0.9:80 for 50 s", "The restriction lasted 62 s",
+		"This report has 1 incident,",
+		"THROTTLED FOR EJECTED FOR payments / 10.0.0.10:80 437 42 803 62 s -",
+		"payments / 10.0.0.9:80 9 - - - 50 s",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the text lacks %q:\n%s", want, text)
@@ -70,7 +69,7 @@ func TestManyPods(t *testing.T) {
 func TestNothingWrong(t *testing.T) {
 	r := record(1, stall, "payments", "eu", false)
 	r.FoundBy, r.Override, r.Evidence = inspect.SourceOperator, "force-open by ada until 2026-12-15T15:00:00Z: \"x\"", inspect.Evidence{}
-	if text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r}, nil)); !strings.Contains(text, "payments was restricted at eu for 62 s. An override was in force: force-open by ada") {
+	if text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r}, nil)); !strings.Contains(text, "payments was restricted at eu (62 s). ENDPOINT ATTEMPTS FAILURES REJECTIONS THROTTLED FOR OVERRIDE payments / eu 437 42 803 62 s force-open by ada") {
 		t.Error(text)
 	}
 }

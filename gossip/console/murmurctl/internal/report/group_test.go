@@ -46,7 +46,7 @@ func causedBy(service, program string, r gossip.Incident) gossip.Incident {
 }
 
 func TestGroups(t *testing.T) {
-	const bank = "bank was unresponsive; that affected orders: look at bank (30 s; calls were back to normal 3 s later)"
+	const bank = "bank was unresponsive; that affected orders: look at bank (30 s)"
 	direct := causedBy("bank", "orders", blaming("o", "bank", itself))
 	bystander := causedBy("bank", "orders", gossip.Incident{Member: "b", Service: "bank", Began: stall, Ended: direct.Ended})
 	left := direct
@@ -93,7 +93,7 @@ func TestGroups(t *testing.T) {
 			var calls uint64
 			for _, g := range Groups(tt.records) {
 				got = append(got, g.Headline())
-				calls += g.Wanted()
+				calls += g.Calls.Wanted
 			}
 			if !slices.Equal(got, tt.want) || calls != tt.calls {
 				t.Errorf("got %d calls and\n%s\nwant %d and\n%s", calls, strings.Join(got, "\n"), tt.calls, strings.Join(tt.want, "\n"))
@@ -111,7 +111,7 @@ func TestReportBeginsWithTheCulprit(t *testing.T) {
 	text, page := write(t, New(now.AddDate(0, 0, -14), now, records, nil))
 	for _, output := range []string{text, page} {
 		rest := strings.Join(strings.Fields(output), " ")
-		for _, want := range []string{"14:02:11 CET: bank was unresponsive", "There was 1 incident of 2 services", "bank is unresponsive; calls fail:", " is unresponsive; calls fail:"} {
+		for _, want := range []string{"14:02:11 CET: bank was unresponsive", "This report has 1 incident", "bank / bank", "onerror"} {
 			var found bool
 			if _, rest, found = strings.Cut(rest, want); !found {
 				t.Fatalf("%q is missing or out of order:\n%s", want, output)
@@ -129,17 +129,27 @@ func TestThrottling(t *testing.T) {
 	r.Cause = inspect.CauseThrottling
 	r.Callers = inspect.IncidentCallers{Succeeded: 60, Failed: 40, ServedBy: []string{r.Endpoint}}
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r}, nil))
-	for _, want := range []string{"bank is throttling requests; some calls fail (30 s)", "with 429"} {
+	for _, want := range []string{"bank is throttling requests; some calls fail (30 s)", "Cause: throttling."} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the text lacks %q:\n%s", want, text)
 		}
 	}
 }
 
-// TestOneConsoleIsNoSuspect checks that a member is not suspected merely because only its records were read.
-func TestOneConsoleIsNoSuspect(t *testing.T) {
-	r := causedBy("bank", "orders", blaming("o", "bank", itself))
-	if text := head(t, r); strings.Contains(text, "Also check") {
-		t.Error(text)
+// TestPlaces checks that an incident counts only at its culprit, and that ranges add up.
+func TestPlaces(t *testing.T) {
+	victim := causedBy("bank", "web", blaming("w", "orders", behind("bank")))
+	late := causedBy("bank", "web", later(time.Hour, victim))
+	late.LowerBound, late.Cleared = true, late.Ended.Add(20*time.Second)
+	quota := later(2*time.Hour, blaming("w", "llm", itself))
+	quota.RootCause = inspect.RootCause{Kind: inspect.CulpritQuota, Service: "llm", LookAt: "tokens"}
+	got := New(now.AddDate(0, 0, -14), now, []gossip.Incident{victim, late, quota}, nil).Places()
+	want := Table{
+		{"Culprit", "Incidents", "Duration", "Attempts", "Failures"},
+		{"bank", "2", "60 s to 80 s", "20", "20"},
+		{"quota tokens", "1", "30 s", "10", "10"},
+	}
+	if !slices.EqualFunc(got, want, slices.Equal) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -3,93 +3,73 @@
 package report
 
 import (
-	"cmp"
-	"slices"
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
-// Incident is the part of a Group that describes the calls to one service.
+// Incident is the part of a Group that describes the calls to one service, or to one of its endpoints.
 type Incident struct {
 	Service      string
-	Began, Ended time.Time // by the clocks of the members that saw it first and last
-	Records      []gossip.Incident
+	Began, Ended time.Time         // by the clocks of the members that saw it first and last
+	Records      []gossip.Incident // those of one endpoint are sorted by harm, the highest first
 	Sums
-
-	explained bool // the group has a root cause
 }
 
-// byService divides the records of endpoints by their service. The parts are sorted by their start.
-func byService(records []gossip.Incident) (all []*Incident) {
-	records = slices.Clone(records)
-	slices.SortStableFunc(records, func(a, b gossip.Incident) int {
-		return cmp.Or(cmp.Compare(a.Service, b.Service), a.Began.Compare(b.Began))
-	})
-	var x *Incident
-	for _, r := range records {
-		if x == nil || r.Service != x.Service {
-			x = &Incident{Service: r.Service, Began: r.Began, Ended: r.Ended}
-			all = append(all, x)
+// partsBy adds up the records of endpoints that have the same key.
+func partsBy(records []gossip.Incident, key func(gossip.Incident) string) (parts []*Incident) {
+	for _, same := range splitBy(records, key) {
+		x := &Incident{Service: same[0].Service, Began: same[0].Began, Ended: same[0].Ended, Records: same}
+		callers := map[string]inspect.CallCounts{} // by member
+		for i := range same {
+			r := &same[i]
+			if r.Began.Before(x.Began) {
+				x.Began = r.Began
+			}
+			if r.Ended.After(x.Ended) {
+				x.Ended = r.Ended
+			}
+			x.record(r)
+			// Each of a member's records counts its calls to the whole service.
+			if c, most := incident.CallCountsOf(&r.Callers), callers[r.Member]; c.Succeeded+c.Failed >= most.Succeeded+most.Failed {
+				callers[r.Member] = c
+			}
 		}
-		if r.Ended.After(x.Ended) {
-			x.Ended = r.Ended
+		for _, c := range callers {
+			x.Callers.Add(c)
 		}
-		x.Records = append(x.Records, r)
-		x.record(&r)
+		parts = append(parts, x)
 	}
-	for _, x := range all {
-		x.countCallers()
-	}
-	slices.SortStableFunc(all, func(a, b *Incident) int { return a.Began.Compare(b.Began) })
-	return all
+	return parts
 }
 
-// first returns the matching record with the earliest decision, or nil.
-func (x *Incident) first(fits func(*gossip.Incident) bool) *gossip.Incident {
-	var first *gossip.Incident
-	for i := range x.Records {
-		r := &x.Records[i]
-		if fits(r) && (first == nil || decisionTime(r).Before(decisionTime(first))) {
-			first = r
+// splitBy returns the items of each key, in the order in which the keys first appear.
+func splitBy[T any](items []T, key func(T) string) (lists [][]T) {
+	index := map[string]int{}
+	for _, item := range items {
+		k := key(item)
+		if _, known := index[k]; !known {
+			index[k] = len(lists)
+			lists = append(lists, nil)
 		}
+		lists[index[k]] = append(lists[index[k]], item)
 	}
-	return first
+	return lists
 }
 
-// firstEjection returns the first record in which the endpoint was ejected, or nil.
-func (x *Incident) firstEjection() *gossip.Incident {
-	return x.first(func(r *gossip.Incident) bool { return r.Ejected > 0 })
-}
+// harm counts the attempts that failed or were rejected.
+func harm(r *gossip.Incident) uint64 { return r.Calls.Failed + r.Calls.Refused }
 
-// decisionTime returns the time of a record's first decision.
-func decisionTime(r *gossip.Incident) time.Time {
-	if r.Decided.IsZero() {
-		return r.Began
-	}
-	return r.Decided
-}
-
-// longest returns the maximum of a duration over all pairs of member and endpoint. A member has
-// several records of an endpoint if it entered or left shadow mode during the incident; their
-// durations are added.
+// longest returns the maximum of a duration at an endpoint over all members. A member has several records
+// of an endpoint if it entered or left shadow mode during the incident; their durations are added.
 func (x *Incident) longest(of func(*gossip.Incident) time.Duration) (most time.Duration) {
-	type seen struct{ member, endpoint string }
-	all := map[seen]time.Duration{}
+	byMember := map[string]time.Duration{}
 	for i := range x.Records {
 		r := &x.Records[i]
-		at := seen{r.Member, r.Endpoint}
-		all[at] += of(r)
-		most = max(most, all[at])
+		byMember[r.Member] += of(r)
+		most = max(most, byMember[r.Member])
 	}
 	return most
-}
-
-// lowestAdmitRatio returns the lowest admit ratio at any member.
-func (x *Incident) lowestAdmitRatio() float64 {
-	ratio := 1.
-	for i := range x.Records {
-		ratio = min(ratio, x.Records[i].LowestAdmitRatio)
-	}
-	return ratio
 }

@@ -22,7 +22,7 @@ const maxExpanded = 10
 const maxPlotted = 200
 
 var page = template.Must(template.New("page").Funcs(template.FuncMap{
-	"number": number, "count": count, "share": share, "plain": textutil.Printable, "all": all,
+	"plain": textutil.Printable,
 	"clock": func(t time.Time) string { return t.Format(clockLayout) },
 }).Parse(source))
 
@@ -48,7 +48,7 @@ type shown struct {
 func (r *Report) index() map[*Group]shown {
 	ranked := slices.Clone(r.Groups)
 	slices.SortStableFunc(ranked, func(a, b *Group) int {
-		return cmp.Or(cmp.Compare(b.NotMade(), a.NotMade()), cmp.Compare(b.Ended.Sub(b.Began), a.Ended.Sub(a.Began)))
+		return cmp.Or(cmp.Compare(b.notMade(), a.notMade()), cmp.Compare(b.Ended.Sub(b.Began), a.Ended.Sub(a.Began)))
 	})
 	all := map[*Group]shown{}
 	for rank, x := range ranked {

@@ -114,16 +114,15 @@ func TestStory(t *testing.T) {
 	text, page := write(t, New(now.AddDate(0, 0, -14), now, story(), []string{"of " + evil + "\x1b[2J"}))
 	for _, want := range []string{
 		"Incidents from 9 to 18 December 2026",
-		"There were 4 incidents of 3 services, recorded by 12 replicas.",
-		"The last incident began on 18 December at 14:02:11 CET: mail was failing at smtp for 11 s; no downstream cause is known.",
-		"The cluster would have rejected 15,257 of these 23,560 first attempts during incidents. 15,200 of those failed anyway. 57 (0.4 %) succeeded. Rejecting those would have been wrong, except under overload, where it frees capacity for other calls.",
-		"Tuesday, 15 December 14:02:10 CET payments was failing at eu for 62 s; no downstream cause is known. The cluster detected it from the reports of 12 replicas: 41 of 60 attempts failed within 2 s, successes take 1.2 s, usually 40 ms.",
-		"At worst 5 % of the calls were admitted. The restriction lasted 62 s; in the last 20 s of that traffic was restored gradually.",
-		"The 4 replicas that followed the cluster directed 4,960 first attempts to the affected endpoints. 168 of 1,748 attempts failed. 3,212 first attempts were rejected by the cluster. 1,200 calls went on to another endpoint. No retries were sent; 48 were not, because retries were off.",
-		"The cluster would have rejected 6,424 calls. 6,400 of these failed anyway, and 24 (0.4 %) succeeded: rejecting those would have been wrong, unless it had freed capacity for others.",
-		"1,920 retries were sent; the cluster would have allowed 232 of them, and of the others 8 succeeded.",
-		"Only local breakers stopped calls; the cluster did not. When the first one opened, 10 of 10 attempts failed. Also check shop-7 and its network path.",
-		"Local breakers rejected another 20.",
+		"This report has 4 incidents, recorded by 12 replicas.",
+		"The last incident began on 18 December at 14:02:11 CET: mail was failing at smtp; no downstream cause is known (11 s).",
+		"the cluster would have rejected 15,257 of 23,560 first attempts. 15,200 of those failed anyway. 57 (0.4 %) succeeded",
+		"Tuesday, 15 December 14:02:10 CET payments was failing at eu; no downstream cause is known (62 s). ENDPOINT ATTEMPTS FAILURES REJECTIONS RETRIES THROTTLED FOR payments / eu 13,588 8,248 3,212 1,920 62 s",
+		"Detected by: the cluster. Evidence: 41 of 60 attempts failed within 2 s, successes take 1.2 s, usually 40 ms. Lowest admit ratio: 5 %. Retry mode: off. Recovery took: 20 s.",
+		"Sent to another endpoint: 1,200. Retries skipped (retries off): 48.",
+		"At 8 replicas in shadow mode, the cluster would have rejected 6,424 of 9,920 first attempts. 6,400 of those failed anyway.",
+		"Of 1,920 retries, the cluster would have prevented 1,688, of which 8 succeeded.",
+		"ENDPOINT ATTEMPTS FAILURES REJECTIONS BREAKER OPEN FOR mail / smtp 10 10 20 11 s",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the text lacks %q:\n%s", want, text)
@@ -212,8 +211,8 @@ func TestAnyNumbers(t *testing.T) {
 		for _, g := range r.Groups {
 			x := g.Parts[0]
 			records += len(x.Records)
-			if len(x.Story()) == 0 {
-				t.Errorf("no story of %+v", x)
+			if len(g.Tables()) == 0 {
+				t.Errorf("no table of %+v", x)
 			}
 			if p := x.Plot(); p != nil {
 				drawn := p.Throttled
@@ -246,10 +245,9 @@ func TestStandaloneStory(t *testing.T) {
 	watched.Calls.Refused, watched.Would.Refuse = 0, inspect.Spared{OK: 4, Failed: 30}
 	text, page := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r, watched}, nil))
 	for _, want := range []string{
-		"At the affected endpoints, the replica itself rejected 40 of 100 first attempts.",
-		"The replica detected it by itself: 41 of 60 attempts failed.",
-		"40 first attempts were rejected by the replica itself.",
-		"The replica itself would have rejected 34 calls.",
+		"payments / eu 60 41 40 9 s",
+		"Detected by: the replica. Evidence: 41 of 60 attempts failed.",
+		"admission control would have rejected 34 of 100 first attempts.",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the text lacks %q:\n%s", want, text)
@@ -279,16 +277,10 @@ func TestClasses(t *testing.T) {
 	follow, old, watch := record(0, stall, "payments", "eu", false), record(1, stall, "payments", "eu", false), record(2, stall, "payments", "eu", true)
 	follow.Calls.ByClass, follow.Calls.Denied = inspect.ClassCounts{Critical: 3, Sheddable: 800}, 1
 	watch.Would.ByClass = inspect.ClassCounts{Critical: 2, SheddablePlus: 1, Sheddable: 800}
-	text, page := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{follow, old, watch}, nil))
-	if one := "and 1 was not, because the budget was empty"; !strings.Contains(text, one) {
-		t.Errorf("the text lacks %q:\n%s", one, text)
-	}
-	for _, want := range []string{
-		"Of 1,606 rejected attempts 800 were sheddable.",
-		"Of 803 calls that would have been rejected 800 were sheddable, 1 was sheddable-plus.",
-	} {
-		if strings.Count(text, want) != 2 || strings.Count(page, want) != 2 {
-			t.Errorf("the summary and the story of the incident lack %q:\n%s", want, text)
+	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{follow, old, watch}, nil))
+	for _, want := range []string{"Rejections by class: 800 sheddable.", "The rejections would have included 800 sheddable, 1 sheddable-plus.", "Retries skipped (no budget): 1."} {
+		if !strings.Contains(text, want) {
+			t.Errorf("the text lacks %q:\n%s", want, text)
 		}
 	}
 }
@@ -302,10 +294,8 @@ func TestShadowReplicasReject(t *testing.T) {
 	r.Calls.Refused, r.Calls.ByBreaker = 120, 20
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r}, nil))
 	for _, want := range []string{
-		"in shadow mode, in which a replica records the cluster's decisions but follows its own.",
-		"A replica detected it by itself: 41 of 60 attempts failed within 2 s",
-		"20 first attempts were rejected by a local breaker. 100 calls were rejected by a replica that had throttled the endpoint by itself. The cluster would have rejected none of them.",
-		"120 further calls were rejected by the replicas themselves.",
+		"the cluster would have rejected 0 of 1,240 first attempts.",
+		"The replicas themselves rejected 120 first attempts.",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the text lacks %q:\n%s", want, text)
@@ -316,43 +306,24 @@ func TestShadowReplicasReject(t *testing.T) {
 // TestSwitchedOff has an operator switch the cluster off in the middle of an incident. A replica's record then has a detail for each part.
 func TestSwitchedOff(t *testing.T) {
 	before, after := record(1, stall, "payments", "eu", false), record(1, stall.Add(62*time.Second), "payments", "eu", true)
-	before.Evidence.Baseline = 600 * time.Microsecond
 	before.Details = []gossip.Incident{after}
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{causedBy("payments", "shop", before)}, nil))
-	const both = "1 replica did both, one after the other, for example during a local-rules override."
 	for _, want := range []string{
-		"There was 1 incident of 1 service, recorded by 1 replica.", "The restriction lasted 2 min",
-		"The replica that followed the cluster directed 1,240 first attempts to the affected endpoints.", "The replica that ran in shadow mode directed 1,240 first attempts to the affected endpoints.",
-		"successes take 1.2 s, usually under 1 ms",
+		"This report has 1 incident, recorded by 1 replica.",
+		"payments / eu 1,917 1,052 803 240 2 min 4 s",
+		"At 1 replica in shadow mode, the cluster would have rejected 803 of 1,240 first attempts.",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the text lacks %q:\n%s", want, text)
 		}
-	}
-	if !strings.Contains(text, both) {
-		t.Errorf("the text lacks %q:\n%s", both, text)
-	}
-	if text, _ := write(t, New(now.AddDate(0, 0, -14), now, story(), nil)); strings.Contains(text, "did both") {
-		t.Errorf("nobody did both:\n%s", text)
 	}
 }
 
-// TestOverrideRejections checks that rejections by an override are not attributed to the cluster.
-func TestOverrideRejections(t *testing.T) {
-	r, other := record(1, stall, "payments", "eu", false), record(1, stall.Add(time.Hour), "payments", "eu", false)
-	r.FoundBy, r.Override, r.Evidence = inspect.SourceOperator, "force-open by ada until 2026-12-15T15:00:00Z: \"x\"", inspect.Evidence{}
-	watched := record(2, stall.Add(time.Hour), "payments", "eu", true) // which records refusals by the cluster, and not by an override
-	text, page := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r, other, watched}, nil))
-	for _, want := range []string{
-		"the cluster or an override rejected 1,606 of 2,480 first attempts, 803 of them in incidents with an override",
-		"803 first attempts were rejected by the cluster or an override.", "803 first attempts were rejected by the cluster.",
-	} {
-		if !strings.Contains(text, want) {
-			t.Errorf("the text lacks %q:\n%s", want, text)
-		}
-	}
-	if !strings.Contains(page, "first attempts that the cluster or an override rejected") {
-		t.Error("the page says that the cluster rejected all calls")
+// TestWithoutShadowMode checks that a report does not mention shadow mode unless a replica has used it.
+func TestWithoutShadowMode(t *testing.T) {
+	text, page := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{record(1, stall, "payments", "eu", false)}, nil))
+	if all := strings.ToLower(text + page); strings.Contains(all, "shadow") || strings.Contains(all, "would") {
+		t.Error(all)
 	}
 }
 
