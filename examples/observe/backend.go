@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"net"
 	"sync"
 	"time"
 
@@ -25,12 +26,17 @@ type backend struct {
 	slow     float64       // factor by which each request takes longer; 0 and 1 change nothing
 }
 
-func newBackend(service, zone string) (*backend, error) {
+func newBackend(service, zone string, listen func(addr string) (net.Listener, error)) (*backend, error) {
+	l, err := listen("127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
 	b := &backend{service: service, zone: zone}
 	b.queue = testbed.Queue{Capacity: capacity, StateAt: b.stateAt, NoHistory: true}
 	b.queue.Begin(time.Now())
-	b.server = testbed.Server{Handler: b.handle, Middleware: retryhttp.Handler}
-	return b, b.server.Start(context.Background())
+	b.server = testbed.Server{Handler: b.handle, Middleware: retryhttp.Handler, Addr: l.Addr().String()}
+	b.server.Serve(l)
+	return b, nil
 }
 
 func (b *backend) name() string { return b.service + "-" + b.zone }

@@ -10,7 +10,7 @@ import (
 // TestBackend checks when a backend responds under each fault, and that it can refuse requests.
 func TestBackend(t *testing.T) {
 	const takes = time.Second / capacity
-	b, err := newBackend("payments", "a")
+	b, err := newBackend("payments", "a", listenTCP)
 	if err != nil {
 		t.Fatal(err)
 	}

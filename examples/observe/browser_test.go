@@ -199,8 +199,8 @@ func TestConsoleInABrowser(t *testing.T) {
 	row := `[...document.querySelectorAll("#incidents tr")].findLast((r) => r.textContent.includes("look at payments"))`
 	eval[bool](page, row+`.querySelector("button").focus(), true`)
 	page.do("enter", chromedp.KeyEvent(kb.Enter))
-	page.until("its story", says("#incident-story", "of them failed")+` && document.activeElement.id === "incident-title"`)
-	page.until("its endpoint", says("#incident-facts", "payments / payments-a"))
+	page.until("its calls", says("#incident-services", "Succeeded")+` && document.activeElement.id === "incident-title"`)
+	page.until("its endpoint", says("#incident-endpoints", "payments / payments-a"))
 	page.until("its plots", `document.querySelectorAll("#incident-plots canvas").length === 2`)
 	page.shoot("record")
 	page.do("close", chromedp.Click("#incident-close"))

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
 	"net"
@@ -34,7 +33,7 @@ func (f *fleet) serveConsoles() error {
 		} else if i >= len(f.consoles) {
 			break
 		}
-		l, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", at)
+		l, err := f.listen(at)
 		if err != nil {
 			return fmt.Errorf("-console: %w", err)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
@@ -56,7 +57,7 @@ func (f *fleet) startParts(ctx context.Context) (err error) {
 		return err
 	}
 	for _, at := range []struct{ service, zone string }{{"payments", "a"}, {"payments", "b"}, {"search", "a"}} {
-		b, err := newBackend(at.service, at.zone)
+		b, err := newBackend(at.service, at.zone, f.listen)
 		if err != nil {
 			return err
 		}
@@ -91,19 +92,15 @@ func (f *fleet) logIncident(member int, r gossip.Incident) {
 
 // describeIncident names the culprit of an incident, and counts the recording member's calls.
 func describeIncident(r *gossip.Incident) string {
-	lasted := r.Ended.Sub(r.Began).Round(100 * time.Millisecond).String()
-	if r.LowerBound || r.Cut {
-		lasted = "at least " + lasted
-	}
-	what := fmt.Sprintf("an incident of %s for %s", cmp.Or(r.RootCause.LookAt, r.Endpoint), lasted)
+	what := fmt.Sprintf("an incident of %s (%s)", cmp.Or(r.RootCause.LookAt, r.Endpoint), incident.Lasted(r))
 	switch {
 	case r.Calls == inspect.IncidentCalls{}:
 		return what + ", which did not affect its own calls"
 	case r.Shadow:
-		return fmt.Sprintf("%s in shadow mode: %d of its %d calls would have been rejected, and %d of those succeeded",
+		return fmt.Sprintf("%s in shadow mode: %d of its %d first attempts would have been rejected, and %d of those succeeded",
 			what, r.Would.Refuse.OK+r.Would.Refuse.Failed, r.Calls.Wanted, r.Would.Refuse.OK)
 	}
-	return fmt.Sprintf("%s: %d of its %d calls were rejected, and %d attempts failed", what, r.Calls.Refused, r.Calls.Wanted, r.Calls.Failed)
+	return fmt.Sprintf("%s: %d of its %d first attempts were rejected, and %d attempts failed", what, r.Calls.Refused, r.Calls.Wanted, r.Calls.Failed)
 }
 
 // logf writes a line to the log, with the time since the start.

@@ -14,10 +14,10 @@ func TestDescribeIncident(t *testing.T) {
 	search := inspect.RootCause{Kind: inspect.CulpritService, Service: "search", LookAt: "search"}
 	calls := inspect.IncidentCalls{Wanted: 9, Refused: 2, Failed: 4}
 	for want, r := range map[string]gossip.Incident{
-		"an incident of search for 3s, which did not affect its own calls": {
+		"an incident of search (3 s), which did not affect its own calls": {
 			Service: "search", RootCause: search, Ended: ended,
 		},
-		"an incident of search-a for at least 3s: 2 of its 9 calls were rejected, and 4 attempts failed": {
+		"an incident of search-a (at least 3 s): 2 of its 9 first attempts were rejected, and 4 attempts failed": {
 			Service: "search", Endpoint: "search-a", Ended: ended, LowerBound: true, Calls: calls,
 		},
 	} {

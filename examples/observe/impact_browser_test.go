@@ -112,7 +112,7 @@ func TestImpactInABrowser(t *testing.T) {
 	page.shoot("quiet")
 
 	s.hanging.Store("eu")
-	page.until("a failover", says("#notices", "eu is unresponsive; calls go to us and succeed")+" && "+says("#headline", "Callers are not affected")+
+	page.until("a failover", says("#notices", "eu is unresponsive; calls go to us and succeed")+" && "+says("#headline", "Most calls succeed, but endpoint eu")+
 		" && "+cell("Breaker", "open at eu")+" && "+cell("Active endpoint", "us")+" && "+cell("Success", "100 %")+` && document.querySelector(".bad:not(#legend *)") === null`)
 	page.shoot("failover")
 	page.until("the ongoing incident", says("#incidents", "ongoing")+" && "+says("#incidents", "payments / eu"))

@@ -57,13 +57,20 @@ type settings struct {
 	log    io.Writer               // receives the progress log
 	out    io.Writer               // receives what the exporter "stdout" writes
 	reader func() sdkmetric.Reader // returns one more reader for each member's metrics; may be nil
+
+	listen func(addr string) (net.Listener, error)
+	dial   func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
 func defaults() settings {
 	return settings{
 		members: 6, load: 0.5, cycle: true, console: "127.0.0.1:6060", exporter: "none",
-		steps: faultCycle, log: os.Stderr, out: os.Stdout,
+		steps: faultCycle, log: os.Stderr, out: os.Stdout, listen: listenTCP, dial: new(net.Dialer).DialContext,
 	}
+}
+
+func listenTCP(addr string) (net.Listener, error) {
+	return new(net.ListenConfig).Listen(context.Background(), "tcp", addr)
 }
 
 func main() {

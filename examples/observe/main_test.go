@@ -41,7 +41,7 @@ func shortened() settings {
 }
 
 // launch starts a fleet, and returns a function that closes it.
-func launch(t *testing.T, s settings) (*fleet, func()) {
+func launch(t testing.TB, s settings) (*fleet, func()) {
 	t.Helper()
 	f, err := start(t.Context(), s)
 	if err != nil {

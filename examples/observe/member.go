@@ -17,7 +17,10 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-const attemptTimeout = time.Second
+const (
+	attemptTimeout = time.Second
+	maxIdleConns   = 16 // for each member and backend
+)
 
 // member is a replica of the calling service. It simulates a separate process.
 type member struct {
@@ -75,7 +78,9 @@ func (f *fleet) newMember(ctx context.Context, number int, zone string) (_ *memb
 	for service, list := range endpoints {
 		config := failover.Config{Endpoints: list, Cluster: m.cluster, Retry: retry.Policy{AttemptTimeout: attemptTimeout}}
 		t.Instrument(&config)
-		c, err := testbed.NewClient(testbed.ClientConfig{Service: service, Group: &config, Middleware: traced})
+		transport := testbed.NewTransport(maxIdleConns)
+		transport.DialContext = f.dial
+		c, err := testbed.NewClient(testbed.ClientConfig{Service: service, Group: &config, Transport: transport, Middleware: traced})
 		if err != nil {
 			return nil, err
 		}

@@ -122,7 +122,7 @@ func TestOutages(t *testing.T) {
 	r := &recording{fleet: fleet{settings: s, operator: o, began: time.Now()}, t: t, series: map[string][]string{}}
 	for _, o := range outages {
 		for i := range o.pods {
-			b, err := newBackend(o.service, strconv.Itoa(i))
+			b, err := newBackend(o.service, strconv.Itoa(i), listenTCP)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -124,11 +124,11 @@ func TestOpenIncidentInABrowser(t *testing.T) {
 	s.setIncidents(ongoing("cart", 10))
 	page.until("the row", says("#incidents", "cart"))
 	page.do("open", chromedp.Click("#incidents button"))
-	page.until("the panel", says("#incident-facts", "ongoing, 10 s so far")+" && "+plotted(10))
+	page.until("the panel", says("#incident-times", "ongoing, 10 s so far")+" && "+plotted(10))
 	eval[bool](page, `document.querySelector("#incident-close").focus(), true`)
 
 	s.setIncidents(ongoing("cart", 20))
-	page.until("the update", says("#incident-facts", "ongoing, 20 s so far")+" && "+plotted(20))
+	page.until("the update", says("#incident-times", "ongoing, 20 s so far")+" && "+plotted(20))
 
 	finished := ongoing("cart", 25)
 	finished.ID = "shop-1/1"
@@ -136,15 +136,15 @@ func TestOpenIncidentInABrowser(t *testing.T) {
 	next := ongoing("cart", 90)
 	next.Began = memberTime.Add(time.Minute)
 	s.setIncidents(next, finished)
-	page.until("the end", says("#incident-facts", "Lasted25 s")+" && "+plotted(25))
+	page.until("the end", says("#incident-times", "Duration25 s")+" && "+plotted(25))
 	if id := eval[string](page, "document.activeElement.id"); id != "incident-close" {
 		t.Errorf("the focus has moved to %q", id)
 	}
 
 	page.do("open", chromedp.Click("#incidents button"))
-	page.until("the next incident", says("#incident-facts", "ongoing, 30 s so far"))
+	page.until("the next incident", says("#incident-times", "ongoing, 30 s so far"))
 	s.setIncidents(finished)
-	page.until("a record that is gone", says("#incident-facts", "at least 30 s"))
+	page.until("a record that is gone", says("#incident-times", "at least 30 s"))
 }
 
 // TestFocusInABrowser checks that a row keeps the focus while it moves up and down.

@@ -201,7 +201,7 @@ func TestKindsOfRootCausesInABrowser(t *testing.T) {
 
 	s.report(harmless...)
 	page := b.open(server.URL)
-	page.until("a bad pod", says("#headline", "↷ Callers are not affected, but endpoint 10.0.3.7:8080 of cart is unresponsive")+
+	page.until("a bad pod", says("#headline", "↷ Most calls succeed, but endpoint 10.0.3.7:8080 of cart is unresponsive")+
 		` && !document.querySelector("#root-causes .paths").checkVisibility()`)
 	page.shoot("root-cause-harmless")
 
