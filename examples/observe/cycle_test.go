@@ -12,7 +12,6 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/inspect"
-	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
 
@@ -103,7 +102,7 @@ func testIncidentsMatchFaults(t testing.TB) {
 	for member, all := range records {
 		for _, r := range all {
 			if isFalse(&r.RootCause) {
-				t.Errorf("%.0f s: no fault explains a record of member %d: %s (%s)", r.Began.Sub(f.began).Seconds(), member, r.RootCause.Says, incident.Lasted(&r))
+				t.Errorf("%.0f s: no fault explains a record of member %d: %s (%s)", r.Began.Sub(f.began).Seconds(), member, r.RootCause.Says, r.Lasted())
 			}
 		}
 		for _, x := range faults {

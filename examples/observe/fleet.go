@@ -10,7 +10,6 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/inspect"
-	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
@@ -92,7 +91,7 @@ func (f *fleet) logIncident(member int, r gossip.Incident) {
 
 // describeIncident names the culprit of an incident, and counts the recording member's calls.
 func describeIncident(r *gossip.Incident) string {
-	what := fmt.Sprintf("an incident of %s (%s)", cmp.Or(r.RootCause.LookAt, r.Endpoint), incident.Lasted(r))
+	what := fmt.Sprintf("an incident of %s (%s)", cmp.Or(r.RootCause.LookAt, r.Endpoint), r.Lasted())
 	switch {
 	case r.Calls == inspect.IncidentCalls{}:
 		return what + ", which did not affect its own calls"

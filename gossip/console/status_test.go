@@ -34,6 +34,8 @@ func TestFirstScreen(t *testing.T) {
 		e.Cause, e.Ejection = inspect.CauseSlow, model.Avoidance{Share: .95, Fault: inspect.FaultSlow, Age: time.Minute}
 		return e
 	}
+	limited := healthy("eu")
+	limited.Retries = "none"
 	const explained = "eu: unresponsive, breaker open, retries off. Decided by the cluster 2.0 s ago: 9 of 9 attempts timed out; seen by 3 members."
 	for _, tt := range []struct {
 		name                  string
@@ -52,6 +54,12 @@ func TestFirstScreen(t *testing.T) {
 			"warn: ▲ Some callers are affected: 5 calls to payments failed in the last half minute",
 			"warn | payments: 5 of 100 calls fail | 5 of 100 calls failed in the last 3 s.",
 			"payments | ▲ some failed | 95 % | closed | – | allowed | 40 tokens, 1.5 used/s | 0 | eu | –",
+		},
+		{
+			"a restriction that outlasts its fault", []diagnostics.Endpoint{limited}, inspect.CallCounts{Succeeded: 30}, 0,
+			"info: ↷ Calls succeed, but restrictions remain at payments",
+			"info | payments is healthy; calls succeed | 30 of 30 calls succeeded in the last 3 s. | eu: retries off. Decided by this member.",
+			"payments | ↷ succeed | 100 % | closed | this member | off | 40 tokens, 1.5 used/s | 0 | eu | –",
 		},
 		{
 			"hang", []diagnostics.Endpoint{down}, inspect.CallCounts{Failed: 30, Rejected: 28}, 12,

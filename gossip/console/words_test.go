@@ -22,7 +22,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/cluster/diagnostics"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
@@ -387,7 +386,7 @@ func TestIncidentDurations(t *testing.T) {
 	}
 	page := inWords(t, `Object.fromEntries(Object.entries(input).map(([want, r]) => [want, say.lasted(r)]))`, records)
 	for want, r := range records {
-		if got := incident.Lasted(&r); got != want || page[want] != want {
+		if got := r.Lasted(); got != want || page[want] != want {
 			t.Errorf("murmurctl says %q and the page %q, want %q", got, page[want], want)
 		}
 	}

@@ -236,6 +236,8 @@ export class Course extends Plot {
     const points = r.course ?? []
     this.columns = { at: [began, ...points.map((p) => began + p.at / 1e9)] }
     for (const c of ["phi", "attempts", "failed", "refused", "spared"]) this.columns[c] = [points[0]?.[c], ...points.map((p) => p[c])]
+    if (!r.shadow) this.columns.spared.fill(null)
+    this.figure.querySelector(".legend.violet")?.toggleAttribute("hidden", !r.shadow)
     this.draw()
   }
 

@@ -87,7 +87,9 @@ export function headline(all, quotas = [], extra = 0) {
   const delayed = having((v) => v.status.impact === "delayed")
   const recovers = (v) => v.tone === "info" && say.recovering(v.status)
   const recovering = having(recovers)
-  const notable = having((v) => !isCalm(v.tone) && !recovers(v))
+  const lingers = (v) => v.tone === "info" && !v.status.cause && v.affected.length > 0 // Its summary calls it healthy.
+  const lingering = having(lingers)
+  const notable = having((v) => !isCalm(v.tone) && !recovers(v) && !lingers(v))
   const dependencies = [...new Set(all.flatMap((v) => v.status.culprit?.chain?.slice(-1) ?? []))]
   const line = (t, text) => [t, `${say.marks[t]} ${text}`]
   const losing = all.filter((v) => v.status.impact !== "failing" && failures(v.status) > 0)
@@ -104,6 +106,7 @@ export function headline(all, quotas = [], extra = 0) {
   if (all.every((v) => v.status.impact === "idle")) return line(all[0].tone, "No call has completed recently")
   if (notable) return line(all[0].tone, `Callers are not affected, but look at ${notable}`)
   if (recovering) return line("info", `Calls succeed, and traffic is returning to recovered endpoints of ${recovering}`)
+  if (lingering) return line("info", `Calls succeed, but restrictions remain at ${lingering}`)
   return line("good", "Calls succeed, and nothing is restricted")
 }
 

@@ -3,6 +3,7 @@
 package report
 
 import (
+	"slices"
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
@@ -13,7 +14,7 @@ import (
 // Incident is the part of a Group that describes the calls to one service, or to one of its endpoints.
 type Incident struct {
 	Service      string
-	Began, Ended time.Time         // by the clocks of the members that saw it first and last
+	Began, Ended time.Time         // the earliest start, and the latest possible end
 	Records      []gossip.Incident // those of one endpoint are sorted by harm, the highest first
 	Sums
 }
@@ -28,9 +29,7 @@ func partsBy(records []gossip.Incident, key func(gossip.Incident) string) (parts
 			if r.Began.Before(x.Began) {
 				x.Began = r.Began
 			}
-			if r.Ended.After(x.Ended) {
-				x.Ended = r.Ended
-			}
+			x.Ended = slices.MaxFunc([]time.Time{x.Ended, r.Ended, r.Cleared}, time.Time.Compare)
 			x.record(r)
 			// Each of a member's records counts its calls to the whole service.
 			if c, most := incident.CallCountsOf(&r.Callers), callers[r.Member]; c.Succeeded+c.Failed >= most.Succeeded+most.Failed {

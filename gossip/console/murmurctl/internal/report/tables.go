@@ -9,7 +9,6 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/inspect"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
-	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
 // This file lists the fields of records. It adds up those of several members, and draws no conclusions.
@@ -119,18 +118,32 @@ func (r *Report) Places() Table {
 	var rows [][]Field
 	for _, groups := range byPlace {
 		var sums Sums
-		var lasted incident.Duration
 		for _, g := range groups {
 			sums.add(&g.Sums)
-			lasted.Add(incident.DurationOf(g.shown))
 		}
 		rows = append(rows, slices.Concat(
-			[]Field{{"Culprit", groups[0].place()}, {"Incidents", number(uint64(len(groups)))}, {"Duration", lasted.String()}},
+			[]Field{{"Culprit", groups[0].place()}, {"Incidents", number(uint64(len(groups)))}, {"Duration", totalDuration(groups)}},
 			sums.attempts(),
 			[]Field{{"Would be rejected", figure(all(sums.Would.Refuse))}, {"Of these failed", figure(sums.Would.Refuse.Failed)}},
 		))
 	}
 	return tableOf(rows)
+}
+
+// totalDuration adds up the shortest and the longest possible durations of incidents.
+func totalDuration(groups []*Group) string {
+	total := gossip.Incident{LowerBound: true}
+	for _, g := range groups {
+		r := g.shown
+		most := length(r)
+		if r.Cut || r.LowerBound || r.RootCause.Endpoint != "" {
+			most = max(most, r.Cleared.Sub(r.Began))
+		}
+		total.Ended = total.Ended.Add(length(r))
+		total.Cleared = total.Cleared.Add(most)
+		total.Cut = total.Cut || r.Cut || g.Ongoing() || r.LowerBound && r.Cleared.IsZero()
+	}
+	return total.Lasted()
 }
 
 // place names the culprit.
