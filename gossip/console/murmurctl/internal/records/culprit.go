@@ -20,7 +20,7 @@ func validCulprit(c *inspect.Culprit) bool {
 		return c.Endpoint == ""
 	case inspect.CulpritEndpoint:
 		return c.Endpoint != "" && len(c.Chain) == 0
-	case "", inspect.CulpritService, inspect.CulpritNetworkPath, inspect.CulpritFlood:
+	case "", inspect.CulpritService, inspect.CulpritNetworkPath, inspect.CulpritFlood, inspect.CulpritQuota:
 		return c.Endpoint == "" && len(c.Chain) == 0
 	}
 	return true
