@@ -29,8 +29,8 @@ func TestIncident(t *testing.T) {
 
 	const rests, common = "evidence.failures=41 evidence.outcomes=60 evidence.reporters=5 ", "incident.attempts=90 incident.calls=100 incident.failures=40"
 	wantLines(t, l.spans(),
-		"murmuration.incident decided_by=cluster endpoint=eu.example "+rests+common+" incident.id=shop-1/7 incident.refused=18 incident.retries=8 phi=0.25 service=payments shadow=false",
-		"murmuration.incident decided_by=cluster endpoint=eu.example "+rests+"fault=hangs "+common+" incident.id=shop-1/8 incident.refused=18 incident.retries=8 incident.would_refuse=32 incident.would_refuse_ok=2 phi=0.25 service=payments shadow=true")
+		"murmuration.incident decided_by=cluster endpoint=eu.example "+rests+common+" incident.id=shop-1/7 incident.lasted=90 s incident.refused=18 incident.retries=8 phi=0.25 service=payments shadow=false",
+		"murmuration.incident decided_by=cluster endpoint=eu.example "+rests+"fault=hangs "+common+" incident.id=shop-1/8 incident.lasted=90 s incident.refused=18 incident.retries=8 incident.would_refuse=32 incident.would_refuse_ok=2 phi=0.25 service=payments shadow=true")
 	if s := l.rec.Ended()[0]; !s.StartTime().Equal(began) || s.EndTime().Sub(began) != 90*time.Second || s.Parent().IsValid() {
 		t.Errorf("the span runs from %v to %v", s.StartTime(), s.EndTime())
 	}
