@@ -120,7 +120,7 @@ func TestIncidentWithoutCluster(t *testing.T) {
 }
 
 // TestIncidentEndsWithTheCalls checks that there is a record of an incident when the process makes
-// no more calls, or closes the group.
+// no more calls, or closes the group. It sees no recovery in either case.
 func TestIncidentEndsWithTheCalls(t *testing.T) {
 	for _, closes := range []bool{false, true} {
 		virtualtime.Test(t, func(t *testing.T) {
@@ -138,7 +138,7 @@ func TestIncidentEndsWithTheCalls(t *testing.T) {
 				time.Sleep(15 * time.Second)
 			}
 			_, records := w.told()
-			if len(records) != 1 || records[0].Cut != closes || records[0].Ended.Sub(ended).Abs() > 2*time.Second {
+			if len(records) != 1 || !records[0].Cut || records[0].Ended.Sub(ended).Abs() > 2*time.Second {
 				t.Fatalf("closes %v at %v: %+v", closes, ended, records)
 			}
 			if closes {
