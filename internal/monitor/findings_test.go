@@ -41,3 +41,36 @@ func TestLingeringFindingLearnsOfABrokenPath(t *testing.T) {
 		}
 	}
 }
+
+func TestSpareEndpointNeedsMoreThanTimeouts(t *testing.T) {
+	for _, tt := range []struct {
+		name  string
+		spare bool
+		ticks []counts
+		want  faultState
+	}{
+		{"a preferred endpoint times out", false, []counts{{timedOut: 5}}, suspected},
+		{"a spare one times out", true, []counts{{timedOut: 5}, {ok: 2, timedOut: 3}}, onlyFull},
+		{"and then returns an error", true, []counts{{timedOut: 5}, {failed: 1}}, suspected},
+	} {
+		var f findingState
+		w := New(Watcher{})
+		e := &Endpoint{Endpoint: upstream.NewService("pay").Endpoint("a"), outcomes: outcomes{spare: tt.spare}}
+		for _, tick := range tt.ticks {
+			f.addEndpoint(w, e, &tick)
+		}
+		if got := f.endpoints["a"].state; got != tt.want {
+			t.Errorf("%s: the state is %d, want %d", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestQuotaIsFoundOnlyWhileItFailsCalls(t *testing.T) {
+	s := &Service{Service: upstream.NewService("bank"), problem: new(problem)}
+	s.QuotaRejected("plan")
+	for impact, want := range map[inspect.Impact]string{inspect.ImpactFailing: "plan", inspect.ImpactDelayed: "", inspect.ImpactSucceeding: ""} {
+		if f := s.currentFinding(&inspect.Service{Impact: impact}, "orders"); f.Quota != want {
+			t.Errorf("with the impact %q, the finding is %+v", impact, f)
+		}
+	}
+}

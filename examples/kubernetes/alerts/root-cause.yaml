@@ -129,6 +129,29 @@ tests:
           - exp_labels: {severity: page, murmuration_service: orders}
             exp_annotations:
               summary: 'orders is throttled at a, because the network path from gateway (10.0.0.1:7960) to orders is broken: look at gateway (10.0.0.1:7960). Some calls to it are delayed or rejected'
+  - interval: 5s # an exhausted quota
+    input_series:
+      - series: 'murmuration_client_call_duration_seconds_count{instance="10.0.0.1:6060",murmuration_service="orders"}'
+        values: '0+100x30'
+      - series: 'murmuration_client_call_failure_total{instance="10.0.0.1:6060",murmuration_service="orders",error_type="503"}'
+        values: '0+50x30'
+      - series: 'murmuration_endpoint_phi_ratio{instance="10.0.0.1:6060",murmuration_service="orders",murmuration_endpoint="a"}'
+        values: '0.5x30'
+      - series: 'murmuration_root_cause{instance="10.0.0.1:6060",murmuration_service="orders",murmuration_culprit="plan",murmuration_culprit_kind="quota",murmuration_culprit_service="bank"}'
+        values: '1x30'
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: MurmurationCallsFail
+        exp_alerts:
+          - exp_labels: {severity: page, murmuration_service: orders}
+            exp_annotations:
+              summary: 'orders fails, because the quota plan for bank is exhausted: look at plan. 50 % of the calls to it failed, after all retries'
+      - eval_time: 1m
+        alertname: MurmurationEndpointDimmed
+        exp_alerts:
+          - exp_labels: {severity: page, murmuration_service: orders}
+            exp_annotations:
+              summary: 'orders is throttled at a, because the quota plan for bank is exhausted: look at plan. Some calls to it are delayed or rejected'
   - interval: 5s # names stay text
     input_series:
       - series: 'murmuration_client_call_duration_seconds_count{instance="10.0.0.1:6060",murmuration_service="orders"}'

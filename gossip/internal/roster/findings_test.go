@@ -33,11 +33,18 @@ func TestFindingsComeBack(t *testing.T) {
 	}
 }
 
+func TestQuotaComesBack(t *testing.T) {
+	want := []culprit.Finding{{Service: "bank", Culprit: inspect.Culprit{Kind: inspect.CulpritQuota}, Quota: "plan", Since: noon, Affected: true}}
+	if got := DecodeFindings(EncodeFindings(want)); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestFindingsWithoutACulpritComeBack(t *testing.T) {
 	want := []culprit.Finding{
 		{Service: "ledger", Culprit: inspect.Culprit{Kind: culprit.Reaches}, Since: noon, Reached: []string{"eu", "us"}},
 		{Service: "search", Culprit: inspect.Culprit{Kind: culprit.Ended}, Since: noon, Recovery: 3 * time.Second},
-		{Service: "stock", Culprit: inspect.Culprit{Kind: culprit.Ended, Endpoint: "eu"}, Since: noon, Unseen: true},
+		{Service: "stock", Culprit: inspect.Culprit{Kind: culprit.Ended, Endpoint: "eu"}, Since: noon, Unseen: true, Healed: true},
 	}
 	if got := DecodeFindings(EncodeFindings(want)); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v", got)

@@ -31,6 +31,7 @@ func admitted(r *Report)  { r.Admitted = true }
 func later(r *Report)     { r.Since = noon.Add(2 * time.Second) }
 func strained(r *Report)  { r.Cause = inspect.CauseOverloaded }
 func throttled(r *Report) { r.Cause = inspect.CauseThrottling }
+func ofPlan(r *Report)    { r.Quota = "plan" }
 
 func TestRoots(t *testing.T) {
 	const since = " since 12:00:00 UTC"
@@ -77,6 +78,12 @@ func TestRoots(t *testing.T) {
 			"a bad pod",
 			[]Report{from("web-1", "orders", endpoint("10.0.1.1:80"), harmless), from("web-2", "orders", endpoint("10.0.1.1:80"), harmless)},
 			[]string{"endpoint 10.0.1.1:80 of orders has been unresponsive" + since + "; most calls succeed; 2 members say so: look at 10.0.1.1:80"},
+		},
+		{
+			"a quota explains the failures of a middle tier",
+			[]Report{from("web-1", "orders", itself, admitted), from("orders-1", "bank", inspect.Culprit{Kind: inspect.CulpritQuota}, ofPlan)},
+			[]string{"the quota plan for bank has been exhausted" + since +
+				"; that affects orders and web, through orders; 2 members say so, but only one from its own calls: look at plan"},
 		},
 		{
 			"a flood",

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"go.opentelemetry.io/otel/propagation"
@@ -101,6 +102,12 @@ func (p *pod) connect(to *service, telemetry *otel.Telemetry) {
 			config.Endpoints = append(config.Endpoints, failover.Endpoint{Name: server.addr(), URL: scheme + server.addr(), Internal: true})
 		}
 		config.ActivePassive = &failover.ActivePassive{TwoWay: true}
+		config.HealthCheck.Check = func(_ context.Context, e failover.Endpoint) error {
+			if w.podsNamed(e.Name)[0].suffers(down) {
+				return syscall.ECONNREFUSED
+			}
+			return nil
+		}
 	}
 	if p.member != nil {
 		config.Cluster = p.member

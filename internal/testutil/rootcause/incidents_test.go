@@ -20,6 +20,8 @@ const (
 	maxRounding = 1500 * time.Millisecond
 )
 
+const shortLowerBound = "a bare lower bound under half of its duration"
+
 // misjudgedDuration returns what is wrong with the duration that Lasted states for a fault, or "".
 func (w *world) misjudgedDuration(r *inspect.Incident, f *fault) string {
 	origin := *w.origin.Load()
@@ -30,7 +32,7 @@ func (w *world) misjudgedDuration(r *inspect.Incident, f *fault) string {
 	case r.Cut && least > truth+maxRounding:
 		return "a lower bound that is too long"
 	case r.Cut && least < truth/2:
-		return "a bare lower bound under half of its duration"
+		return shortLowerBound
 	case r.Cut:
 		return ""
 	case !isRange(r) && !isNear(r.Ended):

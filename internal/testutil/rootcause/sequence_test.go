@@ -98,7 +98,7 @@ func (w *world) misjudged(incidents []inspect.Incident) map[*fault]string {
 			problems[f] = fmt.Sprint(len(own[f]), " incidents")
 			continue
 		}
-		problems[f] = cmp.Or(w.misjudgedDuration(&own[f][0], f), problems[f])
+		problems[f] = cmp.Or(problems[f], w.misjudgedDuration(&own[f][0], f))
 	}
 	maps.DeleteFunc(problems, func(_ *fault, problem string) bool { return problem == "" })
 	return problems
@@ -197,12 +197,20 @@ func TestStoppedPod(t *testing.T) {
 	}
 }
 
-func TestPrimaryIsTheCulprit(t *testing.T) {
-	runStory(t, func(p *plan, db *service) {
+func TestPrimaryIsTheCulpritWhileItFailsItsCheck(t *testing.T) {
+	w := runStory(t, func(p *plan, db *service) {
 		db.size = 2
 		db.activePassive = true
-		p.faults = []*fault{{culprit: db, symptom: down, onePod: true, ends: 17 * time.Second}}
-	}).checkHistory(t)
+		p.faults = []*fault{{culprit: db, symptom: down, onePod: true, ends: 40 * time.Second}}
+	})
+	w.checkHistory(t)
+	f := w.faults[0]
+	if a, _ := w.console().answerAt(f.ends - time.Second); len(a.causes) != 1 || !w.describes(a.causes[0], f) {
+		t.Errorf("beside the dead primary, the root causes are %+v", a.causes)
+	}
+	if a, asked := w.console().answerAt(f.ends + maxOutlasting); !asked || len(a.causes) > 0 {
+		t.Errorf("after its recovery, the root causes are %+v", a.causes)
+	}
 }
 
 func TestSecondFaultHasItsOwnCounts(t *testing.T) {
@@ -220,14 +228,19 @@ func TestSecondFaultHasItsOwnCounts(t *testing.T) {
 	}
 }
 
+// The pod gets no probe before the outage, so its record can have only a lower bound.
 func TestOutageDoesNotExtendTheFaultOfAPod(t *testing.T) {
-	runStory(t, func(p *plan, db *service) {
+	w := runStory(t, func(p *plan, db *service) {
 		p.repeatable = false
 		p.faults = []*fault{
 			{culprit: db, symptom: failing, severity: 1, onePod: true, ends: 8 * time.Second},
 			{culprit: db, symptom: down, begins: 13 * time.Second, ends: 33 * time.Second},
 		}
-	}).checkHistory(t)
+	})
+	problems := w.misjudged(w.console().incidents)
+	if pod, outage := problems[w.faults[0]], problems[w.faults[1]]; pod != "" && pod != shortLowerBound || outage != "" {
+		t.Errorf("the fault of the pod has %q, and the outage %q", pod, outage)
+	}
 }
 
 func TestRestartsAfterLeaveAreNoIncident(t *testing.T) {
