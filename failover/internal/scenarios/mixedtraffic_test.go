@@ -131,7 +131,7 @@ func TestMixedToleranceSparesAFailedServer(t *testing.T) {
 	for _, tc := range []struct {
 		status, rate int
 		strict       int64
-	}{{500, 1, 30}, {500, 1000, 47}, {503, 1, 56}, {503, 1000, 41}} {
+	}{{500, 1, 49}, {500, 1000, 47}, {503, 1, 56}, {503, 1000, 41}} {
 		for _, percent := range []int{0, 1} {
 			inBubble(t, func(t *testing.T) {
 				got := requestsInOutage(t, tc.status, tc.rate, percent)

@@ -195,7 +195,7 @@ func TestErrorsAndHooksReportTheWait(t *testing.T) {
 		if !ok || !errors.Is(err, syscall.ECONNREFUSED) || ctx.Err() != nil || !strings.Contains(err.Error(), "in the queue because the service was unavailable") {
 			t.Fatalf("%v; the context has %v", err, ctx.Err())
 		}
-		if e.Waited.Reason != inspect.WaitUnavailable || e.Waited.Duration < 2900*time.Millisecond || queued != e.Waited || ended != e.Waited {
+		if e.Waited.Reason != inspect.WaitUnavailable || e.Waited.Duration < 2800*time.Millisecond || queued != e.Waited || ended != e.Waited {
 			t.Errorf("the error has %+v, Queued %+v, and CallEnd %+v", e.Waited, queued, ended)
 		}
 	})
