@@ -32,6 +32,13 @@ func (f fault) names(c *inspect.RootCause) bool {
 	return c.Kind == inspect.CulpritEndpoint && c.Endpoint == f.backend
 }
 
+// isTimedBy reports whether the duration of a record is that of the fault within a tolerance, or is a range that holds it.
+func (f fault) isTimedBy(r *gossip.Incident, tolerance time.Duration) bool {
+	least, most := r.Ended.Sub(r.Began), r.Cleared.Sub(r.Began)
+	isRange := !r.Cut && (r.LowerBound || r.RootCause.Endpoint != "")
+	return (least-f.lasts).Abs() <= tolerance || isRange && least <= f.lasts && f.lasts <= most
+}
+
 // faultLog receives the log of the demo, and keeps its faults. The fleet's logMu guards it.
 type faultLog []fault
 
@@ -45,7 +52,7 @@ func (l *faultLog) Write(line []byte) (int, error) {
 }
 
 // TestIncidentsMatchFaults compares what each member shows with the faults in the demo's log. Each fault must be
-// one incident, and no root cause may ever name a backend for a fault that it did not have.
+// one incident of the right duration, and no root cause may ever name a backend for a fault that it did not have.
 func TestIncidentsMatchFaults(t *testing.T) {
 	nettest.SkipUnderRace(t)
 	nettest.OnLoopback(t, testIncidentsMatchFaults)
@@ -103,6 +110,16 @@ func testIncidentsMatchFaults(t testing.TB) {
 		for _, r := range all {
 			if isFalse(&r.RootCause) {
 				t.Errorf("%.0f s: no fault explains a record of member %d: %s (%s)", r.Began.Sub(f.began).Seconds(), member, r.RootCause.Says, r.Lasted())
+			}
+			for _, x := range faults {
+				if !explains(x, &r.RootCause) {
+					continue
+				}
+				report := t.Logf
+				if !x.isTimedBy(&r, dating) {
+					report = t.Errorf
+				}
+				report("%.0f s: %s %s for %v, and member %d says %q", x.began.Sub(f.began).Seconds(), x.backend, x.what, x.lasts, member, r.Lasted())
 			}
 		}
 		for _, x := range faults {

@@ -2,8 +2,10 @@ package monitor
 
 import (
 	"testing"
+	"time"
 
 	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
@@ -71,6 +73,36 @@ func TestQuotaIsFoundOnlyWhileItFailsCalls(t *testing.T) {
 	for impact, want := range map[inspect.Impact]string{inspect.ImpactFailing: "plan", inspect.ImpactDelayed: "", inspect.ImpactSucceeding: ""} {
 		if f := s.currentFinding(&inspect.Service{Impact: impact}, "orders"); f.Quota != want {
 			t.Errorf("with the impact %q, the finding is %+v", impact, f)
+		}
+	}
+}
+
+func TestSlowSuccessesProlongTheFaultOfAnOverloadedEndpoint(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		spare  bool
+		lately time.Duration
+		first  counts
+		goesOn bool
+	}{
+		{"a preferred endpoint stays slow", false, 4 * time.Second, counts{timedOut: 5}, true},
+		{"it is as fast as usual", false, time.Second, counts{timedOut: 5}, false},
+		{"it has never failed", false, 4 * time.Second, counts{ok: 5}, false},
+		{"a spare one stays slow", true, 4 * time.Second, counts{timedOut: 5}, false},
+	} {
+		var f findingState
+		w := New(Watcher{})
+		st := &inspect.Endpoint{Cause: inspect.CauseOverloaded, Spare: tt.spare}
+		is := conditionOf(st, model.Speed{Lately: tt.lately, Usually: time.Second})
+		e := &Endpoint{Endpoint: upstream.NewService("pay").Endpoint("a"), outcomes: outcomes{spare: tt.spare, condition: is}}
+		f.addEndpoint(w, e, &tt.first)
+		for range 8 {
+			w.at = w.at.Add(time.Second)
+			f.addEndpoint(w, e, &counts{ok: 20})
+		}
+		x := f.endpoints["a"]
+		if got := x != nil && !x.isOver(w.at); got != tt.goesOn {
+			t.Errorf("%s: the fault is %+v", tt.name, x)
 		}
 	}
 }
