@@ -280,3 +280,11 @@ func TestIncidentsAreBounded(t *testing.T) {
 		t.Errorf("the record counts %d of 1000 calls", sum.Wanted)
 	}
 }
+
+func TestRecordWithoutAnEndpointHasTheTimesOfItsIncident(t *testing.T) {
+	x := replay([]showing{{2, 20, failing(0, "web", "orders", "db")}}).closed[0]
+	r := x.Record([]inspect.Incident{{Service: "db", Endpoint: "db-1", Began: second(1)}, {Service: "orders"}})
+	if d := r.Details[0]; !d.Began.Equal(noon) || !d.Ended.Equal(r.Ended) {
+		t.Errorf("the record of %s lasts from %v to %v", d.Service, d.Began, d.Ended)
+	}
+}
