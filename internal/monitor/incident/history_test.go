@@ -154,8 +154,11 @@ func TestDurationClaimsOnlyWhatWasSeen(t *testing.T) {
 	unseen := func(at int) ending {
 		return ending{40, culprit.Finding{Service: "db", Since: second(at), Unseen: true}}
 	}
-	ofSibling := seen(9)
-	ofSibling.Culprit.Endpoint = "db-2"
+	at := func(service, endpoint string, e ending) ending {
+		e.Service, e.Culprit.Endpoint = service, endpoint
+		return e
+	}
+	ofSibling := at("db", "db-2", seen(9))
 	for _, tt := range []struct {
 		name    string
 		cause   inspect.RootCause
@@ -169,6 +172,11 @@ func TestDurationClaimsOnlyWhatWasSeen(t *testing.T) {
 		{"one of two witnesses sees the end", db, []ending{unseen(3), seen(9)}, "9 s"},
 		{"the other has a later failure", db, []ending{unseen(9), seen(3)}, "9 s to 39 s"},
 		{"only a sibling has recovered", pod, []ending{ofSibling}, "at least 39 s"},
+		{"only its endpoints have ends", db, []ending{at("db", "db-1", seen(30))}, "30 s"},
+		{"only a cause chain names it", failing(0, "web", "orders", "db"), []ending{at("orders", "", late(30))}, "30 s to 39 s"},
+		{"an unrelated service recovers", db, []ending{at("mail", "", seen(30))}, "at least 39 s"},
+		{"a pod's own end counts first", pod, []ending{at("db", "db-1", seen(10)), seen(30)}, "10 s to 39 s"},
+		{"no success follows a relapse", db, []ending{{12, seen(9).Finding}, unseen(30)}, "at least 30 s"},
 		{"one witness has left long before", db, []ending{{5, seen(4).Finding}}, "at least 39 s"},
 	} {
 		if got := replay([]showing{{2, 40, tt.cause}}, tt.endings...).records[0].Lasted(); got != tt.want {
@@ -286,5 +294,15 @@ func TestRecordWithoutAnEndpointHasTheTimesOfItsIncident(t *testing.T) {
 	r := x.Record([]inspect.Incident{{Service: "db", Endpoint: "db-1", Began: second(1)}, {Service: "orders"}})
 	if d := r.Details[0]; !d.Began.Equal(noon) || !d.Ended.Equal(r.Ended) {
 		t.Errorf("the record of %s lasts from %v to %v", d.Service, d.Began, d.Ended)
+	}
+}
+
+func TestCallsRecoverWithTheLastInvolvedService(t *testing.T) {
+	r := replay([]showing{{2, 30, failing(0, "web", "orders", "db")}},
+		ending{24, culprit.Finding{Service: "db", Since: second(20)}},
+		ending{30, culprit.Finding{Service: "orders", Since: second(23), Recovery: 3 * time.Second}},
+	).records[0]
+	if !r.Ended.Equal(second(20)) || !r.Recovered.Equal(second(26)) {
+		t.Errorf("the fault ends at %v, and calls recover at %v", r.Ended, r.Recovered)
 	}
 }
