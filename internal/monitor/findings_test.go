@@ -70,9 +70,15 @@ func TestSpareEndpointNeedsMoreThanTimeouts(t *testing.T) {
 func TestQuotaIsFoundOnlyWhileItFailsCalls(t *testing.T) {
 	s := &Service{Service: upstream.NewService("bank"), problem: new(problem)}
 	s.QuotaRejected("plan")
-	for impact, want := range map[inspect.Impact]string{inspect.ImpactFailing: "plan", inspect.ImpactDelayed: "", inspect.ImpactSucceeding: ""} {
-		if f := s.currentFinding(&inspect.Service{Impact: impact}, "orders"); f.Quota != want {
-			t.Errorf("with the impact %q, the finding is %+v", impact, f)
+	for calls, want := range map[inspect.CallCounts]string{
+		{Succeeded: 80, Failed: 20, Rejected: 20}: "plan",
+		{Succeeded: 80, Failed: 20, Rejected: 5}:  "",
+		{Succeeded: 80, Failed: 20}:               "",
+		{Succeeded: 80, Waited: 20}:               "",
+		{Succeeded: 80}:                           "",
+	} {
+		if f := s.currentFinding(&inspect.Service{Impact: model.ImpactOf(calls), Calls: calls}, "orders"); f.Quota != want {
+			t.Errorf("with the calls %+v, the finding is %+v", calls, f)
 		}
 	}
 }
