@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/inspect"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/culprit"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -110,5 +111,31 @@ func TestSlowSuccessesProlongTheFaultOfAnOverloadedEndpoint(t *testing.T) {
 		if got := x != nil && !x.isOver(w.at); got != tt.goesOn {
 			t.Errorf("%s: the fault is %+v", tt.name, x)
 		}
+	}
+}
+
+func TestDeadPrimaryKeepsItsFindingUntilItsCheckPasses(t *testing.T) {
+	s := &Service{Service: upstream.NewService("db"), problem: new(problem)}
+	w := New(Watcher{})
+	dead := culprit.Finding{Service: "db", Culprit: inspect.Culprit{Kind: inspect.CulpritEndpoint, Endpoint: "a"}}
+	s.finding.endpoints = map[string]*endpointFault{"a": {state: named, published: dead}}
+	s.finding.lastCall = w.at
+	check := func(seconds int, fails bool) (found bool) {
+		s.NoteCheck(clock.Now(), "a", fails, time.Hour)
+		for range seconds {
+			w.at = w.at.Add(time.Second)
+			s.updateEndpointFindings(w, &culprit.Finding{}, nil)
+		}
+		return len(s.finding.current()) > 0
+	}
+	if !check(60, true) {
+		t.Error("the finding has ended with the calls")
+	}
+	s.finding.widen(w.at, w.at)
+	if !check(1, true) {
+		t.Error("the finding has ended with a fault of the service")
+	}
+	if check(5, false) {
+		t.Error("the finding stays although the check passes")
 	}
 }
