@@ -411,9 +411,12 @@ func TestIncidentPanel(t *testing.T) {
 		Evidence: inspect.Evidence{Failures: 2, Outcomes: 3}, Because: []inspect.Blame{{Services: []string{"disk"}, Responses: 4}},
 		Calls: inspect.IncidentCalls{Attempts: 9, Failed: 8}, Would: inspect.ShadowCalls{Refuse: inspect.Spared{OK: 1, Failed: 5}},
 	}
+	old.Throttled, old.Ejected = time.Minute, time.Minute
+	obeyed := old
+	obeyed.Shadow, obeyed.Evidence, obeyed.Because = false, inspect.Evidence{}, nil
 	got := inWords(t, `Object.fromEntries(Object.entries(input).map(([k, r]) =>
   [k, [say.coverage(r), ...say.serviceTable(r), ...say.endpointTable(r), ...say.endpointFacts(r), say.shadow(r)].filter(Boolean).join(" | ")]))`,
-		map[string]inspect.Incident{"bystander": bystander, "open": open, "tiers": tiers, "old": old})
+		map[string]inspect.Incident{"bystander": bystander, "open": open, "tiers": tiers, "old": old, "obeyed": obeyed})
 	const (
 		own   = "Only the calls of web-1 are counted here. | "
 		calls = own + "Calls to,Succeeded,Failed,Of these not sent | db,0,354,344 | "
@@ -424,8 +427,10 @@ func TestIncidentPanel(t *testing.T) {
 		"open":      calls + "Endpoint,Attempts,Failures,Rejections,Breaker open for | db / a,10,10,344,30 s" + facts,
 		"tiers": calls + "cart,7,2,– | Endpoint,Attempts,Failures,Rejections,Breaker open for,Ejected for,Override | " +
 			"db / a,10,10,344,30 s,–,– | db / b,–,–,–,–,60 s,drain by ada" + facts,
+		"obeyed": own + "Endpoint,Attempts,Failures,Throttled for,Ejected for | db / a,9,8,60 s,60 s | Most affected,db / a | " +
+			"Detected by,the cluster | Lowest admit ratio,5 % | Retry mode,off",
 		"old": own + "Endpoint,Attempts,Failures | db / a,9,8 | Most affected,db / a | Detected by,the cluster | Evidence,2 of 3 attempts failed | " +
-			"Lowest admit ratio,5 % | Retry mode,off | Failed responses name,disk (4) | " +
+			"Failed responses name,disk (4) | " +
 			"The member was in shadow mode. The cluster would have rejected 6 first attempts: 5 of them failed anyway, and 1 succeeded.",
 	} {
 		if got[name] != want {

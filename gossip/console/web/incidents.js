@@ -75,7 +75,9 @@ function show(r) {
 
 // refresh brings the panel up to date with the list.
 function refresh() {
-  const listed = all().find((r) => isChosen(key(r)))
+  // The start of an incident, and so its key, can move in its first seconds.
+  const continues = (r) => chosen.ongoing && isChosen(key({ ...r, began: chosen.began }))
+  const listed = all().find((r) => isChosen(key(r))) ?? ongoing.find(continues)
   if (!listed) { // The member has evicted the record, or has restarted.
     describe({ ...chosen, ongoing: false, cut: chosen.cut || chosen.ongoing })
     return

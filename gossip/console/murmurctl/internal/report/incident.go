@@ -29,7 +29,7 @@ func partsBy(records []gossip.Incident, key func(gossip.Incident) string) (parts
 			if r.Began.Before(x.Began) {
 				x.Began = r.Began
 			}
-			x.Ended = slices.MaxFunc([]time.Time{x.Ended, r.Ended, r.Cleared}, time.Time.Compare)
+			x.Ended = slices.MaxFunc([]time.Time{x.Ended, latestEnd(r)}, time.Time.Compare)
 			x.record(r)
 			// Each of a member's records counts its calls to the whole service.
 			if c, most := incident.CallCountsOf(&r.Callers), callers[r.Member]; c.Succeeded+c.Failed >= most.Succeeded+most.Failed {

@@ -79,8 +79,8 @@ func splitByTime(records []*gossip.Incident) (runs [][]*gossip.Incident) {
 			runs = append(runs, nil)
 		}
 		runs[len(runs)-1] = append(runs[len(runs)-1], r)
-		if r.Ended.After(until) {
-			until = r.Ended
+		if latestEnd(r).After(until) {
+			until = latestEnd(r)
 		}
 	}
 	return runs
@@ -122,7 +122,16 @@ func bestMatch(all []*match, r *gossip.Incident) (best *match) {
 
 // overlap returns the time that two records have in common. It is negative if there is a gap between them.
 func overlap(a, b *gossip.Incident) time.Duration {
-	return min(length(a), length(b), a.Ended.Sub(b.Began), b.Ended.Sub(a.Began))
+	endA, endB := latestEnd(a), latestEnd(b)
+	return min(endA.Sub(a.Began), endB.Sub(b.Began), endA.Sub(b.Began), endB.Sub(a.Began))
+}
+
+// latestEnd returns when a fault was over at the latest. The last failure of an ejected pod can be its first.
+func latestEnd(r *gossip.Incident) time.Time {
+	if r.Cleared.After(r.Ended) {
+		return r.Cleared
+	}
+	return r.Ended
 }
 
 func length(r *gossip.Incident) time.Duration { return r.Ended.Sub(r.Began) }

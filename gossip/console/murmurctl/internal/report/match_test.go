@@ -21,6 +21,11 @@ func during(member string, from, to int) gossip.Incident {
 func TestMatching(t *testing.T) {
 	left := during("a", 0, 5)
 	left.Cut = true
+	ejected := func(member string, at int) gossip.Incident {
+		r := during(member, at, at)
+		r.Cleared = r.Began.Add(30 * time.Second)
+		return r
+	}
 	for _, tt := range []struct {
 		name    string
 		records []gossip.Incident
@@ -34,6 +39,7 @@ func TestMatching(t *testing.T) {
 		{"a long record and two other members", []gossip.Incident{during("a", 0, 100), during("b", 1, 20), during("c", 80, 100)}, "1-20 ab, 80-100 c"},
 		{"a record touches the previous fault", []gossip.Incident{during("a", 0, 20), during("a", 22, 60), during("b", 19, 60)}, "0-20 a, 22-60 ab"},
 		{"one member leaves and another joins", []gossip.Incident{left, during("b", 0, 30), during("c", 20, 30)}, "20-30 abc"},
+		{"only the times shown overlap", []gossip.Incident{ejected("a", 0), ejected("b", 1), ejected("c", 40)}, "0-0 ab, 40-40 c"},
 		{"one short record", []gossip.Incident{during("a", 0, 3), during("b", 0, 30), during("c", 0, 30), during("d", 9, 30), during("e", 0, 30)}, "0-30 abcde"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -303,6 +303,35 @@ func TestShadowReplicasReject(t *testing.T) {
 	}
 }
 
+// TestAdviceIsNoFact checks that the report does not present the cluster's advice as a restriction that applied.
+func TestAdviceIsNoFact(t *testing.T) {
+	for _, shadow := range []bool{false, true} {
+		r := record(1, stall, "payments", "eu", shadow)
+		r.Ejected = time.Minute
+		text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r}, nil))
+		for _, field := range []string{"THROTTLED FOR", "EJECTED FOR", "Lowest admit ratio", "Retry mode", "Recovery took"} {
+			if strings.Contains(text, field) == shadow {
+				t.Errorf("shadow mode is %v, and the text is wrong about %q:\n%s", shadow, field, text)
+			}
+		}
+	}
+}
+
+func TestRejecters(t *testing.T) {
+	old := record(1, stall, "payments", "eu", false)
+	overridden, tripped, watching := old, old, old
+	overridden.Summary, overridden.DecidedBy = "eu is drained", inspect.SourceOperator
+	tripped.Member, tripped.Calls.ByBreaker = "shop-2", old.Calls.Refused
+	watching.Shadow = true
+	for want, records := range map[string][]gossip.Incident{
+		"the cluster": {old}, "an operator": {overridden}, "the replica": {watching}, "the cluster, the replica": {old, tripped},
+	} {
+		if facts := Groups(records)[0].Facts(); !slices.Contains(facts, Field{"Rejected mainly by", want}) {
+			t.Errorf("the facts do not name %s: %v", want, facts)
+		}
+	}
+}
+
 // TestSwitchedOff has an operator switch the cluster off in the middle of an incident. A replica's record then has a detail for each part.
 func TestSwitchedOff(t *testing.T) {
 	before, after := record(1, stall, "payments", "eu", false), record(1, stall.Add(62*time.Second), "payments", "eu", true)
@@ -310,7 +339,7 @@ func TestSwitchedOff(t *testing.T) {
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{causedBy("payments", "shop", before)}, nil))
 	for _, want := range []string{
 		"This report has 1 incident, recorded by 1 replica.",
-		"payments / eu 1,917 1,052 803 240 2 min 4 s",
+		"payments / eu 1,917 1,052 803 240 62 s",
 		"At 1 replica in shadow mode, the cluster would have rejected 803 of 1,240 first attempts.",
 	} {
 		if !strings.Contains(text, want) {

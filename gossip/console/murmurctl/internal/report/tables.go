@@ -53,12 +53,20 @@ func (g *Group) Tables() []Table {
 		overridden := max(slices.IndexFunc(e.Records, func(r gossip.Incident) bool { return r.Override != "" }), 0)
 		endpoints = append(endpoints, slices.Concat([]Field{{"Endpoint", placeOf(&e.Records[0])}}, e.attempts(), []Field{
 			{"Breaker open for", longest(func(r *gossip.Incident) time.Duration { return r.BreakerOpen })},
-			{"Throttled for", longest(func(r *gossip.Incident) time.Duration { return r.Throttled })},
-			{"Ejected for", longest(func(r *gossip.Incident) time.Duration { return r.Ejected })},
+			{"Throttled for", longest(func(r *gossip.Incident) time.Duration { return applied(r).Throttled })},
+			{"Ejected for", longest(func(r *gossip.Incident) time.Duration { return applied(r).Ejected })},
 			{"Override", e.Records[overridden].Override},
 		}))
 	}
 	return slices.DeleteFunc([]Table{tableOf(services), tableOf(endpoints)}, func(t Table) bool { return t == nil })
+}
+
+// applied returns a record without the restrictions that, in shadow mode, may only have been the cluster's advice.
+func applied(r *gossip.Incident) *gossip.Incident {
+	if r.Shadow {
+		return &gossip.Incident{LowestAdmitRatio: 1, Retries: inspect.RetryAll}
+	}
+	return r
 }
 
 func (s *Sums) attempts() []Field {
@@ -67,7 +75,8 @@ func (s *Sums) attempts() []Field {
 }
 
 // Facts returns the times of the incident, and the further fields of the endpoint that was affected most.
-// Its counts are those of all members, and the rest is from the member with the most unsuccessful attempts.
+// Its counts are those of all members, and the rest is from the member with the most unsuccessful attempts,
+// if possible one outside shadow mode.
 func (g *Group) Facts() []Field {
 	at := func(t time.Time) string { return when(!t.IsZero(), t.In(g.Began.Location()).Format(clockLayout)) }
 	facts := []Field{
@@ -76,17 +85,41 @@ func (g *Group) Facts() []Field {
 	}
 	if len(g.endpoints) > 0 {
 		e := g.endpoints[0]
-		r := &e.Records[0]
+		r := &e.Records[max(slices.IndexFunc(e.Records, func(r gossip.Incident) bool { return !r.Shadow }), 0)]
+		limits := applied(r)
 		facts = append(facts, []Field{
 			{"Most affected", placeOf(r) + " at " + r.Member}, {"Cause", string(r.Cause)}, {"Detected by", sources[r.FoundBy]},
 			{"Evidence", when(r.Evidence.Outcomes > 0, r.Evidence.String())},
-			{"Lowest admit ratio", when(r.LowestAdmitRatio < 1, percent(r.LowestAdmitRatio))},
-			{"Retry mode", retryModes[r.Retries]}, {"Recovery took", span(r.Recovery)}, {"Failed responses name", e.causeChains()},
+			{"Lowest admit ratio", when(limits.LowestAdmitRatio < 1, percent(limits.LowestAdmitRatio))},
+			{"Retry mode", retryModes[limits.Retries]}, {"Recovery took", span(limits.Recovery)}, {"Failed responses name", e.causeChains()},
+			{"Rejected mainly by", e.rejecters()},
 			{"Rejections by class", byClass(&e.Calls.ByClass)}, {"Sent to another endpoint", figure(e.Calls.Diverted)},
 			{"Retries skipped (retries off)", figure(e.Calls.Held)}, {"Retries skipped (no budget)", figure(e.Calls.Denied)},
 		}...)
 	}
 	return slices.DeleteFunc(facts, func(f Field) bool { return f.Value == "" })
+}
+
+// rejecters names, for all members, who has rejected most of their attempts.
+func (x *Incident) rejecters() string {
+	var names []string
+	for i := range x.Records {
+		if r := &x.Records[i]; r.Calls.Refused > 0 {
+			names = append(names, sources[rejecter(r)])
+		}
+	}
+	slices.Sort(names)
+	return strings.Join(slices.Compact(names), ", ")
+}
+
+func rejecter(r *gossip.Incident) inspect.Source {
+	switch {
+	case r.Shadow, r.Alone, r.Calls.ByBreaker > r.Calls.Refused/2:
+		return inspect.SourceLocal
+	case r.Summary == "": // Records of earlier releases only say who was first.
+		return max(r.FoundBy, inspect.SourceCluster)
+	}
+	return r.DecidedBy
 }
 
 // causeChains adds up the cause chains that failed responses have reported.
