@@ -23,7 +23,7 @@ func CulpritClause(service string, c *inspect.Culprit) string {
 		return "; other replicas reach " + service + ", so check the network path of this one"
 	case inspect.CulpritFlood:
 		return "; this replica has a traffic spike, and sends several times its usual traffic"
-	case inspect.CulpritService, inspect.CulpritEndpoint:
+	case inspect.CulpritService, inspect.CulpritEndpoint, inspect.CulpritQuota:
 	}
 	return ""
 }
