@@ -374,8 +374,10 @@ func TestHTTPResponses(t *testing.T) {
 			"  murmuration.attempt attempt=1 endpoint=a service=svc"},
 		404: {"murmuration.call http.response.status_code=404 attempt_count=1 endpoint=a service=svc",
 			"  murmuration.attempt http.response.status_code=404 attempt=1 endpoint=a service=svc"},
-		500: {"murmuration.call error.type=500 http.response.status_code=500 attempt_count=1 endpoint=a service=svc Error",
-			"  murmuration.attempt error.type=500 http.response.status_code=500 attempt=1 endpoint=a service=svc Error"},
+		500: {"murmuration.call error.type=500 http.response.status_code=500 attempt_count=3 endpoint=a service=svc Error",
+			"  murmuration.attempt error.type=500 http.response.status_code=500 attempt=1 endpoint=a service=svc Error",
+			"  murmuration.attempt error.type=500 http.response.status_code=500 attempt=2 endpoint=a service=svc token=held Error",
+			"  murmuration.attempt error.type=500 http.response.status_code=500 attempt=3 endpoint=a service=svc token=held Error"},
 	} {
 		l := newLab(t)
 		tr := failoverhttp.NewTransport(l.group(nil, "a"), roundTripper(func(r *http.Request) (*http.Response, error) {

@@ -102,7 +102,7 @@ func TestKeepTryingObeysPerSecond(t *testing.T) {
 	}
 }
 
-// The limit delays neither the first attempt that is sent, nor the end of the call at its deadline.
+// The limit delays neither the first attempt that is sent, nor the end of the call shortly before its deadline.
 func TestKeepTryingWithExhaustedPerSecond(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		policy := keepTryingPolicies(t, 1, 0.001)[0]
@@ -118,7 +118,7 @@ func TestKeepTryingWithExhaustedPerSecond(t *testing.T) {
 				sent++
 				return errFleetServer
 			})
-			if sent != want || time.Since(began) != time.Minute {
+			if left := time.Minute - time.Since(began); sent != want || left < 250*time.Millisecond || left > time.Second {
 				t.Errorf("%d attempts in %v, want %d in a minute", sent, time.Since(began), want)
 			}
 			if !errors.Is(err, errFleetServer) || !errors.Is(err, context.DeadlineExceeded) {
