@@ -48,10 +48,10 @@ func (r *record) podAt(addr, service string) string {
 	return service
 }
 
-// suspectOfCause returns what a root cause accuses, or "" if it points to an unknown dependency.
+// suspectOfCause returns what a root cause accuses, or "" if it points to a quota or an unknown dependency.
 func (r *record) suspectOfCause(c *inspect.RootCause) string {
 	switch c.Kind {
-	case inspect.CulpritDependency:
+	case inspect.CulpritDependency, inspect.CulpritQuota:
 		return ""
 	case inspect.CulpritFlood, inspect.CulpritNetworkPath:
 		return r.podAt(c.Addr, c.LookAt)
@@ -69,6 +69,7 @@ func (r *record) suspectOfStatus(m *member, st *failover.Status) string {
 		return m.name
 	case inspect.CulpritService, inspect.CulpritEndpoint:
 		return r.podAt(st.Culprit.Endpoint, st.Service)
+	case inspect.CulpritQuota:
 	}
 	return ""
 }
